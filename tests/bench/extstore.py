@@ -1,46 +1,22 @@
-"""Memcached with extstore, which keeps cold values in a file: how it is started, filled and kept from the page cache."""
+"""Memcached with extstore, which keeps cold values in a file: how it is filled and kept from the page cache."""
 
 import contextlib
 import os
-import re
-import shutil
-import socket
 import threading
 from collections.abc import Iterator
 
-from cluster import HOST, Process, free_ports, wait_for
-from systems import System
+from cluster import wait_for
+from systems import Memcached
 
 DROP_INTERVAL_S = 0.02
 
 
-class Memcached(System):
-    """It has one worker thread, as the other servers have. It refuses a write for which it would have to evict."""
-
+class Extstore(Memcached):
     def __init__(self, directory: str, memory_mb: int, file_mb: int) -> None:
-        super().__init__(directory)
+        super().__init__(directory, memory_mb)
         self.path = os.path.join(self.dir, "extstore")
-        self.flags = ["-m", memory_mb, "-M", "-t", 1,
-                      "-o", f"ext_path={self.path}:{file_mb}M,ext_threads=4,ext_max_sleep=10000"]
+        self.flags += ["-o", f"ext_path={self.path}:{file_mb}M,ext_threads=4,ext_max_sleep=10000"]
         self.sizes: dict[bytes, int] = {}  # of all values
-
-    def start(self) -> None:
-        if shutil.which("memcached") is None:
-            raise RuntimeError("memcached is missing: ./dev deps bench")
-        self.ports = free_ports(1)
-        argv = ["memcached", "-u", "root", "-l", HOST, "-p", self.ports[0], *self.flags]  # only root heeds -u
-        self.processes.append(Process(argv, os.path.join(self.dir, "log")))
-        wait_for(self.stats, 20, "memcached to answer", check=self.check)
-
-    @contextlib.contextmanager
-    def _send(self, request: bytes) -> Iterator[Iterator[bytes]]:
-        with socket.create_connection((HOST, self.ports[0]), 60) as connection, connection.makefile("rb") as lines:
-            connection.sendall(request + b"quit\r\n")
-            yield lines
-
-    def stats(self, group: str = "") -> dict[str, int]:
-        with self._send(f"stats {group}\r\n".encode()) as lines:
-            return {name: int(value) for name, value in re.findall(r"STAT (\S+) (\d+)\r", b"".join(lines).decode())}
 
     def store(self, values: dict[bytes, bytes]) -> None:
         """Repeats the writes that are refused while extstore makes room."""

@@ -2,8 +2,9 @@
  * client. Keys are named and chosen as in `lockstep bench`. It prints the count and the latencies as JSON, and fails if
  * a reply is not a value of VALUE_BYTES.
  *
- * usage: gets resp|memcached PORT CONNECTIONS SECONDS RATE uniform|zipf KEYS VALUE_BYTES SEED
+ * usage: gets resp|memcached PORT CONNECTIONS SECONDS RATE uniform|zipf KEYS VALUE_BYTES SEED [COUNT|set]
  *
+ * For Memcached, COUNT is the number of keys in each get (default 1), and "set" sends sets instead.
  * Each connection has one request at a time. RATE limits the requests per second of all of them; 0 is no limit.
  * Latency counts from when a request is sent. */
 #include <errno.h>
@@ -18,7 +19,7 @@
 #include "cmd/lockstep/bench/workload.h"
 #include "tests/bench/measure.h"
 
-enum { CONNECTIONS_MAX = 256, KEY_BYTES = 16, LINE_BYTES_MAX = 80 };
+enum { CONNECTIONS_MAX = 256, KEY_BYTES = 16, LINE_BYTES_MAX = 80, GET_KEYS_MAX = 100, SET_BYTES_MAX = 4096 };
 
 static const uint64_t SECOND_NS = 1000000000;
 
@@ -29,8 +30,8 @@ struct request {
 };
 
 struct run {
-    bool is_resp;
-    size_t connections, value_bytes;
+    bool is_resp, is_set;
+    size_t connections, value_bytes, keys_per_get;
     struct workload workload;
     struct workload_source source;
     struct pollfd sockets[CONNECTIONS_MAX];
@@ -55,18 +56,45 @@ static int socket_open(uint16_t port)
     return fd;
 }
 
+/* Writes KEY_BYTES and a terminator. With snprintf, the client would be slower than a get of many keys. */
+static void key_choose(struct run *run, char *key)
+{
+    uint64_t number = workload_key(&run->workload, &run->source);
+    memcpy(key, "key:000000000000", KEY_BYTES + 1);
+    for (size_t i = KEY_BYTES; number > 0; number /= 10) {
+        key[--i] = (char)('0' + number % 10);
+    }
+}
+
 static void request_send(struct run *run, int fd, struct request *request)
 {
-    char key[32], line[LINE_BYTES_MAX];
-    (void)snprintf(key, sizeof key, "key:%012" PRIu64, workload_key(&run->workload, &run->source));
-    const int len = snprintf(line, sizeof line, run->is_resp ? "*2\r\n$3\r\nGET\r\n$16\r\n%s\r\n" : "get %s\r\n", key);
-    request->header_len =
-        (size_t)(run->is_resp ? snprintf(request->header, LINE_BYTES_MAX, "$%zu\r\n", run->value_bytes)
-                              : snprintf(request->header, LINE_BYTES_MAX, "VALUE %s 0 %zu\r\n", key, run->value_bytes));
-    request->reply_len = request->header_len + run->value_bytes + strlen(run->is_resp ? "\r\n" : "\r\nEND\r\n");
+    char key[KEY_BYTES + 1], bytes[LINE_BYTES_MAX + GET_KEYS_MAX * (KEY_BYTES + 1) + SET_BYTES_MAX];
+    size_t len;
+
+    key_choose(run, key);
+    if (run->is_resp) {
+        len = (size_t)snprintf(bytes, sizeof bytes, "*2\r\n$3\r\nGET\r\n$16\r\n%s", key);
+        request->header_len = (size_t)snprintf(request->header, LINE_BYTES_MAX, "$%zu\r\n", run->value_bytes);
+        request->reply_len = request->header_len + run->value_bytes + 2;
+    } else if (run->is_set) {
+        len = (size_t)snprintf(bytes, sizeof bytes, "set %s 0 0 %zu\r\n%0*" PRIu64, key, run->value_bytes,
+                               (int)run->value_bytes, run->latencies.count);
+        request->reply_len = request->header_len = (size_t)snprintf(request->header, LINE_BYTES_MAX, "STORED\r\n");
+    } else {
+        len = (size_t)snprintf(bytes, sizeof bytes, "get %s", key);
+        for (size_t i = 1; i < run->keys_per_get; i++, len += KEY_BYTES) {
+            bytes[len++] = ' ';
+            key_choose(run, bytes + len);
+        }
+        request->header_len =
+            (size_t)snprintf(request->header, LINE_BYTES_MAX, "VALUE %s 0 %zu\r\n", key, run->value_bytes);
+        request->reply_len = run->keys_per_get * (request->header_len + run->value_bytes + 2) + strlen("END\r\n");
+    }
+    bytes[len++] = '\r';
+    bytes[len++] = '\n';
     request->received = 0;
     request->sent_ns = clock_ns(CLOCK_MONOTONIC);
-    require(write(fd, line, (size_t)len) == len, "send");
+    require(write(fd, bytes, len) == (ssize_t)len, "send");
 }
 
 static void request_receive(struct run *run, int fd, struct request *request)
@@ -113,13 +141,34 @@ static void run_load(struct run *run, uint64_t duration_ns, uint64_t interval_ns
     }
 }
 
+/* Awaits the last replies. One that lacks a value, or has the wrong length, never ends. */
+static void run_finish(struct run *run)
+{
+    enum { TIMEOUT_MS = 30000 };
+
+    for (size_t i = 0; i < run->connections; i++) {
+        while (run->requests[i].sent_ns != 0) {
+            errno = ETIMEDOUT;
+            require(poll(&run->sockets[i], 1, TIMEOUT_MS) == 1, "receive a reply of the right length");
+            request_receive(run, run->sockets[i].fd, &run->requests[i]);
+        }
+    }
+}
+
 int main(int argc, char **argv)
 {
     static struct run run;
 
-    run.connections = argc == 10 ? strtoul(argv[3], NULL, 10) : 0;
-    if (run.connections < 1 || run.connections > CONNECTIONS_MAX || strtoull(argv[7], NULL, 10) == 0) {
-        (void)fputs("usage: gets resp|memcached PORT CONNECTIONS SECONDS RATE uniform|zipf KEYS VALUE_BYTES SEED\n",
+    if (argc == 10 || argc == 11) {
+        run.connections = strtoul(argv[3], NULL, 10);
+        run.value_bytes = strtoul(argv[8], NULL, 10);
+        run.is_set = argc == 11 && strcmp(argv[10], "set") == 0;
+        run.keys_per_get = argc == 11 && !run.is_set ? strtoul(argv[10], NULL, 10) : 1;
+    }
+    if (run.connections < 1 || run.connections > CONNECTIONS_MAX || strtoull(argv[7], NULL, 10) == 0 ||
+        run.keys_per_get < 1 || run.keys_per_get > GET_KEYS_MAX || (run.is_set && run.value_bytes > SET_BYTES_MAX)) {
+        (void)fputs("usage: gets resp|memcached PORT CONNECTIONS SECONDS RATE uniform|zipf KEYS VALUE_BYTES SEED "
+                    "[COUNT|set]\n",
                     stderr);
         return 2;
     }
@@ -129,7 +178,6 @@ int main(int argc, char **argv)
                                              .dist = strcmp(argv[6], "zipf") == 0 ? WORKLOAD_ZIPF : WORKLOAD_UNIFORM,
                                              .zipf_exponent = 0.99};
     run.is_resp = strcmp(argv[1], "resp") == 0;
-    run.value_bytes = strtoul(argv[8], NULL, 10);
     require(workload_init(&run.workload, &options), "allocate");
     workload_source_init(&run.source, 0, 1, strtoull(argv[9], NULL, 10));
     histogram_init(&run.latencies);
@@ -137,6 +185,7 @@ int main(int argc, char **argv)
         run.sockets[i] = (struct pollfd){.fd = socket_open((uint16_t)strtoul(argv[2], NULL, 10)), .events = POLLIN};
     }
     run_load(&run, (uint64_t)(strtod(argv[4], NULL) * (double)SECOND_NS), rate == 0 ? 0 : SECOND_NS / rate);
+    run_finish(&run);
     printf("{\"requests\": %" PRIu64 ", \"p50_ns\": %" PRIu64 ", \"p99_ns\": %" PRIu64 "}\n", run.latencies.count,
            histogram_percentile(&run.latencies, 50), histogram_percentile(&run.latencies, 99));
     return 0;

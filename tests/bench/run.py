@@ -29,6 +29,7 @@ import jobs  # noqa: E402
 import ledger  # noqa: E402
 import ledger_archive  # noqa: E402
 import long_cut  # noqa: E402
+import memcached  # noqa: E402
 import memory_limit  # noqa: E402
 import merge_apps  # noqa: E402
 import merge_outage  # noqa: E402
@@ -50,7 +51,7 @@ from meters import load, say  # noqa: E402
 SCENARIOS = {module.__name__.replace("_", "-"): module for module in (
     compare, stall, gigabyte, regions, values, ledger, jobs, messages, failover, clients, cost, expiry, memory_limit,
     resharding, long_cut, merge_apps, merge_outage, sync_cache, sync_ledger, ledger_archive, sweep, instructions,
-    compressed, encryption, repository_requests, disk_writes, neighbours, half_broken, tiering)}
+    compressed, encryption, repository_requests, disk_writes, neighbours, half_broken, tiering, memcached)}
 
 
 def arguments():
@@ -73,6 +74,7 @@ def arguments():
                         "disk-writes: bytes written per byte of values, beside the same; "
                         "memory-limit: a full node through a snapshot, an install, a restart and a mass delete; "
                         "tiering: cold values on disk, beside Memcached with extstore and Valkey; "
+                        "memcached: CPU time and memory on the Memcached port, beside Memcached; "
                         "ledger: transfers beside SET and PostgreSQL; "
                         "ledger-archive: 5 million transfers through small nodes while leader and archiver are killed; "
                         "jobs: queues of Celery, RQ and BullMQ while the leader is killed again and again; "
@@ -94,9 +96,9 @@ def arguments():
     parser.add_argument("--redis", metavar="PATH", help="redis-server (default: LOCKSTEP_BENCH_REDIS, or from PATH)")
     parser.add_argument("--baseline", metavar="PATH",
                         help="another lockstepd to compare the loads with; that table is only printed")
-    parser.add_argument("--rounds", type=int, help="interleaved rounds (default 5; with --report 9)")
+    parser.add_argument("--rounds", type=int, help="interleaved rounds (default 5; 9 with --report and in memcached)")
     parser.add_argument("--time", type=float, help="seconds measured per run "
-                        "(default 0.6 in compare, 1 with --report, otherwise 5); "
+                        "(default 0.6 in compare, 1 with --report and in memcached, otherwise 5); "
                         "the length of the cut in long-cut (default 600) and merge-apps")
     parser.add_argument("--warmup", type=float, default=1.0, help="seconds of load before a run of ledger (default 1)")
     parser.add_argument("--quick", action="store_true", help="one round of short runs: a first look in about a minute")
@@ -136,9 +138,9 @@ def arguments():
                         "of expiry: ttl instant shuffled; of resharding: libraries bullmq; "
                         "of merge-apps: express django flask-limiter; of merge-outage: one-shard two-shards; "
                         "of half-broken: stopped follower-disk leader-disk slow-disk slow-links cpu broken-link; "
-                        "of tiering: reads growth cold-keys; "
+                        "of tiering: reads growth cold-keys; of memcached: cpu memory; "
                         "of messages: blocked publish; of clients: sentinel cluster balancer redis queues (default all)")
-    parser.add_argument("--elements", type=int, help="in a dataset of compare, values, cost and long-cut; "
+    parser.add_argument("--elements", type=int, help="in a dataset of compare, values, cost, memcached and long-cut; "
                         "transfers in sync-ledger "
                         "(default 1000000); keys in tiering (default 250000)")
     parser.add_argument("--commands", type=int, default=1000000, help="for each figure of values (default 1000000)")
@@ -162,6 +164,8 @@ def arguments():
         defaults.update(elements=500000 if args.quick else 5000000, faults=2 if args.quick else 5)
     if args.scenario == "sweep":
         defaults["elements"] = 1000
+    if args.scenario == "memcached":
+        defaults.update(rounds=1 if args.quick else 9, time=1.0)
     defaults["memory_mb"] = 2048
     if args.scenario == "tiering":
         defaults.update(elements=100000 if args.quick else 250000, time=1.0 if args.quick else 1.5, memory_mb=256)

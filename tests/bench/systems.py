@@ -1,6 +1,7 @@
 """The systems that the benchmark compares: how each is found, started, reached and stopped. One object per running
 instance; each starts on empty data in a directory of its own."""
 
+import contextlib
 import json
 import os
 import re
@@ -8,6 +9,7 @@ import shutil
 import socket
 import subprocess
 import urllib.request
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -212,6 +214,32 @@ class Redis(System):
         with Client(self.ports[0]) as client:
             client.call("SET", "warm-up", "x")
             return client.call("WAIT", self.wait, 1000) == self.wait
+
+
+class Memcached(System):
+    """It has one worker thread, as the other servers have. It refuses a write for which it would have to evict."""
+
+    def __init__(self, directory: str, memory_mb: int) -> None:
+        super().__init__(directory)
+        self.flags = ["-m", memory_mb, "-M", "-t", 1]
+
+    def start(self) -> None:
+        if shutil.which("memcached") is None:
+            raise RuntimeError("memcached is missing: ./dev deps bench")
+        self.ports = free_ports(1)
+        argv = ["memcached", "-u", "root", "-l", HOST, "-p", self.ports[0], *self.flags]  # only root heeds -u
+        self.processes.append(Process(argv, os.path.join(self.dir, "log")))
+        wait_for(self.stats, 20, "memcached to answer", check=self.check)
+
+    @contextlib.contextmanager
+    def _send(self, request: bytes) -> Iterator[Iterator[bytes]]:
+        with socket.create_connection((HOST, self.ports[0]), 60) as connection, connection.makefile("rb") as lines:
+            connection.sendall(request + b"quit\r\n")
+            yield lines
+
+    def stats(self, group: str = "") -> dict[str, int]:
+        with self._send(f"stats {group}\r\n".encode()) as lines:
+            return {name: int(value) for name, value in re.findall(r"STAT (\S+) (\d+)\r", b"".join(lines).decode())}
 
 
 class Floor(System):

@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 
 import systems
 from cluster import ROOT, Client, Node, wait_for
-from extstore import Memcached
+from extstore import Extstore
 from meters import busy_share, cpu_us, file_system, json_of
 
 GETS = os.path.join(ROOT, "build", "tests", "bench", "gets")
@@ -60,7 +60,7 @@ def fill(system: Any, first: int, end: int, value_bytes: int = VALUE_BYTES) -> N
     """Writes the lowest keys last, since they are the most popular ones."""
     batches = ({b"key:%012d" % number: os.urandom(value_bytes) for number in range(max(first, top - BATCH), top)}
                for top in range(end, first, -BATCH))
-    if isinstance(system, Memcached):
+    if isinstance(system, Extstore):
         for batch in batches:
             system.store(batch)
     else:
@@ -98,7 +98,7 @@ def print_table(columns: list[str], rows: dict[str, list[Any]]) -> None:
 
 
 def send(args: Any, system: Any, port: int, load: Load, seed: int) -> Any:
-    return json_of([GETS, "memcached" if isinstance(system, Memcached) else "resp", port, load.connections, args.time,
+    return json_of([GETS, "memcached" if isinstance(system, Extstore) else "resp", port, load.connections, args.time,
                     load.rate, load.distribution, HOT_KEYS if load.is_hot else args.elements, VALUE_BYTES, seed])
 
 
@@ -110,7 +110,7 @@ def costs(process: Any) -> Figures:
 def run_loads(args: Any, system: Any, loads: list[Load], seed: int) -> Figures:
     """Sends the loads at the same time. The latencies are those of the first."""
     port, process = system.server()
-    with (system.uncached() if isinstance(system, Memcached) else contextlib.nullcontext(),
+    with (system.uncached() if isinstance(system, Extstore) else contextlib.nullcontext(),
           concurrent.futures.ThreadPoolExecutor() as pool):
         before = costs(process)
         results = list(pool.map(lambda load: send(args, system, port, load, seed), loads))
@@ -149,7 +149,7 @@ def measure_reads(args: Any, started: dict[str, Any], say: Callable[[str], None]
     for name, system in started.items():
         for title, field in ("resident memory of all servers, MB", "VmRSS"), ("its peak, MB", "VmHWM"):
             note(name, {title: sum(counter(process, "status", field) for process in system.processes) / 1024})
-        if isinstance(system, Memcached):
+        if isinstance(system, Extstore):
             note(name, {"bytes per cold key": system.bytes_per_cold_key()})
     return rows
 
@@ -158,8 +158,8 @@ def reads(args: Any, say: Callable[[str], None]) -> Any:
     makers: dict[str, Callable[[], Any]] = {
         "lockstep": lambda: tiered(args, 3, args.elements),
         # About as much memory as a node keeps resident.
-        "memcached": lambda: Memcached(os.path.join(args.dir, "tiering-memcached"), args.memory_mb // 3,
-                                       2 * args.elements * VALUE_BYTES // MB + 512),
+        "memcached": lambda: Extstore(os.path.join(args.dir, "tiering-memcached"), args.memory_mb // 3,
+                                      2 * args.elements * VALUE_BYTES // MB + 512),
         "valkey": lambda: systems.Redis(os.path.join(args.dir, "tiering-valkey"),
                                         systems.find_peer("valkey", args.valkey, True))}
     chosen = {name: make() for name, make in makers.items() if name in (args.systems or name).split(",")}
