@@ -2,15 +2,16 @@
 #
 # usage: ./dev deps [GROUP...]
 #
-# Groups: build, raft, sync, unit, test (these five are the default), kafka, minio, peers, browser, lint, site,
-# fuzz, model, jepsen, adya, ci, bench, bare, machine, tarball, tarball-test, package and package-test.
+# Groups: build, raft, sync, unit, test (these five are the default), kafka, minio, peers, clients, browser, lint,
+# site, fuzz, model, jepsen, adya, ci, bench, bare, machine, tarball, tarball-test, package and package-test.
 # scripts/packages.txt lists their packages, and docs/internals/DEPENDENCIES.md says why each is needed.
 # It uses sudo if it is not run by root. Without sudo, it prints the command to run instead.
 #
 # Some groups also put files into ~/.cache/lockstep (LOCKSTEP_DEPS names another directory): raft the
 # sources of libraft and yyjson from Debian's archive, tarball those of Lua, test redis-py, lint ruff and
 # site MkDocs (with pip), lint also actionlint (with go), kafka a Kafka broker (with mvn), adya that checker
-# (with cargo), minio MinIO, and peers newer releases of Redis and Valkey (both with micromamba).
+# (with cargo), minio MinIO, peers newer releases of Redis and Valkey, and clients Ruby with Rails and Dalli
+# (these three with micromamba).
 
 # shellcheck source=scripts/debian.sh
 . "$ROOT/scripts/debian.sh"
@@ -180,6 +181,29 @@ deps_peers() {
     deps_conda peers/valkey-9 valkey-server 9.1.0
 }
 
+# usage: deps_gems FOLDER SUITE PACKAGE... Unpacks Ruby libraries of a release of Debian, whichever this machine runs.
+deps_gems() (
+    folder=$(realpath -m "$DEPS_ROOT/gems/$1") suite=$2 mirror=$(debian_mirror Debian)
+    shift 2
+    [ -d "$folder" ] && return
+    [ -n "$mirror" ] || die "Rails and Dalli come from Debian's archive, which apt does not have on this machine"
+    say "fetching with apt-get: $*"
+    dir=$(mktemp -d)
+    trap 'rm -rf "$dir"' EXIT
+    { cd "$dir" && debian_apt_open "$dir" "$(dpkg --print-architecture)" "deb $mirror $suite" &&
+        debian_apt "$dir" download "$@"; } || die "fetching them from Debian $suite failed"
+    for package in ./*.deb; do dpkg-deb --extract "$package" root; done
+    mkdir -p "${folder%/*}" && mv root/usr/share/rubygems-integration/all "$folder"
+)
+
+# Dalli 5 needs a newer Ruby than that of Debian 12.
+deps_rails() {
+    deps_conda ruby ruby 4.0.6
+    deps_gems rails trixie 'ruby-activesupport=2:7.2.*' ruby-concurrent ruby-connection-pool ruby-i18n ruby-tzinfo
+    deps_gems dalli-3 trixie 'ruby-dalli=3.2.*'
+    deps_gems dalli-5 sid 'ruby-dalli=5.*'
+}
+
 dev_deps() {
     local group packages=() groups=("$@") known
     [ $# -eq 0 ] && groups=(build raft sync unit test)
@@ -201,6 +225,7 @@ dev_deps() {
         [ "$group" = kafka ] && deps_kafka
         [ "$group" = minio ] && deps_conda minio minio-server 2025.01.20.14.49.07
         [ "$group" = peers ] && deps_peers
+        [ "$group" = clients ] && deps_rails
     done
     return 0
 }

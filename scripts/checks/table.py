@@ -179,6 +179,8 @@ CHECKS = [
     Check("compressed", "python3 tests/conformance/run.py --compress --seed 2", CLUSTERS, after="build/release"),
     Check("tiering/conformance", f"{SPILL_ALL} python3 tests/conformance/run.py", CLUSTERS, after="build/release"),
     Check("clients", "python3 tests/conformance/run.py --clients", CLUSTERS, after="build/release"),
+    Check("memcached/clients", "python3 tests/conformance/memcached_clients.py", CLUSTERS, after="build/release",
+          needs=(DEBIAN, MICROMAMBA, NEW_GO)),
 
     *(kubernetes_run(path.stem.replace("_", "/", 1), path.stem + ".") for path in CHART_TESTS),
     kubernetes_run("operator", "operator_", NEW_GO),

@@ -3,6 +3,7 @@
 #
 # usage: tests/conformance/clients/run.sh HOST:PORT [CLIENT...]
 #        tests/conformance/clients/run.sh --install CLIENT
+#        tests/conformance/clients/run.sh --memcached CLIENT HOST PORT
 #        tests/conformance/clients/run.sh --relay CLIENT MODE KEY HOST:PORT...
 #        tests/conformance/clients/run.sh --relay QUEUE producer|worker FILE HOST:PORT...
 #
@@ -20,6 +21,8 @@
 # A QUEUE is sidekiq or celery, in Sentinel mode. The producer adds a job for each number that it reads, and replies with
 # that number. The worker appends the numbers of its jobs to FILE. Ruby's clients are Debian's ruby-redis and ruby-sidekiq.
 #
+# With --memcached, it runs an installed client of Memcached for ../memcached_clients.py.
+#
 # Environment, all optional:
 #   SMOKE_USER, SMOKE_PASSWORD  log in
 #   SMOKE_CACERT                connect with TLS; the server's certificate is of this authority
@@ -31,6 +34,7 @@ set -uo pipefail
 
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 OUT=${LOCKSTEP_CLIENTS_BUILD:-$HERE/../../../build/clients}
+DEPS=${LOCKSTEP_DEPS:-$HOME/.cache/lockstep}
 CLIENTS="redis-py go-redis ioredis jedis redis-rs"
 
 tool_of() {
@@ -43,10 +47,12 @@ tool_of() {
 install_client() { # NAME
     mkdir -p "$OUT/$1" && cp -R "$HERE/$1/." "$OUT/$1/" && cd "$OUT/$1" || return 1
     case $1 in
-    redis-py | valkey-glide | celery)
+    redis-py | valkey-glide | celery | pymemcache | django)
         python3 -m pip install -q --disable-pip-version-check --target site --upgrade -r requirements.txt
         ;;
     go-redis) go build -mod=readonly -o smoke . && go build -mod=readonly -o relay/relay ./relay ;;
+    gomemcache) go build -mod=readonly -o smoke . ;;
+    php-memcached | rails) "$HERE/../../../dev" deps clients ;;
     rueidis) go build -mod=readonly -o relay . ;;
     ruby) ruby -e 'require "redis"' || { echo "install Debian's package ruby-redis" && false; } ;;
     sidekiq) ruby -e 'require "sidekiq"' || { echo "install Debian's package ruby-sidekiq" && false; } ;;
@@ -100,6 +106,19 @@ relay() { # NAME MODE KEY HOST:PORT...
     exit 1
 }
 
+memcached_client() { # NAME[:GEM] HOST PORT
+    local name=$1
+    shift
+    cd "$OUT/${name%:*}" || exit 1
+    case $name in
+    pymemcache | django) PYTHONPATH=site exec python3 smoke.py "$@" ;;
+    gomemcache) exec ./smoke "$@" ;;
+    php-memcached) exec php smoke.php "$@" ;;
+    rails:*) GEM_PATH=$DEPS/gems/rails:$DEPS/gems/${name#*:}: exec "$DEPS/ruby/bin/ruby" smoke.rb "$@" ;;
+    esac
+    exit 1
+}
+
 # Succeeds if the client did what it should, whose output is in the file.
 judge() { # STATUS FILE
     if [ -n "${SMOKE_REFUSED:-}" ]; then
@@ -114,6 +133,7 @@ main() {
     case $address in
     --install) install_client "$2" </dev/null; exit ;;
     --relay) relay "${@:2}" ;;
+    --memcached) memcached_client "${@:2}" ;;
     *:*) ;;
     *)
         sed -n '2,/^[^#]/{s/^# \{0,1\}//p}' "$HERE/run.sh"
