@@ -86,6 +86,26 @@ def dev_keeps_its_data_between_runs():
 
 
 @test
+def dev_gives_each_node_a_memcached_port():
+    ports = free_ports_in_a_row(4)
+    try:
+        with Dev("--shards", 2, "--nodes", 2, "--memcached", ports[0], ports=4) as dev:
+            with socket.create_server((HOST, ports[3])):
+                expect_equal(dev.start().wait(), 1, "exit status while a port is in use")
+            expect(re.search(r"port %d: .* with --memcached" % ports[3], dev.process.log_text()), "%s", dev.lines())
+            dev.start_ready()
+            expect("Memcached clients use the ports %d to %d" % (ports[0], ports[3]) in dev.lines(), "%s", dev.lines())
+            for port, node in zip(ports, dev.ports):
+                with socket.create_connection((HOST, port), 10) as connection, Client(node) as client:
+                    connection.sendall(b"set k 0 0 %d\r\n%d\r\n" % (len(str(port)), port))
+                    expect_equal(connection.makefile("rb").readline(), b"STORED\r\n", "the reply to set")
+                    expect_equal(int(client.call("GET", "k")), port, "the item, as a Redis client sees it")
+                    expect_equal(int(client.call("CONFIG", "GET", "memcached-port")[1]), port, "the node's option")
+    finally:
+        release_ports(ports)
+
+
+@test
 def dev_dies_with_its_nodes():
     """kill -9 of `lockstep dev` leaves no node behind."""
     with Dev() as dev:

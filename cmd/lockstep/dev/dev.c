@@ -73,6 +73,8 @@ static const char usage_text[] =
     "                           use P+1 and so on (default 1000 above --port; 0: none)\n"
     "  --sentinel P             the same for the Sentinel ports (default 2000 above;\n"
     "                           with --lockstepd or --shards none)\n"
+    "  --memcached P            the same for the Memcached ports, for example 11211\n"
+    "                           (default: none)\n"
     "  --election-timeout-ms T  passed on to the nodes\n"
     "  --logs                   show the logs of the nodes on standard error too\n"
     "  --lockstepd PATH         the server program (default: the one beside this program)\n"
@@ -114,12 +116,15 @@ static int port_try(unsigned port)
     return error;
 }
 
-static bool port_is_free(unsigned port)
+/* Port 0 stands for none. `flag` is the one that moves the port. */
+static bool port_is_free(unsigned port, const char *flag)
 {
-    const int error = port_try(port);
-    if (error != 0) {
-        fprintf(stderr, "lockstep: port %u: %s%s\n", port, strerror(error),
-                error == EADDRINUSE ? ". Is another cluster running? Stop it, or choose other ports with --port" : "");
+    const int error = port != 0 ? port_try(port) : 0;
+    if (error == EADDRINUSE) {
+        fprintf(stderr, "lockstep: port %u: %s. Is another cluster running? Stop it, or choose other ports with %s\n",
+                port, strerror(error), flag);
+    } else if (error != 0) {
+        fprintf(stderr, "lockstep: port %u: %s\n", port, strerror(error));
     }
     return error == 0;
 }
@@ -149,11 +154,11 @@ static bool ports_are_free(const struct dev *dev)
 {
     for (uint32_t i = 0; i < dev->n_nodes; i++) {
         const struct dev_node *node = &dev->nodes[i];
-        if (!port_is_free(node->port) || !port_is_free(node->peer_port) ||
-            (node->console_port != 0 && !port_is_free(node->console_port)) ||
-            (node->sentinel_port != 0 && !port_is_free(node->sentinel_port)) ||
-            (dev->n_shards > 1 && !port_is_free(node->port + DEV_REDIRECT_PORT_OFFSET)) ||
-            (dev_has_delay(dev) && !port_is_free(node->port + DEV_DELAY_PORT_OFFSET))) {
+        if (!port_is_free(node->port, "--port") || !port_is_free(node->peer_port, "--port") ||
+            !port_is_free(node->console_port, "--console") || !port_is_free(node->sentinel_port, "--sentinel") ||
+            !port_is_free(node->memcached_port, "--memcached") ||
+            (dev->n_shards > 1 && !port_is_free(node->port + DEV_REDIRECT_PORT_OFFSET, "--port")) ||
+            (dev_has_delay(dev) && !port_is_free(node->port + DEV_DELAY_PORT_OFFSET, "--port"))) {
             return false;
         }
     }
@@ -171,6 +176,7 @@ static bool name_nodes(struct dev *dev)
         node->peer_port = node->port + DEV_PEER_PORT_OFFSET;
         node->console_port = dev->console != 0 ? dev->console + i : 0;
         node->sentinel_port = dev->sentinel != 0 ? dev->sentinel + i : 0;
+        node->memcached_port = dev->memcached != 0 ? dev->memcached + i : 0;
         node->log_fd = node->output_fd = -1;
         int len = snprintf(node->dir, sizeof(node->dir), "%s/node-%u", dev->dir, node->number);
         if (len < 0 || (size_t)len >= sizeof(node->dir)) {
@@ -469,6 +475,13 @@ static uint64_t dev_wait_ready(struct dev *dev, bool *interrupted)
     return 0;
 }
 
+static void ports_explain(const struct dev *dev, const char *protocol, uint32_t first)
+{
+    if (first != 0) {
+        printf("%s clients use the ports %" PRIu32 " to %" PRIu32 "\n", protocol, first, first + dev->n_nodes - 1);
+    }
+}
+
 static int dev_run(struct dev *dev)
 {
     (void)setenv(CONNECTION_TLS_VARIABLE, "no", 1); /* these nodes have no certificates */
@@ -491,10 +504,8 @@ static int dev_run(struct dev *dev)
     } else if (dev->n_shards == 1) {
         printf("node %" PRIu64 " leads; try: redis-cli -p %" PRIu32 " SET greeting hello\n", leader, dev->port);
     }
-    if (dev->sentinel != 0) {
-        printf("Sentinel clients use the ports %" PRIu32 " to %" PRIu32 "\n", dev->sentinel,
-               dev->sentinel + dev->n_nodes - 1);
-    }
+    ports_explain(dev, "Sentinel", dev->sentinel);
+    ports_explain(dev, "Memcached", dev->memcached);
     if (dev->console != 0) {
         printf("see all nodes in a browser: http://127.0.0.1:%" PRIu32 "\n", dev->console);
     }
@@ -577,6 +588,7 @@ int command_dev(int argc, char **argv)
         {.name = "port", .u32 = &dev.port, .min = 1, .max = 65535},
         {.name = "console", .u32 = &dev.console, .min = 0, .max = 65535 - DEV_MEMBERS_MAX},
         {.name = "sentinel", .u32 = &dev.sentinel, .min = 0, .max = 65535 - DEV_MEMBERS_MAX},
+        {.name = "memcached", .u32 = &dev.memcached, .min = 0, .max = 65535 - DEV_NODES_MAX},
         {.name = "election-timeout-ms", .u32 = &dev.election_timeout_ms, .min = 1, .max = 3600000},
         {.name = "logs", .flag = &dev.logs},
         {.name = "lockstepd", .take = lockstepd_take, .ctx = &dev},

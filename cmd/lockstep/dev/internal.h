@@ -26,7 +26,7 @@ struct dev_node {
     unsigned shard;  /* from 0; without shards 0 */
     bool is_outside; /* its shard was removed */
     unsigned port, peer_port;
-    unsigned console_port, sentinel_port; /* 0: none */
+    unsigned console_port, sentinel_port, memcached_port; /* 0: none */
     char dir[DEV_PATH_BYTES_MAX], log[DEV_PATH_BYTES_MAX + 8];
     pid_t pid;  /* 0: not running */
     bool died;  /* the node ended without being asked */
@@ -48,6 +48,7 @@ struct dev {
     uint32_t n_nodes;                   /* in all shards and regions */
     uint32_t port, election_timeout_ms; /* 0: not given */
     uint32_t sentinel;                  /* port of the first node's Sentinel; 0: none; UINT32_MAX: not given */
+    uint32_t memcached;                 /* the first node's Memcached port; 0: none */
     uint32_t console;                   /* port of the first node's console; 0: none; UINT32_MAX: not given */
     char *dir;
     char lockstepd[DEV_PATH_BYTES_MAX];

@@ -84,6 +84,10 @@ static void arguments_fill(struct arguments *arguments, const struct dev *dev, c
         arguments_add(arguments, "--sentinel-port");
         arguments_add(arguments, "%u", node->sentinel_port);
     }
+    if (node->memcached_port != 0) {
+        arguments_add(arguments, "--memcached-port");
+        arguments_add(arguments, "%u", node->memcached_port);
+    }
     arguments_add_members(arguments, dev, node);
     if (dev->election_timeout_ms > 0) {
         arguments_add(arguments, "--election-timeout-ms");
