@@ -42,6 +42,9 @@ def chart_refuses_values_that_cannot_work():
                             ("serviceAccount.annotations.a=b", "create"), ("options.tier_dir=/data/t", "tiering.size"),
                             ("options.tier-size=1gb", "tiering.size"), ("tiering.size=100GB", "such as 100Gi"),
                             ("tiering.size=100", "such as 100Gi"),
+                            ("options.memcached_port=11211", "set memcached.port"), ("memcached.port=yes", "such as 11211"),
+                            ("memcached.port=65536", "such as 11211"), ("memcached.port=26379", "another memcached.port"),
+                            ("memcached.port=9379,shards=2", "another memcached.port"),
                             ("tiering.size=2Gi,resources.limits.ephemeral-storage=1Gi", "raise that limit")):
         done = subprocess.run([HELM, "template", CHART, "--set", setting], capture_output=True, text=True, check=False)
         expect(done.returncode != 0 and advice in done.stderr, "%s: %s", setting, done.stderr)
@@ -150,3 +153,30 @@ def chart_starts_no_node_whose_image_lacks_tiering():
             done = subprocess.run([*command[:-1], check], env={"PATH": directory + os.pathsep + os.defpath},
                                   capture_output=True, text=True, check=False)
             expect_equal((done.returncode, "0.6.0" in done.stderr), (status, status != 0), f"the start with {flags}")
+
+
+@test
+def chart_opens_the_memcached_port_in_all_shards():
+    documents = render(HELM, CHART, "shards=2",
+                       values=['memcached={"port": 11211, "database": 2, "user": "web", "maxItemSize": 2000000}'])[1]
+    options = {"PORT": "11211", "DATABASE": "2", "USER": "web", "MAX_ITEM_SIZE": "2000000"}
+    pods = pods_of(documents)
+    for name in "lockstep", "lockstep-shard-1", "lockstep-guard":
+        expect_equal({key: variables_of(pods[name]).get("LOCKSTEPD_MEMCACHED_" + key) for key in options}, options, name)
+    for name in "lockstep", "lockstep-shard-1":
+        ports = pods[name]["spec"]["containers"][0]["ports"]
+        expect({"name": "memcached", "containerPort": 11211} in ports, "%s: %s", name, ports)
+    port = {"name": "memcached", "port": 11211, "targetPort": "memcached"}
+    expect_equal({d["metadata"]["name"] for d in documents if d["kind"] == "Service" and port in d["spec"]["ports"]},
+                 {"lockstep", "lockstep-nodes", "lockstep-shard-1", "lockstep-shard-1-nodes", "lockstep-shards"}, "services")
+    ((clients, _),) = [d["spec"]["ingress"] for d in documents if d["kind"] == "NetworkPolicy"]
+    expect({"port": "memcached"} in clients["ports"] and "from" not in clients, "the policy: %s", clients)
+
+
+@test
+def chart_renders_nothing_of_memcached_unless_it_has_a_port():
+    without = render(HELM, CHART, *ALL_PODS, "shards=2", "memcached=null")[1]  # as with --reuse-values from an older chart
+    text, with_user = render(HELM, CHART, *ALL_PODS, "shards=2", "memcached.user=web")
+    expect_equal(with_user, without, "the objects")
+    expect("memcached" not in str(without).lower(), "the objects mention Memcached")
+    expect("no Memcached port without memcached.port" in text, "there is no warning")

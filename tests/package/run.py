@@ -154,7 +154,7 @@ def chart_is_valid():
     subprocess.run([HELM, "lint", "--strict", "--quiet", CHART], check=True)
     validate = os.path.join(os.path.dirname(sys.executable), "kubernetes-validate")
     for settings in ([], OPTIONAL, ["shards=3", "tiering.size=10Gi"], ["replicas=0", "restore.from=s3://a/b/"],
-                     OPTIONAL + ["shards=2", "tiering.size=10Gi", "tiering.className=ssd"]):
+                     OPTIONAL + ["shards=2", "tiering.size=10Gi", "tiering.className=ssd", "memcached.port=11211"]):
         for version in ("1.25", "1.37"):
             text, _ = render(HELM, CHART, *settings,
                              values=[connectors.CONNECTORS, backups.BACKUP, ledger_archives.ARCHIVES])

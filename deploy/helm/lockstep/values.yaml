@@ -46,6 +46,13 @@ shardRegions: {}
 # Each upgrade sets the cluster-wide ones again, and one that you drop returns to its default.
 options: {}
 
+# A port for Memcached's clients, in the services for clients. It needs an image of 0.6.0 or later.
+memcached:
+  port: 0 # such as 11211; 0: none
+  database: 0 # in which Redis clients see the items
+  user: "" # an ACL user that you have made, as which clients are served without a login
+  maxItemSize: "" # up to 64mb; default: 1mb
+
 # The first password of the user default, from a secret that you have made. Without secretName there is none; with an empty
 # value no pod starts. To change it later, use CONFIG SET requirepass, then change the secret, which `lockstep` in the pods uses.
 password:

@@ -16,6 +16,7 @@ joinNamespace:
 otherRegions:
 shardRegions:
 options:
+memcached: [port, database, user, maxItemSize]
 password: [secretName, key]
 tls: [enabled, secretName, clientSecretName]
 resources: [requests, limits, claims]

@@ -27,6 +27,12 @@ LOCKSTEPD_{{ upper . | replace "-" "_" }}
 {{- range $option, $value := .Values.options }}
 {{- if not (kindIs "invalid" $value) }}{{ $_ := set $options (lower $option | replace "_" "-") (include "lockstep.value" $value) }}{{ end }}
 {{- end }}
+{{- range $option, $field := dict "memcached-port" "port" "memcached-database" "database" "memcached-user" "user" "memcached-max-item-size" "maxItemSize" }}
+{{- if hasKey $options $option }}{{ fail (printf "remove options.%s, and set memcached.%s" $option $field) }}{{ end }}
+{{- if include "lockstep.memcachedPort" $ }}
+{{- with get $.Values.memcached $field }}{{ $_ := set $options $option (include "lockstep.value" .) }}{{ end }}
+{{- end }}
+{{- end }}
 {{- if eq (include "lockstep.isNew" .) "true" }}
 {{- if not (or (hasKey $options "standalone") (hasKey $options "redirect")) }}{{ $_ := set $options "standalone" "yes" }}{{ end }}
 {{- if not (hasKey $options "sentinel-port") }}{{ $_ := set $options "sentinel-port" "26379" }}{{ end }}
@@ -37,6 +43,15 @@ LOCKSTEPD_{{ upper . | replace "-" "_" }}
 {{/* Empty if there is none. */}}
 {{- define "lockstep.sentinelPort" -}}
 {{- with get (include "lockstep.options" . | fromYaml) "sentinel-port" | int }}{{ . }}{{ end }}
+{{- end }}
+
+{{/* Empty if there is none. */}}
+{{- define "lockstep.memcachedPort" -}}
+{{- $port := include "lockstep.value" ((.Values.memcached).port | default 0) }}
+{{- if or (not (regexMatch "^(0|[1-9][0-9]{0,4})$" $port)) (gt (int $port) 65535) }}
+{{- fail "memcached.port is a number such as 11211, or 0 for none" }}
+{{- end }}
+{{- with int $port }}{{ . }}{{ end }}
 {{- end }}
 
 {{/* Templates that are about one shard get the root context with its number as .Shard. Without one, it is the first. */}}

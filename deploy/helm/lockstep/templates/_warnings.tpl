@@ -28,6 +28,9 @@ WARNING: there are no backups without backup.repository or backup.claimName.
 {{- with .Values.tiering }}{{ if and .className (not .size) }}
 WARNING: there is no tiering without tiering.size.
 {{- end }}{{ end }}
+{{- with .Values.memcached }}{{ if and (or .database .user .maxItemSize) (not (include "lockstep.memcachedPort" $)) }}
+WARNING: there is no Memcached port without memcached.port.
+{{- end }}{{ end }}
 {{- include "lockstep.credentialWarnings" . }}
 {{- end }}
 

@@ -26,6 +26,11 @@
 {{- fail (printf "remove options.%s: the chart's services and probes use port %s" $option $port) }}
 {{- end }}
 {{- end }}
+{{- with include "lockstep.memcachedPort" . }}
+{{- if has . (list "7379" "8379" "17379" (include "lockstep.sentinelPort" $) (include "lockstep.redirectPort" $)) }}
+{{- fail (printf "the nodes use port %s already: choose another memcached.port, such as 11211" .) }}
+{{- end }}
+{{- end }}
 
 {{- /* The last pod of the last shard has the longest name. A restore gives an address to the first pods. */}}
 {{- with max .Values.replicas (empty (.Values.restore).from | ternary 0 1) }}

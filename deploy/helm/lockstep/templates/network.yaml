@@ -18,6 +18,9 @@ spec:
         {{- if include "lockstep.redirectPort" . }}
         - port: redirect
         {{- end }}
+        {{- if include "lockstep.memcachedPort" . }}
+        - port: memcached
+        {{- end }}
     - ports:
         - port: nodes
       from:

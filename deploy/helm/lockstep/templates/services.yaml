@@ -16,6 +16,9 @@ spec:
     {{- with include "lockstep.sentinelPort" . }}
     - {name: sentinel, port: {{ . }}, targetPort: sentinel}
     {{- end }}
+    {{- with include "lockstep.memcachedPort" . }}
+    - {name: memcached, port: {{ . }}, targetPort: memcached}
+    {{- end }}
 ---
 # Gives each node a name, under which the others find it. They must find it before it is ready.
 apiVersion: v1
@@ -31,6 +34,9 @@ spec:
     - {name: redis, port: 7379, targetPort: redis}
     {{- with include "lockstep.sentinelPort" . }}
     - {name: sentinel, port: {{ . }}, targetPort: sentinel}
+    {{- end }}
+    {{- with include "lockstep.memcachedPort" . }}
+    - {name: memcached, port: {{ . }}, targetPort: memcached}
     {{- end }}
     {{- with include "lockstep.redirectPort" . }}
     - {name: redirect, port: {{ . }}, targetPort: redirect}
@@ -64,4 +70,7 @@ spec:
   ports:
     - {name: redis, port: 7379, targetPort: redis}
     - {name: redirect, port: {{ . }}, targetPort: redirect}
+    {{- with include "lockstep.memcachedPort" $ }}
+    - {name: memcached, port: {{ . }}, targetPort: memcached}
+    {{- end }}
 {{- end }}

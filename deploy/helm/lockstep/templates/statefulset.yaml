@@ -188,6 +188,9 @@ spec:
             {{- with include "lockstep.redirectPort" . }}
             - {name: redirect, containerPort: {{ . }}}
             {{- end }}
+            {{- with include "lockstep.memcachedPort" . }}
+            - {name: memcached, containerPort: {{ . }}}
+            {{- end }}
           # With the policy Parallel, a rolling update deletes a pod although another one is down, and ignores the disruption
           # budget. So the pod itself must wait.
           lifecycle:
