@@ -16,6 +16,8 @@ WRONG_SPECS = [
     ({"options": {"requirepass": "x"}}, "the operator sets the options"),
     ({"options": {"tier-dir": "/data/tier"}}, "give tiering.size"),
     ({"tiering": {"size": "100Mi"}}, "such as 100Gi"),
+    ({"options": {"memcached-port": "11211"}}, "give the field memcached"),
+    ({"memcached": {"user": "web"}}, "memcached.port: Required"),
     ({"options": {"maxmemory": "1gb\n2gb"}}, "should match"),
     ({"together": ["a", "ab"]}, "no prefix may begin with another"),
     ({"backup": {}}, "either repository or claimName"),

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"strconv"
+
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -70,6 +72,8 @@ type Spec struct {
 	Storage Storage `json:"storage,omitempty"`
 	// Move cold values to a scratch volume. It needs an image of 0.6.0 or later. A change restarts the pods.
 	Tiering *Tiering `json:"tiering,omitempty"`
+	// Serve Memcached's clients. It needs an image of 0.6.0 or later. A change restarts the pods.
+	Memcached *Memcached `json:"memcached,omitempty"`
 	// Resources of each node. Without tiering, data may take 70 % of the memory limit.
 	// +kubebuilder:default={requests:{cpu:"500m",memory:"2Gi"},limits:{memory:"2Gi"}}
 	Resources corev1.ResourceRequirements `json:"resources,omitempty"`
@@ -77,6 +81,7 @@ type Spec struct {
 	// +kubebuilder:validation:MaxProperties=128
 	// +kubebuilder:validation:XValidation:rule="['id','dir','include','bind','port','peer-port','health-port','health-tls','member','join','spare','spare-after','shard-of','wait-for-init','requirepass','tls-port','tls-cert-file','tls-key-file','tls-ca-cert-file'].all(name, !(name in self))",message="the operator sets the options for addresses, membership, the password and certificates"
 	// +kubebuilder:validation:XValidation:rule="!('tier-dir' in self) && !('tier-size' in self)",message="the operator sets tier-dir and tier-size: give tiering.size instead"
+	// +kubebuilder:validation:XValidation:rule="['memcached-port','memcached-database','memcached-user','memcached-max-item-size'].all(name, !(name in self))",message="the operator sets the options of the Memcached port: give the field memcached instead"
 	// +kubebuilder:validation:XValidation:rule="('cluster-name' in self ? self['cluster-name'] : '') == ('cluster-name' in oldSelf ? oldSelf['cluster-name'] : '')",message="cluster-name can't be changed"
 	// +kubebuilder:default={}
 	Options  map[string]OptionValue `json:"options,omitempty"`
@@ -140,6 +145,39 @@ func (t Tiering) Quantity() resource.Quantity { return resource.MustParse(t.Size
 // FileBytes is the option tier-size. A tenth of the volume stays free: a file system needs room of its own, and the
 // kubelet evicts a pod whose emptyDir exceeds its limit.
 func (t Tiering) FileBytes() int64 { return new(t.Quantity()).Value() / 10 * 9 }
+
+// Memcached is the port for Memcached's clients, on each node and in the Services for clients.
+type Memcached struct {
+	// Memcached's own is 11211.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=65535
+	Port int `json:"port"`
+	// The database in which Redis clients see the items. Default: 0.
+	// +kubebuilder:validation:Minimum=0
+	Database int `json:"database,omitempty"`
+	// An ACL user as which clients are served without a login.
+	User OptionValue `json:"user,omitempty"`
+	// The largest item, such as 2mb, up to 64mb. Default: 1mb.
+	MaxItemSize OptionValue `json:"maxItemSize,omitempty"`
+}
+
+// Options returns the options of lockstepd for the fields that are set. m may be nil.
+func (m *Memcached) Options() map[string]string {
+	if m == nil {
+		return nil
+	}
+	options := map[string]string{"memcached-port": strconv.Itoa(m.Port)}
+	if m.Database != 0 {
+		options["memcached-database"] = strconv.Itoa(m.Database)
+	}
+	if m.User != "" {
+		options["memcached-user"] = string(m.User)
+	}
+	if m.MaxItemSize != "" {
+		options["memcached-max-item-size"] = string(m.MaxItemSize)
+	}
+	return options
+}
 
 // Password is that of the user default.
 type Password struct {

@@ -109,6 +109,35 @@ spec:
                 description: Image of Lockstep, from version 0.4.0 up to the operator's.
                 pattern: ^\S+$
                 type: string
+              memcached:
+                description: Serve Memcached's clients. It needs an image of 0.6.0
+                  or later. A change restarts the pods.
+                properties:
+                  database:
+                    description: 'The database in which Redis clients see the items.
+                      Default: 0.'
+                    minimum: 0
+                    type: integer
+                  maxItemSize:
+                    description: 'The largest item, such as 2mb, up to 64mb. Default:
+                      1mb.'
+                    maxLength: 1024
+                    pattern: ^[^\r\n]*$
+                    type: string
+                  port:
+                    description: Memcached's own is 11211.
+                    maximum: 65535
+                    minimum: 1
+                    type: integer
+                  user:
+                    description: An ACL user as which clients are served without a
+                      login.
+                    maxLength: 1024
+                    pattern: ^[^\r\n]*$
+                    type: string
+                required:
+                - port
+                type: object
               networkPolicy:
                 default: true
                 description: Let only the nodes reach the peer port.
@@ -131,6 +160,10 @@ spec:
                 - message: 'the operator sets tier-dir and tier-size: give tiering.size
                     instead'
                   rule: '!(''tier-dir'' in self) && !(''tier-size'' in self)'
+                - message: 'the operator sets the options of the Memcached port: give
+                    the field memcached instead'
+                  rule: '[''memcached-port'',''memcached-database'',''memcached-user'',''memcached-max-item-size''].all(name,
+                    !(name in self))'
                 - message: cluster-name can't be changed
                   rule: '(''cluster-name'' in self ? self[''cluster-name''] : '''')
                     == (''cluster-name'' in oldSelf ? oldSelf[''cluster-name''] :

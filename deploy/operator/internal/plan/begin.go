@@ -166,7 +166,16 @@ func adopt(w *state.World, release Release) error {
 			options[name] = value
 		}
 	}
-	w.Record.BaseOptions, w.Record.Options = options, options
+	// The field memcached owns these options from now on, so that removing it closes the port.
+	base := maps.Clone(options)
+	maps.DeleteFunc(base, func(name, _ string) bool { return strings.HasPrefix(name, "memcached-") })
+	wanted := w.Spec.Memcached.Options()
+	for _, name := range slices.Sorted(maps.Keys(options)) {
+		if _, isKept := base[name]; !isKept && wanted[name] != options[name] {
+			return fmt.Errorf("the release has %s %s: adopt it with the same value in memcached", name, options[name])
+		}
+	}
+	w.Record.BaseOptions, w.Record.Options = base, options
 	w.Record.Instance = first.Selector.MatchLabels[render.InstanceLabel]
 	w.Record.ClassName = cmp.Or(ptr.Deref(first.VolumeClaimTemplates[0].Spec.StorageClassName, ""), w.Record.ClassName)
 	return nil

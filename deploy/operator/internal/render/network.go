@@ -17,8 +17,9 @@ import (
 func ports(c *state.Cluster, names ...string) (list []corev1.ServicePort) {
 	sentinel, _ := strconv.Atoi(c.Record.Options["sentinel-port"]) // 0 if it is not set
 	redirect, _ := strconv.Atoi(c.Record.Options["redirect-port"])
+	memcached, _ := strconv.Atoi(c.Record.Options["memcached-port"])
 	numbers := map[string]int{"redis": 7379, "health": 8379, "nodes": 17379,
-		"sentinel": sentinel, "redirect": cmp.Or(redirect, 9379)}
+		"sentinel": sentinel, "redirect": cmp.Or(redirect, 9379), "memcached": memcached}
 	for _, name := range names {
 		if number := int32(numbers[name]); number != 0 {
 			list = append(list, corev1.ServicePort{Name: name, Port: number, TargetPort: intstr.FromInt32(number)})
@@ -30,10 +31,11 @@ func ports(c *state.Cluster, names ...string) (list []corev1.ServicePort) {
 func shardServices(c *state.Cluster, shard int) []client.Object {
 	name, pods := c.SetName(shard), selector(c, state.Suffix(shard)).MatchLabels
 	return []client.Object{
-		&corev1.Service{ObjectMeta: Meta(c, name), Spec: corev1.ServiceSpec{Selector: pods, Ports: ports(c, "redis", "sentinel")}},
+		&corev1.Service{ObjectMeta: Meta(c, name), Spec: corev1.ServiceSpec{Selector: pods,
+			Ports: ports(c, "redis", "sentinel", "memcached")}},
 		&corev1.Service{ObjectMeta: Meta(c, name+"-nodes"), Spec: corev1.ServiceSpec{Selector: pods,
 			ClusterIP:                corev1.ClusterIPNone,
-			PublishNotReadyAddresses: true, Ports: ports(c, "redis", "sentinel", "redirect", "nodes", "health")}},
+			PublishNotReadyAddresses: true, Ports: ports(c, "redis", "sentinel", "redirect", "memcached", "nodes", "health")}},
 		// Spares join through this name, which never resolves to a spare.
 		&corev1.Service{ObjectMeta: Meta(c, name+"-ready"), Spec: corev1.ServiceSpec{Selector: pods,
 			ClusterIP: corev1.ClusterIPNone, Ports: ports(c, "redis", "nodes")}},
@@ -42,7 +44,7 @@ func shardServices(c *state.Cluster, shard int) []client.Object {
 
 func clusterService(c *state.Cluster) *corev1.Service {
 	return &corev1.Service{ObjectMeta: Meta(c, c.Name+"-shards"), Spec: corev1.ServiceSpec{
-		Selector: map[string]string{clusterLabel: c.Name}, Ports: ports(c, "redis", "redirect")}}
+		Selector: map[string]string{clusterLabel: c.Name}, Ports: ports(c, "redis", "redirect", "memcached")}}
 }
 
 // The policy selects by the chart's labels, so that it also covers adopted pods.
@@ -63,7 +65,7 @@ func networkPolicy(c *state.Cluster) *networkingv1.NetworkPolicy {
 		PodSelector: nodes,
 		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
 		Ingress: []networkingv1.NetworkPolicyIngressRule{
-			{Ports: open("redis", "health", "sentinel", "redirect")},
+			{Ports: open("redis", "health", "sentinel", "redirect", "memcached")},
 			{Ports: open("nodes"), From: []networkingv1.NetworkPolicyPeer{{PodSelector: &nodes}}},
 		}}}
 }

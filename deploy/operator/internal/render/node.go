@@ -57,7 +57,7 @@ func nodePod(c *state.Cluster, shard int) corev1.PodTemplateSpec {
 	node := p.main()
 	node.Lifecycle = &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{
 		Exec: &corev1.ExecAction{Command: []string{"sh", "-c", stopScript}}}}
-	for _, port := range ports(c, "redis", "nodes", "health") {
+	for _, port := range ports(c, "redis", "nodes", "health", "memcached") {
 		node.Ports = append(node.Ports, corev1.ContainerPort{Name: port.Name, ContainerPort: port.Port})
 	}
 	node.StartupProbe = probe("/live", 1, 1800) // it is closed while the node reads its log

@@ -96,5 +96,6 @@ func (c *Cluster) WantedOptions() map[string]string {
 	for name, value := range c.Spec.Options {
 		options[name] = string(value)
 	}
+	maps.Copy(options, c.Spec.Memcached.Options())
 	return options
 }
