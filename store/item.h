@@ -19,7 +19,8 @@
 #define LOCKSTEP_STORE_ITEM_H
 
 #define ITEM_RELATIVE_S_MAX (30 * 24 * 60 * 60)
-/* The highest MAXLEN. A string with flags is copied and hashed whole at each change. */
+/* The highest MAXLEN, which counts the value and its flags. A string with flags is copied and hashed whole at each
+ * change. */
 #define ITEM_VALUE_BYTES_MAX (64u * 1024 * 1024)
 
 /* These numbers are sent between nodes. */

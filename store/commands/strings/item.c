@@ -266,7 +266,9 @@ void cmd_item_append(struct store_call *call)
     const uint64_t bytes_max = has(&options, MAXLEN) ? options.values[MAXLEN] : ITEM_VALUE_BYTES_MAX;
     if (key != NULL && cas_differs(&options, key)) {
         reply_integer(call, ITEM_EXISTS);
-    } else if (key != NULL && key_value_bytes(key) + call->argv[2].iov_len <= bytes_max) {
+    } else if (key != NULL &&
+               key_value_bytes(key) + (key_is_flagged(key) ? KEY_FLAGS_BYTES : 0) + call->argv[2].iov_len <=
+                   bytes_max) {
         store_joined(call, key, has(&options, PREPEND));
         reply_text(call, "");
     } else if (found == NULL && has(&options, VIVIFY)) {
@@ -325,6 +327,18 @@ static bool parse_counter(struct store *store, const struct key *key, uint64_t *
     return is_number;
 }
 
+static enum item_result read_counter(struct store *store, struct key *key, const struct options *options,
+                                     uint64_t *counter)
+{
+    if (item_only(key) == NULL) {
+        return !has(options, VIVIFY) ? ITEM_NOT_FOUND : key != NULL ? ITEM_NOT_STORED : ITEM_OK;
+    }
+    if (key_value_bytes(key) > 0 && cas_differs(options, key)) { /* Memcached calls an empty value non-numeric first */
+        return ITEM_EXISTS;
+    }
+    return parse_counter(store, key, counter) ? ITEM_OK : ITEM_NOT_NUMERIC;
+}
+
 static void count(struct store_call *call, bool increments)
 {
     struct options options;
@@ -339,11 +353,7 @@ static void count(struct store_call *call, bool increments)
     }
     struct key *found = keyspace_find(call->store, call->argv[1]);
     const struct key *key = item_only(found);
-    const enum item_result result = key == NULL && !has(&options, VIVIFY) ? ITEM_NOT_FOUND
-                                    : key == NULL                         ? (found ? ITEM_NOT_STORED : ITEM_OK)
-                                    : key_value_bytes(key) > 0 && cas_differs(&options, key) ? ITEM_EXISTS
-                                    : !parse_counter(call->store, key, &counter)             ? ITEM_NOT_NUMERIC
-                                                                                             : ITEM_OK;
+    const enum item_result result = read_counter(call->store, found, &options, &counter);
     if (result != ITEM_OK) {
         reply_integer(call, result);
         return;
