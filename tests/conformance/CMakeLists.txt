@@ -12,4 +12,7 @@ comparison(differential_store differential.py --commands 20000 --seed 1 ${store}
 comparison(differential_store_resp3 differential.py --commands 10000 --seed 2 --resp3 ${store} --store-only)
 comparison(dumps dumps.py ${store})
 comparison(differential_finds_a_difference differential.py --self-test)
-set_tests_properties(conformance_dumps PROPERTIES TIMEOUT ${LOCKSTEP_HEAVY_TEST_TIMEOUT_S})
+lockstep_add_test(conformance_memcached_finds_a_difference NEEDS python3 memcached
+    COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/memcached.py --self-test)
+set_tests_properties(conformance_dumps conformance_memcached_finds_a_difference
+    PROPERTIES TIMEOUT ${LOCKSTEP_HEAVY_TEST_TIMEOUT_S})

@@ -5,6 +5,7 @@ usage: run.py [--commands N] [--decisions N] [--seed S] [--node leader|follower]
               [--redis-server PATH] [--resp3] [--family NAME ...] [--shards-only] [--compress]
 
 A quarter as many commands go to a cluster of three shards, without hash tags. --shards-only sends all of them there.
+A tenth as many go to memcached and to memcached-port, in each of its protocols (memcached.py).
 --family sends only the commands of these modules of families/: with a newer Redis or Valkey as --redis-server, also those
 that Redis 7.0 lacks.
 --clients runs the smoke tests of unmodified Redis clients (clients/run.sh) against a follower as well, without and with TLS
@@ -72,6 +73,11 @@ def on_three_shards(args):
         return run_all(args, [command + ["--sharded"] for command in comparisons(args, address, count)])
 
 
+def on_memcached_port(args):
+    return run_all(args, [["python3", os.path.join(HERE, "memcached.py"), "--shards", "2", "--requests",
+                           str(args.commands // 10), "--seed", str(args.seed)] + ["--compress"] * bool(args.compress)])
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n", maxsplit=1)[0])
     parser.add_argument("--commands", type=int, default=20000)
@@ -86,6 +92,7 @@ def main():
     parser.add_argument("--compress", action="store_const", const=["--compress-strings", "yes"], default=[])
     args = parser.parse_args()
     passed = ([] if args.shards_only else on_one_shard(args)) + on_three_shards(args)
+    passed += [] if args.family else on_memcached_port(args)
     print("%d passed, %d failed" % (passed.count(True), passed.count(False)))
     return 0 if all(passed) else 1
 
