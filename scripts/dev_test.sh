@@ -3,8 +3,8 @@
 # usage: ./dev test [--all | --slow] [--preset PRESET] [--part K/N] [PART...]
 #
 # Parts: unit, sim (simulated clusters), fuzz (kept inputs), integration (real clusters) and
-# conformance (replies compared with Redis). Without PART all of them run: conformance beside
-# the others, which run in this order.
+# conformance (replies compared with Redis and Memcached). Without PART all of them run: conformance
+# beside the others, which run in this order.
 #
 # By default the slow tests are left out: the simulator's scenarios and planted bugs, and the
 # integration tests that tests/integration/slow.txt names. --all adds them; --slow runs only them.

@@ -41,6 +41,7 @@ CTEST = ("scripts/dev_test.sh", "scripts/steps.sh", "scripts/count_ctest.py")
 FAULT_RUN_S = 60
 WITHOUT_CCACHE = "CCACHE_DISABLE=1"  # the packages are built as users build them
 SPILL_ALL = 'LOCKSTEP_TEST_FLAGS="--tier-dir $PWD/build/tier --tier-size 1gb --tier-spill-all yes"'
+MEMCACHED_STREAMS = "python3 tests/conformance/memcached.py --requests 30000"
 # With a sanitizer, the gate builds only the server and the command line. These tests need no other program.
 SANITIZED_PART = ("LOCKSTEPD=$PWD/build/asan/lockstepd python3 tests/integration/run.py --quick --jobs 4 -k kill_leader "
                   "-k restart_goes_on -k removed_node -k scripts_run -k tls_nodes -k plain_clients -k plain_writes")
@@ -178,6 +179,9 @@ CHECKS = [
     Check("soak", "./dev soak --seed 1", SOAK),
     Check("compressed", "python3 tests/conformance/run.py --compress --seed 2", CLUSTERS, after="build/release"),
     Check("tiering/conformance", f"{SPILL_ALL} python3 tests/conformance/run.py", CLUSTERS, after="build/release"),
+    Check("memcached/one-group", f"{MEMCACHED_STREAMS} --seed 3", CLUSTERS, after="build/release"),
+    Check("memcached/shards", f"{SPILL_ALL} {MEMCACHED_STREAMS} --shards 2 --compress --seed 4", CLUSTERS,
+          after="build/release"),
     Check("clients", "python3 tests/conformance/run.py --clients", CLUSTERS, after="build/release"),
     Check("memcached/clients", "python3 tests/conformance/memcached_clients.py", CLUSTERS, after="build/release",
           needs=(DEBIAN, MICROMAMBA, NEW_GO)),
