@@ -15,7 +15,7 @@ import systems
 from cluster import HOST, Process, free_ports
 from compare import steady_rss
 from meters import busy_share, cpu_us, json_of
-from tiering import GETS
+from tiering import GETS, await_quiet_disk
 
 KEYS, VALUE_BYTES, CONNECTIONS, BATCH, MEMORY_MB = 100000, 64, 50, 1000, 16384
 LOADS = {"`get`": 1, "`get` of 100 keys": 100, "`set`": "set"}  # the last argument of gets.c
@@ -70,8 +70,9 @@ def cpu(args: Any) -> Any:
     with Lockstep(args, 3) as lockstep, peer(args) as memcached:
         for system in lockstep, memcached:
             fill(system, range(KEYS), VALUE_BYTES)
-        for seed in range(args.rounds):
-            for title, load in LOADS.items():
+        await_quiet_disk(lockstep)
+        for title, load in LOADS.items():  # the sets come last, so that their background work counts for no get
+            for seed in range(args.rounds):
                 order = (lockstep, memcached) if seed % 2 else (memcached, lockstep)
                 used = {system: cpu_per_request(args, system, load, seed) for system in order}
                 rounds[title].append((used[memcached][0], *used[lockstep]))
@@ -96,7 +97,7 @@ def bytes_per_item(system: Any, count: int, item: tuple[int, int, int]) -> float
 
 def memory(args: Any) -> Any:
     rows = {}
-    print("\n| resident memory per item | ÷ Memcached | Memcached, bytes | each node, bytes |\n" + "|---" * 4 + "|")
+    print("\n| value of an item | ÷ Memcached | Memcached, bytes | each node, bytes |\n" + "|---" * 4 + "|")
     for item in ITEMS:
         value_bytes, flags, seconds = item
         count = args.elements if value_bytes == VALUE_BYTES else args.elements // 4
