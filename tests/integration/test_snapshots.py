@@ -77,7 +77,7 @@ def take(node):
 def log_and_snapshots_stay_bounded():
     """An hour's worth of writes in little time: logs and snapshots stay within the documented bound, on every node."""
     flags = SMALL_SEGMENTS + ["--snapshot-log-size", "2mb", "--log-keep", "1mb", "--snapshot-rate", "0"]
-    # docs/guides/tune.md, Disk: twice the threshold, the kept tail, what is written meanwhile, 11 segments, 3 snapshots.
+    # docs/reference/bounds.md: twice the threshold, the kept tail, what is written meanwhile, 11 segments, 3 snapshots.
     bound = 2 * 2 * MIB + 1 * MIB + 4 * MIB + 11 * MIB + 3 * MIB
     highest = 0
     with Cluster(3, flags=flags) as cluster:
