@@ -17,6 +17,7 @@ Deliberate differences:
   change nothing. So the streams give such values no condition, except in the text protocol, where Memcached agrees.
 - A binary key of 251 bytes gets Memcached's error, but the connection stays open: the request's length is known.
 - The meta flags h and l return nothing, because no node sees all reads.
+- Storing an expired item under a missing key changes nothing, so it gets no new revision as its CAS value.
 - A counter has no minus sign, not even "-0".
 - The requests in REFUSED would each need a mechanism of their own.
 

@@ -45,6 +45,7 @@ class Stream:
         self.random = random.Random(seed)
         self.newer = newer
         self.now = int(time.time())
+        self.past = (-1, -MONTH_S - 1, MONTH_S + 1, self.now - 5000)  # expiry times
         self.keys = [b""]  # by the opaque value of their request
         self.any_wording = False  # this burst may have errors whose wording depends on Memcached's version
 
@@ -64,8 +65,9 @@ class Stream:
     def make(self, data, key=b"", **fields):
         return Request(data, key, self.pick(1, 1, 1, 2), **fields)
 
-    def opaque(self, key):
-        self.keys.append(key)
+    def opaque(self, key, expires):
+        """The CAS value of an item that `expires` at once is compared with no other."""
+        self.keys.append(b"expired %d" % len(self.keys) if expires else key)
         return len(self.keys) - 1
 
     def key(self, counters=0.3):
@@ -94,7 +96,7 @@ class Stream:
         return self.pick(0, 0, 5000, 6000, MONTH_S, self.now + 8000, self.now + 2 * MONTH_S, U32 // 2 - 1)
 
     def expiry(self):
-        return self.pick(-1, -MONTH_S - 1, MONTH_S + 1, self.now - 5000) if self.chance(0.08) else self.lifetime()
+        return self.pick(*self.past) if self.chance(0.08) else self.lifetime()
 
     def value(self, key):
         if key in COUNTERS:
@@ -203,7 +205,7 @@ class Meta(Text):
         optional = [flag for flag in [*optional, b"k", b"q", b"Pproxy", b"Lpath"] if flag not in fixed]
         flags = [*fixed, *(flag for flag in optional if self.chance(share))]
         if b"c" in flags or self.chance(0.3):  # The opaque value says to which key a CAS value belongs.
-            flags.append(b"O%d" % self.opaque(key))
+            flags.append(b"O%d" % self.opaque(key, any(b"T%d" % past in flags for past in self.past)))
         if name == b"ma" and b"q" in flags and not self.newer and any(flag.startswith(b"N") for flag in flags):
             flags.remove(b"q")
         if key == UNPRINTABLE:
@@ -297,7 +299,8 @@ class Binary(Stream):
         return self.pick(*[self.write] * 7, *[self.get] * 6, *[self.count] * 3, self.touch, self.delete, self.other)()
 
     def command(self, opcodes, key=b"", extras=b"", value=b"", compares=False):
-        data = packet(self.pick(opcodes[0], *opcodes), key, extras, value, self.opaque(key))
+        opaque = self.opaque(key, int.from_bytes(extras[-4:], "big") in self.past)
+        data = packet(self.pick(opcodes[0], *opcodes), key, extras, value, opaque)
         if compares and self.chance(0.25):
             data = data[:16] + CAS + data[HEADER.size:]
         return self.make(data, key)
