@@ -277,7 +277,8 @@ static uint64_t version_of(const struct routed *r)
 
 static bool changes_shard(const struct routed *r)
 {
-    return r->input.to.shard != r->queue->last.shard && (r->input.flags & ROUTER_SLOT_ORDER) == 0;
+    return (r->input.to.shard != r->queue->last.shard || r->queue->spans_shards) &&
+           (r->input.flags & ROUTER_SLOT_ORDER) == 0;
 }
 
 static bool might_overtake(const struct routed *r)
@@ -365,6 +366,7 @@ static void try_to_send(struct routed *r)
     if (error != NULL) {
         routed_finish(r, r->outcome == EXEC_SEVERAL_SLOTS ? EXEC_SEVERAL_SLOTS : EXEC_REFUSED, error);
     } else if (r->state == ROUTED_SENT && r->request != NULL) {
+        q->spans_shards = q->n_sent > 1 && (q->spans_shards || r->input.to.shard != q->last.shard);
         q->last = r->input.to;
         q->may_cross = r->script != 0 || (q->may_cross && q->n_sent > 1);
         q->is_coordinated = is_coordinated(r);

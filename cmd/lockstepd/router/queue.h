@@ -101,6 +101,7 @@ struct router_queue {
     uint64_t retry_ms;       /* 0: `retry` is not set */
     unsigned n_sent;         /* requests in flight */
     struct destination last; /* destination of the newest request in flight */
+    bool spans_shards;       /* those in flight may be at several shards, as ROUTER_SLOT_ORDER allows */
     bool is_coordinated;     /* the requests in flight are for the coordinator (all or none are) */
     bool may_cross;          /* one in flight has a script that has used undeclared slots before */
     uint64_t version;        /* router.version when they were sent; 0 with ROUTER_HERE */
