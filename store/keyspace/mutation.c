@@ -5,6 +5,7 @@
 #include "store/keyspace/digest/digest.h"
 #include "store/keyspace/digest/chunks.h"
 #include "store/keyspace/state.h"
+#include "store/levels.h"
 #include "store/migration/send.h"
 #include "store/overdue.h"
 #include "store/prefixes/conversion/marker.h"
@@ -208,7 +209,9 @@ void mutation_end(struct mutation *m, struct key *key, uint64_t deadline_ms, enu
     if (m->keeps_revision && store->cut != NULL) {
         view_exclude(store->cut, key);
     }
-    end_fill(store, key);
+    if (!m->keeps_revision || store->level < STORE_LEVEL_ITEMS) {
+        end_fill(store, key);
+    }
     const uint64_t digest = digest_of(m, key);
     store->key_digests += digest;
     mutation_count(store, key, 1);

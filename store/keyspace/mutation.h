@@ -15,7 +15,7 @@ struct mutation {
     /* public */
     bool has_new_consumer, has_trimmed; /* for struct store_change; false at the beginning */
     /* Set this if the key's value does not change for clients: the existing key keeps its revision, so that WATCH and
-     * IFREV don't notice. Initially false. */
+     * IFREV don't notice, and its fill goes on. Initially false. */
     bool keeps_revision;
     /* private */
     struct store *store;

@@ -85,7 +85,7 @@ START_TEST(one_client_wins_a_lease_and_stores_with_its_token)
     ck_assert_mem_eq(say(&p, "memcached.gat k RECACHE 10"), "*6 :0", 5);
     probe_advance(&p, 15000);
     expect_reply(say(&p, "memcached.gat k RECACHE 10"), "*6 :1 :0 :2 :5 :1 $v");
-    expect_reply(say(&p, "memcached.gat k RECACHE 10"), "*6 :2 :0 :2 :5 :1 $v");
+    expect_reply(say(&p, "memcached.gat k RECACHE 10 EXPTIME 4"), "*6 :2 :0 :2 :4 :1 $v");
     probe_advance(&p, 5000);
     ck_assert_mem_eq(say(&p, "memcached.gat k VIVIFY 30"), "*6 :1", 5);
     const unsigned long long next = strtoull(p.text + 10, NULL, 10);
