@@ -23,10 +23,10 @@ static int handle_open(const struct server_port *port, void *handle, int fd)
 
 static void conn_refuse(struct server *server, const struct server_port *port, int fd)
 {
-    static const char text[] = "-" SERVER_ERROR_FULL "\r\n";
+    const char *text = port->codec != NULL ? port->codec->full : "-" SERVER_ERROR_FULL "\r\n";
     server->stats.rejected++;
     if (port->takes_plain) { /* if the socket does not take the text at once, the client is not told */
-        (void)send(fd, text, sizeof(text) - 1, MSG_NOSIGNAL);
+        (void)send(fd, text, strlen(text), MSG_NOSIGNAL);
     }
     (void)close(fd);
 }

@@ -154,13 +154,13 @@ static void encode(struct conn *conn)
     const bool stays =
         conn->codec->encode(conn->codec_state, (struct iovec){resp->data, resp->len}, &used, &conn->output.bytes);
     resp->len -= used;
-    if (resp->len > 0) {
-        memmove(resp->data, resp->data + used, resp->len);
-    } else {
+    if (resp->len == 0) {
         give_spare(conn->server, resp);
         resp_buffer_fini(resp);
+    } else if (used > 0) {
+        memmove(resp->data, resp->data + used, resp->len);
     }
-    if (!stays) {
+    if (!stays && conn->state == CONN_OPEN) {
         conn_close_after_write(conn);
     }
 }
@@ -239,7 +239,10 @@ void conn_uncork(struct conn *conn)
 
 static void flush_early(struct conn *conn)
 {
-    if (conn->held || output_limit_check(conn) || !reclaim(conn)) {
+    if (conn->unencoded.len > 0) {
+        encode(conn);
+    }
+    if (conn->held || output_limit_check(conn) || outgoing_len(&conn->output) == 0 || !reclaim(conn)) {
         return;
     }
     lend(conn);
@@ -261,7 +264,7 @@ struct resp_buffer *conn_output(struct conn *conn)
         resp_buffer_clear(replies); /* nobody will read it */
     } else if (mark_dirty(conn)) {
         take_spare(conn->server, replies);
-    } else if (conn->output.bytes.len >= FLUSH_EARLY_BYTES) {
+    } else if (conn->output.bytes.len + conn->unencoded.len >= FLUSH_EARLY_BYTES) {
         flush_early(conn);
     }
     return replies;

@@ -103,6 +103,7 @@ struct server_codec {
     bool (*encode)(void *state, struct iovec resp, size_t *used, struct resp_buffer *out);
     size_t (*memory)(const void *state);
     void (*close)(void *state); /* called before server_config.closed */
+    const char *full;           /* what a client gets that is refused at once, above clients_max */
 };
 
 /* NULL: out of memory, threads or descriptors. */
