@@ -7,7 +7,7 @@ import socket
 import struct
 
 from cluster import HOST, PATIENCE, Cluster, free_ports, release_ports, wait_for
-from harness import expect, expect_equal, expect_refuses_start, expect_same_content, test
+from harness import expect, expect_equal, expect_error, expect_refuses_start, expect_same_content, test
 from secured import PASSWORD, secure
 from shards import ShardedCluster, key_slot
 from test_audit import lines_of, path_of
@@ -169,6 +169,22 @@ def items_cross_shards_and_a_get_needs_no_transaction():
 
 
 @test
+def a_write_waits_for_earlier_reads_in_all_shards():
+    cluster = ShardedCluster([1, 1], flags=STEADY)
+    node = cluster.first.nodes[0]
+    with with_port([node]), cluster, Memcached(node) as client:
+        here, there = (cluster.key_in(shard) for shard in cluster.shards)
+        client.get(there)
+        cluster.shards[1].nodes[0].pause()
+        client.socket.sendall(f"get {there} {here}\r\nset {here} 0 0 1\r\nx\r\n".encode())
+        wait_for(lambda: node.info()["keyspace_misses"] != "0", what="the read that may overtake")
+        node.call("SET", "{%s}later" % here, 1)
+        expect_equal(node.call("GET", here), None, "the key, while the first read waits")
+        cluster.shards[1].nodes[0].resume()
+        expect_equal([client.line(), client.line()], ["END", "STORED"], "the replies")
+
+
+@test
 def a_follower_serves_memcached_clients_despite_redirect():
     with running(3, [*STEADY, "--redirect", "yes"]) as cluster:
         store(cluster.followers()[0], {"k": (1, b"v")})
@@ -227,6 +243,24 @@ def a_client_that_reads_late_gets_a_reply_above_the_output_limit():
             expect_equal(client.line(), "VALUE k 0 1000000", "an item")
             client.file.read(len(value) + 2)
         expect_equal(client.line(), "END", "the end")
+
+
+@test
+def limits_of_the_node_hold_on_memcached_port():
+    flags = ["--memcached-max-item-size", "8mb", "--max-entry-size", "2mb", "--maxclients", 4, "--memcached-database", 1]
+    with running(1, flags) as cluster, cluster.nodes[0].client() as admin, Memcached(cluster.nodes[0]) as client:
+        expect_equal(client.set("k", b"x" * 2090000), "STORED", "an item that fits an entry")
+        expect_equal(client.set("k", b"x" * (2 << 20)), "SERVER_ERROR object too large for cache", "a larger one")
+        expect_equal(client.get("k"), {}, "the old value")
+        expect_error(admin, "ERR", "ACL", "SETUSER", "app", "-memcached.set")
+        replies = admin.pipeline([["MULTI"], ["memcached.get", "k"], ["EXEC"]])
+        expect_equal(replies[2].code, "EXECABORT", "a transaction with a hidden command")
+        admin.call("CONFIG", "SET", "databases", 1)
+        wait_for(lambda: "memcached-database" in client.say("mg k"), what="the refusal of the database")
+        with contextlib.ExitStack() as stack:
+            others = [stack.enter_context(Memcached(cluster.nodes[0])) for _ in range(30)]
+            lines = {other.line() for other in others[4:]}
+            expect(all(line.startswith(("ERROR ", "SERVER_ERROR ")) for line in lines), "above maxclients: %r", lines)
 
 
 def protected(cluster):

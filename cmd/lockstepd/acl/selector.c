@@ -140,7 +140,7 @@ static const char *apply_command(struct acl_selector *s, const struct command_ta
     const size_t len = bar != NULL ? (size_t)(bar - rule) - 1 : strlen(rule + 1);
     const struct command_entry *entry = len > 0 ? command_table_find(table, rule + 1, len) : NULL;
 
-    if (entry == NULL) {
+    if (entry == NULL || entry->permission != entry) { /* a rule about it would have no effect */
         return acl_unknown_command;
     }
     if (bar != NULL && bar[1] == '\0') {

@@ -87,7 +87,8 @@ static const struct config_option options[] = {
      "permissions. \"\": they must log in, unless the user default needs no password."},
     {"memcached-max-item-size", CONFIG_SIZE64, FIELD(memcached_item_bytes_max), 1024, ITEM_VALUE_BYTES_MAX, "1mb",
      CONFIG_FIXED,
-     "Largest item that memcached-port stores, as Memcached's -I counts it: key, value and about 60 bytes."},
+     "Largest item that memcached-port stores, as Memcached's -I counts it: key, value and about 60 bytes. "
+     "max-entry-size limits it, too."},
     {"cluster-name", CONFIG_TEXT, FIELD(cluster_name), 1, 64, "lockstep", CONFIG_FIXED,
      "Name of the cluster. A node refuses nodes of a cluster with another name."},
     {"member", CONFIG_MEMBER, FIELD(members), 0, 0, "", CONFIG_FIXED,

@@ -11,6 +11,8 @@
 
 /* With more unsent bytes, the keys of a `get` are handed out one at a time, so that the connection's limits apply. */
 #define BACKLOG_BYTES_MAX ((size_t)64 * 1024)
+/* More than a log entry needs beside the key and the value of an item. */
+#define ENTRY_OVERHEAD_BYTES 1024u
 
 struct client {
     struct translator translator; /* first */
@@ -46,6 +48,10 @@ static bool submit_cb(struct translator *translator, const struct iovec *argv, u
     s->pipeline_order_is_chosen = may_overtake;
     if (s->owner->permissions->users_unknown && !arg_is(argv[0], "auth")) {
         replies_error(s, ERROR_LOADING);
+        return s->paused == 0;
+    }
+    if (s->database >= s->owner->config->databases) {
+        replies_error(s, "ERR memcached-database is not below the option databases");
         return s->paused == 0;
     }
     return dispatch_request(s, s->conn, argv, argc) && conn_backlog(s->conn) <= BACKLOG_BYTES_MAX;
@@ -84,13 +90,14 @@ static void *open_cb(void *session)
     if (client == NULL) {
         return NULL;
     }
-    translator_init(&client->translator, &ops, s->owner->config->memcached_item_bytes_max,
-                    s->owner->config->memcached_database);
+    const struct config *config = s->owner->config;
+    const uint64_t fitting = config->entry_bytes_max - ENTRY_OVERHEAD_BYTES, wanted = config->memcached_item_bytes_max;
+    translator_init(&client->translator, &ops, wanted < fitting ? wanted : fitting, config->memcached_database);
     client->session = s;
     client->first_logins = s->logins;
     s->knows_no_redirects = true;
     s->pipeline_order = PIPELINE_ORDER_SLOT; /* for the commands that may overtake */
-    s->database = s->owner->config->memcached_database;
+    s->database = config->memcached_database;
     parts_update(s);
     session_set_text(&s->lib_name, arg_of("memcached"));
     return client;
@@ -124,7 +131,13 @@ static void close_cb(void *state)
 
 enum start_error memcached_port_open(struct sessions *sessions)
 {
-    static const struct server_codec codec = {open_cb, translator_guess_key, decode_cb, encode_cb, memory_cb, close_cb};
+    static const struct server_codec codec = {open_cb,
+                                              translator_guess_key,
+                                              decode_cb,
+                                              encode_cb,
+                                              memory_cb,
+                                              close_cb,
+                                              "ERROR Too many open connections\r\n"};
     const unsigned port = sessions->config->memcached_port;
     const char *error = NULL;
 

@@ -48,12 +48,12 @@ static const struct statistic general[] = {
     FIELD("bytes", "used_memory_dataset:"),
     FIELD("evictions", "evicted_keys:"),
     FIELD("reclaimed", "expired_keys:"),
-    {NULL},
+    {0},
 };
 
 static const struct statistic settings[] = {
     FIELD("maxbytes", "maxmemory:"), FIELD("maxconns", "maxclients:"), CONSTANT("udpport", "0"),
-    CONSTANT("cas_enabled", "yes"),  CONSTANT("flush_enabled", "yes"), {NULL},
+    CONSTANT("cas_enabled", "yes"),  CONSTANT("flush_enabled", "yes"), {0},
 };
 
 bool stats_submit(struct translator *t, struct iovec argument, const struct pending *pending)

@@ -315,8 +315,9 @@ void multi_queue(struct session *s, const struct command_entry *entry, const str
                  struct resp_buffer *out)
 {
     struct call call = {.session = s, .out = out, .proto = s->proto, .argv = argv, .argc = argc};
+    const bool is_plain = entry->stored && (entry->row->flags & COMMAND_NO_MULTI) == 0;
 
-    if (entry->stored ? redirect_refuses(s, entry->row, argv, argc, out) : local_is_refused(entry, &call)) {
+    if (is_plain ? redirect_refuses(s, entry->row, argv, argc, out) : local_is_refused(entry, &call)) {
         multi_abort(s);
         return;
     }
