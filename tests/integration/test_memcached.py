@@ -3,6 +3,7 @@
 import contextlib
 import hashlib
 import os
+import re
 import socket
 import struct
 
@@ -282,7 +283,9 @@ def memcached_port_needs_a_login_and_obeys_acls():
             expect_equal(client.get("app:k"), {"app:k": (3, b"v")}, "a permitted read")
             for line in "get other", "delete app:k", "incr app:k 1", "gat 1 app:k", "touch app:k 1", "flush_all", "stats":
                 expect(client.say(line).startswith("CLIENT_ERROR NOPERM"), "%r was permitted", line)
+            expect("too large" in client.set("app:big", b"x" * 2000000), "a large item needs another permission")
             expect_equal(client.say("delete app:k noreply"), "", "a refusal under noreply")
+        expect_equal(say(node, "set app:k 0 0 13 noreply", "private value"), "", "noreply without a login")
         with Memcached(node) as client:
             expect_equal(client.binary(GET, b"app:k"), 0x20, "a binary request without a login")
         with Memcached(node) as client:
@@ -292,7 +295,7 @@ def memcached_port_needs_a_login_and_obeys_acls():
         expect_equal(node.call("DBSIZE"), 1, "keys")
         wait_for(lambda: sum(line["user"] == "app" for line in lines_of(path_of(node))) >= 10, what="the audit log")
         with open(path_of(node), encoding="utf-8") as file:
-            expect("two words" not in file.read(), "the audit log has the password")
+            expect(not re.search("two words|private", file.read()), "the audit log has a password or a value")
 
 
 @test

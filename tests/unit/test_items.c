@@ -36,6 +36,8 @@ static const struct probe_row rows[] = {
     {SET "memcached.append k ab MAXLEN 6", NOT_STORED},
     {SET "memcached.append k ab MAXLEN 7; GET k", "$vab"},
     {"memcached.append k a", NOT_STORED},
+    {"SET k v EX 5; memcached.append k ab", "*6 :0 :0 :2 :5 :3 $"},
+    {"SET k v EX 5; memcached.append k ab" GET, "*6 :0 :0 :2 :5 :3 $vab"},
     {"memcached.append k a VIVIFY 4 FLAGS 2" GET, "*6 :0 :2 :1 :4 :1 $a"},
     {"memcached.set k 18446744073709551615 FLAGS 1 EXPTIME 3; memcached.incr k 2", "*6 :0 :1 :2 :3 :1 $1"},
     {"SET k \\_+05\\_x; memcached.decr k 9", "*6 :0 :0 :2 :-1 :1 $0"},

@@ -49,8 +49,10 @@ static const struct opcode {
     enum kind kind;
     enum verb verb;
     bool is_quiet, returns_key;
+    bool is_public; /* it needs no login */
 } opcodes[UINT8_MAX + 1] = {
-#define ITEM(loud, quiet, verb, key) [loud] = {KIND_ITEM, verb, false, key}, [quiet] = {KIND_ITEM, verb, true, key}
+#define ITEM(loud, quiet, verb, key)                                                                                   \
+    [loud] = {KIND_ITEM, verb, false, key, false}, [quiet] = {KIND_ITEM, verb, true, key, false}
     ITEM(0x00, 0x09, VERB_GET, false),
     ITEM(0x0c, 0x0d, VERB_GET, true),
     ITEM(0x1d, 0x1e, VERB_GAT, false),
@@ -70,11 +72,11 @@ static const struct opcode {
     [0x08] = {.kind = KIND_FLUSH},
     [0x18] = {.kind = KIND_FLUSH, .is_quiet = true},
     [0x0a] = {.kind = KIND_NOOP},
-    [0x0b] = {.kind = KIND_VERSION},
+    [0x0b] = {.kind = KIND_VERSION, .is_public = true},
     [0x10] = {.kind = KIND_STAT},
-    [0x20] = {.kind = KIND_MECHS},
-    [0x21] = {.kind = KIND_LOGIN},
-    [0x22] = {.kind = KIND_LOGIN},
+    [0x20] = {.kind = KIND_MECHS, .is_public = true},
+    [0x21] = {.kind = KIND_LOGIN, .is_public = true},
+    [0x22] = {.kind = KIND_LOGIN, .is_public = true},
 };
 
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
@@ -340,7 +342,7 @@ static bool run_item(struct packet *packet, bool has_arrived)
 static bool refuses(const struct packet *packet, bool is_consistent)
 {
     const bool is_known = packet->opcode->kind != KIND_UNKNOWN;
-    const bool is_denied = packet->opcode->kind < KIND_VERSION && packet->t->ops->needs_login(packet->t);
+    const bool is_denied = !packet->opcode->is_public && packet->t->ops->needs_login(packet->t);
     const bool is_malformed = is_known && !has_right_shape(packet);
 
     if (is_consistent && is_known && !is_denied && !is_malformed && packet->key.iov_len <= KEY_BYTES_MAX) {

@@ -119,8 +119,8 @@ bool command_refuse_large(struct translator *t, const struct request *request, s
 {
     pending->is_too_large = request->verb == VERB_SET && !request->has_cas;
     if (pending->is_too_large) {
-        (void)command_submit(t, &(struct request){.verb = VERB_DELETE, .key = request->key}, pending,
-                             (struct iovec){0});
+        const struct request expired = {.verb = VERB_SET, .key = request->key, .value = arg_of(""), .exptime = -1};
+        (void)command_submit(t, &expired, pending, (struct iovec){0}); /* unlike a deletion, it is surely permitted */
     }
     return pending->is_too_large;
 }

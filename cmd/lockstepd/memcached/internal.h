@@ -30,7 +30,10 @@ struct pending {
     /* Writes the client's reply. `context` has what it repeats of the request, such as the key. */
     void (*write)(struct translator *t, const struct pending *p, struct iovec context, const struct answer *answer,
                   struct resp_buffer *out);
-    uint32_t opaque; /* binary: as the client sent it; `ms`: the length of its data */
+    union {
+        uint32_t opaque;   /* binary: as the client sent it */
+        uint32_t data_len; /* of `ms` */
+    };
     uint16_t context_len;
     uint8_t opcode;    /* binary: as the client sent it; otherwise an enum verb */
     bool is_quiet;     /* `noreply`, the meta flag q, or a quiet opcode */
@@ -78,6 +81,7 @@ static inline struct iovec bytes_after(struct iovec bytes, size_t n)
 
 /* --- Commands (command.c) ----------------------------------------------------------------------------------------- */
 
+/* The order counts: retrievals, then TOUCH, then the verbs that store a value (SET to PREPEND), then the others. */
 enum verb {
     VERB_GET,
     VERB_GAT,

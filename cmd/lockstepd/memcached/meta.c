@@ -8,6 +8,8 @@
 #define WORDS_MAX 19u
 #define OPAQUE_BYTES_MAX 32u /* with its O */
 
+/* What `md` and `ma` say about any malformed flag. */
+#define ERROR_ANY_FLAG "CLIENT_ERROR invalid or duplicate flag"
 #define ERROR_TOKEN "CLIENT_ERROR bad token in command line format"
 
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
@@ -36,7 +38,7 @@ static void put_flag(struct resp_buffer *out, const struct pending *p, struct io
                    : letter == 'f' ? answer->flags
                                    : answer->size);
     } else if (stores) {
-        put_number(out, prefix, letter == 's' ? p->opaque : 0);
+        put_number(out, prefix, letter == 's' ? p->data_len : 0);
     }
 }
 
@@ -94,6 +96,7 @@ struct meta {
     struct context context;
     char mode; /* the flag M; 0: none */
     bool is_base64;
+    bool is_malformed;                                           /* the error is about the syntax of a flag */
     char key[KEY_BYTES_MAX];                                     /* decoded */
     char refusal[sizeof "CLIENT_ERROR flag ? is not supported"]; /* room for an error */
 };
@@ -198,17 +201,19 @@ static const char *parse(struct meta *m, const struct line *line, unsigned first
     m->pending = (struct pending){.write = write_reply};
     m->context.len = 0;
     m->mode = 0;
-    m->is_base64 = false;
+    m->is_base64 = m->is_malformed = false;
     if (m->request.key.iov_len > KEY_BYTES_MAX || line->n_words > WORDS_MAX) {
         return m->request.key.iov_len > KEY_BYTES_MAX ? ERROR_FORMAT : "CLIENT_ERROR options flags are too long";
     }
     for (unsigned i = first; i < line->n_words && error == NULL; i++) {
         const uint8_t letter = *(const uint8_t *)line->words[i].iov_base;
         if (letter >= 127 || (seen[letter / 64] >> letter % 64 & 1) != 0) {
+            m->is_malformed = true;
             return "CLIENT_ERROR duplicate flag";
         }
         seen[letter / 64] |= UINT64_C(1) << letter % 64;
         error = parse_flag(m, (char)letter, bytes_after(line->words[i], 1));
+        m->is_malformed = error != NULL && error != m->refusal && letter != 'O';
     }
     return error;
 }
@@ -226,15 +231,6 @@ static void submit(struct meta *m, const struct line *line, enum verb verb, cons
     const struct iovec context = prepare(m, line, verb, returned);
 
     (void)command_submit(line->t, &m->request, &m->pending, context);
-}
-
-/* `md` and `ma` have one error for all malformed flags. */
-static const char *simplified(const struct meta *m, const struct line *line, const char *error)
-{
-    const bool is_kept = error == m->refusal || line->words[1].iov_len > KEY_BYTES_MAX || line->n_words > WORDS_MAX ||
-                         strstr(error, "opaque") != NULL;
-
-    return is_kept ? error : "CLIENT_ERROR invalid or duplicate flag";
 }
 
 void meta_get(struct line *line)
@@ -272,7 +268,7 @@ void meta_set(struct line *line)
     const enum verb verb = (enum verb)(VERB_SET + (mode - modes));
     m.request.has_cas = m.request.has_cas && verb != VERB_ADD && (verb < VERB_APPEND || m.request.cas != 0);
     m.pending.with_value = false;
-    m.pending.opaque = (uint32_t)len;
+    m.pending.data_len = (uint32_t)len;
     const struct iovec context = prepare(&m, line, verb, "ckOs");
     line_store(line, &m.request, len, &m.pending, context);
 }
@@ -283,7 +279,7 @@ void meta_delete(struct line *line)
     const char *error = parse(&m, line, 2);
 
     if (error != NULL) {
-        line_reply(line, simplified(&m, line, error));
+        line_reply(line, m.is_malformed ? ERROR_ANY_FLAG : error);
         return;
     }
     m.pending.with_value = false;
@@ -296,7 +292,9 @@ void meta_arithmetic(struct line *line)
     const char *error = parse(&m, line, 2);
 
     if (error != NULL || strchr("I+D-", m.mode) == NULL) {
-        line_reply(line, error != NULL ? simplified(&m, line, error) : "CLIENT_ERROR invalid mode for ma M token");
+        line_reply(line, m.is_malformed  ? ERROR_ANY_FLAG
+                         : error != NULL ? error
+                                         : "CLIENT_ERROR invalid mode for ma M token");
         return;
     }
     m.request.has_cas = m.request.cas != 0;

@@ -346,8 +346,10 @@ static void log_in(struct line *line, const struct command *command)
     struct iovec data;
     uint64_t len;
 
-    if (command == NULL || strcmp(command->name, "set") != 0 || line->n_words < 5 ||
-        !line_parse_length(line->words[4], &len)) {
+    if (command != NULL && command->takes_noreply && line_word_is(line->words[line->n_words - 1], "noreply")) {
+        line->t->ops->finish(line->t); /* as after any other failure; and its data is no password */
+    } else if (command == NULL || strcmp(command->name, "set") != 0 || line->n_words < 5 ||
+               !line_parse_length(line->words[4], &len)) {
         refuse(line, command, ERROR_NO_LOGIN);
     } else if (len > LINE_BYTES_MAX) {
         line_refuse(line, "CLIENT_ERROR auth token too long", len);

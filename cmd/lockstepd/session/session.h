@@ -99,7 +99,7 @@ struct session {
     /* The client is cluster-aware: it gets -MOVED for keys of other shards, and commands over all keys cover only this
      * shard. It has connected to redirect-port, or it is a node that forwards (shards/forward.h). */
     bool is_routed;
-    bool pipeline_order_is_chosen;       /* by CLIENT PIPELINE-ORDER */
+    bool pipeline_order_is_chosen;       /* by CLIENT PIPELINE-ORDER, or for a read of memcached-port */
     uint8_t pipeline_order;              /* if chosen: enum config_pipeline_order */
     bool takes_redirects;                /* CLIENT CAPA */
     bool knows_no_redirects;             /* it is served as without `redirect yes` */

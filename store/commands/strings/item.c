@@ -239,8 +239,16 @@ void cmd_item_set(struct store_call *call)
     reply_text(call, "");
 }
 
-static void store_joined(struct store_call *call, const struct key *key, bool prepends)
+static void store_joined(struct store_call *call, struct key *key, bool prepends)
 {
+    if (!prepends && !key_is_encoded(key) && call->argv[2].iov_len > 0) { /* in place */
+        struct item item = item_of(key);
+        keyspace_set_range(call->store, key, item.size, call->argv[2], STORE_EVENT_APPEND);
+        item.cas = store_revision(call->store);
+        item.size += call->argv[2].iov_len;
+        reply_head(call, &item);
+        return;
+    }
     const struct plain old = plain_open(call->store, key);
     const struct iovec first = prepends ? call->argv[2] : old.bytes, second = prepends ? old.bytes : call->argv[2];
     const size_t len = first.iov_len + second.iov_len;
@@ -261,8 +269,7 @@ void cmd_item_append(struct store_call *call)
     if (!parse_options(call, 3, BIT(MAXLEN) | BIT(PREPEND) | BIT(CAS) | BIT(VIVIFY) | BIT(FLAGS), &options)) {
         return;
     }
-    struct key *found = keyspace_find(call->store, call->argv[1]);
-    const struct key *key = item_only(found);
+    struct key *found = keyspace_find(call->store, call->argv[1]), *key = item_only(found);
     const uint64_t bytes_max = has(&options, MAXLEN) ? options.values[MAXLEN] : ITEM_VALUE_BYTES_MAX;
     if (key != NULL && cas_differs(&options, key)) {
         reply_integer(call, ITEM_EXISTS);
