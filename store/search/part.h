@@ -7,7 +7,7 @@
 
 /* A partial result of a query is an array of these integers, and then an array of rows. */
 enum part_head { PART_VERSION, PART_FLAGS, PART_OFFSET, PART_LIMIT, PART_K, PART_TOTAL, PART_HEAD_ITEMS };
-enum part_flags { PART_DOCUMENTS = 1, PART_SCORES = 2, PART_DESCENDING = 4, PART_KNN = 8 };
+enum part_flags { PART_DOCUMENTS = 1, PART_SCORES = 2, PART_DESCENDING = 4, PART_KNN = 8, PART_NORMALIZED = 16 };
 /* A row: the key's name; the ranks of its KNN distance, its score and its sort key; the text of the sort key, or null
  * if that is missing; and an array of names and values. */
 #define PART_ROW_ITEMS 6u

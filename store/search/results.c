@@ -152,6 +152,11 @@ void store_search_merge(const struct reply_reader *parts, unsigned n, struct sto
     if (is_knn || n > 1) {
         qsort(r.rows, r.n, sizeof *r.rows, by_key);
     }
+    if ((r.head[PART_FLAGS] & PART_NORMALIZED) != 0 && r.n > 0 && term_unrank(r.rows->score) > 0) {
+        for (size_t i = r.n; i-- > 0;) {
+            r.rows[i].score = term_rank(term_unrank(r.rows[i].score) / term_unrank(r.rows->score));
+        }
+    }
     store_reply_forms(to, (struct store_forms){write_cb, &r});
     free(r.rows);
 }

@@ -31,6 +31,11 @@ static inline unsigned term_field(struct iovec term)
     return term_head_of(term) >> 2;
 }
 
+static inline enum term_kind term_kind_of(struct iovec term)
+{
+    return (enum term_kind)(term_head_of(term) & 3);
+}
+
 static inline struct iovec term_span(const void *bytes, size_t len)
 {
     return (struct iovec){.iov_base = (void *)(uintptr_t)bytes, .iov_len = len};

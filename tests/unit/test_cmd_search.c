@@ -310,8 +310,48 @@ START_TEST(score_is_bm25)
         "FT.CREATE i SCHEMA t TEXT; HSET a t x,x,y; HSET b t y; HSET c t y,z; FT.SEARCH i x WITHSCORES NOCONTENT");
     /* ln(1 + 2.5 / 1.5) * 2 * 2.2 / (2 + 1.2 * (0.25 + 0.75 * 3 / 2)) */
     ck_assert_double_eq_tol(strtod(strchr(reply, ',') + 1, NULL), 0.9808292530117262 * 4.4 / 3.65, 1e-14);
-    reply = probe_script(&probe, "FT.SEARCH i x WITHSCORES NOCONTENT SCORER BM25");
-    ck_assert_double_eq_tol(strtod(strchr(reply, ',') + 1, NULL), 0.9808292530117262 * 4.4 / 3.2, 1e-14);
+    probe_fini(&probe);
+}
+END_TEST
+
+/* The title has the weight 5, so the lengths are 12, 6 and 3. Two documents have x, in whichever fields. */
+#define WEIGHTED                                                                                                       \
+    "FT.CREATE i SCORE 0.5 SCHEMA t TEXT WEIGHT 5 d TEXT; HSET a t x,y d x,z; HSET b t y d x; HSET c t x; "            \
+    "HDEL c t; HSET c d u,v,w; HSET e t x d x; DEL e; FT.SEARCH i "
+#define BM25_OF_A (0.5 * 0.4700036292457356 * 6 * 2.2 / (6 + 1.2 * (0.25 + 0.75 * 12 / 7)))
+#define BM25_OF_B (0.5 * 0.4700036292457356 * 2.2 / (1 + 1.2 * (0.25 + 0.75 * 6 / 7)))
+
+static const struct {
+    const char *query;
+    double score; /* of the first row */
+} scores[] = {
+    {"x", BM25_OF_A},
+    {"@d:x", BM25_OF_B},
+    {"x SCORER BM25STD.NORM", 1},
+    {"x SCORER BM25STD.NORM LIMIT 1 1", BM25_OF_B / BM25_OF_A},
+    {"x SCORER BM25STD.TANH", 0.0985595367},
+    {"x SCORER BM25STD.TANH BM25STD_TANH_FACTOR 1", 0.3761110617},
+    {"x SCORER BM25", 0.5 * 6 / (6 + 1.2 * (0.5 + 0.5 * 7))},
+    {"x SCORER TFIDF", 0.5 * 6 / 6},
+    {"z SCORER TFIDF", 0.5 * 2 / 6},
+    {"z SCORER TFIDF.DOCNORM", 0.5 * 2 / 12},
+    {"u|w SCORER TFIDF", 0.5 * (2 + 2) / 2}, /* two words apart */
+    {"u|z|v|w SCORER TFIDF", 0.5 * (2 + 2 + 2) / 1.4142135623730951},
+    {"x|y SCORER DISMAX", 6},
+    {"x,y SCORER DISMAX", 11},
+    {"* SCORER DOCSCORE", 0.5},
+    {"x SCORER DOCSCORE", 0.5},
+};
+
+START_TEST(scorer_follows_its_formula)
+{
+    struct probe probe;
+    char script[512];
+    probe_init(&probe);
+    (void)snprintf(script, sizeof script, WEIGHTED "%s WITHSCORES NOCONTENT", scores[_i].query);
+    const char *reply = probe_script(&probe, script);
+    ck_assert_msg(strchr(reply, ',') != NULL, "%s", reply);
+    ck_assert_double_eq_tol(strtod(strchr(reply, ',') + 1, NULL), scores[_i].score, 1e-7);
     probe_fini(&probe);
 }
 END_TEST
@@ -328,6 +368,7 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, copied_alias_needs_its_level_and_keeps_the_postings);
     tcase_add_test(tcase, score_is_bm25);
+    tcase_add_loop_test(tcase, scorer_follows_its_formula, 0, sizeof scores / sizeof *scores);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }

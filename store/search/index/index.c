@@ -116,6 +116,9 @@ static void grow_arrays(struct search_index *index)
         } else if (index->definition.fields[i].type == SEARCH_TEXT) {
             c->texts.of = resize(c->texts.of, c->capacity * sizeof *c->texts.of);
             c->texts.lengths = resize(c->texts.lengths, c->capacity);
+            c->texts.top_frequencies = resize(c->texts.top_frequencies, c->capacity * sizeof(uint32_t));
+            c->texts.fields = index->definition.fields;
+            c->texts.seed = index->draft.seed;
         }
     }
     if (c->nodes.memory == NULL) {
@@ -140,6 +143,7 @@ static uint32_t take_id(struct search_index *index)
     if (c->texts.of != NULL) {
         c->texts.of[c->n_ids] = (struct text){0};
         c->texts.lengths[c->n_ids] = 0;
+        c->texts.top_frequencies[c->n_ids] = 0;
     }
     c->records[c->n_ids] = NULL;
     return c->n_ids++;
@@ -208,7 +212,7 @@ uint64_t search_index_array_bytes(const struct search_index *index)
 {
     const struct search_index_data *c = &index->content;
     uint64_t each = sizeof *c->records + sizeof *c->slots + sizeof *c->free_ids +
-                    (c->texts.of != NULL ? sizeof *c->texts.of + 1 : 0);
+                    (c->texts.of != NULL ? sizeof *c->texts.of + 1 + sizeof(uint32_t) : 0);
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
         each += c->vectors[i] != NULL ? sizeof(struct iovec) : 0;
     }

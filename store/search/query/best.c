@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "store/search/query/score.h"
+
 #define NAME_NS 20u
 #define HEAP_STEP_NS 20u
 
@@ -56,6 +58,7 @@ void best_insert(struct best *best, struct selected row)
     const bool is_full = best->n == best->capacity;
 
     row.name = search_record_name(q->index->content.records[row.id]);
+    row.score = q->scorer->gain > 0 ? row.score : q->index->definition.score;
     if (!query_spend(q, NAME_NS) || (is_full && !is_after(best, best->rows, &row))) {
         return;
     }

@@ -26,11 +26,16 @@ struct best {
 /* The slow path of best_offer. */
 void best_insert(struct best *best, struct selected row);
 
+/* False: a row with this key is not among the best so far. */
+static inline bool best_admits(const struct best *best, const struct order_key *key)
+{
+    return best->n < best->capacity || (best->n > 0 && order_compare(key, &best->rows->key, best->is_descending) <= 0);
+}
+
 /* Keeps the row if it is among the best so far. `row->name` need not be set. */
 static inline void best_offer(struct best *best, const struct selected *row)
 {
-    if (best->n < best->capacity ||
-        (best->n > 0 && order_compare(&row->key, &best->rows->key, best->is_descending) <= 0)) {
+    if (best_admits(best, &row->key)) {
         best_insert(best, *row);
     }
 }

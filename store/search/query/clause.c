@@ -113,24 +113,54 @@ static const struct search_field *next_text_field(const struct query *q, uint64_
     return NULL;
 }
 
-struct clause *clause_word(struct query *q, uint64_t fields, const struct clause_string *word)
+static struct clause *as_query_term(struct clause *clause)
 {
-    const struct analyzer *analyzer = &q->index->analyzer;
-    const bool stems = word->kind == CLAUSE_TERM && !q->is_verbatim && word->text.iov_len > 0;
-    const struct iovec stem = stems ? arena_copy(&q->arena, analyzer_stem(analyzer, word->text)) : word->text;
+    if (clause != NULL) {
+        clause->is_query_term = clause->has_score;
+    }
+    return clause;
+}
+
+/* The query term for a word or a stem in these fields. NULL: there is no such field. */
+static struct clause *in_fields(struct query *q, uint64_t fields, enum term_kind kind, const struct clause_string *word)
+{
     struct clause *any = NULL;
 
-    if (word->kind == CLAUSE_TERM && analyzer_is_stop_word(analyzer, word->text)) {
+    for (const struct search_field *field; (field = next_text_field(q, &fields)) != NULL;) {
+        struct clause *leaf = kind == TERM_VALUE ? clause_tag(q, field, word) : string_clause(q, field, kind, word);
+        leaf->query_word = q->n_query_words;
+        any = clause_join(q, CLAUSE_OR, any, leaf);
+    }
+    return as_query_term(any);
+}
+
+/* The words that have the same stem as this one, and the stem itself. */
+static struct clause *other_forms(struct query *q, uint64_t fields, struct iovec word)
+{
+    const struct analyzer *analyzer = &q->index->analyzer;
+    const struct clause_string stem = {.kind = CLAUSE_TERM,
+                                       .text = arena_copy(&q->arena, analyzer_stem(analyzer, word))};
+
+    fields &= ~analyzer->unstemmed_fields;
+    struct clause *forms = in_fields(q, fields, TERM_STEM, &stem);
+    if (!arg_equal(stem.text, word)) {
+        forms = clause_join(q, CLAUSE_OR, forms, in_fields(q, fields, TERM_VALUE, &stem));
+    }
+    if (forms != NULL) {
+        forms->weight = OTHER_FORMS_WEIGHT;
+    }
+    return forms;
+}
+
+struct clause *clause_word(struct query *q, uint64_t fields, const struct clause_string *word)
+{
+    if (word->kind == CLAUSE_TERM && analyzer_is_stop_word(&q->index->analyzer, word->text)) {
         return NULL;
     }
-    for (const struct search_field *field; (field = next_text_field(q, &fields)) != NULL;) {
-        any = clause_join(q, CLAUSE_OR, any, clause_tag(q, field, word));
-        if (stems && (field->flags & SEARCH_NOSTEM) == 0) {
-            struct clause *bare = arg_equal(stem, word->text) ? NULL : term_clause(q, field, TERM_VALUE, stem);
-            struct clause *forms = clause_join(q, CLAUSE_OR, term_clause(q, field, TERM_STEM, stem), bare);
-            forms->weight = OTHER_FORMS_WEIGHT;
-            any = clause_join(q, CLAUSE_OR, any, forms);
-        }
+    q->n_query_words++;
+    struct clause *any = in_fields(q, fields, TERM_VALUE, word);
+    if (word->kind == CLAUSE_TERM && !q->is_verbatim && word->text.iov_len > 0) {
+        any = clause_join(q, CLAUSE_OR, any, other_forms(q, fields, word->text));
     }
     return any != NULL ? any : clause_not(q, clause_all(q));
 }
@@ -166,7 +196,7 @@ static struct clause *whole_words(struct query *q, const struct search_field *fi
 
     while (search_ok(&q->error) && analyzer_next(&q->index->analyzer, &rest, &q->word) &&
            (rest.iov_len > 0 || !phrase->has_star_after)) {
-        all = clause_join(q, CLAUSE_AND, all, term_clause(q, field, TERM_VALUE, buffer_bytes(&q->word)));
+        all = clause_join(q, CLAUSE_AND, all, as_query_term(term_clause(q, field, TERM_VALUE, buffer_bytes(&q->word))));
     }
     return all;
 }

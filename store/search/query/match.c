@@ -116,6 +116,27 @@ static uint32_t match_tokens(struct query *q, const struct clause *clause, uint3
     return count;
 }
 
+void match_mark(struct query *q, struct clause *clause, uint32_t id, uint32_t *marks)
+{
+    const struct texts *texts = &q->index->content.texts;
+    const struct text *text = &texts->of[id];
+    const bool is_stem = term_kind_of(clause->low) == TERM_STEM;
+
+    for (const uint8_t *at = text->tokens; text->len > 0 && at < text->tokens + text->len && query_spend(q, 10);) {
+        const uint32_t token = word_take_varint(&at);
+        if (token != 0 && (token & 1) == 0) {
+            const struct word *word = dictionary_word(&texts->dictionary, token / 2);
+            const struct iovec term =
+                word_term(is_stem && word->stem != 0 ? dictionary_word(&texts->dictionary, word->stem) : word);
+            if (term_compare(term, clause->low) >= 0 && term_compare(term, clause->high) < 0 &&
+                match_term(q, clause, term)) {
+                *marks = clause->query_word;
+            }
+            marks++;
+        }
+    }
+}
+
 uint32_t match_leaf(struct query *q, struct clause *clause, uint32_t id, uint32_t ahead_id)
 {
     float distance;

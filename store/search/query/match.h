@@ -17,5 +17,8 @@ bool match_distance(struct query *query, const struct clause *clause, uint32_t i
 uint32_t match_leaf(struct query *query, struct clause *clause, uint32_t id, uint32_t ahead_id);
 /* Prefetches the memory that match_leaf will read. */
 void match_prefetch(const struct query *query, const struct clause *clause, uint32_t id);
+/* `marks` has an item for each word of the document, without stop words. Those that a leaf matches get its
+ * `query_word`. */
+void match_mark(struct query *query, struct clause *clause, uint32_t id, uint32_t *marks);
 
 #endif

@@ -1,27 +1,14 @@
 #include "store/search/query/plan.h"
 
-#include <math.h>
-
 #include "store/search/hidden.h"
 #include "store/search/query/collect.h"
 #include "store/search/query/match.h"
+#include "store/search/query/score.h"
 
 #define SCAN (UINT64_C(1) << 62)
 #define ESTIMATE_NS 125u
 /* So many postings cost as much as checking one record, or one token. */
 #define POSTINGS_PER_CHECK 6u
-
-/* The natural logarithm, with equal bits on all replicas, which the C library's does not promise. */
-static double logarithm(double x)
-{
-    int exponent;
-    const double mantissa = 2 * frexp(x, &exponent), z = (mantissa - 1) / (mantissa + 1);
-    double sum = 0;
-    for (int n = 35; n > 0; n -= 2) {
-        sum = sum * z * z + 1.0 / n;
-    }
-    return 2 * z * sum + (exponent - 1) * M_LN2;
-}
 
 static struct clause *leftmost(struct clause *clause)
 {
@@ -36,10 +23,43 @@ static uint64_t smaller(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-static double idf_of(const struct query *q, uint64_t n_postings)
+/* The number of documents that have a word or stem in any field, also in those that the query leaves out. */
+static uint64_t count_in_all_fields(struct query *q, struct iovec term)
 {
-    const double n = (double)smaller(n_postings, q->plan.n_documents);
-    return logarithm(1 + ((double)q->plan.n_documents - n + 0.5) / (n + 0.5));
+    const struct search_definition *d = &q->index->definition;
+    uint64_t n = 0;
+
+    q->word.len = 0;
+    buffer_add(&q->word, term);
+    for (unsigned i = 0; i < d->n_fields; i++) {
+        if (d->fields[i].type == SEARCH_TEXT && query_spend(q, ESTIMATE_NS)) {
+            q->word.data[0] = term_head(i, term_kind_of(term));
+            const struct word *word = match_resolve(q, &(struct word_ref){0}, buffer_bytes(&q->word));
+            n += word != NULL ? word->n_first : 0;
+        }
+    }
+    return n;
+}
+
+/* A pattern counts as one word, whose number of documents is that of its postings. */
+static void set_rarities(struct query *q, bool of_patterns)
+{
+    for (unsigned i = 0; i < q->plan.n; i++) {
+        struct clause *clause = q->plan.clauses[i];
+        if (!clause->is_scored || !clause->is_frequency) {
+            continue;
+        }
+        if (clause->left != NULL) {
+            clause->n_documents = clause->left->n_documents + clause->right->n_documents;
+        }
+        if (!clause->is_query_term || (leftmost(clause)->kind != CLAUSE_TERM) != of_patterns) {
+            continue;
+        }
+        const uint64_t n = of_patterns ? clause->n_documents : count_in_all_fields(q, leftmost(clause)->low);
+        clause->idf = q->scorer->idf != NULL
+                          ? q->scorer->idf((double)q->plan.n_documents, (double)smaller(n, q->plan.n_documents))
+                          : 1;
+    }
 }
 
 static uint64_t count_range(const struct tree *tree, const struct clause *clause)
@@ -62,7 +82,7 @@ static void estimate_leaf(const struct query *q, struct clause *clause)
     } else {
         clause->estimate = c->texts.word_postings[clause->field->number];
     }
-    clause->idf = clause->has_score ? idf_of(q, clause->estimate) : 0;
+    clause->n_documents = clause->estimate;
     clause->next = clause->estimate == 0 ? ID_NONE : 0;
 }
 
@@ -87,7 +107,8 @@ static void estimate_operator(struct clause *clause)
 /* Passes the estimates up, and what follows from them down. */
 static void propagate_estimates(struct query *q)
 {
-    const bool needs_scores = q->limit > 0 && (q->has_scores || (q->sort == NULL && q->knn == NULL));
+    const bool needs_scores =
+        q->limit > 0 && q->scorer->gain > 0 && (q->has_scores || (q->sort == NULL && q->knn == NULL));
 
     for (unsigned i = 0; i < q->plan.n; i++) {
         estimate_operator(q->plan.clauses[i]);
@@ -99,6 +120,7 @@ static void propagate_estimates(struct query *q)
             clause->reach = smaller(clause->reach, parent->left->estimate);
         }
         clause->is_scored = clause->has_score && (parent != NULL ? parent->is_scored : needs_scores);
+        clause->is_frequency = clause->is_query_term || (parent != NULL && parent->is_frequency);
         clause->sink = parent != NULL && parent->is_of_pairs ? parent->sink : clause;
         if (clause->is_of_pairs) {
             clause->is_collected = clause->sink == clause && clause->estimate <= POSTINGS_PER_CHECK * clause->reach;
@@ -113,6 +135,8 @@ void plan_estimate(struct query *q)
     q->plan.clauses = (struct clause **)arena_alloc(&q->arena, q->n_clauses * sizeof(struct clause *));
     q->plan.n_documents = c->n_documents;
     q->plan.n_words = c->texts.n_words > 0 ? c->texts.n_words : 1;
+    q->plan.average_length =
+        c->texts.length > 0 && c->n_documents > 0 ? (double)c->texts.length / (double)c->n_documents : 1;
     for (struct clause *clause = leftmost(q->root); clause != NULL && query_spend(q, ESTIMATE_NS);) {
         struct clause *parent = clause->parent;
         q->plan.clauses[q->plan.n++] = clause;
@@ -121,6 +145,7 @@ void plan_estimate(struct query *q)
     }
     if (search_ok(&q->error)) {
         propagate_estimates(q);
+        set_rarities(q, false);
     }
 }
 
@@ -139,7 +164,7 @@ static bool collect_from_dictionary(struct query *q, struct clause *clause)
         clause->estimate = 0;
     }
     const bool is_done = collect_words(q, clause, POSTINGS_PER_CHECK * n_tokens);
-    clause->idf = is_counted ? idf_of(q, clause->estimate) : clause->idf;
+    clause->n_documents = is_counted ? clause->estimate : clause->n_documents;
     return is_done;
 }
 
@@ -158,6 +183,7 @@ bool plan_collect(struct query *q)
         }
         if (plan->at == plan->n - 1) {
             propagate_estimates(q);
+            set_rarities(q, true);
         }
     }
     return true;

@@ -6,6 +6,7 @@
 #include "store/search/query/clause.h"
 #include "store/search/query/operand.h"
 #include "store/search/query/parse.h"
+#include "store/search/query/score.h"
 #include "store/search/query/select.h"
 
 #define LIST_MAX 4096u
@@ -126,7 +127,9 @@ static void parse_option(struct query *q, struct search_options *o)
     } else if (search_option_is(o, "GEOFILTER")) {
         q->filter = clause_join(q, CLAUSE_AND, q->filter, operand_filter(q, o, SEARCH_GEO));
     } else if (search_option_is(o, "SCORER")) {
-        q->ignores_length = search_option_choice(o, (const char *const[]){"BM25STD", "BM25", NULL}) == 1;
+        q->scorer = score_parse(o);
+    } else if (search_option_is(o, "BM25STD_TANH_FACTOR")) {
+        q->tanh_factor = search_option_number(o, 1, 10000);
     } else if (search_option_is(o, "LANGUAGE")) {
         (void)search_option_choice(o, (const char *const[]){q->index->definition.language, NULL});
     } else if (search_option_is(o, "TIMEOUT")) { /* the budget protects other clients, so no query may change it */
@@ -187,6 +190,8 @@ bool query_read(struct query *q, const struct iovec *argv, unsigned argc)
     q->budget_ns = query_budget_ns(q->store);
     q->dialect = 1;
     q->limit = 10;
+    q->scorer = score_default;
+    q->tanh_factor = SCORE_TANH_FACTOR;
     q->has_content = true;
     q->text_fields = UINT64_MAX;
     for (struct search_options o = {argv + 3, argv + argc, &q->error};
@@ -200,6 +205,11 @@ bool query_read(struct query *q, const struct iovec *argv, unsigned argc)
     }
     query_parse(q, argv[2]);
     resolve_columns(q);
+    if (q->scorer->is_share_of_first && q->has_scores &&
+        (q->sort != NULL || q->knn != NULL || q->aggregation != NULL)) {
+        search_fail(&q->error, "ERR `%s` is not supported with SORTBY, KNN or FT.AGGREGATE: use BM25STD.TANH",
+                    q->scorer->name);
+    }
     return search_ok(&q->error);
 }
 

@@ -70,6 +70,9 @@ struct clause {
     const float *vector;
     distance_kernel *kernel;
     bool has_score;
+    bool is_query_term;  /* see score.h */
+    bool is_frequency;   /* it is a query term or part of one, so it yields a frequency in place of a score */
+    uint32_t query_word; /* of a leaf: which word of the query it stands for, from 1. 0: none, or one in a phrase */
     double weight;
     /* The plan */
     uint64_t estimate;   /* the postings to read for all matches; above any real count if it needs a scan */
@@ -79,6 +82,7 @@ struct clause {
     struct clause *sink; /* the highest such union that it is part of, or itself */
     bool is_collected;   /* its matches are in `ids` */
     struct id_set ids;
+    uint64_t n_documents; /* that have the query term, or this part of it */
     double idf;
     /* Of the current window */
     const uint64_t *wanted;
@@ -94,7 +98,8 @@ static inline bool clause_is_word(const struct clause *clause)
 struct query_plan {
     struct clause **clauses; /* of the tree, operands before their operators */
     unsigned n;
-    uint64_t n_documents, n_words; /* for scores */
+    uint64_t n_documents, n_words;
+    double average_length; /* of documents, for scores */
     /* How far plan_collect has come */
     unsigned at;
     struct buffer term;
@@ -126,12 +131,13 @@ struct query {
     struct query_column *columns; /* NULL: the whole document */
     unsigned n_columns;
     struct clause *filter; /* of FILTER and GEOFILTER; it becomes part of the tree */
-    bool ignores_length;   /* scores ignore the length of documents */
-    bool lists_matches;    /* select_take_matches will be called */
+    const struct scorer *scorer;
+    unsigned tanh_factor;
+    bool lists_matches; /* select_take_matches will be called */
     /* The query string */
     struct clause *root;
     struct clause *knn; /* NULL: none. Not in the tree */
-    unsigned k, n_clauses;
+    unsigned k, n_clauses, n_query_words;
     unsigned ef_runtime;                          /* 0: that of the field */
     bool is_exact;                                /* KNN uses no graph */
     struct query_column yields[QUERY_YIELDS_MAX]; /* distances that have names */

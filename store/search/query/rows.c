@@ -4,6 +4,7 @@
 
 #include "store/search/part.h"
 #include "store/search/query/match.h"
+#include "store/search/query/score.h"
 #include "store/search/query/select.h"
 #include "store/value/hash.h"
 
@@ -152,7 +153,8 @@ bool part_of_query(struct query *q, bool is_alone, struct reply_record *record)
     const uint64_t head[PART_HEAD_ITEMS] = {
         [PART_VERSION] = q->index->definition.about.version,
         [PART_FLAGS] = (q->has_content ? PART_DOCUMENTS : 0u) | (q->has_scores ? PART_SCORES : 0u) |
-                       (q->is_descending ? PART_DESCENDING : 0u) | (q->knn != NULL ? PART_KNN : 0u),
+                       (q->is_descending ? PART_DESCENDING : 0u) | (q->knn != NULL ? PART_KNN : 0u) |
+                       (q->scorer->is_share_of_first ? PART_NORMALIZED : 0u),
         [PART_OFFSET] = q->offset,
         [PART_LIMIT] = q->limit,
         [PART_K] = q->k,

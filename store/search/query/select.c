@@ -17,6 +17,7 @@
 #include "store/search/query/match.h"
 #include "store/search/query/nearest.h"
 #include "store/search/query/plan.h"
+#include "store/search/query/score.h"
 #include "store/search/query/walk.h"
 #include "store/search/query/window.h"
 
@@ -88,10 +89,11 @@ static void rank(struct selector *s, struct window w, uint64_t *bits, const doub
     (void)query_spend(q, (uint64_t)n * OFFER_NS);
     for (uint32_t i = 0; i < n && search_ok(&q->error); i++) {
         const uint32_t at = offsets[i], ahead_id = w.base + offsets[i + ahead < n ? i + ahead : i];
-        const double score = scores == NULL ? 0 : scores[at] < (double)FLT_MAX ? scores[at] : (double)FLT_MAX;
+        double score = scores == NULL ? 0 : scores[at] < (double)FLT_MAX ? scores[at] : (double)FLT_MAX;
         if (is_by_score && s->best.n == s->best.capacity && score < s->best.rows->score) {
             continue;
         }
+        score = is_by_score ? score_finish(q, w.base + at, score) : score;
         struct selected row = {.id = w.base + at, .score = score, .key.rank = term_rank(-score)};
         float distance;
         if (q->knn != NULL && !match_distance(q, q->knn, row.id, ahead_id, &distance)) {
@@ -103,6 +105,9 @@ static void rank(struct selector *s, struct window w, uint64_t *bits, const doub
         } else if (q->sort != NULL || scores == NULL) {
             __builtin_prefetch(q->index->content.records[ahead_id] + 1);
             row.key = q->sort != NULL ? select_sort_key(q, row.id) : row.key;
+        }
+        if (!is_by_score && scores != NULL && best_admits(&s->best, &row.key)) {
+            row.score = score_finish(q, row.id, score);
         }
         best_offer(&s->best, &row);
     }

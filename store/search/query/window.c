@@ -4,9 +4,8 @@
 #include <stdlib.h>
 
 #include "store/search/query/match.h"
+#include "store/search/query/score.h"
 
-#define BM25_K1 1.2
-#define BM25_B 0.75
 #define BLOCK_NS 60u
 #define POSTING_BYTE_NS 4u
 #define SCORE_NS 8u
@@ -24,7 +23,7 @@ static bool has_bit(const uint64_t *bits, uint32_t at)
     return (bits[at / 64] >> at % 64 & 1) != 0;
 }
 
-/* --- Leaves. They leave the frequency of a word in the place of its score ----------------------------------------- */
+/* --- Leaves. They leave the weighted frequency of a word as its score --------------------------------------------- */
 
 static void read_word(const struct pass *p, struct clause *clause, struct window_result *to)
 {
@@ -44,7 +43,7 @@ static void read_word(const struct pass *p, struct clause *clause, struct window
             if (r.posting.id >= w.base) {
                 const uint32_t offset = r.posting.id - w.base;
                 to->bits[offset / 64] |= wanted[offset / 64] & UINT64_C(1) << offset % 64;
-                to->scores[offset] = r.posting.count;
+                to->scores[offset] = r.posting.count * clause->field->weight;
             }
         }
         clause->next = r.posting.id;
@@ -63,7 +62,8 @@ static void read_collected(const struct pass *p, struct clause *clause, struct w
     if (page != NULL && clause->is_scored) {
         WINDOW_EACH (at, w, to->bits) {
             const uint8_t count = page->counts[(w.base + at) % ID_PAGE_IDS];
-            to->scores[at] = count < UINT8_MAX ? count : match_leaf(p->query, clause, w.base + at, w.base + at);
+            to->scores[at] = clause->field->weight *
+                             (count < UINT8_MAX ? count : match_leaf(p->query, clause, w.base + at, w.base + at));
         }
     }
     clause->next = id_set_next(&clause->ids, p->end);
@@ -82,28 +82,8 @@ static void read_records(const struct pass *p, struct clause *clause, struct win
         const uint32_t at = offsets[i],
                        count = match_leaf(p->query, clause, w.base + at, w.base + offsets[i + 2 < n ? i + 2 : i]);
         to->bits[at / 64] |= (uint64_t)(count > 0) << at % 64;
-        to->scores[at] = count;
+        to->scores[at] = count * clause->field->weight;
     }
-}
-
-static void score_leaf(const struct pass *p, const struct clause *clause, struct window_result *to)
-{
-    struct query *q = p->query;
-    const struct texts *texts = &q->index->content.texts;
-    const double n_documents = (double)q->plan.n_documents, n_words = (double)q->plan.n_words;
-    const double factor = q->index->definition.score * clause->idf, weight = clause->field->weight;
-    uint16_t offsets[ID_PAGE_IDS];
-    const uint32_t n = window_list(p->window, to->bits, offsets);
-
-    for (uint32_t i = 0; i < n; i++) {
-        const uint32_t at = offsets[i];
-        const double frequency = to->scores[at] * weight,
-                     length = q->ignores_length
-                                  ? 1
-                                  : (double)texts_length(texts, p->window.base + at) * n_documents / n_words;
-        to->scores[at] = factor * frequency * (BM25_K1 + 1) / (frequency + BM25_K1 * (1 - BM25_B + BM25_B * length));
-    }
-    (void)query_spend(q, (uint64_t)n * SCORE_NS);
 }
 
 static void read_leaf(const struct pass *p, struct clause *clause, struct window_result *to)
@@ -121,16 +101,30 @@ static void read_leaf(const struct pass *p, struct clause *clause, struct window
     } else {
         read_records(p, clause, to);
     }
-    if (clause->is_scored) {
-        score_leaf(p, clause, to);
-    }
 }
 
 /* --- Operators ---------------------------------------------------------------------------------------------------- */
 
+/* Turns the frequencies of a query term into scores. */
+static void score_frequencies(const struct pass *p, const struct clause *term, struct window_result *to)
+{
+    const struct score_formula formula = score_formula_of(p->query, term);
+    const struct texts *texts = &p->query->index->content.texts;
+    uint16_t offsets[ID_PAGE_IDS];
+    const uint32_t n = window_list(p->window, to->bits, offsets);
+
+    for (uint32_t i = 0; i < n; i++) {
+        to->scores[offsets[i]] = score_term(&formula, texts, p->window.base + offsets[i], to->scores[offsets[i]]);
+    }
+    (void)query_spend(p->query, (uint64_t)n * SCORE_NS);
+}
+
 /* Turns the result of a clause into an operand of its parent. */
 static void weigh(const struct pass *p, const struct clause *clause, struct window_result *result)
 {
+    if (clause->is_scored && clause->is_query_term) {
+        score_frequencies(p, clause, result);
+    }
     if (clause->is_scored ? clause->weight != 1 : clause->parent != NULL && clause->parent->is_scored) {
         WINDOW_EACH (at, p->window, result->bits) {
             const double score = clause->is_scored ? result->scores[at] * clause->weight : 0;
@@ -160,8 +154,10 @@ static void combine(const struct pass *p, struct clause *clause, struct window_r
         return;
     }
     if (right != NULL && clause->is_scored) {
+        const bool adds = clause->kind == CLAUSE_AND || clause->is_frequency || !p->query->scorer->takes_maximum;
         WINDOW_EACH (at, p->window, right->bits) {
-            left->scores[at] = right->scores[at] + (has_bit(left->bits, at) ? left->scores[at] : 0);
+            const double a = has_bit(left->bits, at) ? left->scores[at] : 0, b = right->scores[at];
+            left->scores[at] = adds ? a + b : a > b ? a : b;
             ns += 2;
         }
     }

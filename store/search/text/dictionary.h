@@ -10,6 +10,7 @@
 struct word {
     struct word_list list; /* includes deleted documents until they are swept. Empty for a stop word */
     uint32_t n_documents;  /* live documents that contain the word */
+    uint32_t n_first;      /* those of them that have it in no earlier field */
     uint32_t references;   /* by documents, and by words with this stem */
     uint32_t stem;         /* the number of its stem; 0: the word is its own stem */
     uint32_t tally;        /* scratch of texts.c */

@@ -12,20 +12,25 @@ struct text {
      * of its distinct words and stems. */
     uint8_t *tokens;
     uint32_t len;
-    uint32_t n_words; /* without stop words */
+    uint32_t length; /* its words without stop words, each counted with the whole weight of its field */
 };
 
 /* All zero: empty. */
 struct texts {
+    /* The owner sets these before the first change. It allocates the arrays, and zeroes new items. */
+    const struct search_field *fields;
+    uint64_t seed;             /* secret */
+    struct text *of;           /* by id */
+    uint8_t *lengths;          /* by id: `length` capped at 255, to fit the CPU cache */
+    uint32_t *top_frequencies; /* by id: the part of `length` that the most frequent word has */
     /* public, read only. The sums leave deleted documents out */
     struct dictionary dictionary;
-    struct text *of;                           /* by id. The owner allocates it, and zeroes new ones */
-    uint8_t *lengths;                          /* by id: `n_words` capped at 255, to fit the CPU cache */
-    uint64_t n_words, n_postings, n_unswept;   /* the last two count postings */
+    uint64_t n_words, length;
+    uint64_t n_postings, n_unswept;
     uint64_t word_postings[SEARCH_FIELDS_MAX]; /* by field, without those of stems */
     uint64_t charged_bytes;                    /* for the dictionary */
     /* private */
-    struct buffer deleted, tallies, tokens;
+    struct buffer deleted, tallies, tokens, table;
     uint32_t swept_len; /* of the tokens of the first deleted document */
 };
 
@@ -37,7 +42,7 @@ uint64_t texts_delete(struct texts *texts, struct nodes *nodes, uint32_t id);
 
 static inline uint32_t texts_length(const struct texts *texts, uint32_t id)
 {
-    return texts->lengths[id] < UINT8_MAX ? texts->lengths[id] : texts->of[id].n_words;
+    return texts->lengths[id] < UINT8_MAX ? texts->lengths[id] : texts->of[id].length;
 }
 
 static inline bool texts_need_sweep(const struct texts *texts)
