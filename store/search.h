@@ -10,6 +10,9 @@
 /* The setting that limits the work of a query, in estimated microseconds of CPU time. */
 #define STORE_SEARCH_BUDGET "search-budget"
 #define STORE_SEARCH_BUDGET_US 20000u
+/* The setting with the dialect of queries that name none. */
+#define STORE_SEARCH_DIALECT "search-default-dialect"
+#define STORE_SEARCH_DIALECT_MAX 3u
 
 /* --- Definitions -------------------------------------------------------------------------------------------------- */
 
@@ -50,6 +53,8 @@ uint64_t store_search_unbuilt_bytes(const struct store *store);
 /* Sets the limit for backfills, or none with 0. A backfill that takes store_charged_memory above `bytes` is discarded,
  * and restarts when enough memory is free. */
 void store_search_set_limit(struct store *store, uint64_t bytes);
+/* True if the postings of an index were discarded for lack of memory, so that its queries fail. Any time. */
+bool store_search_has_discarded(const struct store *store);
 /* Returns true if an aggregation that has `held` bytes may allocate `more`; otherwise it fails. NULL: no limit. */
 typedef bool store_search_reserve(void *ctx, uint64_t held, uint64_t more);
 void store_search_set_reserve(struct store *store, store_search_reserve *reserve, void *ctx);

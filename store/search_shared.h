@@ -19,6 +19,10 @@
  * bytes, it replies with 0 instead: the caller has checked permissions against other definitions. */
 #define STORE_ALTER_COMMAND "lockstep.alterindex"
 #define STORE_LEVEL_ALIASES 10u
+/* Takes the arguments of FT.ALTER, and changes nothing. Replies with -OOM if the index would no longer fit. */
+#define STORE_ALTER_FITS_COMMAND "lockstep.alterfits"
+/* The level that brought that command, and vectors of 16 and 64 bits. */
+#define STORE_LEVEL_VECTOR_TYPES 11u
 /* These take the arguments of FT.SEARCH and FT.INFO. They reply with an array of the SLOTS whose keys were read, a
  * digest of all definitions, the index's DEFINITION (empty: there is none), and a part for store_search_merge. */
 #define STORE_QUERY_COMMAND "lockstep.query"
@@ -42,6 +46,8 @@ void store_search_merge_tags(const struct reply_reader *parts, unsigned n, struc
  * valid. They end the process if memory is exhausted. */
 struct store_index *store_index_decode(struct iovec definition);
 struct store_index *store_index_parse(const struct iovec *argv, unsigned argc);
+/* Likewise, for what a call of FT.ALTER would make of `index`. */
+struct store_index *store_index_alter(const struct store_index *index, const struct iovec *argv, unsigned argc);
 void store_index_free(struct store_index *index); /* NULL is fine */
 
 /* True if nodes of this feature level can read the definition. */

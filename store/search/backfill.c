@@ -60,6 +60,16 @@ static void discard_if_full(struct store *store, struct search_index *index)
                 SEARCH_QUOTED(search_index_name(index)));
 }
 
+bool store_search_has_discarded(const struct store *store)
+{
+    bool has = false;
+
+    for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
+        has = has || store->search->indexes[i]->state == SEARCH_DISCARDED;
+    }
+    return has;
+}
+
 static const struct search_record *first_outdated(const struct store *store, const struct search_index *index)
 {
     const struct search_record *expired = search_index_first_due(index, store->time_ms);

@@ -149,10 +149,10 @@ static void define(struct store *store, struct search_index *old, struct iovec s
         search_definition_set_aliases(&old->definition, stored);
         search_index_free(index, store->memory);
     } else {
+        index->is_new = old == NULL || old->is_new || old->state == SEARCH_DISCARDED;
         if (old != NULL) {
             forget(store, old);
         }
-        index->is_new = true;
         insert(store, index);
     }
     script_texts_put(&store->scripts, &text);

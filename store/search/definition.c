@@ -31,7 +31,18 @@ void search_location_compile(struct search_location *location, unsigned level, s
     search_fail(error, "ERR invalid JSONPath `%.*s`", SEARCH_QUOTED(location->identifier));
 }
 
-static void parse_vector(struct search_field *field, struct search_options *o)
+static enum component_type parse_component(struct search_options *o, unsigned level)
+{
+    const enum component_type type = (enum component_type)search_option_choice(o, component_type_names);
+
+    if (type != COMPONENT_FLOAT32 && level < STORE_LEVEL_VECTOR_TYPES) {
+        search_fail(o->error, "ERR %s needs feature level 11: upgrade all nodes, then run lockstep upgrade",
+                    component_type_names[type]);
+    }
+    return type;
+}
+
+static void parse_vector(struct search_field *field, struct search_options *o, unsigned level)
 {
     bool has_type = false, has_metric = false;
     field->is_hnsw = search_option_choice(o, (const char *const[]){"FLAT", "HNSW", NULL}) == 1;
@@ -39,7 +50,7 @@ static void parse_vector(struct search_field *field, struct search_options *o)
     field->ef_construction = 200;
     for (struct search_options list = search_option_list(o, 64); search_options_left(&list);) {
         if (search_option_is(&list, "TYPE")) {
-            (void)search_option_choice(&list, (const char *const[]){"FLOAT32", NULL});
+            field->component = parse_component(&list, level);
             has_type = true;
         } else if (search_option_is(&list, "DIM")) {
             field->dimensions = search_option_number(&list, 1, SEARCH_DIMENSIONS_MAX);
@@ -113,7 +124,7 @@ static void parse_field(struct search_definition *d, struct search_options *o, u
     field->separator = arg_of(d->type == KEYSPACE_HASH ? "," : "");
     field->weight = 1;
     if (field->type == SEARCH_VECTOR) {
-        parse_vector(field, o);
+        parse_vector(field, o, level);
     }
     while (parse_field_option(field, o)) {
     }

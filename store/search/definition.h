@@ -6,6 +6,7 @@
 #include "store/merge/buffer.h"
 #include "store/search.h"
 #include "store/search/arena.h"
+#include "store/search/components.h"
 #include "store/search/options.h"
 #include "store/value/json/path.h"
 
@@ -45,6 +46,7 @@ struct search_field {
     struct iovec separator; /* of tags: one byte, or none */
     double weight;
     unsigned dimensions;
+    enum component_type component;
     enum search_metric metric;
     bool is_hnsw;
     unsigned m, ef_construction, ef_runtime;

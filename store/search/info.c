@@ -105,7 +105,7 @@ static void put_field(struct store_reply *to, int proto, const struct search_fie
         put_real(to, "WEIGHT", field->weight);
     } else if (field->type == SEARCH_VECTOR) {
         put_string(to, "algorithm", arg_of(field->is_hnsw ? "HNSW" : "FLAT"));
-        put_string(to, "data_type", arg_of("FLOAT32"));
+        put_string(to, "data_type", arg_of(component_type_names[field->component]));
         put_integer(to, "dim", field->dimensions);
         put_string(to, "distance_metric", arg_of(search_metric_names[field->metric]));
     }

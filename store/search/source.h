@@ -20,11 +20,11 @@ struct search_source {
     enum json_kind kind; /* JSON_STRING in a hash */
     struct iovec text;   /* a string, or the JSON text of another scalar */
     struct json_node node;
+    struct json_matches matches; /* what search_source_select has found in a JSON document */
     /* private */
     uint64_t time_ms, work_max;
     size_t next, n;
     bool flattens, in_array;
-    struct json_matches matches;
     struct json_children items;
     struct json_buffer scratch;
 };

@@ -95,7 +95,7 @@ static const struct {
     {"*=>[KNN 1 @v $x]", "2", "-ERR the query vector has 2 bytes"},
     {"red (*=>[KNN 1 @v $v])", "2", "-Syntax error"},
     {"*=>[KNN 1 @v $v] red", "2", "-Syntax error"},
-    {"*", "3", "-ERR expected an integer from 1 to 2 after `DIALECT`"},
+    {"*", "4", "-ERR expected an integer from 1 to 3 after `DIALECT`"},
 };
 
 static void expect_query(const char *query, const char *dialect, const char *wanted)
@@ -206,7 +206,12 @@ static const struct probe_row rows[] = {
     {"FT.CREATE i FILTER x SCHEMA a TAG", "-ERR unknown or unsupported argument `FILTER`"},
     {"FT.CREATE i PREFIX 9 SCHEMA a TAG", "-ERR expected 9 arguments for `PREFIX`"},
     {"FT.CREATE i ON JSON SCHEMA $[ TAG", "-ERR invalid JSONPath `$[`"},
-    {"FT.CREATE i SCHEMA a VECTOR FLAT 2 TYPE INT8", "-ERR `INT8` is not supported after `TYPE`: use FLOAT32"},
+    {"FT.CREATE i SCHEMA a VECTOR FLAT 2 TYPE INT8",
+     "-ERR `INT8` is not supported after `TYPE`: use FLOAT32, FLOAT64, FLOAT16, BFLOAT16"},
+    {PEOPLE "FT.SEARCH j * RETURN 3 n $.t $.none DIALECT 3", "*3 :1 $k %2 $n $[1,5] $$.t $[[\"one two\",\"three\"]]"},
+    {"FT.CREATE j ON JSON SCHEMA $.a TAG; JSON.SET k $ {}; FT.SEARCH j * DIALECT 3", "*3 :1 $k %1 $$ $[{}]"},
+    {PEOPLE "FT.AGGREGATE j * DIALECT 3", "-ERR FT.AGGREGATE does not support dialect 3 for JSON: pass DIALECT 2"},
+    {SHOP "; FT.SEARCH i -red\\_leather RETURN 1 u DIALECT 3", "*3 :1 $p2 %1 $u $runs"},
     {"FT.CREATE i SCHEMA a VECTOR FLAT 2 DIM 4097; FT._LIST", "~0"},
     {"SELECT 1; FT.CREATE i SCHEMA a TAG", "-Cannot create index on db != 0"},
     {PEOPLE SHOP "; lockstep.script flush; lockstep.script forget; FT._LIST", "~2 $i $j"},

@@ -161,7 +161,7 @@ struct config {
     uint32_t tcp_keepalive_s;
     uint32_t io_threads; /* including the one that executes commands; 0 until main has chosen */
     bool io_threads_always;
-    uint64_t search_budget_us; /* the store reads the setting itself */
+    uint64_t search_budget_us, search_dialect; /* the store reads these settings itself */
     /* Redis's limits of small collections, which only OBJECT ENCODING knows here (store/commands/keys/encoding.c). */
     uint64_t hash_entries, hash_value, zset_entries, zset_value, intset_entries, set_entries, set_value;
     /* These options tune how Redis stores values. They are accepted, and have no effect here. */
@@ -266,7 +266,7 @@ struct config_option {
 static inline bool config_needs_level_11(const struct config_option *option)
 {
     return option->type == CONFIG_DATABASES || option->type == CONFIG_DATABASE_LIMITS ||
-           option->type == CONFIG_USER_LIMITS;
+           option->type == CONFIG_USER_LIMITS || option->offset == offsetof(struct config, search_dialect);
 }
 
 /* Option `i` of the table, NULL after the last. */

@@ -289,6 +289,8 @@ static const struct config_option options[] = {
     {"search-budget", CONFIG_NUMBER64, FIELD(search_budget_us), 100, 60000000, "20000", CONFIG_CLUSTER,
      "The work that one FT.SEARCH may do in each group while it holds up writes, in estimated microseconds of CPU "
      "time. Outside a transaction, writes go on, and it may do 100 times as much. A query that needs more fails."},
+    {"search-default-dialect", CONFIG_NUMBER64, FIELD(search_dialect), 1, 3, "1", CONFIG_CLUSTER,
+     "The dialect of FT.SEARCH and FT.AGGREGATE without DIALECT. FT.CONFIG calls it DEFAULT_DIALECT."},
     {"hash-max-listpack-entries", CONFIG_NUMBER64, FIELD(hash_entries), 0, INT64_MAX, "512", CONFIG_CLUSTER,
      "OBJECT ENCODING calls a hash with more fields a hashtable. It is stored as before."},
     {"hash-max-listpack-value", CONFIG_SIZE64, FIELD(hash_value), 0, INT64_MAX, "64", CONFIG_CLUSTER,

@@ -16,6 +16,7 @@
 #include "cmd/lockstepd/util/disk_work.h"
 #include "cmd/lockstepd/util/wall_clock.h"
 #include "consensus/health/classify.h"
+#include "store/search.h"
 
 /* The tolerated difference between the clocks of two nodes. */
 #define CLOCKS_DIFFER_S 3600u
@@ -91,6 +92,7 @@ static uint64_t troubles_of(struct overview *o, const struct sample *s)
     troubles |= gate_refuses_own_credential(s->owner->services->gate) ? TROUBLE_CREDENTIAL : 0u;
     for (unsigned i = 0; i < s->n_groups; i++) {
         troubles |= troubles_of_group(&o->snapshots[i], &s->groups[i]);
+        troubles |= store_search_has_discarded(group_store(node_group(s->owner->node, i))) ? TROUBLE_INDEX : 0u;
     }
     for (const struct merging_peer *peer = s->merge.peers; peer < s->merge.peers + s->merge.n_peers; peer++) {
         troubles |= peer->missing_bytes > 0 ? TROUBLE_MERGE_MEMORY : 0u;

@@ -555,6 +555,7 @@ static void check_node(struct finder *f, unsigned i)
     check_clock(f, node, troubles);
     check_snapshots(f, node, troubles);
     check_audit(f, node, troubles);
+    finder_check_indexes(f, node, troubles);
     check_merging(f, node, troubles);
     finder_check_unfinished(f, node, troubles);
 }

@@ -1,4 +1,4 @@
-/* Warnings of data that nears maxmemory or `database-limits`, and can't be evicted. */
+/* Warnings of data that nears maxmemory or `database-limits`, and can't be evicted, and of indexes that don't fit. */
 #include "cmd/lockstepd/console/finder.h"
 
 static bool has_tiering(const struct cluster_state *facts)
@@ -61,6 +61,21 @@ static void check_database(struct finder *f, const struct state_group *group, un
     step(w, "Delete keys there, or raise its limit. The option lists the limits of all databases, so read it first.",
          NULL, "lockstep cli %s CONFIG GET database-limits", f->addresses);
     step(w, "", NULL, "lockstep cli %s CONFIG SET database-limits LIMITS", f->addresses);
+}
+
+void finder_check_indexes(struct finder *f, const struct state_node *node, uint64_t troubles)
+{
+    if ((troubles & TROUBLE_INDEX) == 0) {
+        return;
+    }
+    struct warning *w = add(f, WARNING_CRITICAL, "search-index", node->id);
+    w->hurts = true;
+    title(w, "A search index does not fit into the memory of node %s.", node->name.text);
+    explain(w, "Its queries get -OOM there. The node builds it again when there is room.");
+    service_step(f, w, "Its log names the index.", node->host,
+                 "journalctl -u lockstepd | grep 'the index' | tail -n 3");
+    step(w, "Delete keys, drop an index, or raise the limit if the nodes have the memory.", NULL,
+         "lockstep cli %s CONFIG SET maxmemory BYTES", f->addresses);
 }
 
 void finder_check_memory(struct finder *f, const struct state_group *group)

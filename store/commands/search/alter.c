@@ -1,7 +1,11 @@
 /* FT.ALTER and FT.ALIAS* in one group. They rewrite the stored definitions. */
+#include <inttypes.h>
+
 #include "store/commands/search/search.h"
+#include "store/keyspace/state.h"
 #include "store/script/texts.h"
 #include "store/search/catalog.h"
+#include "store/search/estimate.h"
 #include "store/search_shared.h"
 
 #define ALIASES_MAX 64u
@@ -54,6 +58,29 @@ static void add_fields(struct store_call *call, struct search_error *error)
         search_catalog_put(call->store, &wanted, error);
     }
     buffer_fini(&argv);
+}
+
+/* Mistakes in the arguments are left to FT.ALTER. */
+static void check_memory(struct store_call *call, struct search_error *error)
+{
+    struct store *store = call->store;
+    const struct search_definition *old = store->search_limit_bytes != 0 ? find(call, call->argv[1]) : NULL;
+    struct store_index *altered = old != NULL ? store_index_alter(&old->about, call->argv, call->argc) : NULL;
+    struct buffer stored = {0};
+
+    if (altered != NULL && search_definition_encode(&stored, altered)) {
+        const uint64_t used = store_charged_memory(store) + store_search_unbuilt_bytes(store);
+        const uint64_t room = used < store->search_limit_bytes ? store->search_limit_bytes - used : 0;
+        const uint64_t growth = search_estimate_growth(store, old, buffer_bytes(&stored), room);
+        if (growth > room) {
+            search_fail(error,
+                        "OOM the added fields need about %" PRIu64 " KiB, and %" PRIu64
+                        " KiB are free. The index is unchanged: delete keys or raise maxmemory first",
+                        (growth + 1023) / 1024, room / 1024);
+        }
+    }
+    store_index_free(altered);
+    buffer_fini(&stored);
 }
 
 /* --- Aliases ------------------------------------------------------------------------------------------------------ */
@@ -152,6 +179,19 @@ static void run(struct store_call *call, void (*change)(struct store_call *call,
 void cmd_ft_alter(struct store_call *call)
 {
     run(call, add_fields);
+}
+
+void cmd_alter_fits(struct store_call *call)
+{
+    struct search_error error = {{0}};
+
+    if (call->reply == NULL || !search_is_allowed(call)) {
+        return;
+    }
+    check_memory(call, &error);
+    if (!call->store->given_up) {
+        search_reply_outcome(call, &error);
+    }
 }
 
 void cmd_ft_aliasadd(struct store_call *call)

@@ -37,6 +37,21 @@ struct store_index *store_index_parse(const struct iovec *argv, unsigned argc)
     return index;
 }
 
+struct store_index *store_index_alter(const struct store_index *index, const struct iovec *argv, unsigned argc)
+{
+    enum { FIRST_FIELD = 4 }; /* FT.ALTER index SCHEMA ADD */
+    struct buffer all = {0};
+
+    if (argc <= FIRST_FIELD) {
+        return NULL;
+    }
+    buffer_add(&all, term_span(index->argv, index->argc * sizeof *argv));
+    buffer_add(&all, term_span(argv + FIRST_FIELD, (argc - FIRST_FIELD) * sizeof *argv));
+    struct store_index *altered = store_index_parse((const void *)all.data, (unsigned)(all.len / sizeof *argv));
+    buffer_fini(&all);
+    return altered;
+}
+
 void store_index_free(struct store_index *index)
 {
     if (index != NULL) {
@@ -175,12 +190,18 @@ static void copy(struct store_call *call, struct store_index *const *wanted, uns
 {
     struct search_error error = {{0}};
     uint64_t versions[SEARCH_INDEXES_MAX] = {0};
+    bool worked[SEARCH_INDEXES_MAX] = {0};
     for (unsigned i = 0; i < n; i++) {
+        const struct search_index *old = search_catalog_find(call->store, wanted[i]->argv[1]);
         versions[i] = wanted[i]->version;
+        worked[i] = old != NULL && !old->is_new && old->state != SEARCH_DISCARDED;
     }
     search_catalog_keep(call->store, versions, n);
     for (unsigned i = 0; i < n && search_ok(&error); i++) {
         search_catalog_put(call->store, wanted[i], &error);
+        if (search_ok(&error) && worked[i]) { /* it may have been altered */
+            search_catalog_find(call->store, wanted[i]->argv[1])->is_new = false;
+        }
     }
     search_reply_outcome(call, &error);
 }

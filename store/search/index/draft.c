@@ -120,10 +120,12 @@ static bool add_vector(struct search_draft *d, const struct search_field *field,
     if (s->kind == JSON_NULL) {
         return true;
     }
-    if (!s->is_json && s->text.iov_len == field->dimensions * sizeof(float)) {
-        memcpy(vector, s->text.iov_base, s->text.iov_len);
-    } else if (!s->is_json || !json_floats(&s->json, &s->node, vector, field->dimensions)) {
+    if (s->is_json ? !json_floats(&s->json, &s->node, vector, field->dimensions)
+                   : !components_read(field->component, s->text, vector, field->dimensions)) {
         return false;
+    }
+    if (s->is_json) {
+        components_round(field->component, vector, field->dimensions);
     }
     d->floats.len += bytes;
     d->vectors[field->number].iov_len += bytes;

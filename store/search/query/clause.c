@@ -261,11 +261,12 @@ struct clause *clause_vector(struct query *q, const struct search_field *field, 
     uint8_t *block = arena_alloc(&q->arena, distance_stride(field) * sizeof(float) + LINE_BYTES);
     float *vector = (void *)(block + -(uintptr_t)block % LINE_BYTES);
 
-    if (blob.iov_len != field->dimensions * sizeof(float)) {
-        search_fail(&q->error, "ERR the query vector has %zu bytes, but the field `%.*s` needs %u FLOAT32 values",
-                    blob.iov_len, SEARCH_QUOTED(field->name), field->dimensions);
-    } else if (!distance_prepare(field, memcpy(vector, blob.iov_base, blob.iov_len))) {
-        search_fail(&q->error, "ERR the query vector contains NaN or infinity");
+    if (!components_read(field->component, blob, vector, field->dimensions)) {
+        search_fail(&q->error, "ERR the query vector has %zu bytes, but the field `%.*s` needs %u %s values",
+                    blob.iov_len, SEARCH_QUOTED(field->name), field->dimensions,
+                    component_type_names[field->component]);
+    } else if (!distance_prepare(field, vector)) {
+        search_fail(&q->error, "ERR the query vector contains NaN or infinity, or a value beyond the range of FLOAT32");
     }
     (void)query_spend(q, blob.iov_len);
     clause->vector = vector;

@@ -96,13 +96,20 @@ static void parse_infields(struct query *q, struct search_options list)
     }
 }
 
+/* Dialect 3 has the syntax of dialect 2. */
+static void set_dialect(struct query *q, uint64_t dialect)
+{
+    q->dialect = dialect > 1 ? 2 : 1;
+    q->returns_arrays = dialect > 2 && q->index->definition.type == KEYSPACE_JSON;
+}
+
 static void parse_option(struct query *q, struct search_options *o)
 {
     if (search_option_is(o, "LIMIT")) {
         q->offset = search_option_number(o, 0, UINT32_MAX);
         q->limit = search_option_number(o, 0, UINT32_MAX);
     } else if (search_option_is(o, "DIALECT")) {
-        q->dialect = search_option_number(o, 1, 2);
+        set_dialect(q, search_option_number(o, 1, STORE_SEARCH_DIALECT_MAX));
     } else if (search_option_is(o, "RETURN")) {
         parse_return(q, search_option_list(o, LIST_MAX));
     } else if (search_option_is(o, "PARAMS")) {
@@ -187,8 +194,11 @@ bool query_init(struct query *q, struct store *store, struct search_index *index
 
 bool query_read(struct query *q, const struct iovec *argv, unsigned argc)
 {
+    uint64_t dialect = 1;
+
+    (void)store_setting_number(q->store, STORE_SEARCH_DIALECT, &dialect);
+    set_dialect(q, dialect);
     q->budget_ns = query_budget_ns(q->store);
-    q->dialect = 1;
     q->limit = 10;
     q->scorer = score_default;
     q->tanh_factor = SCORE_TANH_FACTOR;
@@ -202,6 +212,9 @@ bool query_read(struct query *q, const struct iovec *argv, unsigned argc)
         (uint64_t)q->offset + q->limit > QUERY_ROWS_MAX) { /* one more row shows that there are too many */
         q->offset = q->offset < QUERY_ROWS_MAX ? q->offset : QUERY_ROWS_MAX;
         q->limit = QUERY_ROWS_MAX + 1 - q->offset;
+    }
+    if (q->returns_arrays && q->aggregation != NULL) {
+        search_fail(&q->error, "ERR FT.AGGREGATE does not support dialect 3 for JSON: pass DIALECT 2");
     }
     query_parse(q, argv[2]);
     resolve_columns(q);

@@ -124,6 +124,7 @@ struct query {
     int64_t budget_ns; /* what is left */
     /* Options */
     unsigned dialect, offset, limit;
+    bool returns_arrays; /* a column is a JSON array of all values at its path */
     bool has_content, has_scores, is_verbatim, is_descending;
     uint64_t text_fields; /* a mask of the fields in which words without a field are searched */
     struct search_options parameters;

@@ -43,6 +43,21 @@ static void put_distance(struct writer *w, const struct query_column *column, ui
     }
 }
 
+static void put_array(struct writer *w, struct iovec name, const struct json_node *nodes, size_t n)
+{
+    struct json_document *json = &w->query->source.json;
+
+    w->scratch.len = 0;
+    json_buffer_add_char(&w->scratch, '[');
+    for (size_t i = 0; i < n && json_write(json, &nodes[i], &w->scratch); i++) {
+        json_buffer_add_char(&w->scratch, i + 1 < n ? ',' : ']');
+    }
+    if (json_check(json, w->scratch.status)) {
+        const struct iovec text = json_buffer_bytes(&w->scratch);
+        put_pair(w, name, &text);
+    }
+}
+
 static void put_column(struct writer *w, const struct query_column *column, uint32_t id)
 {
     const struct search_location *location = column->field != NULL ? &column->field->location : &column->location;
@@ -50,8 +65,11 @@ static void put_column(struct writer *w, const struct query_column *column, uint
 
     if (column->distance != NULL) {
         put_distance(w, column, id);
-    } else if (location->identifier.iov_base != NULL && search_source_select(s, location, false) &&
-               search_source_next(s)) {
+    } else if (location->identifier.iov_base == NULL || !search_source_select(s, location, false)) {
+        return;
+    } else if (w->query->returns_arrays) {
+        put_array(w, column->name, s->matches.at, s->matches.n);
+    } else if (search_source_next(s)) {
         const struct iovec value = s->kind == JSON_STRING    ? s->text
                                    : s->kind == JSON_BOOLEAN ? arg_of(json_is_true(&s->node) ? "1" : "0")
                                                              : json_as_text(&s->json, &s->node, &w->scratch);
@@ -83,8 +101,12 @@ static void put_document(struct writer *w, uint32_t id)
             put_column(w, &(struct query_column){.name = sorted->name, .field = sorted}, id);
         }
         const struct json_node root = json_root(&q->source.json);
-        const struct iovec text = json_as_text(&q->source.json, &root, &w->scratch);
-        put_pair(w, arg_of("$"), &text);
+        if (q->returns_arrays) {
+            put_array(w, arg_of("$"), &root, 1);
+        } else {
+            const struct iovec text = json_as_text(&q->source.json, &root, &w->scratch);
+            put_pair(w, arg_of("$"), &text);
+        }
         return;
     }
     for (bool more = value_at(&q->source.hash, 0, &cursor); more && query_spend(q, 10); more = cursor_next(&cursor)) {

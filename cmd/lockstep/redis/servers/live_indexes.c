@@ -180,24 +180,39 @@ static void note_refusal(struct import *import, struct source *source)
     source->error[0] = '\0';
 }
 
-/* Redis 8 has moved the setting from FT.CONFIG to CONFIG. Lockstep has neither. */
-static void check_dialect(struct import *import, struct source *source)
+/* Redis 8 has moved the setting from FT.CONFIG to CONFIG. Dialect 1 is every server's default, so it does not replace
+ * the cluster's own choice. */
+static bool copy_dialect(struct live *live, struct source *source)
 {
-    struct reply_item dialect;
+    struct reply_item dialect, reply;
+    const bool is_lockstep =
+        ask_last(source, (const char *const[]){"CONFIG", "GET", STORE_SEARCH_BUDGET, NULL}, &reply);
+
+    if (!is_lockstep) {
+        import_fail("note: RediSearch does not reveal aliases and PHONETIC, so they are not copied");
+    }
     if (!ask_last(source, (const char *const[]){"FT.CONFIG", "GET", "DEFAULT_DIALECT", NULL}, &dialect) &&
-        !ask_last(source, (const char *const[]){"CONFIG", "GET", "search-default-dialect", NULL}, &dialect)) {
-        if (!ask_last(source, (const char *const[]){"CONFIG", "GET", STORE_SEARCH_BUDGET, NULL}, &dialect)) {
-            import_fail("warning: the server does not reveal its DEFAULT_DIALECT. Here it is 1, so pass DIALECT with "
-                        "each query");
+        !ask_last(source, (const char *const[]){"CONFIG", "GET", STORE_SEARCH_DIALECT, NULL}, &dialect)) {
+        if (!is_lockstep) {
+            import_fail("warning: the server does not reveal its DEFAULT_DIALECT. Set " STORE_SEARCH_DIALECT " to it");
         }
-        return;
+        return true;
     }
-    import_fail("note: RediSearch does not reveal aliases and PHONETIC, so they are not copied");
-    if (!arg_is(text_of(&dialect), "1")) {
-        import_fail("left out DEFAULT_DIALECT %.*s: here it is 1, so queries without DIALECT can match other documents",
-                    (int)dialect.len, dialect.text);
-        mark_incomplete(import, "DEFAULT_DIALECT was left out: pass DIALECT with each query");
+    const struct iovec argv[] = {arg_of("CONFIG"), arg_of("SET"), arg_of(STORE_SEARCH_DIALECT), text_of(&dialect)};
+    if (arg_is(argv[3], "1")) {
+        return true;
     }
+    if (!call(live, argv, 4, &reply)) {
+        return false;
+    }
+    if (reply_is_error(&reply)) {
+        import_fail("left out DEFAULT_DIALECT %.*s, so queries without DIALECT can match other documents: %.*s",
+                    (int)dialect.len, dialect.text, (int)reply.len, reply.text);
+        mark_incomplete(live->import, "DEFAULT_DIALECT was left out: set " STORE_SEARCH_DIALECT);
+    } else {
+        import_fail("note: set " STORE_SEARCH_DIALECT " to %.*s, as on the server", (int)dialect.len, dialect.text);
+    }
+    return true;
 }
 
 /* All primaries of a Redis Cluster have the same indexes. */
@@ -228,9 +243,7 @@ bool live_copy_indexes(struct live *live)
              call(live, (const struct iovec[]){arg_of("FT.ALIASDEL"), copied.at[i].text}, 2, &name);
     }
     names_clear(&copied);
-    if (ok && names.n > 0) {
-        check_dialect(live->import, source);
-    }
+    ok = ok && (names.n == 0 || copy_dialect(live, source));
     names_clear(&live->indexes);
     live->indexes = names;
     return ok;

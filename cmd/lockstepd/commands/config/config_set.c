@@ -192,7 +192,7 @@ static bool check_order(struct call *call, const struct config *trial)
                       "batch needs feature level 9: upgrade all nodes, then run lockstep upgrade");
 }
 
-/* A leader of an older version would evict from all databases, and its nodes would limit no user. */
+/* A leader of an older version would evict from all databases, and its nodes would ignore the other options. */
 static bool check_level(struct call *call, const struct config_set *set)
 {
     const struct sessions *owner = call->session->owner;

@@ -23,9 +23,21 @@
  *   queries, FT.INFO     STARTING -> QUERYING [-> FETCHING -> COPYING] [-> STARTING] [-> MERGING]
  *   FT.CREATE            STARTING -> CHANGING -> FETCHING -> COPYING
  *   FT.DROPINDEX         STARTING -> FINDING [-> PURGING [-> STARTING]] -> CHANGING -> FETCHING -> COPYING
- *   FT.ALTER, FT.ALIAS*  STARTING -> CHECKING -> CHANGING [-> STARTING] -> FETCHING -> COPYING
+ *   FT.ALTER, FT.ALIAS*  STARTING -> CHECKING [-> ESTIMATING] -> CHANGING [-> STARTING] -> FETCHING -> COPYING
  *   FT._LIST             STARTING -> LISTING */
-enum stage { STARTING, QUERYING, MERGING, LISTING, FINDING, CHECKING, PURGING, CHANGING, FETCHING, COPYING };
+enum stage {
+    STARTING,
+    QUERYING,
+    MERGING,
+    LISTING,
+    FINDING,
+    CHECKING,
+    ESTIMATING,
+    PURGING,
+    CHANGING,
+    FETCHING,
+    COPYING
+};
 
 struct search {
     struct wait wait; /* first */
@@ -36,6 +48,7 @@ struct search {
     uint64_t began_ns;
     enum { NOTHING_DONE, CATALOG_COPIED, DOCUMENTS_PURGED, CATALOG_CHANGED } progress;
     struct iovec *dropped; /* FT.DROPINDEX: the definition of the index */
+    uint64_t digest;       /* of the catalog that CHECKING has read */
     struct merger *merger;
 };
 
@@ -119,7 +132,7 @@ static bool covers_all(struct search *x)
 
 static void enter(struct search *x, enum stage stage, const struct iovec *argv, unsigned argc)
 {
-    const bool asks_all = stage == QUERYING || stage == PURGING;
+    const bool asks_all = stage == QUERYING || stage == ESTIMATING || stage == PURGING;
 
     x->stage = stage;
     search_round_begin(&x->round, &x->wait,
@@ -193,19 +206,31 @@ static bool overlaps_merge_prefix(struct node *node, struct iovec prefix)
     return false;
 }
 
+/* The feature level that all groups need for their copies of the changed definition. `index` may be NULL. */
+static unsigned needed_level(const struct search *x, const struct store_index *index)
+{
+    struct store_index *altered =
+        index != NULL && is_command(x, "ft.alter") ? store_index_alter(index, x->wait.argv, x->wait.argc) : NULL;
+    const struct store_index *changed = is_command(x, "ft.create") ? index : altered;
+    unsigned level = x->stage == CHECKING ? STORE_LEVEL_ALIASES : STORE_LEVEL_DOCUMENTS;
+
+    while (changed != NULL && level < STORE_LEVEL_MAX && !store_index_fits_level(changed, level)) {
+        level++;
+    }
+    store_index_free(altered);
+    return level;
+}
+
 /* Takes the index. NULL stands for none, which the catalog reports by itself. False: the command has ended,
  * or will begin again. */
 static bool admit(struct search *x, struct store_index *index)
 {
     struct wait *wait = &x->wait;
     const bool uses_keys = !is_command(x, "ft.dropindex") || deletes_documents(x);
-    const bool needs_new_level = x->stage == CHECKING || (index != NULL && is_command(x, "ft.create") &&
-                                                          !store_index_fits_level(index, STORE_LEVEL_DOCUMENTS));
-    const char *error = NULL;
+    const unsigned level = needed_level(x, index);
+    const bool needs_new_level = level > STORE_LEVEL_DOCUMENTS;
+    const char *error = needs_new_level && !feature_level_may_be(owner_of(x), level) ? ERROR_NOT_YET : NULL;
 
-    if (needs_new_level && !feature_level_may_be(owner_of(x), STORE_LEVEL_ALIASES)) {
-        error = ERROR_NOT_YET; /* some group could not store a copy of the definition */
-    }
     for (unsigned i = 0; index != NULL && i < index->n_prefixes && error == NULL; i++) {
         error = permissions_check_prefix(wait->session, wait->argv, wait->argc, index->prefixes[i]);
         if (error == NULL && uses_keys && overlaps_merge_prefix(owner_of(x)->node, index->prefixes[i])) {
@@ -404,29 +429,46 @@ static void purged(struct search *x)
     }
 }
 
+/* With an eviction policy, a growing index evicts keys. */
+static bool needs_estimate(const struct sessions *owner, const struct command_entry *entry)
+{
+    return strcmp(entry->name, "ft.alter") == 0 && owner->config->maxmemory_policy == STORE_NOEVICTION &&
+           feature_level_may_be(owner, STORE_LEVEL_VECTOR_TYPES);
+}
+
+static void alter(struct search *x)
+{
+    const struct iovec words[] = {arg_of(STORE_ALTER_COMMAND), {&x->digest, sizeof x->digest}, x->wait.argv[0]};
+
+    enter_with_arguments(x, CHANGING, words, 3);
+}
+
 /* An alias that moves needs permissions for both indexes. */
 static void checked(struct search *x)
 {
     const struct iovec *argv = x->wait.argv, target = argv[x->wait.argc == 3 ? 2 : 1];
     struct reply_element definition;
-    uint64_t digest = 0;
     size_t n;
 
+    x->digest = 0;
     if (x->wait.session->database != 0) {
         end(x, STORE_INDEX_UNKNOWN);
         return;
     }
     for (struct reply_reader reader = definitions_of(x, &n); take(&reader, REPLY_BULK, &definition);) {
         struct store_index *index = store_index_decode(definition.text);
-        digest += index != NULL ? index->digest : 0;
+        x->digest += index != NULL ? index->digest : 0;
         if (index == NULL || (!store_index_is_called(index, argv[1]) && !store_index_is_called(index, target))) {
             store_index_free(index);
         } else if (!admit(x, index)) {
             return;
         }
     }
-    enter_with_arguments(x, CHANGING,
-                         (const struct iovec[]){arg_of(STORE_ALTER_COMMAND), {&digest, sizeof digest}, argv[0]}, 3);
+    if (needs_estimate(owner_of(x), x->entry)) {
+        enter_with_arguments(x, ESTIMATING, (const struct iovec[]){arg_of(STORE_ALTER_FITS_COMMAND)}, 1);
+    } else {
+        alter(x);
+    }
 }
 
 static void changed(struct search *x)
@@ -475,11 +517,14 @@ static void copied(struct search *x)
 static void run_cb(struct wait *wait)
 {
     static void (*const stages[])(struct search * x) = {
-        [STARTING] = start,   [QUERYING] = queried, [MERGING] = merged,   [LISTING] = listed,   [FINDING] = found,
-        [CHECKING] = checked, [PURGING] = purged,   [CHANGING] = changed, [FETCHING] = fetched, [COPYING] = copied};
+        [STARTING] = start,   [QUERYING] = queried, [MERGING] = merged,   [LISTING] = listed,
+        [FINDING] = found,    [CHECKING] = checked, [ESTIMATING] = alter, [PURGING] = purged,
+        [CHANGING] = changed, [FETCHING] = fetched, [COPYING] = copied};
     struct search *x = (struct search *)wait;
 
-    if (x->round.error[0] == '\0') {
+    /* As with the copies, a group that is down does not hold up FT.ALTER. */
+    if (x->round.error[0] == '\0' ||
+        (x->stage == ESTIMATING && !arg_begins_with(arg_of(x->round.error), arg_of("OOM ")))) {
         stages[x->stage](x);
     } else { /* a lost copy of the catalog is not the client's write, so it gets -TRYAGAIN */
         end(x, x->stage == COPYING && x->round.outcome == EXEC_NOT_KNOWN ? ERROR_TRYAGAIN : x->round.error);
@@ -533,11 +578,14 @@ bool search_takes_over(struct session *s, const struct client_request *r, struct
     const struct store_command *command = store_command_guarded(r->entry->row, &argv, &argc);
     const bool has_one_store = !s->owner->is_sharded && node_groups(s->owner->node) == 1;
 
-    if (command == NULL || (command->categories & CATEGORY_SEARCH) == 0 ||
-        (has_one_store && permissions_allow(s, r->entry, r->argv, r->argc))) {
+    if (command == NULL || (command->categories & CATEGORY_SEARCH) == 0) {
         return false;
     }
     const bool is_alone = command == r->entry->row && !s->in_multi;
+    if (has_one_store && !(is_alone && needs_estimate(s->owner, r->entry)) &&
+        permissions_allow(s, r->entry, r->argv, r->argc)) {
+        return false;
+    }
     const char *error = is_alone ? begin(s, r) : s->owner->is_sharded ? ERROR_ALL_SHARDS_ALONE : ERROR_ALL_GROUPS;
     if (error != NULL) {
         resp_write_error(out, error, strlen(error));

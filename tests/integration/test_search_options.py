@@ -1,0 +1,94 @@
+"""The default dialect, and indexes near maxmemory."""
+
+import random
+
+from cluster import Cluster, wait_for
+from harness import cluster_test, expect_equal, expect_error, test
+from shards import sharded_test
+from test_backup import run
+from test_shard_tools import address
+
+NOT_KEPT_OF_A = ("FT.SEARCH", "i", "-@status:{keep} @tenant:{a}", "NOCONTENT")
+
+
+def check_default_dialect(nodes):
+    with nodes[0].client() as client:
+        client.call("FT.CREATE", "i", "SCHEMA", "status", "TAG", "tenant", "TAG")
+        for status in "keep", "old":
+            for tenant in "ab":
+                client.call("HSET", f"{{{tenant}}}{status}", "status", status, "tenant", tenant)
+        expect_equal(client.call(*NOT_KEPT_OF_A)[0], 3, "the matches in dialect 1")
+        expect_error(client, "ERR", "FT.CONFIG", "SET", "DEFAULT_DIALECT", 4)
+        expect_error(client, "ERR", "FT.CONFIG", "SET", "TIMEOUT", 2)
+        expect_equal(client.call("FT.CONFIG", "SET", "default_dialect", 2), "OK", "the reply")
+    for node in nodes:
+        with node.client() as client:
+            expect_equal(client.call(*NOT_KEPT_OF_A), [1, b"{a}old"], "the matches in the default dialect")
+            expect_equal(client.call("FT.AGGREGATE", "i", NOT_KEPT_OF_A[2], "GROUPBY", 0, "REDUCE", "COUNT", 0, "AS", "n"),
+                         [1, [b"n", b"1"]], "an aggregation")
+            expect_equal(client.call(*NOT_KEPT_OF_A, "DIALECT", 1)[0], 3, "the matches of a query with a dialect")
+            expect_equal(client.call("FT.CONFIG", "GET", "TIMEOUT"), [], "an unknown option")
+            client.hello(3)
+            expect_equal(client.call("FT.CONFIG", "GET", "*"), {b"DEFAULT_DIALECT": b"2"}, "the options")
+
+
+@cluster_test(3)
+def the_default_dialect_holds_at_every_node(cluster):
+    check_default_dialect(cluster.nodes)
+
+
+@sharded_test((1, 1))
+def the_default_dialect_holds_in_every_shard(cluster):
+    check_default_dialect(cluster.nodes)
+
+
+def check_alter(node):
+    """Only the words of `large` don't fit. All keys have one slot."""
+    words = random.Random(1)
+    with node.client() as client:
+        client.call("FT.CREATE", "i", "SCHEMA", "kind", "TAG")
+        client.write_all([("HMSET", f"{{a}}{i}", "kind", "order", "small", "red shoe", "large",
+                           " ".join("%06x" % words.getrandbits(24) for _ in range(100))) for i in range(5000)])
+        client.call("CONFIG", "SET", "maxmemory", "16mb", "maxmemory-policy", "noeviction")
+        wait_for(lambda: client.call("FT.SEARCH", "i", "@kind:{order}", "LIMIT", 0, 0) == [5000])
+        expect_error(client, "OOM", "FT.ALTER", "i", "SCHEMA", "ADD", "large", "TEXT")
+        expect_equal(client.call("FT.ALTER", "i", "SCHEMA", "ADD", "small", "TEXT"), "OK", "a field that fits")
+        expect_equal(wait_for(lambda: client.call("FT.SEARCH", "i", "@kind:{order} shoe", "LIMIT", 0, 0)), [5000], "matches")
+        client.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+        expect_equal(client.call("FT.ALTER", "i", "SCHEMA", "ADD", "large", "TEXT"), "OK", "if keys may be evicted")
+
+
+@cluster_test(1)
+def an_index_is_not_altered_beyond_maxmemory(cluster):
+    check_alter(cluster.nodes[0])
+
+
+@sharded_test((1, 1))
+def an_index_is_not_altered_beyond_the_memory_of_another_shard(cluster):
+    check_alter(cluster.nodes[0])
+
+
+@cluster_test(1)
+def a_field_with_a_bounded_vocabulary_is_not_overestimated(cluster):
+    """Of the first documents nearly every word is new. At that rate, the field would take more than 40 MB."""
+    words = random.Random(1)
+    with cluster.nodes[0].client() as client:
+        client.call("FT.CREATE", "i", "SCHEMA", "kind", "TAG")
+        client.write_all([("HMSET", i, "t", " ".join(f"w{words.randrange(50000)}" for _ in range(20))) for i in range(50000)])
+        client.call("CONFIG", "SET", "maxmemory", "40mb", "maxmemory-policy", "noeviction")
+        expect_equal(client.call("FT.ALTER", "i", "SCHEMA", "ADD", "t", "TEXT"), "OK", "the reply")
+        expect_equal(wait_for(lambda: client.call("FT.SEARCH", "i", "*", "LIMIT", 0, 0)), [50000], "the documents")
+
+
+@test
+def status_names_an_index_that_does_not_fit():
+    def warns():
+        return "search index does not fit" in run("status", "--addr", address(cluster))
+
+    with Cluster(1, flags=["--maxmemory", "8mb", "--maxmemory-policy", "noeviction"]) as cluster:
+        with cluster.nodes[0].client() as client:
+            client.write_all([("HMSET", f"k{i}", "t", " ".join(f"w{i}x{j}" for j in range(100))) for i in range(3000)])
+            client.call("FT.CREATE", "i", "SCHEMA", "t", "TEXT")
+            wait_for(warns, what="the warning")
+            client.call("FT.DROPINDEX", "i")
+            wait_for(lambda: not warns(), what="the end of the warning")
