@@ -77,7 +77,7 @@ static double extrapolate(struct sample *s)
 }
 
 uint64_t search_estimate_growth(struct store *store, const struct search_definition *old, struct iovec altered,
-                                uint64_t room)
+                                uint64_t free_bytes)
 {
     struct sample s = {.store = store,
                        .with = scratch_new(store, altered, old->n_fields),
@@ -88,7 +88,8 @@ uint64_t search_estimate_growth(struct store *store, const struct search_definit
     }
     add_round(&s);
     double bytes = extrapolate(&s);
-    while (bytes > (double)room && charged(&s) <= (double)room && 2 * s.work <= WORK_MAX && !store->given_up) {
+    while (bytes > (double)free_bytes && charged(&s) <= (double)free_bytes && 2 * s.work <= WORK_MAX &&
+           !store->given_up) {
         bytes = extrapolate(&s);
     }
     search_index_free(s.with, store->memory);

@@ -74,7 +74,8 @@ def a_field_with_a_bounded_vocabulary_is_not_overestimated(cluster):
     words = random.Random(1)
     with cluster.nodes[0].client() as client:
         client.call("FT.CREATE", "i", "SCHEMA", "kind", "TAG")
-        client.write_all([("HMSET", i, "t", " ".join(f"w{words.randrange(50000)}" for _ in range(20))) for i in range(50000)])
+        client.write_all([("HMSET", i, "t", " ".join(f"w{words.randrange(50000)}" for _ in range(20)))
+                          for i in range(50000)])
         client.call("CONFIG", "SET", "maxmemory", "40mb", "maxmemory-policy", "noeviction")
         expect_equal(client.call("FT.ALTER", "i", "SCHEMA", "ADD", "t", "TEXT"), "OK", "the reply")
         expect_equal(wait_for(lambda: client.call("FT.SEARCH", "i", "*", "LIMIT", 0, 0)), [50000], "the documents")

@@ -70,13 +70,13 @@ static void check_memory(struct store_call *call, struct search_error *error)
 
     if (altered != NULL && search_definition_encode(&stored, altered)) {
         const uint64_t used = store_charged_memory(store) + store_search_unbuilt_bytes(store);
-        const uint64_t room = used < store->search_limit_bytes ? store->search_limit_bytes - used : 0;
-        const uint64_t growth = search_estimate_growth(store, old, buffer_bytes(&stored), room);
-        if (growth > room) {
+        const uint64_t free_bytes = used < store->search_limit_bytes ? store->search_limit_bytes - used : 0;
+        const uint64_t growth = search_estimate_growth(store, old, buffer_bytes(&stored), free_bytes);
+        if (growth > free_bytes) {
             search_fail(error,
                         "OOM the added fields need about %" PRIu64 " KiB, and %" PRIu64
                         " KiB are free. The index is unchanged: delete keys or raise maxmemory first",
-                        (growth + 1023) / 1024, room / 1024);
+                        (growth + 1023) / 1024, free_bytes / 1024);
         }
     }
     store_index_free(altered);
