@@ -83,6 +83,8 @@ bool reply_check(const void *data, size_t len);
 void reply_reader_init(struct reply_reader *reader, const void *data, size_t len);
 /* The next element, without those inside it, which follow. There must be one. */
 void reply_next(struct reply_reader *reader, struct reply_element *element);
+/* As reply_next, for bytes that were not checked. False: they have ended, or are malformed. */
+bool reply_try_next(struct reply_reader *reader, struct reply_element *element);
 /* Give the next reply, with all elements inside it, to a sink. There must be one. */
 void reply_play(struct reply_reader *reader, struct store_reply *to);
 void reply_skip(struct reply_reader *reader);

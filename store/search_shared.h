@@ -27,13 +27,52 @@
  * digest of all definitions, the index's DEFINITION (empty: there is none), and a part for store_search_merge. */
 #define STORE_QUERY_COMMAND "lockstep.query"
 #define STORE_QUERY_INFO_COMMAND "lockstep.queryinfo"
-/* As STORE_QUERY_COMMAND, for FT.AGGREGATE and FT.TAGVALS. The functions below merge their parts as store_search_merge
- * does; `argv` is the client's command. */
+/* As STORE_QUERY_COMMAND, for FT.AGGREGATE and FT.TAGVALS. */
 #define STORE_QUERY_AGGREGATE_COMMAND "lockstep.queryaggregate"
 #define STORE_QUERY_TAGS_COMMAND "lockstep.querytags"
-void store_search_merge_aggregate(const struct reply_reader *parts, unsigned n, const struct iovec *argv, unsigned argc,
-                                  struct store_reply *to);
-void store_search_merge_tags(const struct reply_reader *parts, unsigned n, struct store_reply *to);
+/* As those two, but the part is *packed*: one string that holds it as a recorded reply. On its way it is then copied
+ * as a whole, not element by element. */
+#define STORE_PACKED_AGGREGATE_COMMAND "lockstep.packedaggregate"
+#define STORE_PACKED_TAGS_COMMAND "lockstep.packedtags"
+/* The level that brought packed parts and cursors. */
+#define STORE_LEVEL_CURSORS 11u
+
+/* One merge of parts that may be large. Everything is borrowed. */
+struct store_search_merger {
+    const struct iovec *argv; /* the client's command */
+    unsigned argc;
+    const struct reply_reader *parts; /* at least one; all or none are packed */
+    unsigned n_parts;
+    int64_t budget_ns;             /* of estimated CPU time */
+    store_search_reserve *reserve; /* optional */
+    bool (*pause)(void *ctx);      /* optional: called after each slice of about 0.25 ms. False cancels the merge */
+    void *ctx;                     /* of both callbacks */
+    char error[256];               /* set by a merge that fails */
+};
+int64_t store_search_merge_budget_ns(const struct store *store);
+/* These give the reply of the client's command. For a cursor, that is all its rows, in the RESP2 form of a reply
+ * without one. False: see `error`, and discard what `to` has got. */
+bool store_search_merge_aggregate(struct store_search_merger *merge, struct store_reply *to);
+bool store_search_merge_tags(struct store_search_merger *merge, struct store_reply *to);
+
+/* The options of WITHCURSOR. */
+struct store_search_paging {
+    uint32_t count; /* of rows in a page. 0: the command opens no cursor, or is invalid */
+    uint32_t idle_ms;
+};
+/* For the arguments of FT.AGGREGATE. */
+struct store_search_paging store_search_paging_of(const struct iovec *argv, unsigned argc);
+/* Some rows of a cursor. They borrow the record of its merge. */
+struct store_search_rows {
+    struct reply_reader reader;
+    size_t n;
+    uint64_t total; /* as in the reply */
+};
+struct store_search_rows store_search_rows_of(const struct reply_record *record);
+/* Removes the first `count` rows, or fewer if they are large, and returns them. */
+struct store_search_rows store_search_take_page(struct store_search_rows *rows, uint32_t count);
+/* Gives the reply of FT.CURSOR READ. */
+void store_search_put_page(struct store_search_rows page, uint64_t cursor, struct store_reply *to);
 
 #define STORE_INDEX_UNKNOWN "Unknown index name"
 #define STORE_INDEX_LACKS_GROUP                                                                                        \

@@ -310,6 +310,11 @@ void reply_reader_init(struct reply_reader *reader, const void *data, size_t len
     *reader = (struct reply_reader){data, len};
 }
 
+bool reply_try_next(struct reply_reader *reader, struct reply_element *element)
+{
+    return take(reader, element);
+}
+
 void reply_next(struct reply_reader *reader, struct reply_element *element)
 {
     const bool whole = take(reader, element);

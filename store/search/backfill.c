@@ -171,6 +171,8 @@ enum store_readiness store_search_prepare(struct store *store, const struct stor
                     {STORE_QUERY_COMMAND, PENDING_SEARCH, false},
                     {"ft.aggregate", PENDING_AGGREGATION, false},
                     {STORE_QUERY_AGGREGATE_COMMAND, PENDING_AGGREGATION_PART, false},
+                    {STORE_PACKED_AGGREGATE_COMMAND, PENDING_AGGREGATION_PACKED, false},
+                    {STORE_PACKED_TAGS_COMMAND, PENDING_NONE, false},
                     {"ft.tagvals", PENDING_NONE, false},
                     {STORE_QUERY_TAGS_COMMAND, PENDING_NONE, false},
                     {"ft.info", PENDING_NONE, true},

@@ -29,6 +29,15 @@ static inline void envelope_open(struct store_reply *to, int proto, uint64_t tot
     }
 }
 
+/* Begins a row of FT.AGGREGATE. The caller then writes the map of its properties, and the empty list "values". */
+static inline void envelope_open_row(struct store_reply *to, int proto)
+{
+    if (proto > 2) {
+        to->ops->aggregate(to, STORE_MAP, 2);
+        to->ops->status(to, "extra_attributes");
+    }
+}
+
 static inline void envelope_close(struct store_reply *to, int proto, uint64_t total)
 {
     if (proto > 2) {

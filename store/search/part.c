@@ -10,8 +10,7 @@ void part_fail(struct part_reader *part, const char *error)
 struct reply_element part_take(struct part_reader *part, enum reply_kind kind, enum reply_kind other)
 {
     struct reply_element element;
-    if (part->error.iov_base == NULL && part->reader.left > 0) {
-        reply_next(&part->reader, &element);
+    if (part->error.iov_base == NULL && reply_try_next(&part->reader, &element) && element.n <= part->reader.left) {
         if (element.kind == kind || element.kind == other) {
             return element;
         }
@@ -21,6 +20,22 @@ struct reply_element part_take(struct part_reader *part, enum reply_kind kind, e
     }
     part_fail(part, PART_MALFORMED);
     return (struct reply_element){.kind = kind, .text = arg_of("")};
+}
+
+bool part_has_next(const struct part_reader *part, enum reply_kind kind)
+{
+    return part->reader.left > 0 && part->reader.at[0] == kind;
+}
+
+bool part_unpack(struct part_reader *part)
+{
+    const bool is_packed = part_has_next(part, REPLY_BULK);
+
+    if (is_packed) {
+        const struct iovec content = part_take_text(part);
+        part->reader = (struct reply_reader){content.iov_base, content.iov_len};
+    }
+    return is_packed;
 }
 
 void part_take_array(struct part_reader *part, size_t n)
@@ -56,17 +71,13 @@ void part_record_init(struct reply_record *record)
     record->max = PART_BYTES_MAX;
 }
 
-void part_record_send(const struct reply_record *record, struct search_error *error, struct store_reply *to)
+bool part_record_check(const struct reply_record *record, struct search_error *error)
 {
     if (record->failed) {
-        search_fail(error, record->lacks_memory ? QUERY_NO_MEMORY : "ERR the result exceeds 256 MiB");
+        search_fail(error, record->lacks_memory ? QUERY_NO_MEMORY : PART_TOO_LARGE);
     }
-    if (search_ok(error)) {
-        reply_play_bytes(record->data, record->len, to);
-    } else {
-        for (char *at = error->text; (at = strpbrk(at, "\r\n")) != NULL;) { /* it may quote a client's words */
-            *at = ' ';
-        }
-        to->ops->error(to, error->text, strlen(error->text));
+    for (char *at = error->text; (at = strpbrk(at, "\r\n")) != NULL;) { /* it may quote a client's words */
+        *at = ' ';
     }
+    return search_ok(error);
 }

@@ -18,13 +18,17 @@ bool part_of_query(struct query *query, bool is_alone, struct reply_record *to);
 /* Gives the partial result of FT.INFO. May pause. */
 void part_of_info(struct store *store, const struct search_index *index, struct store_reply *to);
 
-/* Reads a whole reply that may have another shape than expected. Then `error` is set, and all further values are
- * empty. */
+/* Reads bytes that may be malformed, or have another shape than expected. Then `error` is set, and all further values
+ * are empty. */
 struct part_reader {
     struct reply_reader reader;
     struct iovec error; /* the reply itself, if that is an error */
 };
 #define PART_MALFORMED "ERR a group has sent a malformed search result"
+/* If the part is packed (store/search_shared.h), continues with its content and returns true. */
+bool part_unpack(struct part_reader *part);
+/* True if the next element is of this kind. */
+bool part_has_next(const struct part_reader *part, enum reply_kind kind);
 /* Reads the next element, which must be of `kind` or of `other`. */
 struct reply_element part_take(struct part_reader *part, enum reply_kind kind, enum reply_kind other);
 void part_take_array(struct part_reader *part, size_t n);
@@ -37,9 +41,10 @@ bool part_check(const struct part_reader *part, struct search_error *error);
 
 /* A reply is recorded first, so that a late failure leaves no partial one. */
 #define PART_BYTES_MAX ((size_t)256 * 1024 * 1024)
+#define PART_TOO_LARGE "ERR the result exceeds 256 MiB"
 void part_record_init(struct reply_record *record);
-/* Gives the record to the sink, or else the error. */
-void part_record_send(const struct reply_record *record, struct search_error *error, struct store_reply *to);
+/* Sets the error if the record is incomplete, and makes the error fit for a reply. True: there is no error. */
+bool part_record_check(const struct reply_record *record, struct search_error *error);
 
 static inline void part_put_text(struct store_reply *to, struct iovec text)
 {

@@ -127,7 +127,10 @@ static void begin(struct pending *p, struct store *store, uint32_t spare_rows)
     p->revisions = 0;
     p->query = (struct query){.store = store, .index = p->index, .is_sliced = true, .spare_rows = spare_rows};
     (void)(p->kind == PENDING_SEARCH ? query_read(&p->query, p->argv, p->argc)
-                                     : agg_read(&p->query, p->argv, p->argc, p->kind == PENDING_AGGREGATION));
+                                     : agg_read(&p->query, p->argv, p->argc,
+                                                p->kind == PENDING_AGGREGATION        ? AGG_REPLY
+                                                : p->kind == PENDING_AGGREGATION_PART ? AGG_PART
+                                                                                      : AGG_PACKED_PART));
     store->work = work;
     p->query.budget_ns = QUERY_SLICED_BUDGETS * query_budget_ns(store);
     p->state = run_slice(p) ? BRIEF : RUNNING;

@@ -7,7 +7,13 @@
 #include "store/search/catalog.h"
 #include "store/search/query/query.h"
 
-enum pending_kind { PENDING_NONE, PENDING_SEARCH, PENDING_AGGREGATION, PENDING_AGGREGATION_PART };
+enum pending_kind {
+    PENDING_NONE,
+    PENDING_SEARCH,
+    PENDING_AGGREGATION,
+    PENDING_AGGREGATION_PART,
+    PENDING_AGGREGATION_PACKED
+};
 
 struct pending_call {
     struct search_index *index; /* ready and current */

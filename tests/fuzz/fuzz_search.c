@@ -91,18 +91,25 @@ static void merge_aggregate(const struct reply_reader *parts, const char *line, 
     for (; *line != '\0'; line += argv[argc++].iov_len + 1) {
         argv[argc] = (struct iovec){(void *)(uintptr_t)line, strcspn(line, " ")};
     }
-    store_search_merge_aggregate(parts, 2, argv, argc, to);
+    struct store_search_merger merge = {argv, argc, parts, 2, .budget_ns = 100000000};
+    if (!(argc == 3 ? store_search_merge_tags : store_search_merge_aggregate)(&merge, to)) {
+        reply_record_clear(reply_record_of(to));
+        to->ops->error(to, merge.error, strlen(merge.error));
+    }
 }
 
 static void merge(const uint8_t *data, size_t size)
 {
-    static void (*const merges[])(const struct reply_reader *, unsigned, struct store_reply *) = {
-        store_search_merge, store_search_merge_info, store_search_merge_tags};
+    static void (*const merges[])(const struct reply_reader *, unsigned,
+                                  struct store_reply *) = {store_search_merge, store_search_merge_info};
     /* Their entries all have four cells. A space ends each word. */
-    static const char *const aggregations[] = {
-        "FT.AGGREGATE i * SORTBY 1 a ", "FT.AGGREGATE i * GROUPBY 1 a REDUCE AVG 1 a ",
-        "FT.AGGREGATE i * GROUPBY 1 a REDUCE TOLIST 1 a ", "FT.AGGREGATE i * GROUPBY 1 a REDUCE QUANTILE 2 a 1 ",
-        "FT.AGGREGATE i * GROUPBY 1 a REDUCE FIRST_VALUE 1 a "};
+    static const char *const aggregations[] = {"FT.TAGVALS i a ",
+                                               "FT.AGGREGATE i * GROUPBY 1 a REDUCE COUNT_DISTINCTISH 1 a ",
+                                               "FT.AGGREGATE i * SORTBY 1 a ",
+                                               "FT.AGGREGATE i * GROUPBY 1 a REDUCE AVG 1 a ",
+                                               "FT.AGGREGATE i * GROUPBY 1 a REDUCE TOLIST 1 a ",
+                                               "FT.AGGREGATE i * GROUPBY 1 a REDUCE QUANTILE 2 a 1 ",
+                                               "FT.AGGREGATE i * GROUPBY 1 a REDUCE FIRST_VALUE 1 a "};
     const size_t n = sizeof merges / sizeof *merges;
     const struct reply_reader parts[] = {{data, size}, {data, size}};
 

@@ -724,9 +724,9 @@ END_TEST
 START_TEST(every_command_over_all_keys_is_known)
 {
     /* session/search/search.c has stages for exactly these. */
-    static const char *const of_search[] = {"ft.create",   "ft.dropindex",   "ft._list",   "ft.info",
-                                            "ft.search",   "ft.aggregate",   "ft.tagvals", "ft.alter",
-                                            "ft.aliasadd", "ft.aliasupdate", "ft.aliasdel"};
+    static const char *const of_search[] = {"ft.create",   "ft.dropindex",   "ft._list",    "ft.info",
+                                            "ft.search",   "ft.aggregate",   "ft.tagvals",  "ft.alter",
+                                            "ft.aliasadd", "ft.aliasupdate", "ft.aliasdel", "ft.cursor"};
     const struct store_command *command;
 
     client_assert(&a, "SWAPDB 0 1", "-CROSSSLOT this command needs a cluster with one group: not executed\r\n");

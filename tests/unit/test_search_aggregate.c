@@ -1,4 +1,6 @@
 /* FT.AGGREGATE and FT.TAGVALS. Each command runs in one store, and again with the keys split over two. */
+#include <time.h>
+
 #include "store/arg.h"
 #include "store/search_shared.h"
 #include "tests/unit/store_probe.h"
@@ -9,6 +11,8 @@
 #define WORDS_MAX 64u
 
 static struct probe whole, halves[2];
+static bool is_estimate; /* so parts that are not packed give another, exact result */
+static store_search_reserve *reserve;
 
 static void write_key(unsigned number, const char *line)
 {
@@ -49,15 +53,16 @@ static void read_into(struct reply_record *to, struct probe *probe, const char *
     store_read(probe->store, store_command_find(name, strlen(name)), argv, argc, &to->reply);
 }
 
-static void expect_same_when_split(const struct iovec *argv, unsigned argc)
+static void expect_same_when_split(const struct iovec *argv, unsigned argc, bool packs)
 {
+    static const char *const names[2][2] = {{STORE_QUERY_AGGREGATE_COMMAND, STORE_QUERY_TAGS_COMMAND},
+                                            {STORE_PACKED_AGGREGATE_COMMAND, STORE_PACKED_TAGS_COMMAND}};
     const bool lists_tags = arg_is(argv[0], "FT.TAGVALS");
     struct reply_record records[4], *alone = &records[2], *merged = &records[3];
     struct reply_reader parts[2];
 
     for (unsigned i = 0; i < 2; i++) {
-        read_into(&records[i], &halves[i], lists_tags ? STORE_QUERY_TAGS_COMMAND : STORE_QUERY_AGGREGATE_COMMAND, argv,
-                  argc);
+        read_into(&records[i], &halves[i], names[packs][lists_tags], argv, argc);
         reply_reader_init(&parts[i], records[i].data, records[i].len);
         reply_next(&parts[i], &(struct reply_element){0});
         for (unsigned skipped = 0; skipped < 3; skipped++) {
@@ -66,10 +71,11 @@ static void expect_same_when_split(const struct iovec *argv, unsigned argc)
     }
     read_into(alone, &whole, argv[0].iov_base, argv, argc);
     reply_record_init(merged);
-    if (lists_tags) {
-        store_search_merge_tags(parts, 2, &merged->reply);
-    } else {
-        store_search_merge_aggregate(parts, 2, argv, argc, &merged->reply);
+    struct store_search_merger merge = {
+        argv, argc, parts, 2, store_search_merge_budget_ns(whole.store), .reserve = reserve};
+    if (!(lists_tags ? store_search_merge_tags : store_search_merge_aggregate)(&merge, &merged->reply)) {
+        reply_record_clear(merged);
+        merged->reply.ops->error(&merged->reply, merge.error, strlen(merge.error));
     }
     ck_assert_uint_eq(merged->len, alone->len);
     ck_assert_mem_eq(merged->data, alone->data, alone->len);
@@ -90,7 +96,10 @@ static void expect(const char *line, const char *wanted)
     }
     const char *reply = probe_execute(&whole, argv, argc);
     ck_assert_msg(strncmp(reply, wanted, strlen(wanted) + (wanted[0] != '-')) == 0, "%.200s: got <%s>", line, reply);
-    expect_same_when_split(argv, argc);
+    expect_same_when_split(argv, argc, true);
+    if (!is_estimate) {
+        expect_same_when_split(argv, argc, false);
+    }
     free(copy);
 }
 
@@ -130,6 +139,7 @@ static const char *const commands[][2] = {
     REDUCED("STDDEV 1 n", "$3.94493345951"),
     REDUCED("QUANTILE 2 n 0.75", "$4"),
     REDUCED("COUNT_DISTINCT 1 c", "$2"),
+    REDUCED("COUNT_DISTINCTISH 1 c", "$2"),
     REDUCED("TOLIST 1 c", "*2 $x $y,Z"),
     REDUCED("FIRST_VALUE 1 n", "$1"),
     REDUCED("FIRST_VALUE 4 __key BY n DESC", "$d"),
@@ -148,7 +158,14 @@ static const char *const commands[][2] = {
     {APPLY "(1", "-Syntax error"},
     {APPLY "1,2", "-Syntax error"},
     {APPLY "abs(1,2)", "-Syntax error"},
-    {APPLY "timefmt(1)", "-Unknown function name 'timefmt'"},
+    APPLIED("timefmt(951868799.9)", "$2000-02-29T23:59:59Z"),
+    APPLIED("timefmt(-86401,'%a,%-d.%b.%y,%j,%H%%,%s,%Z%z')", "$Tue,30.Dec.69,364,23%,-86401,GMT+0000"),
+    APPLIED("timefmt(-62135596800,'%m-%d,%A')", "$01-01,Monday"),
+    APPLIED("timefmt('x')", "_"),
+    APPLIED("timefmt(1,'')", "_"),
+    {APPLY "timefmt(1,'%999Y')", "-ERR timefmt() does not support the conversion `%9`"},
+    {APPLY "timefmt(1,'%')", "-ERR timefmt() does not support the conversion `%`"},
+    {APPLY "parsetime(1)", "-Unknown function name 'parsetime'"},
     {APPLY "'x'<1", "-Could not convert"},
     {ALL "FILTER @n>1", "-Could not find the value of `n`"},
     {ALL "GROUPBY 1 @f", "-Property `f` not loaded nor in schema"},
@@ -157,7 +174,7 @@ static const char *const commands[][2] = {
     {ALL "GROUPBY 0 REDUCE RANDOM_SAMPLE 2 n 1", "-ERR `RANDOM_SAMPLE` is not supported"},
     {ALL "ADDSCORES SCORER HAMMING", "-ERR `HAMMING` is not supported"},
     {ALL "ADDSCORES SCORER BM25STD.NORM", "-ERR `BM25STD.NORM` is not supported"},
-    {ALL "WITHCURSOR", "-ERR unknown or unsupported argument `WITHCURSOR`"},
+    {ALL "WITHCURSOR COUNT x", "-ERR"},
     {"FT.AGGREGATE zz *", "-Unknown index name: zz: no such index"},
     {"FT.TAGVALS i c", "~3 $x $y $z"},
     {"FT.TAGVALS i n", "-Not a tag field"},
@@ -187,10 +204,54 @@ START_TEST(many_rows_are_trimmed_and_grouped_within_the_budget)
 }
 END_TEST
 
+START_TEST(times_are_formatted_as_by_the_c_library)
+{
+#define CONVERSIONS "%a%A%b%B%c%C%d%D%e%F%g%G%h%H%I%j%k%l%m%M%p%P%r%R%S%T%u%U%V%w%W%x%X%y%Y%z%-d%_m%0e"
+    char expression[160], wanted[400];
+
+    for (time_t at = -2300000000; at < 4200000000; at += 1234567) {
+        const size_t len = (size_t)sprintf(wanted, "*2 :1 %%1 $r $");
+        const char *volatile format = CONVERSIONS; /* the compiler knows only those of ISO C */
+        ck_assert_uint_gt(strftime(wanted + len, sizeof wanted - len, format, gmtime(&at)), 0);
+        (void)snprintf(expression, sizeof expression, APPLY "timefmt(%lld,'%s') AS r", (long long)at, CONVERSIONS);
+        expect(expression, wanted);
+    }
+}
+END_TEST
+
+static bool reserve_cb(void *ctx, uint64_t held, uint64_t more)
+{
+    (void)ctx;
+    return held + more < 6 * 1024 * 1024;
+}
+
+START_TEST(only_the_account_bounds_groups_and_distinct_values)
+{
+    char line[64];
+
+    for (unsigned i = 0; i < 210000; i++) {
+        (void)snprintf(line, sizeof line, "HSET m%u n %u", i, 100 + i % 209999);
+        write_key(i, line);
+    }
+#define TOP ALL "GROUPBY 1 @n REDUCE COUNT 0 AS k SORTBY 2 @k DESC MAX 2"
+#define DISTINCT(how) ALL "GROUPBY 0 REDUCE " how " 1 n AS r"
+    expect(TOP, "*3 :210004 %2 $n $100 $k $2 %2 $n $1 $k $1");
+    expect(DISTINCT("COUNT_DISTINCT"), "*2 :1 %1 $r $210003");
+    reserve = reserve_cb;
+    store_search_set_reserve(whole.store, reserve_cb, NULL);
+    expect(TOP, "-OOM not enough memory for this query: narrow it");
+    expect(DISTINCT("COUNT_DISTINCT"), "-OOM");
+    is_estimate = true;
+    expect(DISTINCT("COUNT_DISTINCTISH") " FILTER abs(@r/210003-1)<0.025", "*2 :1 %1 $r $209923");
+    is_estimate = false;
+    reserve = NULL;
+}
+END_TEST
+
 START_TEST(memory_is_bounded)
 {
 #define GROW " APPLY format('%s%s%s%s%s%s%s%s',@n,@n,@n,@n,@n,@n,@n,@n) AS n"
-    expect("FT.AGGREGATE j *" GROW GROW GROW GROW GROW GROW GROW GROW GROW, "-ERR a step of the aggregation exceeds");
+    expect("FT.AGGREGATE j *" GROW GROW GROW GROW GROW GROW GROW GROW GROW, "-ERR the expressions of an aggregation");
 }
 END_TEST
 
@@ -223,6 +284,8 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_loop_test(tcase, command_has_its_reply, 0, (int)(sizeof commands / sizeof *commands));
     tcase_add_test(tcase, many_rows_are_trimmed_and_grouped_within_the_budget);
+    tcase_add_test(tcase, only_the_account_bounds_groups_and_distinct_values);
+    tcase_add_test(tcase, times_are_formatted_as_by_the_c_library);
     tcase_add_test(tcase, memory_is_bounded);
     tcase_add_test(tcase, repeated_values_take_no_memory);
     tcase_add_test(tcase, tags_of_deleted_documents_are_gone);

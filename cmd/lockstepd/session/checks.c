@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/session/groups/keys.h"
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/permissions.h"
+#include "cmd/lockstepd/session/search/search.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/shards/outside.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
@@ -392,7 +393,7 @@ bool checks_is_suspect(const struct session *s, const struct command_entry *entr
                        unsigned argc)
 {
     return (s->first.exec.user.is_restricted && !permissions_allow(s, entry, argv, argc)) ||
-           audit_is_always_logged(entry->row) ||
+           audit_is_always_logged(entry->row) || search_uses_cursor(entry, argv, argc) ||
            misses_group(s, &(struct client_request){.entry = entry, .argv = argv, .argc = argc}) ||
            busy_refusal(s, entry, argv, argc) != NULL;
 }

@@ -34,7 +34,7 @@ enum condition {
 /* The session's part of the conditions. */
 unsigned checks_session_conditions(const struct session *session);
 /* True if the user may lack a permission for a valid request, the node is too busy for it, it needs a group that the
- * node lacks, or it is always audited. */
+ * node lacks, it is always audited, or it uses a cursor of search. */
 bool checks_is_suspect(const struct session *session, const struct command_entry *entry, const struct iovec *argv,
                        unsigned argc);
 

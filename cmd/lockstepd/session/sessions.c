@@ -15,6 +15,8 @@
 #include "cmd/lockstepd/session/dispatch.h"
 #include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/script_calls.h"
+#include "cmd/lockstepd/session/search/cursors.h"
+#include "cmd/lockstepd/session/search/merger.h"
 #include "cmd/lockstepd/session/sent_scripts.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
@@ -191,6 +193,8 @@ struct sessions *sessions_new(const struct sessions_hooks *hooks)
     list_init(&owner->all);
     list_init(&owner->monitors);
     list_init(&owner->congested);
+    list_init(&owner->cursors);
+    mergers_init(owner);
     user_usages_init(&owner->observer.users);
     sampler_init(&owner->observer.sampler);
     owner->commands = command_table_new(hooks->commands);
@@ -270,6 +274,7 @@ void sessions_stop(struct sessions *sessions)
         return;
     }
     shards_stop(sessions->shards);
+    cursors_free(sessions);
     permissions_detach(sessions->permissions);
     remote_waiters_stop(sessions->blocks);
     audit_tick(sessions);
@@ -282,6 +287,7 @@ void sessions_stop(struct sessions *sessions)
 void sessions_free(struct sessions *sessions)
 {
     assert(list_empty(&sessions->all));
+    assert(list_empty(&sessions->cursors));
     block_pool_fini(&sessions->spare);
     resp_buffer_fini(&sessions->scratch);
     meter_fini(&sessions->observer.meter);

@@ -87,8 +87,11 @@ struct sessions {
     struct audit audit;
     struct saves saves;
     uint64_t clients_evicted;
-    bool restarts;             /* the node stops in order to start again */
-    struct merger *mergers;    /* search/merger.h */
+    bool restarts;       /* the node stops in order to start again */
+    struct list mergers; /* search/merger.h */
+    struct deferred_call merging;
+    struct list cursors; /* search/cursors.h */
+    uint64_t last_cursor_id;
     struct services *services; /* of the layers above, and opaque here: control/services.h */
 };
 

@@ -255,37 +255,50 @@ void cmd_search_info_part(struct store_call *call)
 
 /* --- Aggregations ------------------------------------------------------------------------------------------------- */
 
-static void send_record(struct store_call *call, struct query *q, const struct reply_record *reply)
+static void send_record(struct store_call *call, struct query *q, const struct reply_record *reply,
+                        enum agg_output output)
 {
-    if (!call->store->given_up) {
-        part_record_send(reply, &q->error, call->reply);
+    if (call->store->given_up) {
+        return;
+    }
+    if (!part_record_check(reply, &q->error)) {
+        reply_error(call, "%s", q->error.text);
+    } else if (output == AGG_PACKED_PART) {
+        reply_bulk(call, term_span(reply->data, reply->len));
+    } else {
+        reply_play_bytes(reply->data, reply->len, call->reply);
     }
 }
 
-void search_aggregate(struct store_call *call, bool is_alone)
+void search_aggregate(struct store_call *call, enum agg_output output)
 {
+    static const enum pending_kind kinds[] = {[AGG_REPLY] = PENDING_AGGREGATION,
+                                              [AGG_PART] = PENDING_AGGREGATION_PART,
+                                              [AGG_PACKED_PART] = PENDING_AGGREGATION_PACKED};
+    const bool is_alone = output == AGG_REPLY;
     struct query own = {.store = call->store, .index = call->reply != NULL ? find_index(call, is_alone) : NULL};
 
     if (own.index == NULL) {
         return;
     }
-    struct query *prepared = take_prepared(call, own.index, is_alone ? PENDING_AGGREGATION : PENDING_AGGREGATION_PART);
+    struct query *prepared = take_prepared(call, own.index, kinds[output]);
     if (prepared != NULL) {
-        send_record(call, prepared, &prepared->aggregation->reply);
+        send_record(call, prepared, &prepared->aggregation->reply, output);
         pending_give_back(prepared);
         return;
     }
-    if (agg_read(&own, call->argv, call->argc, is_alone) && await_index(&own)) {
+    if (agg_read(&own, call->argv, call->argc, output) && await_index(&own)) {
         (void)select_step(&own);
         (void)agg_step(own.aggregation);
     }
-    send_record(call, &own, &own.aggregation->reply);
+    send_record(call, &own, &own.aggregation->reply, output);
     agg_fini(own.aggregation);
     query_fini(&own);
 }
 
-void search_list_tags(struct store_call *call, bool is_alone)
+void search_list_tags(struct store_call *call, enum agg_output output)
 {
+    const bool is_alone = output == AGG_REPLY;
     struct query q = {.store = call->store, .index = call->reply != NULL ? find_index(call, is_alone) : NULL};
     struct reply_record reply;
 
@@ -296,17 +309,23 @@ void search_list_tags(struct store_call *call, bool is_alone)
     if (await_index(&q)) {
         agg_list_tags(&q, call->argv[2], is_alone, &reply);
     }
-    send_record(call, &q, &reply);
+    send_record(call, &q, &reply, output);
     reply_record_fini(&reply);
     query_fini(&q);
 }
 
 void cmd_ft_aggregate(struct store_call *call)
 {
-    search_aggregate(call, true);
+    search_aggregate(call, AGG_REPLY);
 }
 
 void cmd_ft_tagvals(struct store_call *call)
 {
-    search_list_tags(call, true);
+    search_list_tags(call, AGG_REPLY);
+}
+
+/* The client's node has the cursors, and answers the command unless it is part of another. */
+void cmd_ft_cursor(struct store_call *call)
+{
+    reply_error(call, AGG_CURSOR_ALONE);
 }

@@ -3,6 +3,7 @@
 #define LOCKSTEP_STORE_COMMANDS_SEARCH_SEARCH_H
 
 #include "store/commands/call.h"
+#include "store/search/aggregate/aggregate.h"
 #include "store/search/definition.h"
 
 /* Refuses to search on a script's overlay, which has no indexes. False: the error has been replied. */
@@ -11,8 +12,8 @@ bool search_is_allowed(struct store_call *call);
 void search_reply_outcome(struct store_call *call, const struct search_error *error);
 /* Deletes the visible keys of the definition's type and prefixes. The index need not exist. May pause. */
 void search_delete_documents(struct store *store, const struct search_definition *definition);
-/* FT.AGGREGATE and FT.TAGVALS. Unless `is_alone`, they reply with a partial result. */
-void search_aggregate(struct store_call *call, bool is_alone);
-void search_list_tags(struct store_call *call, bool is_alone);
+/* FT.AGGREGATE and FT.TAGVALS. */
+void search_aggregate(struct store_call *call, enum agg_output output);
+void search_list_tags(struct store_call *call, enum agg_output output);
 
 #endif

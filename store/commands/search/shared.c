@@ -175,13 +175,25 @@ void cmd_query_info(struct store_call *call)
 void cmd_query_aggregate(struct store_call *call)
 {
     reply_coverage(call);
-    search_aggregate(call, false);
+    search_aggregate(call, AGG_PART);
 }
 
 void cmd_query_tags(struct store_call *call)
 {
     reply_coverage(call);
-    search_list_tags(call, false);
+    search_list_tags(call, AGG_PART);
+}
+
+void cmd_packed_aggregate(struct store_call *call)
+{
+    reply_coverage(call);
+    search_aggregate(call, AGG_PACKED_PART);
+}
+
+void cmd_packed_tags(struct store_call *call)
+{
+    reply_coverage(call);
+    search_list_tags(call, AGG_PACKED_PART);
 }
 
 /* --- Writes ------------------------------------------------------------------------------------------------------- */

@@ -2,6 +2,8 @@
  * the other stages. */
 #include "store/search/aggregate/aggregate.h"
 
+#include <assert.h>
+
 #include "store/search/aggregate/table.h"
 #include "store/search/envelope.h"
 #include "store/search_shared.h"
@@ -10,6 +12,7 @@
 #define PART_ITEMS 3u
 #define REPLY_TEXT_NS 40u
 #define REPLY_NUMBER_NS 200u
+#define ROW_LABEL_BYTES 44u /* in RESP3 */
 #define STACK_BYTES ((size_t)256 * 1024)
 
 struct result {
@@ -29,7 +32,8 @@ static void put_cell(const struct result *r, struct store_reply *to, struct cell
     }
     for (uint32_t i = 0; i < cell_count(cell); i++) {
         const struct cell item = cell_item(cell, i);
-        if (agg_spend(r->table->work, (item.kind == CELL_NUMBER ? REPLY_NUMBER_NS : REPLY_TEXT_NS) + item.len) &&
+        if (agg_spend_on_output(r->table->work, (item.kind == CELL_NUMBER ? REPLY_NUMBER_NS : REPLY_TEXT_NS) + item.len,
+                                item.len) &&
             item.kind > CELL_NULL) {
             part_put_text(to, cell_to_text(item, digits));
         } else {
@@ -65,12 +69,9 @@ static void write_cb(void *ctx, struct store_reply *to, int proto)
     const uint32_t first = r->table->step->offset < rows.len ? r->table->step->offset : rows.len;
 
     envelope_open(to, proto, r->total, rows.len - first);
-    for (uint32_t i = first; i < rows.len; i++) {
-        (void)agg_spend(r->table->work, REPLY_TEXT_NS);
-        if (proto > 2) {
-            to->ops->aggregate(to, STORE_MAP, 2);
-            to->ops->status(to, "extra_attributes");
-        }
+    for (uint32_t i = first;
+         i < rows.len && agg_spend_on_output(r->table->work, REPLY_TEXT_NS, proto > 2 ? ROW_LABEL_BYTES : 0); i++) {
+        envelope_open_row(to, proto);
         put_properties(r, to, rows.items[i].items);
         envelope_put_empty_list(to, proto, "values");
     }
@@ -78,7 +79,7 @@ static void write_cb(void *ctx, struct store_reply *to, int proto)
 }
 
 /* Runs the remaining stages. `table` has all input of the first stage, and ends as the table of the last. */
-static void finish(const struct agg_pipeline *pipeline, struct agg_table *table, struct reply_record *to)
+static void finish(const struct agg_pipeline *pipeline, struct agg_table *table, struct store_reply *to)
 {
     struct result result = {.columns = &pipeline->columns, .table = table};
 
@@ -92,8 +93,10 @@ static void finish(const struct agg_pipeline *pipeline, struct agg_table *table,
         agg_table_pour(table, &next);
         agg_table_fini(table);
     }
-    if (search_ok(table->work->error)) {
-        store_reply_forms(&to->reply, (struct store_forms){write_cb, &result});
+    if (search_ok(table->work->error) && pipeline->paging.count > 0) {
+        write_cb(&result, to, 2);
+    } else if (search_ok(table->work->error)) {
+        store_reply_forms(to, (struct store_forms){write_cb, &result});
     }
 }
 
@@ -126,6 +129,7 @@ static void read_part(struct agg_table *table, struct part_reader *part)
 {
     struct agg_work *w = table->work;
 
+    (void)part_unpack(part);
     (void)read_knn(part);
     table->n_rows += part_take_number(part);
     for (size_t n = part_take(part, REPLY_ARRAY, REPLY_ARRAY).n; n > 0 && part_check(part, w->error); n--) {
@@ -140,47 +144,61 @@ static void read_part(struct agg_table *table, struct part_reader *part)
     (void)part_check(part, w->error);
 }
 
-void store_search_merge_aggregate(const struct reply_reader *parts, unsigned n, const struct iovec *argv, unsigned argc,
-                                  struct store_reply *to)
+bool agg_merge_end(struct store_search_merger *merge, struct agg_work *w)
+{
+    static_assert(sizeof merge->error == sizeof w->error->text, "the text is copied whole");
+
+    agg_pool_drain(w, &w->scratch);
+    const bool ok = part_record_check(&(struct reply_record){0}, w->error);
+    memcpy(merge->error, w->error->text, sizeof merge->error);
+    return ok;
+}
+
+bool store_search_merge_aggregate(struct store_search_merger *merge, struct store_reply *to)
 {
     struct search_error error = {{0}};
-    struct agg_work work = {.budget_ns = AGG_MERGE_BUDGET_NS, .error = &error};
+    struct agg_work work = {.merge = merge, .error = &error};
+    struct part_reader first = {.reader = merge->parts[0]};
     struct agg_pipeline pipeline;
     struct agg_table table;
-    struct reply_record reply;
 
-    part_record_init(&reply);
-    if (agg_pipeline_init(&pipeline, argv, argc, &error)) {
-        const uint64_t knn = read_knn(&(struct part_reader){.reader = parts[0]});
+    if (agg_pipeline_init(&pipeline, merge->argv, merge->argc, &error)) {
+        if (!part_unpack(&first)) {
+            agg_pipeline_avoid_sketches(&pipeline);
+        }
+        const uint64_t knn = read_knn(&first);
         if (knn > 0) {
             agg_pipeline_add_knn(&pipeline, (uint32_t)(knn - 1));
         }
         agg_table_init(&table, &work, &pipeline, pipeline.first);
-        for (unsigned i = 0; i < n; i++) {
-            read_part(&table, &(struct part_reader){.reader = parts[i]});
+        for (unsigned i = 0; i < merge->n_parts; i++) {
+            read_part(&table, &(struct part_reader){.reader = merge->parts[i]});
         }
-        finish(&pipeline, &table, &reply);
+        finish(&pipeline, &table, to);
         agg_table_fini(&table);
     }
-    part_record_send(&reply, &error, to);
-    reply_record_fini(&reply);
     agg_pipeline_fini(&pipeline);
-    agg_pool_clear(&work.scratch);
+    return agg_merge_end(merge, &work);
 }
 
 /* --- One group's work --------------------------------------------------------------------------------------------- */
 
-bool agg_read(struct query *q, const struct iovec *argv, unsigned argc, bool is_alone)
+bool agg_read(struct query *q, const struct iovec *argv, unsigned argc, enum agg_output output)
 {
     struct aggregation *a = q->aggregation = arena_alloc(&q->arena, sizeof *a);
     const struct buffer *words = &a->pipeline.query_argv;
 
-    a->is_alone = is_alone;
+    a->output = output;
     a->work = (struct agg_work){.query = q, .error = &q->error};
     part_record_init(&a->reply);
     if (agg_pipeline_init(&a->pipeline, argv, argc, &q->error) &&
         query_read(q, (const void *)words->data, (unsigned)(words->len / sizeof *argv)) && q->knn != NULL) {
         agg_pipeline_add_knn(&a->pipeline, q->k);
+    }
+    if (output == AGG_REPLY && a->pipeline.paging.count > 0) { /* the client's node has not taken it over */
+        search_fail(&q->error, AGG_CURSOR_ALONE);
+    } else if (output == AGG_PART) {
+        agg_pipeline_avoid_sketches(&a->pipeline);
     }
     q->budget_ns = QUERY_REPLY_BUDGETS * query_budget_ns(q->store);
     a->loader = agg_loader_new(q, &a->pipeline);
@@ -204,13 +222,13 @@ static void run_cb(void *ctx)
         }
         agg_pool_clear(&pool);
     } while (rows.len > 0);
-    if (a->is_alone) {
-        finish(&a->pipeline, &table, &a->reply);
+    if (a->output == AGG_REPLY) {
+        finish(&a->pipeline, &table, &a->reply.reply);
     } else {
         write_part(a->work.query, &table, &a->reply.reply);
     }
     agg_table_fini(&table);
-    agg_pool_clear(&a->work.scratch);
+    agg_pool_drain(&a->work, &a->work.scratch);
 }
 
 /* True: it has ended. */

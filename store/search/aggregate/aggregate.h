@@ -4,22 +4,25 @@
 
 #include "store/search/aggregate/load.h"
 
-/* The CPU time that a node may spend merging partial results. Other merges wait meanwhile. */
-#define AGG_MERGE_BUDGET_NS INT64_C(100000000)
+#define AGG_CURSOR_ALONE "ERR cursors can't be used in a transaction: send the command on its own"
+
+/* What a group replies with: the command's reply, or a partial result (store/search_shared.h). */
+enum agg_output { AGG_REPLY, AGG_PART, AGG_PACKED_PART };
 
 /* Lives in the memory of its query, whose `aggregation` it is, and whose error it shares. */
 struct aggregation {
     /* public, read only */
     struct loader *loader;
-    struct reply_record reply; /* the command's if `is_alone`, and else a partial result. Meaningless after an error */
+    struct reply_record reply; /* not packed yet. Meaningless after an error */
     /* private */
-    bool is_alone, has_ended;
+    enum agg_output output;
+    bool has_ended;
     struct agg_pipeline pipeline;
     struct agg_work work;
 };
 
 /* As query_read, for the arguments of FT.AGGREGATE. */
-bool agg_read(struct query *query, const struct iovec *argv, unsigned argc, bool is_alone);
+bool agg_read(struct query *query, const struct iovec *argv, unsigned argc, enum agg_output output);
 /* Does the aggregation's remaining work, or one slice if the query is sliced. Call it once the query has found its
  * current matches. The store may change between slices: see agg_loader_save. True: no work is left. */
 bool agg_step(struct aggregation *aggregation);
@@ -28,5 +31,8 @@ void agg_fini(struct aggregation *aggregation);
 
 /* Records FT.TAGVALS' reply, partial unless `is_alone`. Uses only the query's store and ready index. May pause. */
 void agg_list_tags(struct query *query, struct iovec field_name, bool is_alone, struct reply_record *to);
+
+/* Ends a merge, and returns its result as store_search_merge_aggregate does. */
+bool agg_merge_end(struct store_search_merger *merge, struct agg_work *work);
 
 #endif

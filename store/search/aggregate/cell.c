@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <math.h>
 #include <stdio.h>
+#include <xxhash.h>
 
 #define COMPARE_NS 15u
 #define TRANSFER_NS 30u
@@ -35,6 +36,15 @@ bool cell_is_true(struct cell cell)
     return cell.kind == CELL_NUMBER ? cell.number != 0 : cell.len > 0;
 }
 
+uint64_t cell_hash(struct agg_work *w, struct cell cell, uint64_t seed)
+{
+    const uint64_t rank = cell.kind == CELL_NUMBER ? term_rank(cell.number) : 0;
+
+    (void)agg_spend(w, 15 + cell.len / 8);
+    return cell.kind == CELL_TEXT ? XXH3_64bits_withSeed(cell.text, cell.len, seed)
+                                  : XXH3_64bits_withSeed(&rank, sizeof rank, ~seed);
+}
+
 static int compare_integers(uint64_t a, uint64_t b)
 {
     return (a > b) - (a < b);
@@ -58,6 +68,7 @@ int cell_compare(struct agg_work *w, struct cell a, struct cell b)
     }
     for (uint32_t i = 0; agg_spend(w, 2) && order == 0 && i < a.len && i < b.len; i++) {
         order = compare_scalars(w, a.items[i], b.items[i]);
+        order = a.items[i].kind <= CELL_NULL || b.items[i].kind <= CELL_NULL ? -order : order;
     }
     return order != 0 ? order : compare_integers(a.len, b.len);
 }
@@ -162,8 +173,11 @@ void cell_write(struct agg_work *w, struct store_reply *to, struct cell cell)
     if (cell.kind == CELL_LIST) {
         to->ops->aggregate(to, STORE_ARRAY, cell.len);
     }
-    for (uint32_t i = 0; i < cell_count(cell) && agg_spend(w, TRANSFER_NS + cell_item(cell, i).len / 2); i++) {
+    for (uint32_t i = 0; i < cell_count(cell) && search_ok(w->error); i++) {
         const struct cell item = cell_item(cell, i);
+        if (!agg_spend_on_output(w, TRANSFER_NS + item.len / 2, item.len)) {
+            break;
+        }
         if (item.kind == CELL_TEXT) {
             part_put_text(to, cell_text(item));
         } else if (item.kind == CELL_NULL) {
@@ -174,21 +188,10 @@ void cell_write(struct agg_work *w, struct store_reply *to, struct cell cell)
     }
 }
 
-static bool comes_next(const struct part_reader *part, enum reply_kind kind)
-{
-    struct reply_reader ahead = part->reader;
-    struct reply_element element = {.kind = REPLY_ERROR};
-
-    if (ahead.left > 0) {
-        reply_next(&ahead, &element);
-    }
-    return element.kind == kind;
-}
-
 static struct cell read_scalar(struct agg_work *w, struct part_reader *part)
 {
     (void)agg_spend(w, TRANSFER_NS);
-    if (comes_next(part, REPLY_INTEGER)) {
+    if (part_has_next(part, REPLY_INTEGER)) {
         const uint64_t rank = part_take_number(part);
         return rank != 0 ? cell_of_number(term_unrank(rank)) : (struct cell){0};
     }
@@ -198,7 +201,7 @@ static struct cell read_scalar(struct agg_work *w, struct part_reader *part)
 
 struct cell cell_read(struct agg_work *w, struct part_reader *part)
 {
-    if (!comes_next(part, REPLY_ARRAY)) {
+    if (!part_has_next(part, REPLY_ARRAY)) {
         return read_scalar(w, part);
     }
     const struct cell list = cell_new_list(w, &w->scratch, part_take(part, REPLY_ARRAY, REPLY_ARRAY).n);

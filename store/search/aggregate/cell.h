@@ -17,6 +17,7 @@ struct cell {
         double number;
         const char *text;
         struct cell *items;
+        struct agg_lookup *lookup; /* in a reducer's state, whose cell counts as missing */
     };
 };
 
@@ -50,7 +51,9 @@ bool cell_to_number(struct agg_work *work, struct cell cell, double *number);
 /* A text, or a number as clients get it. Empty for other kinds. */
 struct iovec cell_to_text(struct cell cell, char digits[NUMBER_DOUBLE_BYTES_MAX]);
 bool cell_is_true(struct cell cell);
-/* A total order, as memcmp. */
+/* Equal cells have equal hashes. The cell is no list. */
+uint64_t cell_hash(struct agg_work *work, struct cell cell, uint64_t seed);
+/* A total order, as memcmp. Inside a list, null comes last. */
 int cell_compare(struct agg_work *work, struct cell a, struct cell b);
 /* As cell_compare, for SORTBY, where null and missing cells come last in both directions. */
 int cell_order(struct agg_work *work, struct cell a, struct cell b, bool is_descending);

@@ -9,7 +9,7 @@
 
 /* All rows begin with these columns, which have no names. */
 enum {
-    AGG_POSITION, /* breaks ties: the key's name, or the row's number in the output of the last table */
+    AGG_POSITION, /* breaks ties: the key's name, the keys of the row's group, or its number after the last SORTBY */
     AGG_DISTANCE, /* of KNN */
     AGG_PAIRS,    /* a list of further names and values for the reply: distances, the score, and what `LOAD *` finds */
     AGG_FIRST_NAMED

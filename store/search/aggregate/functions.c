@@ -3,10 +3,9 @@
 #include <math.h>
 
 #include "store/levels.h"
+#include "store/search/aggregate/calendar.h"
 
 #define NOT_NUMERIC "Could not convert value to a number"
-#define SECONDS_MAX 253402300800.0 /* the year 10000 */
-#define DAY_SECONDS 86400
 #define FORMAT_NS 300u
 
 static const struct cell null = {.kind = CELL_NULL};
@@ -98,45 +97,24 @@ static struct cell run_to_number(const struct agg_call *c)
 
 enum { MINUTE, HOUR, DAY, MONTH, YEAR, DAY_OF_WEEK, DAY_OF_MONTH, DAY_OF_YEAR, MONTH_OF_YEAR };
 
-/* Since 1970, before which 477 years were leap years. */
-static int64_t days_before_year(int64_t year)
-{
-    return 365 * (year - 1970) + (year - 1) / 4 - (year - 1) / 100 + (year - 1) / 400 - 477;
-}
-
-/* January is 0. */
-static int64_t days_before_month(int64_t year, int64_t month)
-{
-    static const int64_t days[] = {0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334};
-    return days[month] + (month < 2 ? days_before_year(year) : days_before_year(year + 1) - 365);
-}
-
 static struct cell run_calendar(const struct agg_call *c)
 {
     double number;
 
     if (!agg_spend(c->work, 100) || !cell_to_number(c->work, c->args[0], &number) ||
-        !(number >= 0 && number < SECONDS_MAX)) {
+        !(number >= 0 && number < CALENDAR_SECONDS_MAX)) {
         return null;
     }
-    const int64_t at = (int64_t)number, day = at / DAY_SECONDS;
-    int64_t year = 1970 + day / 365, month = 11;
-    while (days_before_year(year) > day) {
-        year--;
-    }
-    while (month > 0 && days_before_month(year, month) > day) {
-        month--;
-    }
-    const int64_t first = days_before_month(year, month);
-    const int64_t results[] = {[MINUTE] = at - at % 60,
-                               [HOUR] = at - at % 3600,
-                               [DAY] = day * DAY_SECONDS,
-                               [MONTH] = first * DAY_SECONDS,
-                               [YEAR] = year,
-                               [DAY_OF_WEEK] = (day + 4) % 7,
-                               [DAY_OF_MONTH] = day - first + 1,
-                               [DAY_OF_YEAR] = day - days_before_year(year),
-                               [MONTH_OF_YEAR] = month};
+    const struct calendar d = calendar_of((int64_t)number);
+    const int64_t results[] = {[MINUTE] = d.at - d.at % 60,
+                               [HOUR] = d.at - d.at % 3600,
+                               [DAY] = d.at - d.second_of_day,
+                               [MONTH] = d.at - d.second_of_day - d.day_of_month * CALENDAR_DAY_SECONDS,
+                               [YEAR] = d.year,
+                               [DAY_OF_WEEK] = d.day_of_week,
+                               [DAY_OF_MONTH] = d.day_of_month + 1,
+                               [DAY_OF_YEAR] = d.day_of_year,
+                               [MONTH_OF_YEAR] = d.month};
     return cell_of_number((double)results[c->function->variant]);
 }
 
@@ -261,6 +239,17 @@ static struct cell run_format(const struct agg_call *c)
     return cell_of_text(term_span(text, len));
 }
 
+static struct cell run_timefmt(const struct agg_call *c)
+{
+    const struct iovec format = c->n > 1 ? cell_text(text_at(c, 1)) : arg_of("%FT%TZ");
+    double number;
+
+    return cell_to_number(c->work, c->args[0], &number) && number >= CALENDAR_SECONDS_MIN &&
+                   number < CALENDAR_SECONDS_MAX
+               ? calendar_format(c->work, calendar_of((int64_t)number), format)
+               : null;
+}
+
 static bool has_byte(struct cell set, char byte)
 {
     return memchr(set.text, byte, set.len) != NULL;
@@ -320,6 +309,7 @@ static const struct agg_function functions[] = {
     {"dayofmonth", 1, 1, run_calendar, .variant = DAY_OF_MONTH},
     {"dayofyear", 1, 1, run_calendar, .variant = DAY_OF_YEAR},
     {"monthofyear", 1, 1, run_calendar, .variant = MONTH_OF_YEAR},
+    {"timefmt", 1, 2, .run = run_timefmt},
     {"exists", 1, 1, .run = run_exists},
     {"to_number", 1, 1, .run = run_to_number},
     {"to_str", 1, 1, .run = run_to_str},

@@ -266,10 +266,8 @@ struct loader *agg_loader_new(struct query *q, const struct agg_pipeline *pipeli
 {
     struct loader *l = arena_alloc(&q->arena, sizeof *l);
 
-    *l = (struct loader){.query = q,
-                         .work = {.query = q, .error = &q->error, .has_no_ceiling = true},
-                         .pipeline = pipeline,
-                         .opens_keys = pipeline->loads_all};
+    *l = (struct loader){
+        .query = q, .work = {.query = q, .error = &q->error}, .pipeline = pipeline, .opens_keys = pipeline->loads_all};
     q->lists_matches = q->knn == NULL && !q->has_scores;
     q->limit = q->lists_matches ? 0 : QUERY_ROWS_MAX;
     q->n_columns = pipeline->columns.n;

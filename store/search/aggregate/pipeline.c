@@ -4,6 +4,8 @@
 #define ARGUMENTS_MAX 8192u
 #define STEPS_BYTES_MAX 32768u
 #define SORTED_ROWS_DEFAULT 10u
+#define PAGE_ROWS_DEFAULT 1000u
+#define IDLE_MS_MAX 300000u
 
 struct parser {
     struct agg_pipeline *pipeline;
@@ -209,6 +211,24 @@ static void parse_query_option(struct parser *p)
     pass_on(p->pipeline, first, o->at - first);
 }
 
+/* As in RediSearch, 0 stands for the default, and a longer MAXIDLE is shortened. */
+static void parse_cursor(struct parser *p)
+{
+    uint32_t count = 0, idle_ms = 0;
+
+    for (bool has_more = true; has_more;) {
+        if (search_option_is(&p->options, "COUNT")) {
+            count = search_option_number(&p->options, 0, UINT32_MAX);
+        } else if (search_option_is(&p->options, "MAXIDLE")) {
+            idle_ms = search_option_number(&p->options, 0, UINT32_MAX);
+        } else {
+            has_more = false;
+        }
+    }
+    p->pipeline->paging.count = count > 0 ? count : PAGE_ROWS_DEFAULT;
+    p->pipeline->paging.idle_ms = idle_ms > 0 && idle_ms < IDLE_MS_MAX ? idle_ms : IDLE_MS_MAX;
+}
+
 static void parse_step(struct parser *p)
 {
     struct search_options *o = &p->options;
@@ -227,6 +247,8 @@ static void parse_step(struct parser *p)
         struct agg_step *step = arrangement(p->pipeline);
         step->offset = search_option_number(o, 0, UINT32_MAX);
         step->limit = search_option_number(o, 0, AGG_NO_LIMIT - 1);
+    } else if (search_option_is(o, "WITHCURSOR")) {
+        parse_cursor(p);
     } else if (search_option_is(o, "ADDSCORES")) {
         p->pipeline->has_scores = true;
     } else if (search_option_is(o, "SCORER")) { /* redis-py names one even if it asks for no scores */
@@ -267,6 +289,16 @@ void agg_pipeline_add_knn(struct agg_pipeline *pipeline, uint32_t k)
 {
     pipeline->first = pipeline->steps;
     *pipeline->first = (struct agg_step){.kind = AGG_ARRANGE, .keys = {AGG_DISTANCE}, .n_keys = 1, .limit = k};
+}
+
+void agg_pipeline_avoid_sketches(struct agg_pipeline *pipeline)
+{
+    for (const struct agg_step *step = pipeline->first; step < pipeline->end; step++) {
+        for (unsigned i = 0; i < step->n_reducers; i++) {
+            struct reducer *r = &step->reducers[i];
+            r->kind = r->kind == REDUCER_COUNT_DISTINCTISH ? REDUCER_COUNT_DISTINCT : r->kind;
+        }
+    }
 }
 
 void agg_pipeline_fini(struct agg_pipeline *pipeline)

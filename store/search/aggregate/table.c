@@ -1,10 +1,9 @@
 #include "store/search/aggregate/table.h"
 
-#include <xxhash.h>
+#include "store/search/aggregate/lookup.h"
 
 #define ROW_NS 40u
 #define TRIM_BYTES_MIN 65536u
-#define TOO_MANY "ERR the aggregation has more than 100000 rows or groups: use LIMIT, or a narrower query"
 
 void agg_table_init(struct agg_table *t, struct agg_work *w, const struct agg_pipeline *pipeline,
                     const struct agg_step *first)
@@ -18,7 +17,7 @@ void agg_table_init(struct agg_table *t, struct agg_work *w, const struct agg_pi
 
 void agg_table_fini(struct agg_table *t)
 {
-    agg_pool_clear(&t->pool);
+    agg_pool_drain(t->work, &t->pool);
 }
 
 /* The entry's other cells are missing. */
@@ -37,14 +36,13 @@ static void append(struct agg_table *t, const struct cell *cells, unsigned n)
 static int compare_entries(void *ctx, struct cell a, struct cell b)
 {
     const struct agg_table *t = ctx;
-    const bool is_group = t->step->kind == AGG_GROUP;
     int order = 0;
 
     for (unsigned i = 0; order == 0 && i < t->step->n_keys; i++) {
-        const unsigned at = is_group ? i : t->step->keys[i];
+        const unsigned at = t->step->keys[i];
         order = cell_order(t->work, a.items[at], b.items[at], t->step->is_descending[i]);
     }
-    return order != 0 || is_group ? order : cell_compare(t->work, a.items[AGG_POSITION], b.items[AGG_POSITION]);
+    return order != 0 ? order : cell_compare(t->work, a.items[AGG_POSITION], b.items[AGG_POSITION]);
 }
 
 /* --- SORTBY and LIMIT --------------------------------------------------------------------------------------------- */
@@ -56,6 +54,9 @@ static uint64_t entries_wanted(const struct agg_table *t)
 
 void agg_table_sort(struct agg_table *t)
 {
+    if (t->step->kind == AGG_GROUP) {
+        return;
+    }
     cells_sort(t->work, t->entries, compare_entries, t);
     t->entries.len = t->entries.len < entries_wanted(t) ? t->entries.len : (uint32_t)entries_wanted(t);
 }
@@ -73,7 +74,7 @@ static void trim(struct agg_table *t)
         append(t, kept.items[i].items, t->width);
     }
     t->trimmed_bytes = t->pool.bytes;
-    agg_pool_clear(&old);
+    agg_pool_drain(t->work, &old);
 }
 
 static void arrange(struct agg_table *t, struct cell row)
@@ -91,38 +92,6 @@ static void arrange(struct agg_table *t, struct cell row)
 
 /* --- GROUPBY ------------------------------------------------------------------------------------------------------ */
 
-/* The bucket of the group with the keys of this entry, or a free one. Collisions cost budget, as comparisons do. */
-static uint32_t *find_bucket(struct agg_table *t, struct cell entry)
-{
-    uint64_t hash = 0;
-
-    for (unsigned i = 0; i < t->step->n_keys && agg_spend(t->work, 15 + entry.items[i].len / 8); i++) {
-        const struct cell key = entry.items[i];
-        const uint64_t rank = key.kind == CELL_NUMBER ? term_rank(key.number) : 0;
-        hash = key.kind == CELL_TEXT ? XXH3_64bits_withSeed(key.text, key.len, hash)
-                                     : XXH3_64bits_withSeed(&rank, sizeof rank, hash);
-    }
-    for (;; hash++) {
-        uint32_t *bucket = &t->buckets[hash & (t->n_buckets - 1)];
-        if (*bucket == 0 || compare_entries(t, entry, t->entries.items[*bucket - 1]) == 0) {
-            return bucket;
-        }
-    }
-}
-
-/* Grows the hash table if needed. False: the aggregation has failed. */
-static bool ensure_capacity(struct agg_table *t)
-{
-    if (2 * t->entries.len >= t->n_buckets) {
-        t->n_buckets = t->n_buckets > 0 ? 4 * t->n_buckets : 64;
-        t->buckets = agg_alloc(t->work, &t->pool, t->n_buckets * sizeof *t->buckets);
-        for (uint32_t i = 0; i < t->entries.len && search_ok(t->work->error); i++) {
-            *find_bucket(t, t->entries.items[i]) = i + 1;
-        }
-    }
-    return search_ok(t->work->error);
-}
-
 static struct cell *state_of(const struct agg_step *step, struct cell entry, unsigned reducer)
 {
     return entry.items + step->n_keys + (size_t)REDUCER_CELLS * reducer;
@@ -132,16 +101,19 @@ static void merge_group(struct agg_table *t, struct cell entry)
 {
     const struct agg_step *step = t->step;
 
-    if (!ensure_capacity(t)) {
-        return;
+    for (unsigned i = 0; i < step->n_keys; i++) {
+        if (entry.items[i].kind == CELL_LIST) {
+            search_fail(t->work->error, PART_MALFORMED);
+            return;
+        }
     }
-    uint32_t *bucket = find_bucket(t, entry);
-    if (*bucket == 0) {
+    const uint32_t at =
+        agg_lookup_find(t->work, &(struct agg_keyed_list){&t->pool, &t->lookup, t->entries, step->n_keys}, entry);
+    if (at == t->entries.len) {
         append(t, entry.items, step->n_keys);
-        *bucket = t->entries.len;
     }
     for (unsigned i = 0; i < step->n_reducers && agg_spend(t->work, 10); i++) {
-        reducer_merge(t->work, &t->pool, &step->reducers[i], state_of(step, t->entries.items[*bucket - 1], i),
+        reducer_merge(t->work, &t->pool, &step->reducers[i], state_of(step, t->entries.items[at], i),
                       state_of(step, entry, i));
     }
 }
@@ -177,15 +149,13 @@ void agg_table_add_entry(struct agg_table *t, struct cell entry)
     if (agg_spend(t->work, ROW_NS)) {
         (t->step->kind == AGG_GROUP ? merge_group : arrange)(t, entry);
     }
-    if (t->entries.len > QUERY_ROWS_MAX && entries_wanted(t) > QUERY_ROWS_MAX) {
-        search_fail(t->work->error, TOO_MANY);
-    }
 }
 
 void agg_table_add_row(struct agg_table *t, struct cell *row)
 {
     bool passes = agg_spend(t->work, 2 * (uint64_t)t->n_columns);
 
+    t->work->is_in_expression = true;
     for (const struct agg_step *step = t->first; passes && step < t->step; step++) {
         const struct cell result = agg_expression_run(t->work, step->expression, row);
         if (step->kind == AGG_APPLY) {
@@ -194,6 +164,7 @@ void agg_table_add_row(struct agg_table *t, struct cell *row)
             passes = cell_is_true(result);
         }
     }
+    t->work->is_in_expression = false;
     t->n_rows += passes;
     if (passes && t->step->kind == AGG_GROUP) {
         group_row(t, row);
@@ -216,7 +187,8 @@ void agg_table_pour(struct agg_table *t, struct agg_table *next)
             row[step->output + step->n_keys + j] =
                 reducer_finish(t->work, &step->reducers[j], state_of(step, entry, j));
         }
-        row[AGG_POSITION] = cell_of_number(i);
+        row[AGG_POSITION] =
+            step->kind == AGG_GROUP ? (struct cell){CELL_LIST, step->n_keys, .items = entry.items} : cell_of_number(i);
         agg_table_add_row(next, row);
     }
 }

@@ -17,8 +17,8 @@ struct agg_table {
     const struct agg_step *first;
     unsigned n_columns;
     struct agg_pool pool;
-    size_t trimmed_bytes;         /* of the pool, after the last trim. 0: no row was dropped yet */
-    uint32_t *buckets, n_buckets; /* of groups, by hash: 1 + the number of the entry, or 0 */
+    size_t trimmed_bytes;      /* of the pool, after the last trim. 0: no row was dropped yet */
+    struct agg_lookup *lookup; /* of groups */
 };
 
 /* Initializes the stage that begins with the step `first`. */
@@ -29,7 +29,7 @@ void agg_table_fini(struct agg_table *table);
 void agg_table_add_row(struct agg_table *table, struct cell *row);
 /* Merges an entry of another table of the same stage. It may be any `width` cells. */
 void agg_table_add_entry(struct agg_table *table, struct cell entry);
-/* After the last input: sorts the entries, and drops those after the limit. */
+/* After the last input: sorts the rows of AGG_ARRANGE, and drops those after the limit. */
 void agg_table_sort(struct agg_table *table);
 /* After agg_table_sort: feeds the table's output to the next stage. */
 void agg_table_pour(struct agg_table *table, struct agg_table *next);

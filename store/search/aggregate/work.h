@@ -4,26 +4,35 @@
 
 #include "store/coroutine.h"
 #include "store/search/query/query.h"
+#include "store/search_shared.h"
 
-/* All zero: empty. */
+/* Allocations that are freed together. All zero: empty. */
 struct agg_pool {
-    struct arena arena;
-    size_t bytes;
+    struct agg_block *newest;
+    size_t left;  /* in the newest block */
+    size_t bytes; /* of all allocations */
 };
 
+/* Either `query` or `merge` is set. It has the budget, and says when to pause. */
 struct agg_work {
-    struct query *query; /* has the budget, and may pause. NULL: `budget_ns` is what is left, and nothing pauses */
+    struct query *query;
     struct coroutine *coroutine; /* pauses at the end of each of the query's slices. NULL: none */
-    int64_t budget_ns;
+    const struct store_search_merger *merge;
+    int64_t spent_ns, paused_at_ns; /* of a merge */
     struct search_error *error;
     struct agg_pool scratch; /* for one row */
-    bool has_no_ceiling;     /* only the node's memory limits its pools */
+    bool is_in_expression;   /* the scratch has a ceiling, since a function of a text can't pause */
+    size_t output_bytes, output_reserved_bytes;
 };
 
 /* Charges `ns` of estimated CPU time to the budget. False: the aggregation has failed, now or before. */
 bool agg_spend(struct agg_work *work, uint64_t ns);
-/* Zeroed memory, until agg_pool_clear. NULL: the aggregation has failed. */
+/* As agg_spend, before an element with a text of `len` bytes is added to the result. Reserves its memory. */
+bool agg_spend_on_output(struct agg_work *work, uint64_t ns, size_t len);
+/* Zeroed memory, reserved from the node's account, until the pool is cleared. NULL: the aggregation has failed. */
 void *agg_alloc(struct agg_work *work, struct agg_pool *pool, size_t bytes);
 void agg_pool_clear(struct agg_pool *pool);
+/* As agg_pool_clear, for a pool that may be large. May pause. */
+void agg_pool_drain(struct agg_work *work, struct agg_pool *pool);
 
 #endif

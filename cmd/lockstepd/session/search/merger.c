@@ -2,113 +2,148 @@
 
 #include <stdlib.h>
 
+#include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/util/account.h"
-#include "store/search_shared.h"
+#include "store/coroutine.h"
+
+/* Later merges wait until one of these ends, so that they don't compete for memory. */
+#define RUNNING_MAX 16u
+#define SLICES_PER_ITERATION 4u
+#define MERGES_PER_ITERATION 64u /* of those that end within a slice */
+#define STACK_BYTES ((size_t)256 * 1024)
 
 struct merger {
-    uv_work_t work; /* first */
-    struct sessions *owner;
-    struct merger *next; /* in the owner's queue, whose first one runs */
-    struct wait *wait;   /* NULL: closed while it runs */
-    size_t bytes;        /* of the parts */
-    bool is_aggregation;
-    struct reply_record reply;
-    struct iovec *argv;
-    unsigned argc, n_parts;
-    struct reply_reader parts[]; /* and then their bytes */
+    struct list link; /* in the owner's mergers, until it is done */
+    struct wait *wait;
+    merger_function *function;
+    struct store_search_merger merge;
+    struct store_reply *to;
+    struct coroutine *coroutine; /* NULL: it has not begun, or is done */
+    const char *error;
+    bool is_cancelled;
+    struct reply_reader parts[];
 };
 
-/* The link that points to the merger in the queue, or the queue's end if the merger is not in it. */
-static struct merger **link_of(struct merger *m)
+static bool reserve_cb(void *ctx, uint64_t held, uint64_t more)
 {
-    struct merger **link = &m->owner->mergers;
+    const struct merger *m = ctx;
 
-    while (*link != NULL && *link != m) {
-        link = &(*link)->next;
+    return account_reserve(m->wait->session->owner->config->account, held, more);
+}
+
+static bool pause_cb(void *ctx)
+{
+    const struct merger *m = ctx;
+
+    if (!m->is_cancelled) {
+        coroutine_pause(m->coroutine);
     }
-    return link;
+    return !m->is_cancelled;
+}
+
+static void merge_cb(void *ctx)
+{
+    struct merger *m = ctx;
+
+    m->error = m->function(&m->merge, m->to) ? NULL : m->merge.error;
+}
+
+/* True: the merge is done. */
+static bool run_slice(struct merger *m)
+{
+    if (m->coroutine != NULL) {
+        return coroutine_resume(m->coroutine);
+    }
+    m->coroutine = coroutine_new(STACK_BYTES);
+    return m->coroutine == NULL || coroutine_run(m->coroutine, merge_cb, m);
+}
+
+static void stop(struct merger *m)
+{
+    list_remove(&m->link);
+    if (m->coroutine != NULL) {
+        coroutine_free(m->coroutine);
+        m->coroutine = NULL;
+    }
+}
+
+/* Moves the first merge behind the others that may run. */
+static void rotate(struct list *mergers)
+{
+    struct list *first = mergers->next, *before = first->next;
+
+    for (unsigned i = 1; i < RUNNING_MAX && before != mergers; i++) {
+        before = before->next;
+    }
+    list_move(before, first);
+}
+
+static void step_cb(struct deferred_call *step)
+{
+    struct sessions *owner = LIST_OWNER(step, struct sessions, merging);
+    unsigned n_slices = 0, n_done = 0;
+
+    while (!list_empty(&owner->mergers) && n_slices < SLICES_PER_ITERATION && n_done < MERGES_PER_ITERATION) {
+        struct merger *m = LIST_OWNER(owner->mergers.next, struct merger, link);
+        if (run_slice(m)) {
+            stop(m);
+            wait_go(m->wait);
+            n_done++;
+        } else {
+            rotate(&owner->mergers);
+            n_slices++;
+        }
+    }
+    if (!list_empty(&owner->mergers)) {
+        deferred_schedule(&owner->steps, step);
+    }
+}
+
+void mergers_init(struct sessions *owner)
+{
+    list_init(&owner->mergers);
+    owner->merging.run = step_cb;
+    deferred_init(&owner->merging);
+}
+
+struct merger *merger_start(struct wait *wait, merger_function *function, const struct reply_reader *parts, unsigned n,
+                            struct store_reply *to)
+{
+    struct sessions *owner = wait->session->owner;
+    struct merger *m = malloc(sizeof *m + n * sizeof *parts);
+
+    if (m == NULL) {
+        return NULL;
+    }
+    *m = (struct merger){.wait = wait, .function = function, .to = to, .error = ERROR_NO_MEMORY};
+    m->merge = (struct store_search_merger){.argv = wait->argv,
+                                            .argc = wait->argc,
+                                            .parts = memcpy(m->parts, parts, n * sizeof *parts),
+                                            .n_parts = n,
+                                            .budget_ns = store_search_merge_budget_ns(group_store(owner->first_group)),
+                                            .reserve = reserve_cb,
+                                            .pause = pause_cb,
+                                            .ctx = m};
+    list_push(&owner->mergers, &m->link);
+    deferred_schedule(&owner->steps, &owner->merging);
+    return m;
+}
+
+const char *merger_error(const struct merger *m)
+{
+    return m->error;
 }
 
 void merger_close(struct merger *m)
 {
-    if (m != NULL && m->owner->mergers == m) {
-        m->wait = NULL;
-    } else if (m != NULL) {
-        *link_of(m) = m->next;
-        reply_record_fini(&m->reply);
-        free(m->argv);
-        free(m);
-    }
-}
-
-static void work_cb(uv_work_t *work)
-{
-    struct merger *m = (struct merger *)work;
-
-    if (m->is_aggregation) {
-        store_search_merge_aggregate(m->parts, m->n_parts, m->argv, m->argc, &m->reply.reply);
-    } else {
-        store_search_merge_tags(m->parts, m->n_parts, &m->reply.reply);
-    }
-}
-
-static void done_cb(uv_work_t *work, int status)
-{
-    struct merger *m = (struct merger *)work;
-
-    (void)status; /* nothing cancels the work */
-    m->owner->mergers = m->next;
-    if (m->next != NULL) {
-        (void)uv_queue_work(m->owner->loop, &m->next->work, work_cb, done_cb);
-        m->next = NULL;
-    }
-    if (m->wait != NULL) {
-        wait_go(m->wait);
-    } else {
-        merger_close(m);
-    }
-}
-
-struct merger *merger_start(struct wait *wait, const struct reply_reader *parts, unsigned n, bool is_aggregation)
-{
-    size_t bytes = n * sizeof *parts, held = 0;
-
-    for (unsigned i = 0; i < n; i++) {
-        bytes += parts[i].left;
-    }
-    for (const struct merger *queued = wait->session->owner->mergers; queued != NULL; queued = queued->next) {
-        held += queued->bytes;
-    }
-    if (!account_reserve(wait->session->owner->config->account, held, bytes)) {
-        return NULL;
-    }
-    struct iovec *argv = args_copy(wait->argv, wait->argc);
-    struct merger *m = argv != NULL ? malloc(sizeof *m + bytes) : NULL;
     if (m == NULL) {
-        free(argv);
-        return NULL;
+        return;
     }
-    *m = (struct merger){.owner = wait->session->owner,
-                         .wait = wait,
-                         .bytes = bytes,
-                         .is_aggregation = is_aggregation,
-                         .argv = argv,
-                         .argc = wait->argc,
-                         .n_parts = n};
-    reply_record_init(&m->reply);
-    uint8_t *to = (uint8_t *)(m->parts + n);
-    for (unsigned i = 0; i < n; to += parts[i++].left) {
-        m->parts[i] = (struct reply_reader){memcpy(to, parts[i].at, parts[i].left), parts[i].left};
+    m->is_cancelled = true;
+    if (m->coroutine != NULL) {
+        (void)coroutine_resume(m->coroutine); /* it only unwinds */
     }
-    *link_of(m) = m;
-    if (m->owner->mergers == m) {
-        (void)uv_queue_work(m->owner->loop, &m->work, work_cb, done_cb);
-    }
-    return m;
-}
-
-const struct reply_record *merger_reply(const struct merger *m)
-{
-    return &m->reply;
+    stop(m);
+    free(m);
 }

@@ -1,17 +1,26 @@
-/* Merges the partial results of FT.AGGREGATE and FT.TAGVALS on another thread, since that can take longer than an
- * election timeout. One merge runs at a time, so that the pool has threads left for files. Loop thread only. */
+/* Merges the partial results of a query in slices, since that can take seconds. A node's merges take turns, and get
+ * about 1 ms of each loop iteration together. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_SEARCH_MERGER_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_SEARCH_MERGER_H
 
-#include "store/reply_record.h"
+#include "store/search_shared.h"
 
 struct merger;
+struct sessions;
 struct wait;
 
-/* Starts a merge of copies of `parts` and the arguments. Calls the wait's `run` when done. NULL: out of memory. */
-struct merger *merger_start(struct wait *wait, const struct reply_reader *parts, unsigned n, bool is_aggregation);
-const struct reply_record *merger_reply(const struct merger *merger);
-/* Frees or cancels a merge at any time; accepts NULL. The wait is not used afterwards. */
+/* store_search_merge_aggregate, or one of its kind. */
+typedef bool merger_function(struct store_search_merger *merge, struct store_reply *to);
+
+void mergers_init(struct sessions *sessions);
+
+/* Starts a merge for the wait's command, and calls the wait's `run` when done. Borrows `to` and the bytes of the parts
+ * until merger_close. NULL: out of memory. */
+struct merger *merger_start(struct wait *wait, merger_function *function, const struct reply_reader *parts, unsigned n,
+                            struct store_reply *to);
+/* When the merge is done: NULL, or its error, in which case `to` has got no whole reply. */
+const char *merger_error(const struct merger *merger);
+/* Frees or cancels a merge at any time; accepts NULL. */
 void merger_close(struct merger *merger);
 
 #endif

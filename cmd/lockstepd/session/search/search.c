@@ -1,11 +1,13 @@
 #include "cmd/lockstepd/session/search/search.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/feature_level.h"
 #include "cmd/lockstepd/session/permissions.h"
+#include "cmd/lockstepd/session/search/cursors.h"
 #include "cmd/lockstepd/session/search/merger.h"
 #include "cmd/lockstepd/session/search/round.h"
 #include "cmd/lockstepd/session/session.h"
@@ -24,12 +26,14 @@
  *   FT.CREATE            STARTING -> CHANGING -> FETCHING -> COPYING
  *   FT.DROPINDEX         STARTING -> FINDING [-> PURGING [-> STARTING]] -> CHANGING -> FETCHING -> COPYING
  *   FT.ALTER, FT.ALIAS*  STARTING -> CHECKING [-> ESTIMATING] -> CHANGING [-> STARTING] -> FETCHING -> COPYING
- *   FT._LIST             STARTING -> LISTING */
+ *   FT._LIST             STARTING -> LISTING
+ *   FT.CURSOR            STARTING [-> PAGING] */
 enum stage {
     STARTING,
     QUERYING,
     MERGING,
     LISTING,
+    PAGING,
     FINDING,
     CHECKING,
     ESTIMATING,
@@ -47,9 +51,14 @@ struct search {
     uint64_t until_ms; /* of retries; scale of uv_now */
     uint64_t began_ns;
     enum { NOTHING_DONE, CATALOG_COPIED, DOCUMENTS_PURGED, CATALOG_CHANGED } progress;
-    struct iovec *dropped; /* FT.DROPINDEX: the definition of the index */
-    uint64_t digest;       /* of the catalog that CHECKING has read */
+    struct iovec *dropped;   /* FT.DROPINDEX: the definition of the index */
+    uint64_t digest;         /* of the catalog that CHECKING has read */
+    struct iovec definition; /* of a query's index; in the replies of the round */
+    struct store_search_paging paging;
     struct merger *merger;
+    struct reply_record rows;  /* what the merger writes to, for a cursor */
+    struct resp_buffer merged; /* and otherwise, through `render` */
+    struct render render;
 };
 
 static bool is_command(const struct search *x, const char *name)
@@ -57,17 +66,25 @@ static bool is_command(const struct search *x, const char *name)
     return strcmp(x->entry->name, name) == 0;
 }
 
+/* Nodes of earlier versions don't know the commands for packed parts. */
+static bool may_pack(const struct sessions *owner)
+{
+    return feature_level_may_be(owner, STORE_LEVEL_CURSORS) && feature_level_is_known(owner) &&
+           replica_feature_level_newest(group_replica(owner->first_group)) >= STORE_LEVEL_CURSORS;
+}
+
 /* The command that asks one group for its part. NULL: this is no query. */
 static const char *part_command(const struct search *x)
 {
-    static const char *const names[][2] = {{"ft.search", STORE_QUERY_COMMAND},
-                                           {"ft.info", STORE_QUERY_INFO_COMMAND},
-                                           {"ft.aggregate", STORE_QUERY_AGGREGATE_COMMAND},
-                                           {"ft.tagvals", STORE_QUERY_TAGS_COMMAND}};
+    static const char *const names[][3] = {
+        {"ft.search", STORE_QUERY_COMMAND},
+        {"ft.info", STORE_QUERY_INFO_COMMAND},
+        {"ft.aggregate", STORE_QUERY_AGGREGATE_COMMAND, STORE_PACKED_AGGREGATE_COMMAND},
+        {"ft.tagvals", STORE_QUERY_TAGS_COMMAND, STORE_PACKED_TAGS_COMMAND}};
 
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         if (is_command(x, names[i][0])) {
-            return names[i][1];
+            return names[i][names[i][2] != NULL && may_pack(x->wait.session->owner) ? 2 : 1];
         }
     }
     return NULL;
@@ -257,6 +274,94 @@ static bool is_listed(const struct search *x, const struct store_index *index)
     return is_allowed;
 }
 
+/* --- Cursors ------------------------------------------------------------------------------------------------------ */
+
+/* The cursor that FT.CURSOR names. NULL: the command has ended. */
+static struct search_cursor *find_cursor(struct search *x, struct cursor_request *request)
+{
+    const char *error = cursor_parse_request(x->wait.argv, x->wait.argc, request);
+    struct search_cursor *cursor = NULL;
+    char text[CALL_ERROR_MAX];
+
+    if (error == NULL && x->wait.session->database != 0) {
+        error = STORE_INDEX_UNKNOWN;
+    }
+    const char *reason = error == NULL ? cursor_find(x->wait.session, request->id, &cursor) : NULL;
+    if (reason != NULL) { /* clients match the beginnings, which are RediSearch's */
+        (void)snprintf(text, sizeof text,
+                       request->deletes ? "Cursor does not exist: %s" : "Cursor not found: %s. Repeat FT.AGGREGATE",
+                       reason);
+        error = text;
+    }
+    if (error != NULL) {
+        end(x, error);
+    }
+    return error == NULL ? cursor : NULL;
+}
+
+/* A page follows a read of the catalog. That read fails if this node has outdated permissions, as a query would. */
+static void start_cursor(struct search *x)
+{
+    struct cursor_request request;
+    struct search_cursor *cursor = find_cursor(x, &request);
+
+    if (cursor != NULL && request.deletes) {
+        cursor_free(cursor);
+        count_call(x, false);
+        resp_write_status(wait_call(&x->wait).out, "OK");
+        wait_end(&x->wait);
+    } else if (cursor != NULL) {
+        read_catalog(x, PAGING);
+    }
+}
+
+/* FT.ALTER changes a definition, so this compares only the name. */
+static bool is_in_catalog(const struct search *x, const struct store_index *wanted)
+{
+    struct reply_element definition;
+    bool is_found = false;
+    size_t n;
+
+    for (struct reply_reader reader = definitions_of(x, &n); !is_found && take(&reader, REPLY_BULK, &definition);) {
+        struct store_index *index = store_index_decode(definition.text);
+        is_found = index != NULL && wanted != NULL && arg_equal(index->argv[1], wanted->argv[1]);
+        store_index_free(index);
+    }
+    return is_found;
+}
+
+static struct store_reply *begin_reply(struct search *x)
+{
+    render_init(&x->render, wait_call(&x->wait).out, x->wait.session->proto);
+    x->render.reply.has_error = false;
+    return &x->render.reply;
+}
+
+static void end_reply(struct search *x)
+{
+    count_call(x, x->render.reply.has_error);
+    wait_end(&x->wait);
+}
+
+static void paged(struct search *x)
+{
+    struct cursor_request request;
+    struct search_cursor *cursor = find_cursor(x, &request); /* it may have expired during the round */
+
+    if (cursor == NULL) {
+        return;
+    }
+    struct store_index *index = store_index_decode(cursor_definition(cursor));
+    if (!is_in_catalog(x, index)) {
+        store_index_free(index);
+        cursor_free(cursor);
+        end(x, "The index was dropped while the cursor was idle");
+    } else if (admit(x, index)) {
+        cursor_read(cursor, request.count, begin_reply(x));
+        end_reply(x);
+    }
+}
+
 /* --- Stages ------------------------------------------------------------------------------------------------------- */
 
 static void start(struct search *x)
@@ -272,6 +377,8 @@ static void start(struct search *x)
         end(x, error);
     } else if (part_command(x) != NULL) {
         enter_with_arguments(x, QUERYING, (const struct iovec[]){arg_of(part_command(x))}, 1);
+    } else if (is_command(x, "ft.cursor")) {
+        start_cursor(x);
     } else if (!is_command(x, "ft.create")) {
         read_catalog(x, is_command(x, "ft._list") ? LISTING : is_command(x, "ft.dropindex") ? FINDING : CHECKING);
     } else if (admit(x, store_index_parse(x->wait.argv, x->wait.argc))) {
@@ -279,10 +386,20 @@ static void start(struct search *x)
     }
 }
 
+static void start_merger(struct search *x, merger_function *function, const struct reply_reader *parts)
+{
+    x->stage = MERGING;
+    render_init(&x->render, &x->merged, x->wait.session->proto);
+    x->merger = merger_start(&x->wait, function, parts, x->round.n_replies,
+                             x->paging.count > 0 ? &x->rows.reply : &x->render.reply);
+    if (x->merger == NULL) {
+        end(x, ERROR_NO_MEMORY);
+    }
+}
+
 static void merge(struct search *x)
 {
     struct reply_reader *parts = malloc(x->round.n_replies * sizeof *parts);
-    struct render render;
 
     if (parts == NULL) {
         end(x, ERROR_NO_MEMORY);
@@ -291,41 +408,52 @@ static void merge(struct search *x)
     for (unsigned i = 0; i < x->round.n_replies; i++) {
         parts[i] = x->round.replies[i].value;
     }
-    if (is_command(x, "ft.aggregate") || is_command(x, "ft.tagvals")) {
-        x->stage = MERGING;
-        x->merger = merger_start(&x->wait, parts, x->round.n_replies, is_command(x, "ft.aggregate"));
-        free(parts);
-        if (x->merger == NULL) {
-            end(x, ERROR_NO_MEMORY);
-        }
-        return;
-    }
-    render_init(&render, wait_call(&x->wait).out, x->wait.session->proto);
-    render.reply.has_error = false;
-    if (is_command(x, "ft.info")) {
-        store_search_merge_info(parts, x->round.n_replies, &render.reply);
+    if (is_command(x, "ft.aggregate")) {
+        start_merger(x, store_search_merge_aggregate, parts);
+    } else if (is_command(x, "ft.tagvals")) {
+        start_merger(x, store_search_merge_tags, parts);
     } else {
-        store_search_merge(parts, x->round.n_replies, &render.reply);
+        (is_command(x, "ft.info") ? store_search_merge_info : store_search_merge)(parts, x->round.n_replies,
+                                                                                  begin_reply(x));
+        end_reply(x);
     }
-    count_call(x, render.reply.has_error);
     free(parts);
+}
+
+/* A large reply replaces an empty output buffer, since copying it would delay other clients. */
+static void send_merged(struct search *x)
+{
+    struct resp_buffer *out = wait_call(&x->wait).out;
+
+    if (out->len == 0 && !out->failed && x->merged.len > out->capacity &&
+        (out->max == 0 || x->merged.len <= out->max)) {
+        const struct resp_buffer empty = *out;
+        x->merged.max = out->max;
+        *out = x->merged;
+        x->merged = empty;
+    } else {
+        resp_buffer_append(out, x->merged.data, x->merged.len);
+    }
+    count_call(x, false);
     wait_end(&x->wait);
 }
 
+/* The user's permissions may have changed during a long merge. */
 static void merged(struct search *x)
 {
-    const struct reply_record *reply = merger_reply(x->merger);
-    struct render render;
+    const char *error = merger_error(x->merger);
 
-    if (reply->failed) {
-        end(x, ERROR_NO_MEMORY);
+    if (error != NULL || x->rows.failed || x->merged.failed) {
+        end(x, error != NULL ? error : ERROR_NO_MEMORY);
+    } else if (!admit(x, store_index_decode(x->definition))) {
         return;
+    } else if (x->paging.count == 0) {
+        send_merged(x);
+    } else if ((error = cursor_open(x->wait.session, &x->rows, x->paging, x->definition, begin_reply(x))) != NULL) {
+        end(x, error);
+    } else {
+        end_reply(x);
     }
-    render_init(&render, wait_call(&x->wait).out, x->wait.session->proto);
-    render.reply.has_error = false;
-    reply_play_bytes(reply->data, reply->len, &render.reply);
-    count_call(x, render.reply.has_error);
-    wait_end(&x->wait);
 }
 
 /* Other indexes may change all the time, so differences in them are repaired only once. */
@@ -346,6 +474,7 @@ static void compare_definitions(struct search *x)
     if (differs) {
         read_catalog(x, FETCHING);
     } else if (admit(x, store_index_decode(definition[0].text))) {
+        x->definition = definition[0].text;
         merge(x);
     }
 }
@@ -517,9 +646,9 @@ static void copied(struct search *x)
 static void run_cb(struct wait *wait)
 {
     static void (*const stages[])(struct search * x) = {
-        [STARTING] = start,   [QUERYING] = queried, [MERGING] = merged,   [LISTING] = listed,
-        [FINDING] = found,    [CHECKING] = checked, [ESTIMATING] = alter, [PURGING] = purged,
-        [CHANGING] = changed, [FETCHING] = fetched, [COPYING] = copied};
+        [STARTING] = start, [QUERYING] = queried, [MERGING] = merged,   [LISTING] = listed,
+        [PAGING] = paged,   [FINDING] = found,    [CHECKING] = checked, [ESTIMATING] = alter,
+        [PURGING] = purged, [CHANGING] = changed, [FETCHING] = fetched, [COPYING] = copied};
     struct search *x = (struct search *)wait;
 
     /* As with the copies, a group that is down does not hold up FT.ALTER. */
@@ -536,12 +665,26 @@ static void release_cb(struct wait *wait)
     struct search *x = (struct search *)wait;
 
     merger_close(x->merger);
+    reply_record_fini(&x->rows);
+    resp_buffer_fini(&x->merged);
     search_round_fini(&x->round);
     free(x->dropped);
     wait_free(wait);
 }
 
 /* --- Which requests ----------------------------------------------------------------------------------------------- */
+
+static struct store_search_paging paging_of(const struct command_entry *entry, const struct iovec *argv, unsigned argc)
+{
+    return strcmp(entry->name, "ft.aggregate") == 0 ? store_search_paging_of(argv, argc)
+                                                    : (struct store_search_paging){0};
+}
+
+bool search_uses_cursor(const struct command_entry *entry, const struct iovec *argv, unsigned argc)
+{
+    return (entry->row->categories & CATEGORY_SEARCH) != 0 &&
+           (strcmp(entry->name, "ft.cursor") == 0 || paging_of(entry, argv, argc).count > 0);
+}
 
 /* Returns NULL, or an error. */
 static const char *begin(struct session *s, const struct client_request *r)
@@ -552,7 +695,9 @@ static const char *begin(struct session *s, const struct client_request *r)
         (owner->is_sharded && !shards_have_transactions(owner->shards))) { /* the same feature level */
         return ERROR_NOT_YET;
     }
-    if (r->entry->row->level > STORE_LEVEL_DOCUMENTS && !feature_level_may_be(owner, r->entry->row->level)) {
+    const struct store_search_paging paging = paging_of(r->entry, r->argv, r->argc);
+    const unsigned level = paging.count > 0 ? STORE_LEVEL_CURSORS : r->entry->row->level;
+    if (level > STORE_LEVEL_DOCUMENTS && !feature_level_may_be(owner, level)) {
         return ERROR_NOT_YET;
     }
     if (strcmp(r->entry->name, "ft.dropindex") == 0 && r->argc > 2 &&
@@ -564,6 +709,8 @@ static const char *begin(struct session *s, const struct client_request *r)
         return ERROR_NO_MEMORY;
     }
     x->entry = r->entry;
+    x->paging = paging;
+    reply_record_init(&x->rows);
     x->wait.run = run_cb;
     x->wait.release = release_cb;
     x->wait.is_not_yet_blocked = true;
@@ -577,12 +724,13 @@ bool search_takes_over(struct session *s, const struct client_request *r, struct
     unsigned argc = r->argc;
     const struct store_command *command = store_command_guarded(r->entry->row, &argv, &argc);
     const bool has_one_store = !s->owner->is_sharded && node_groups(s->owner->node) == 1;
+    const bool is_alone = command == r->entry->row && !s->in_multi;
 
     if (command == NULL || (command->categories & CATEGORY_SEARCH) == 0) {
         return false;
     }
-    const bool is_alone = command == r->entry->row && !s->in_multi;
-    if (has_one_store && !(is_alone && needs_estimate(s->owner, r->entry)) &&
+    if (has_one_store &&
+        !(is_alone && (needs_estimate(s->owner, r->entry) || search_uses_cursor(r->entry, argv, argc))) &&
         permissions_allow(s, r->entry, r->argv, r->argc)) {
         return false;
     }
