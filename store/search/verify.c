@@ -37,7 +37,7 @@ static bool agrees_with_draft(struct search_index *index, uint32_t id)
         agrees = c->vectors[i] == NULL || term_compare(c->vectors[i][id], index->draft.vectors[i]) == 0;
     }
     return agrees && id_set_has(&c->live, id) != fresh->has_failed &&
-           (c->texts.of == NULL || texts_agree(&c->texts, id, buffer_bytes(&index->draft.words)));
+           (c->texts.of == NULL || texts_agree(&c->texts, &c->nodes, id, buffer_bytes(&index->draft.words)));
 }
 
 static bool check_key_cb(void *ctx, struct key *key)
@@ -101,7 +101,7 @@ static bool check_postings(struct search_index *index)
 static bool check_words(struct search_catalog *catalog, struct search_index *index)
 {
     const struct dictionary *d = &index->content.texts.dictionary;
-    bool is_sound = true;
+    bool is_sound = dictionary_is_sound(d);
     uint64_t n_read = 0;
 
     for (; n_read < POSTINGS_PER_STEP && d->terms.count > 0 && is_sound; n_read++) {

@@ -241,7 +241,7 @@ START_TEST(large_document_expires_in_steps_and_may_return_meanwhile)
     backfill();
     say(&probe, _i % 2 == 0 ? "PEXPIRE k0 5" : "HPEXPIRE k0 5 FIELDS 1 t");
     keyspace_advance(probe.store, probe.time_ms += 5, 1);
-    for (unsigned i = 0; i < (_i < 2 ? 1 : 2); i++) { /* words are marked, and then swept */
+    for (unsigned i = 0; i < (_i < 2 ? 1 : 4); i++) { /* words get numbers in three steps, and are then marked */
         ck_assert_int_ne(store_search_step(probe.store), STORE_BACKFILL_IDLE);
     }
     ck_assert(n_postings() > WORDS / 2 && n_postings() < WORDS);
@@ -266,7 +266,7 @@ START_TEST(deleted_words_are_swept_and_their_memory_goes_back)
     for (unsigned i = 1; i < 20000; i++) {
         say(&probe, "DEL k%u", i);
     }
-    ck_assert_uint_eq(index->content.texts.n_unswept, UINT64_C(2) * 19999);
+    ck_assert_uint_eq(index->content.texts.n_unswept, 19998); /* spelled words go at once */
     ck_assert_str_eq(say(&probe, "FT.SEARCH i w7|word NOCONTENT"), "*2 :1 $k0");
     backfill();
     ck_assert_uint_eq(index->content.texts.dictionary.terms.count, 2);
@@ -276,6 +276,28 @@ START_TEST(deleted_words_are_swept_and_their_memory_goes_back)
     ck_assert_uint_eq(search_index_array_bytes(index), 0);
     ck_assert_uint_lt(empty.bytes, full.bytes / 4);
     ck_assert_str_eq(say(&probe, "HSET k1 t word; FT.SEARCH i word NOCONTENT"), "*2 :1 $k1");
+}
+END_TEST
+
+/* Release 0.4.0 charged twice a record, with 9 bytes and the word for each distinct one, and held about as much. */
+START_TEST(unique_words_take_no_more_than_in_0_4_0)
+{
+    enum { DOCUMENTS = 5000, WORDS = 20, LETTERS = 12, LIMIT = DOCUMENTS * (2 * 48 + WORDS * 2 * (9 + LETTERS)) };
+    uint64_t random = 1;
+
+    say(&probe, "FT.CREATE i SCHEMA t TEXT");
+    backfill();
+    for (unsigned i = 0; i < DOCUMENTS; i++) {
+        char text[WORDS * (LETTERS + 1) + 1] = "";
+        for (unsigned k = 0; k < WORDS; k++) {
+            random = random * 6364136223846793005u + 1442695040888963407u;
+            append_text(text, sizeof text, "%012llx,", (unsigned long long)(random >> 16));
+        }
+        say(&probe, "HSET k%u t %s", i, text);
+    }
+    const struct search_index *index = search_catalog_find(probe.store, arg_of("i"));
+    ck_assert_uint_le(search_index_charged_bytes(index), LIMIT);
+    ck_assert_uint_le(memory_used(index->content.nodes.memory) + search_index_array_bytes(index), LIMIT);
 }
 END_TEST
 
@@ -329,12 +351,13 @@ START_TEST(corruption_is_found_and_repaired)
         postings_set(&c->nodes, &c->terms, search_record_term(c->records[7], 0), 7, false);
     } else if (_i == 1) {
         postings_set(&c->nodes, &c->terms, search_record_term(c->records[7], 0), 8, true);
-    } else if (_i >= 5) { /* a word loses a posting, or gains one */
-        const uint32_t number = dictionary_find(&c->texts.dictionary, arg_of("\bw7"));
-        uint32_t id;
-        ck_assert(search_index_find(index, arg_of(_i == 5 ? "k7" : "k8"), &id));
+    } else if (_i >= 7) { /* a unique word is lost, or one is made up */
+        struct dictionary *d = &c->texts.dictionary;
+        postings_set(&c->nodes, &d->terms, arg_of(_i == 7 ? "\bw7" : "\bv7"), dictionary_find(d, arg_of("\bw7")), _i == 8);
+    } else if (_i >= 5) { /* a word loses a posting, or gets a wrong one */
+        const uint32_t number = dictionary_find(&c->texts.dictionary, arg_of("\bword"));
         word_list_set(&dictionary_word(&c->texts.dictionary, number)->list, c->nodes.memory,
-                      (struct word_posting){id, _i == 6});
+                      (struct word_posting){7, _i == 6 ? 2 : 0});
     } else if (_i == 2) {
         search_index_update(index, arg_of("k7"), NULL, 0);
     } else {
@@ -559,10 +582,11 @@ int main(void)
     tcase_add_test(tcase, queries_can_pause_and_be_given_up);
     tcase_add_loop_test(tcase, expiry_leaves_postings_to_the_backfill_and_to_writes, 0, 4);
     tcase_add_loop_test(tcase, large_document_expires_in_steps_and_may_return_meanwhile, 0, 4);
+    tcase_add_test(tcase, unique_words_take_no_more_than_in_0_4_0);
     tcase_add_test(tcase, deleted_words_are_swept_and_their_memory_goes_back);
     tcase_add_loop_test(tcase, deletes_pause_between_documents, 0, 2);
     tcase_add_loop_test(tcase, replies_do_not_depend_on_what_is_reclaimed, 0, 16);
-    tcase_add_loop_test(tcase, corruption_is_found_and_repaired, 0, 7);
+    tcase_add_loop_test(tcase, corruption_is_found_and_repaired, 0, 9);
     tcase_add_test(tcase, invalid_documents_are_counted_until_they_change);
     tcase_add_test(tcase, keys_of_other_shards_are_hidden);
     tcase_add_test(tcase, hidden_keys_cost_no_budget);

@@ -1,5 +1,9 @@
 #include "store/search/index/postings.h"
 
+#include <assert.h>
+
+#include "store/arg.h"
+
 static uint64_t mark_of_term(struct iovec term)
 {
     uint8_t first[8] = {0};
@@ -41,6 +45,14 @@ void postings_set(struct nodes *nodes, struct tree *tree, struct iovec term, uin
         tree_change(&(struct tree_edit){.nodes = nodes, .tree = tree, .order = &order}, &cursor, !is_member,
                     is_member ? &pieces : NULL);
     }
+}
+
+void postings_replace(struct tree *tree, struct iovec term, uint32_t id)
+{
+    struct cursor cursor;
+    const bool is_done = postings_seek(tree, term, 0, &cursor) && arg_equal(posting_term(&cursor), term) &&
+                         tree_overwrite(tree, &cursor, term_span(&id, sizeof id));
+    assert(is_done);
 }
 
 bool postings_contain(const struct tree *tree, struct iovec term, uint32_t id)

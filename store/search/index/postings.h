@@ -20,6 +20,8 @@ static inline uint32_t posting_id(const struct cursor *cursor)
 
 /* Adds or removes a pair. Does nothing if it is already present, or absent. */
 void postings_set(struct nodes *nodes, struct tree *tree, struct iovec term, uint32_t id, bool is_member);
+/* Changes the id of the only pair that has this string. */
+void postings_replace(struct tree *tree, struct iovec term, uint32_t id);
 bool postings_contain(const struct tree *tree, struct iovec term, uint32_t id);
 /* Moves the cursor to the first pair that is not below this one. False: there is none, and the cursor is at the end. */
 bool postings_seek(const struct tree *tree, struct iovec term, uint32_t id, struct cursor *cursor);

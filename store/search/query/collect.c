@@ -146,12 +146,12 @@ bool collect_words(struct query *q, struct clause *clause, uint64_t postings_max
             span_skip(q, &s, hopeless);
             continue;
         }
-        const struct word *word = dictionary_word(d, posting_id(&s.cursor));
-        clause->estimate += from == 0 && !word->is_stop ? word->n_documents : 0;
+        const struct dictionary_entry word = dictionary_entry(d, posting_id(&s.cursor));
+        clause->estimate += from == 0 ? word.n_documents : 0;
         if (clause->estimate > postings_max) {
             give_up(clause);
         }
-        from = query_spend(q, WORD_NS) && clause->is_collected ? read_list(q, &clause->ids, &word->list, from) : 0;
+        from = query_spend(q, WORD_NS) && clause->is_collected ? read_list(q, &clause->ids, &word.list, from) : 0;
         if (from == 0) {
             span_next(&s);
         }

@@ -36,14 +36,14 @@ bool match_fuzzy(struct query *q, const struct clause *clause, struct iovec term
     return query_spend(q, 60 + len * len) && is_near;
 }
 
-const struct word *match_resolve(const struct query *q, struct word_ref *ref, struct iovec term)
+uint32_t match_resolve(const struct query *q, struct word_ref *ref, struct iovec term)
 {
     const struct dictionary *d = &q->index->content.texts.dictionary;
 
     if (ref->version != d->version) {
         *ref = (struct word_ref){d->version, dictionary_find(d, term)};
     }
-    return ref->number != 0 ? dictionary_word(d, ref->number) : NULL;
+    return ref->value;
 }
 
 bool match_term(struct query *q, const struct clause *clause, struct iovec term)
@@ -99,42 +99,51 @@ static bool match_record(struct query *q, const struct clause *clause, const str
     return false;
 }
 
-static uint32_t match_tokens(struct query *q, const struct clause *clause, uint32_t id)
+/* True if a token, which is no stop word, has the clause's stem. */
+static bool has_stem(struct query *q, struct clause *clause, struct token token)
 {
-    const struct texts *texts = &q->index->content.texts;
-    const struct text *text = &texts->of[id];
-    uint32_t count = 0;
+    const struct analyzer *analyzer = &q->index->analyzer;
 
-    for (const uint8_t *at = text->tokens; text->len > 0 && at < text->tokens + text->len && query_spend(q, 30);) {
-        const uint32_t token = word_take_varint(&at);
-        if (token != 0 && (token & 1) == 0) {
-            const struct iovec term = word_term(dictionary_word(&texts->dictionary, token / 2));
-            count += term_compare(term, clause->low) >= 0 && term_compare(term, clause->high) < 0 &&
-                     match_term(q, clause, term);
-        }
+    if (token.number != 0) {
+        const uint32_t stem = dictionary_word(&q->index->content.texts.dictionary, token.number)->stem;
+        return stem != 0 && stem == match_resolve(q, &clause->word, clause->low);
     }
-    return count;
+    const struct iovec word = term_value(token.spelling);
+    return term_field(token.spelling) == clause->field->number && !arg_equal(word, clause->pattern) &&
+           query_spend(q, 200) && arg_equal(analyzer_stem(analyzer, word), clause->pattern);
 }
 
-void match_mark(struct query *q, struct clause *clause, uint32_t id, uint32_t *marks)
+static bool match_token(struct query *q, struct clause *clause, struct token token)
 {
-    const struct texts *texts = &q->index->content.texts;
-    const struct text *text = &texts->of[id];
-    const bool is_stem = term_kind_of(clause->low) == TERM_STEM;
-
-    for (const uint8_t *at = text->tokens; text->len > 0 && at < text->tokens + text->len && query_spend(q, 10);) {
-        const uint32_t token = word_take_varint(&at);
-        if (token != 0 && (token & 1) == 0) {
-            const struct word *word = dictionary_word(&texts->dictionary, token / 2);
-            const struct iovec term =
-                word_term(is_stem && word->stem != 0 ? dictionary_word(&texts->dictionary, word->stem) : word);
-            if (term_compare(term, clause->low) >= 0 && term_compare(term, clause->high) < 0 &&
-                match_term(q, clause, term)) {
-                *marks = clause->query_word;
-            }
-            marks++;
-        }
+    if (term_kind_of(clause->low) == TERM_STEM) {
+        return has_stem(q, clause, token);
     }
+    if (clause->kind == CLAUSE_TERM && token.number != 0) {
+        return token.number == match_resolve(q, &clause->word, clause->low);
+    }
+    const struct iovec term = token_term(&q->index->content.texts.dictionary, token);
+    return query_spend(q, 25) && term_compare(term, clause->low) >= 0 && term_compare(term, clause->high) < 0 &&
+           match_term(q, clause, term);
+}
+
+uint32_t match_tokens(struct query *q, struct clause *clause, uint32_t id, uint32_t *marks)
+{
+    const struct text *text = &q->index->content.texts.of[id];
+    uint32_t count = 0, position = 0;
+
+    for (const uint8_t *at = text->tokens; text->len > 0 && at < text->tokens + text->len && query_spend(q, 5);) {
+        const struct token token = token_take(&at);
+        if (token.is_stop || (token.number == 0 && token.spelling.iov_len == 0)) {
+            continue;
+        }
+        const bool matches = match_token(q, clause, token);
+        if (matches && marks != NULL) {
+            marks[position] = clause->query_word;
+        }
+        count += matches;
+        position++;
+    }
+    return count;
 }
 
 uint32_t match_leaf(struct query *q, struct clause *clause, uint32_t id, uint32_t ahead_id)
@@ -149,7 +158,7 @@ uint32_t match_leaf(struct query *q, struct clause *clause, uint32_t id, uint32_
     case CLAUSE_VECTOR:
         return match_distance(q, clause, id, ahead_id, &distance) && (double)distance <= clause->radius;
     default:
-        return clause_is_word(clause) ? match_tokens(q, clause, id)
+        return clause_is_word(clause) ? match_tokens(q, clause, id, NULL)
                                       : match_record(q, clause, q->index->content.records[id]);
     }
 }

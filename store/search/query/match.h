@@ -9,16 +9,16 @@
 bool match_term(struct query *query, const struct clause *clause, struct iovec term);
 /* As match_term, for a fuzzy word. Unless `*hopeless` is 0, no term with the same first `*hopeless` bytes matches. */
 bool match_fuzzy(struct query *query, const struct clause *clause, struct iovec term, size_t *hopeless);
-/* Looks the term up again if the dictionary has changed. NULL: it is not there. */
-const struct word *match_resolve(const struct query *query, struct word_ref *ref, struct iovec term);
+/* The term's value in the dictionary, or 0. Looks it up again if the dictionary has changed. */
+uint32_t match_resolve(const struct query *query, struct word_ref *ref, struct iovec term);
 /* The distance of the document's nearest vector. The vectors of `ahead_id` are prefetched. False: it has none. */
 bool match_distance(struct query *query, const struct clause *clause, uint32_t id, uint32_t ahead_id, float *distance);
-/* 0: no match. For words, how often they occur, without those that only share a stem. */
+/* 0: no match. For words, how often they occur. */
 uint32_t match_leaf(struct query *query, struct clause *clause, uint32_t id, uint32_t ahead_id);
 /* Prefetches the memory that match_leaf will read. */
 void match_prefetch(const struct query *query, const struct clause *clause, uint32_t id);
-/* `marks` has an item for each word of the document, without stop words. Those that a leaf matches get its
- * `query_word`. */
-void match_mark(struct query *query, struct clause *clause, uint32_t id, uint32_t *marks);
+/* As match_leaf, for a word or stem. `marks` is NULL, or has an item for each word of the document, without stop
+ * words. Those that match get the clause's `query_word`. */
+uint32_t match_tokens(struct query *query, struct clause *clause, uint32_t id, uint32_t *marks);
 
 #endif

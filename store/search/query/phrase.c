@@ -7,9 +7,9 @@ static bool is_affix(const struct phrase_word *part)
     return part->has_star_before || part->has_star_after;
 }
 
-static bool has_affix(const struct dictionary *d, const struct phrase_word *part, uint32_t number)
+static bool has_affix(const struct phrase_word *part, struct iovec term)
 {
-    const struct iovec term = word_term(dictionary_word(d, number)), word = term_value(term),
+    const struct iovec word = term_value(term),
                        affix = term_value(part->term);
 
     if (term_head_of(term) != term_head_of(part->term) || word.iov_len < affix.iov_len) {
@@ -20,11 +20,13 @@ static bool has_affix(const struct dictionary *d, const struct phrase_word *part
                   affix.iov_base, affix.iov_len) != NULL;
 }
 
-static bool is_part(struct query *q, const struct phrase_word *part, uint32_t number)
+static inline bool is_part(struct query *q, const struct phrase_word *part, struct token token)
 {
-    return !is_affix(part) ? number == part->word.number
-                           : number != 0 && query_spend(q, 30 + part->term.iov_len) &&
-                                 has_affix(&q->index->content.texts.dictionary, part, number);
+    if (!is_affix(part)) {
+        return token.number != 0 ? token.number == part->word.value : arg_equal(token.spelling, part->term);
+    }
+    const struct iovec term = token_term(&q->index->content.texts.dictionary, token);
+    return term.iov_len > 0 && query_spend(q, 30 + part->term.iov_len) && has_affix(part, term);
 }
 
 /* True if the rest of the phrase follows its first word, at `at`. The 0 that ends a value never matches a word. */
@@ -34,8 +36,8 @@ static bool continues(struct query *q, const struct clause *phrase, const uint8_
     bool matches = true;
 
     for (unsigned i = 1; i < phrase->n_parts && matches;) {
-        const uint32_t token = word_take_varint(&at);
-        matches = ((token & 1) != 0 && !phrase->has_stop_words) || is_part(q, &phrase->parts[i++], token / 2);
+        const struct token token = token_take(&at);
+        matches = (token.is_stop && !phrase->has_stop_words) || is_part(q, &phrase->parts[i++], token);
     }
     return query_spend(q, 2 * (uint64_t)(at - begin)) && matches;
 }
@@ -48,13 +50,13 @@ bool phrase_matches(struct query *q, struct clause *phrase, uint32_t id)
         return false;
     }
     for (struct phrase_word *part = phrase->parts; part < phrase->parts + phrase->n_parts; part++) {
-        if (!is_affix(part) && match_resolve(q, &part->word, part->term) == NULL) {
+        if (!is_affix(part) && match_resolve(q, &part->word, part->term) == 0) {
             return false;
         }
     }
     for (const uint8_t *at = text->tokens; at < text->tokens + text->len && search_ok(&q->error);) {
-        const uint32_t token = word_take_varint(&at);
-        if (((token & 1) == 0 || phrase->has_stop_words) && is_part(q, phrase->parts, token / 2) &&
+        const struct token token = token_take(&at);
+        if ((!token.is_stop || phrase->has_stop_words) && is_part(q, phrase->parts, token) &&
             continues(q, phrase, at)) {
             return true;
         }

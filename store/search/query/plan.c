@@ -27,6 +27,7 @@ static uint64_t smaller(uint64_t a, uint64_t b)
 static uint64_t count_in_all_fields(struct query *q, struct iovec term)
 {
     const struct search_definition *d = &q->index->definition;
+    const struct dictionary *dictionary = &q->index->content.texts.dictionary;
     uint64_t n = 0;
 
     q->word.len = 0;
@@ -34,8 +35,7 @@ static uint64_t count_in_all_fields(struct query *q, struct iovec term)
     for (unsigned i = 0; i < d->n_fields; i++) {
         if (d->fields[i].type == SEARCH_TEXT && query_spend(q, ESTIMATE_NS)) {
             q->word.data[0] = term_head(i, term_kind_of(term));
-            const struct word *word = match_resolve(q, &(struct word_ref){0}, buffer_bytes(&q->word));
-            n += word != NULL ? word->n_first : 0;
+            n += dictionary_entry(dictionary, dictionary_find(dictionary, buffer_bytes(&q->word))).n_first;
         }
     }
     return n;
@@ -77,8 +77,7 @@ static void estimate_leaf(const struct query *q, struct clause *clause)
         clause->estimate = count_range(&c->terms, clause);
         clause->is_of_pairs = true;
     } else if (clause->kind == CLAUSE_TERM) {
-        const struct word *word = match_resolve(q, &clause->word, clause->low);
-        clause->estimate = word != NULL && !word->is_stop ? word->n_documents : 0;
+        clause->estimate = dictionary_entry(&c->texts.dictionary, match_resolve(q, &clause->word, clause->low)).n_documents;
     } else {
         clause->estimate = c->texts.word_postings[clause->field->number];
     }

@@ -42,10 +42,10 @@ enum clause_kind {
     CLAUSE_GEO
 };
 
-/* The number of a term in the dictionary, as of one of its versions. All zero: not looked up. */
+/* The value of a term in the dictionary, as of one of its versions. All zero: not looked up. */
 struct word_ref {
     uint64_t version;
-    uint32_t number;
+    uint32_t value;
 };
 
 struct phrase_word {

@@ -117,14 +117,15 @@ static double slop_of(struct query *q, uint32_t id)
     struct slop s = {memset(buffer_tail_space(&q->word, bytes), 0, bytes), (uint32_t)(bytes / sizeof(uint32_t)), 0, 0};
     for (unsigned i = 0; i < q->plan.n && query_spend(q, 2); i++) {
         struct clause *leaf = q->plan.clauses[i];
-        if (leaf->query_word == 0 || !leaf->is_scored || leaf->estimate == 0) {
+        if (leaf->query_word == 0 || !leaf->is_scored ||
+ (leaf->kind == CLAUSE_TERM && match_resolve(q, &leaf->word, leaf->low) == 0)) {
             continue;
         }
         if (leaf->query_word != word && word != 0) {
             add_distance(&s, word);
         }
         word = leaf->query_word;
-        match_mark(q, leaf, id, s.marks);
+        (void)match_tokens(q, leaf, id, s.marks);
     }
     add_distance(&s, word);
     return s.squares > 1 ? sqrt(s.squares) : 1;

@@ -28,12 +28,12 @@ static bool has_bit(const uint64_t *bits, uint32_t at)
 static void read_word(const struct pass *p, struct clause *clause, struct window_result *to)
 {
     const struct window w = p->window;
-    const struct word *word = match_resolve(p->query, &clause->word, clause->low);
+    const struct dictionary_entry word = dictionary_entry(&p->query->index->content.texts.dictionary, match_resolve(p->query, &clause->word, clause->low));
     const uint64_t *wanted = clause->wanted;
 
     for (uint32_t at = id_bits_next(wanted, w.n_words, 0); at < window_ids(w);) {
         struct word_reader found;
-        if (word == NULL || !word_list_seek(&word->list, w.base + at, &found)) {
+        if (!word_list_seek(&word.list, w.base + at, &found)) {
             clause->next = ID_NONE;
             return;
         }

@@ -6,6 +6,12 @@
 #define CACHE_BYTES_MIN ((size_t)256)
 #define CACHE_BYTES_MAX ((size_t)4 * 1024 * 1024)
 #define CACHE_BYTES_PER_WORD 8u
+/* The value of an inlined word has, from its highest bit on: 1, `n_first`, the frequency, and the document's id. */
+#define INLINED (UINT32_C(1) << 31)
+#define FIRST_SHIFT 30u
+#define COUNT_SHIFT 27u
+#define COUNT_MAX 7u
+#define ID_MAX ((UINT32_C(1) << COUNT_SHIFT) - 1)
 
 static struct word **slot_of(struct dictionary *d, uint32_t number)
 {
@@ -24,13 +30,40 @@ uint32_t dictionary_find(const struct dictionary *d, struct iovec term)
                                                                                                 : 0;
 }
 
-static uint32_t add(struct dictionary *d, struct nodes *nodes, struct iovec term)
+struct dictionary_entry dictionary_entry(const struct dictionary *d, uint32_t value)
 {
+    if (value >= INLINED) {
+        const struct word_posting posting = {value & ID_MAX, value >> COUNT_SHIFT & COUNT_MAX};
+        return (struct dictionary_entry){word_list_of(posting), 1, value >> FIRST_SHIFT & 1};
+    }
+    const struct word *word = value != 0 ? dictionary_word(d, value) : NULL;
+    return word != NULL && !word->is_stop ? (struct dictionary_entry){word->list, word->n_documents, word->n_first}
+                                          : (struct dictionary_entry){0};
+}
+
+static uint64_t count_numbers(const struct dictionary *d)
+{
+    return dictionary_end(d) - 1 - d->free_numbers.len / sizeof(uint32_t);
+}
+
+bool dictionary_is_sound(const struct dictionary *d)
+{
+    return d->terms.count == count_numbers(d) + d->n_inlined;
+}
+
+/* `value` is what the tree has for the term: 0, or an inlined posting. */
+static uint32_t give_number(struct dictionary *d, struct nodes *nodes, struct iovec term, uint32_t value)
+{
+    const struct dictionary_entry entry = dictionary_entry(d, value);
     struct word *word = memory_alloc(nodes->memory, MEMORY_FIXED, word_bytes(term.iov_len));
     uint32_t number = dictionary_end(d);
 
     assert(number < INT32_MAX);
-    *word = (struct word){.len = term.iov_len & INT32_MAX};
+    *word = (struct word){.list = entry.list,
+                          .n_documents = entry.n_documents,
+                          .n_first = entry.n_first,
+                          .references = entry.n_documents,
+                          .len = term.iov_len & INT32_MAX};
     memcpy(word->bytes, term.iov_base, term.iov_len);
     if (d->free_numbers.len > 0) {
         d->free_numbers.len -= sizeof number;
@@ -39,9 +72,19 @@ static uint32_t add(struct dictionary *d, struct nodes *nodes, struct iovec term
         buffer_add_fixed(&d->words, 0, sizeof(struct word *));
     }
     *slot_of(d, number) = word;
-    postings_set(nodes, &d->terms, term, number, true);
+    if (value == 0) {
+        postings_set(nodes, &d->terms, term, number, true);
+    } else {
+        postings_replace(&d->terms, term, number);
+        d->n_inlined--;
+    }
     d->version++;
     return number;
+}
+
+static bool is_number(uint32_t value)
+{
+    return value != 0 && value < INLINED;
 }
 
 static void analyze(struct dictionary *d, struct nodes *nodes, const struct analyzer *analyzer, struct word *word)
@@ -56,8 +99,8 @@ static void analyze(struct dictionary *d, struct nodes *nodes, const struct anal
         struct buffer term = {0};
         buffer_add_fixed(&term, term_head(field, TERM_STEM), 1);
         buffer_add(&term, stem);
-        word->stem = dictionary_find(d, buffer_bytes(&term));
-        word->stem = word->stem != 0 ? word->stem : add(d, nodes, buffer_bytes(&term));
+        const uint32_t value = dictionary_find(d, buffer_bytes(&term));
+        word->stem = is_number(value) ? value : give_number(d, nodes, buffer_bytes(&term), value);
         dictionary_word(d, word->stem)->references++;
         buffer_fini(&term);
     }
@@ -65,7 +108,7 @@ static void analyze(struct dictionary *d, struct nodes *nodes, const struct anal
 
 static uint32_t *cached(struct dictionary *d, struct iovec term)
 {
-    if (d->cache.len <= d->terms.count * CACHE_BYTES_PER_WORD && d->cache.len < CACHE_BYTES_MAX) {
+    if (d->cache.len <= count_numbers(d) * CACHE_BYTES_PER_WORD && d->cache.len < CACHE_BYTES_MAX) {
         const size_t more = d->cache.len > 0 ? d->cache.len : CACHE_BYTES_MIN;
         memset(buffer_tail_space(&d->cache, more), 0, more);
         d->cache.len += more;
@@ -83,24 +126,49 @@ uint32_t dictionary_intern(struct dictionary *d, struct nodes *nodes, const stru
     if (known == NULL || !arg_equal(word_term(known), term)) {
         *number = dictionary_find(d, term);
     }
-    if (*number == 0) {
-        *number = add(d, nodes, term);
+    if (!is_number(*number)) {
+        *number = give_number(d, nodes, term, *number);
         analyze(d, nodes, analyzer, dictionary_word(d, *number));
     }
     return *number;
 }
 
+/* Returns the number of the word's stem, which loses a reference. */
+static uint32_t free_number(struct dictionary *d, struct memory *memory, uint32_t number)
+{
+    struct word *word = dictionary_word(d, number);
+    const uint32_t stem = word->stem;
+
+    buffer_add_fixed(&d->free_numbers, number, sizeof number);
+    *slot_of(d, number) = NULL;
+    d->version++;
+    memory_release(memory, MEMORY_FIXED, word, word_bytes(word->len));
+    return stem;
+}
+
 void dictionary_release(struct dictionary *d, struct nodes *nodes, uint32_t number)
 {
     while (number != 0 && --dictionary_word(d, number)->references == 0) {
-        struct word *word = dictionary_word(d, number);
-        postings_set(nodes, &d->terms, word_term(word), number, false);
-        buffer_add_fixed(&d->free_numbers, number, sizeof number);
-        *slot_of(d, number) = NULL;
-        d->version++;
-        number = word->stem;
-        memory_release(nodes->memory, MEMORY_FIXED, word, word_bytes(word->len));
+        postings_set(nodes, &d->terms, word_term(dictionary_word(d, number)), number, false);
+        number = free_number(d, nodes->memory, number);
     }
+}
+
+bool dictionary_can_inline(const struct word *word, struct word_posting posting)
+{
+    return word->references == 1 && !word->is_stop && posting.count <= COUNT_MAX && posting.id <= ID_MAX;
+}
+
+void dictionary_inline(struct dictionary *d, struct nodes *nodes, uint32_t number, struct word_posting posting)
+{
+    struct word *word = dictionary_word(d, number);
+
+    assert(dictionary_can_inline(word, posting));
+    postings_replace(&d->terms, word_term(word),
+                     INLINED | (word->n_first & 1) << FIRST_SHIFT | posting.count << COUNT_SHIFT | posting.id);
+    d->n_inlined++;
+    word_list_set(&word->list, nodes->memory, (struct word_posting){posting.id, 0});
+    dictionary_release(d, nodes, free_number(d, nodes->memory, number));
 }
 
 unsigned dictionary_compact(struct dictionary *d, struct memory *memory, uint32_t number, memory_move *move)

@@ -1,5 +1,7 @@
-/* Inside store/search/: the words and stems of an index's TEXT fields, as terms (term.h). Each has a local number from
- * 1 on, and its postings. A word is stemmed once, when it enters. Ends the process when memory is exhausted. */
+/* Inside store/search/: the words and stems of an index's TEXT fields, as terms (term.h), and their postings. A tree
+ * maps each term to a *value*. Mostly that is the word's local number, from 1 on, which leads to a struct word. But a
+ * word that is in only one document may be *inlined*: then the value is its posting, and it takes no other memory.
+ * Ends the process when memory is exhausted. */
 #ifndef LOCKSTEP_STORE_SEARCH_TEXT_DICTIONARY_H
 #define LOCKSTEP_STORE_SEARCH_TEXT_DICTIONARY_H
 
@@ -21,8 +23,9 @@ struct word {
 /* All zero: empty. */
 struct dictionary {
     /* public, read only */
-    struct tree terms; /* pairs of a term and its number */
-    uint64_t version;  /* changes when a word comes or goes */
+    struct tree terms; /* pairs of a term and its value */
+    uint64_t version;  /* grows by 1 with each change of these pairs */
+    uint64_t n_inlined;
     /* private */
     struct buffer words, free_numbers;
     struct buffer cache; /* numbers by a hash of the term. A miss costs a search of the tree */
@@ -45,11 +48,26 @@ static inline struct iovec word_term(const struct word *word)
     return term_span(word->bytes, word->len);
 }
 
-/* 0: there is no such term. */
+/* What queries need of a word or stem. Valid until the dictionary changes. */
+struct dictionary_entry {
+    struct word_list list;
+    uint32_t n_documents, n_first; /* as in struct word, but 0 for a stop word */
+};
+
+/* The value of a term. 0: there is no such term. */
 uint32_t dictionary_find(const struct dictionary *dictionary, struct iovec term);
-/* Finds or adds a word. The caller gives a new one its first reference. */
+/* The entry of the value 0 is empty. */
+struct dictionary_entry dictionary_entry(const struct dictionary *dictionary, uint32_t value);
+/* The number of a word. Adds the word if it is new, and then the caller gives it its first reference. If the word or
+ * its stem is inlined, it ceases to be. */
 uint32_t dictionary_intern(struct dictionary *dictionary, struct nodes *nodes, const struct analyzer *analyzer,
                            struct iovec term);
+/* True if a word that has this posting can be inlined. */
+bool dictionary_can_inline(const struct word *word, struct word_posting posting);
+/* Inlines such a word, and frees its number. */
+void dictionary_inline(struct dictionary *dictionary, struct nodes *nodes, uint32_t number, struct word_posting posting);
+/* True if the tree has as many terms as it should. */
+bool dictionary_is_sound(const struct dictionary *dictionary);
 /* Drops a reference to a word, and removes the word with its last one. */
 void dictionary_release(struct dictionary *dictionary, struct nodes *nodes, uint32_t number);
 /* As word_list_compact, for one number. */

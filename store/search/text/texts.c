@@ -6,9 +6,11 @@
 
 #define WORK_TOKEN 256u
 #define WORK_POSTING 2048u
-#define WORK_WORD 8192u /* to add a word to the dictionary, or to remove one */
+#define WORK_PAIR 4096u /* to change a pair in the dictionary's tree */
 #define SWEPT_PER_CALL 128u
-#define WORD_CHARGE 72u /* bytes charged per dictionary word, besides twice its length */
+/* Bytes charged per word of the dictionary besides twice its length, if one document has it, or more. */
+#define UNIQUE_WORD_CHARGE 6u
+#define WORD_CHARGE 72u
 #define KEPT_BYTES ((size_t)64 * 1024)
 
 enum side { BEFORE, AFTER };
@@ -16,6 +18,8 @@ enum side { BEFORE, AFTER };
 /* How often a word or stem occurs in the document that changes. */
 struct tally {
     uint32_t number, counts[2];
+    bool was_spelled;
+    uint32_t spelled_at; /* in the new tokens */
     /* One tally *leads* all that have the same word in any field, and has their sums. */
     uint32_t leader;
     uint64_t fields[2], frequency;
@@ -32,7 +36,7 @@ static size_t count_tallies(const struct texts *t)
 }
 
 /* A word's position among the tallies counts only if that tally names the word, so it needs no reset. */
-static void tally_word(struct texts *t, uint32_t number, enum side side)
+static void tally_word(struct texts *t, uint32_t number, enum side side, bool is_spelled)
 {
     for (struct word *word; number != 0; number = word->stem) {
         word = dictionary_word(&t->dictionary, number);
@@ -41,19 +45,42 @@ static void tally_word(struct texts *t, uint32_t number, enum side side)
             buffer_add(&t->tallies, term_span(&(struct tally){.number = number}, sizeof(struct tally)));
         }
         tallies_begin(t)[word->tally].counts[side]++;
+        tallies_begin(t)[word->tally].was_spelled |= is_spelled;
     }
 }
 
-/* Empties the scratch, and tallies the document as it is. Returns the work. */
-static uint64_t begin_change(struct texts *t, uint32_t id)
+static uint32_t number_of(struct texts *t, struct nodes *nodes, struct token token)
+{
+    return token.spelling.iov_len > 0 ? dictionary_intern(&t->dictionary, nodes, t->analyzer, token.spelling)
+                                      : token.number;
+}
+
+/* Empties the scratch, and tallies the document as it is. All its words have numbers until the change ends. Returns
+ * the work, without that of the dictionary. */
+static uint64_t begin_change(struct texts *t, struct nodes *nodes, uint32_t id)
 {
     const struct text *text = &t->of[id];
+    uint64_t work = 0;
 
-    t->tallies.len = t->tokens.len = 0;
-    for (const uint8_t *at = text->tokens; text->len > 0 && at < text->tokens + text->len;) {
-        tally_word(t, word_take_varint(&at) / 2, BEFORE);
+    t->tallies.len = t->numbers.len = t->tokens.len = 0;
+    for (const uint8_t *at = text->tokens; text->len > 0 && at < text->tokens + text->len; work += WORK_TOKEN) {
+        const struct token token = token_take(&at);
+        tally_word(t, number_of(t, nodes, token), BEFORE, token.spelling.iov_len > 0);
     }
-    return (uint64_t)text->len * WORK_TOKEN / 2;
+    return work;
+}
+
+/* Tallies the document as it will be. Returns as begin_change. */
+static uint64_t tally_words(struct texts *t, struct nodes *nodes, struct iovec words)
+{
+    uint64_t work = 0;
+
+    for (struct reader r = reader_of(words); reader_has_more(&r); work += WORK_TOKEN) {
+        const uint32_t number = number_of(t, nodes, (struct token){.spelling = take_text(&r, SIZE_MAX)});
+        buffer_add(&t->numbers, term_span(&number, sizeof number));
+        tally_word(t, number, AFTER, false);
+    }
+    return work;
 }
 
 static uint32_t saturate(uint64_t number)
@@ -130,6 +157,34 @@ static void update_statistics(struct texts *t, uint32_t id)
     t->top_frequencies[id] = saturate(top);
 }
 
+/* Writes the tokens to the scratch, and inlines the words that no other document has. Stems come last, since their
+ * words refer to them. */
+static void write_tokens(struct texts *t, struct nodes *nodes, uint32_t id)
+{
+    struct dictionary *d = &t->dictionary;
+    const uint32_t *numbers = (void *)t->numbers.data;
+
+    for (size_t i = 0; i < t->numbers.len / sizeof *numbers; i++) {
+        const struct word *word = numbers[i] != 0 ? dictionary_word(d, numbers[i]) : NULL;
+        struct tally *tally = word != NULL ? &tallies_begin(t)[word->tally] : NULL;
+        if (word != NULL && dictionary_can_inline(word, (struct word_posting){id, tally->counts[AFTER]})) {
+            tally->spelled_at = token_put_spelling(&t->tokens, word_term(word), tally->spelled_at);
+        } else {
+            token_put_number(&t->tokens, d, numbers[i]);
+        }
+    }
+    for (enum term_kind kind = TERM_VALUE; kind <= TERM_STEM; kind++) {
+        for (size_t i = 0; i < count_tallies(t); i++) {
+            const struct tally *tally = &tallies_begin(t)[i];
+            const struct word_posting posting = {id, tally->counts[AFTER]};
+            const struct word *word = posting.count > 0 ? dictionary_word(d, tally->number) : NULL;
+            if (word != NULL && term_kind_of(word_term(word)) == kind && dictionary_can_inline(word, posting)) {
+                dictionary_inline(d, nodes, tally->number, posting);
+            }
+        }
+    }
+}
+
 /* The document gets the tokens in the scratch. */
 static void end_change(struct texts *t, struct memory *memory, uint32_t id)
 {
@@ -142,23 +197,29 @@ static void end_change(struct texts *t, struct memory *memory, uint32_t id)
     if (text->len > 0) {
         text->tokens = memcpy(memory_alloc(memory, MEMORY_FIXED, text->len), t->tokens.data, text->len);
     }
-    if (t->tallies.capacity + t->tokens.capacity > KEPT_BYTES) {
+    if (t->tallies.capacity + t->numbers.capacity + t->tokens.capacity > KEPT_BYTES) {
         buffer_fini(&t->tallies);
         buffer_fini(&t->tokens);
+        buffer_fini(&t->numbers);
         buffer_fini(&t->table);
     }
+}
+
+/* A function of the keys alone, unlike whether the word is inlined. */
+static uint64_t charge_of(const struct word *word)
+{
+    return word->n_documents == 0 ? 0
+                                  : (word->n_documents == 1 ? UNIQUE_WORD_CHARGE : WORD_CHARGE) + 2 * (uint64_t)word->len;
 }
 
 /* A document gets the word (`by` 1), or loses it (-1). */
 static void count(struct texts *t, struct word *word, uint64_t by)
 {
-    const bool was_used = word->n_documents > 0;
     const unsigned field = term_field(word_term(word));
 
+    t->charged_bytes -= charge_of(word);
     word->n_documents += (uint32_t)by;
-    if (was_used != (word->n_documents > 0)) {
-        t->charged_bytes += by * (WORD_CHARGE + 2 * (uint64_t)word->len);
-    }
+    t->charged_bytes += charge_of(word);
     if (!word->is_stop) {
         t->n_postings += by;
         t->word_postings[field] += word->bytes[0] == term_head(field, TERM_VALUE) ? by : 0;
@@ -181,19 +242,12 @@ static void change_posting(struct texts *t, struct nodes *nodes, uint32_t id, co
     }
 }
 
-uint64_t texts_set(struct texts *t, struct nodes *nodes, const struct analyzer *analyzer, uint32_t id,
-                   struct iovec words)
+uint64_t texts_set(struct texts *t, struct nodes *nodes, uint32_t id, struct iovec words)
 {
     const uint64_t version = t->dictionary.version;
-    uint64_t work = begin_change(t, id);
+    uint64_t work = begin_change(t, nodes, id);
 
-    for (struct reader r = reader_of(words); reader_has_more(&r); work += WORK_TOKEN) {
-        const struct iovec term = take_text(&r, SIZE_MAX);
-        const uint32_t number = term.iov_len > 0 ? dictionary_intern(&t->dictionary, nodes, analyzer, term) : 0;
-        const bool is_stop = number != 0 && dictionary_word(&t->dictionary, number)->is_stop;
-        buffer_add_number(&t->tokens, 2 * (uint64_t)number + is_stop);
-        tally_word(t, number, AFTER);
-    }
+    work += tally_words(t, nodes, words);
     update_statistics(t, id);
     for (size_t i = 0; i < count_tallies(t); i++) {
         const struct tally *tally = &tallies_begin(t)[i];
@@ -202,25 +256,64 @@ uint64_t texts_set(struct texts *t, struct nodes *nodes, const struct analyzer *
             work += WORK_POSTING;
         }
     }
+    write_tokens(t, nodes, id);
     end_change(t, nodes->memory, id);
-    return work + (t->dictionary.version - version) * WORK_WORD;
+    return work + (t->dictionary.version - version) * WORK_PAIR;
+}
+
+bool texts_spell_more(const struct texts *t, uint32_t id, uint32_t n)
+{
+    const struct text *text = &t->of[id];
+    uint32_t n_spelled = 0;
+
+    for (const uint8_t *at = text->tokens; text->len > n && at < text->tokens + text->len && n_spelled <= n;) {
+        n_spelled += token_take(&at).spelling.iov_len > 0;
+    }
+    return n_spelled > n;
+}
+
+uint64_t texts_number(struct texts *t, struct nodes *nodes, uint32_t id, uint32_t n)
+{
+    const struct text *text = &t->of[id];
+    uint32_t left = n;
+
+    assert(text->len > 0);
+    t->tokens.len = 0;
+    for (const uint8_t *at = text->tokens; at < text->tokens + text->len;) {
+        const struct token token = token_take(&at);
+        if (token.spelling.iov_len > 0 && left == 0) {
+            (void)token_put_spelling(&t->tokens, token.spelling, 0);
+        } else {
+            left -= token.spelling.iov_len > 0;
+            token_put_number(&t->tokens, &t->dictionary, number_of(t, nodes, token));
+        }
+    }
+    end_change(t, nodes->memory, id);
+    return (uint64_t)(n - left) * WORK_PAIR;
 }
 
 /* The statistics change at once: scores must not depend on how far a replica has swept. */
 uint64_t texts_delete(struct texts *t, struct nodes *nodes, uint32_t id)
 {
-    const uint64_t work = begin_change(t, id), n_postings = t->n_postings;
+    const uint64_t version = t->dictionary.version, work = begin_change(t, nodes, id);
 
     assert(count_tallies(t) > 0);
     update_statistics(t, id);
     for (size_t i = 0; i < count_tallies(t); i++) {
-        count(t, dictionary_word(&t->dictionary, tallies_begin(t)[i].number), UINT64_MAX);
-        buffer_add_number(&t->tokens, tallies_begin(t)[i].number);
+        const struct tally *tally = &tallies_begin(t)[i];
+        struct word *word = dictionary_word(&t->dictionary, tally->number);
+        if (tally->was_spelled) {
+            change_posting(t, nodes, id, tally);
+        } else {
+            count(t, word, UINT64_MAX);
+            t->n_unswept += !word->is_stop;
+            buffer_add_number(&t->tokens, tally->number);
+        }
     }
-    t->n_unswept += n_postings - t->n_postings;
+    buffer_add_number(&t->tokens, 0);
     end_change(t, nodes->memory, id);
     buffer_add_fixed(&t->deleted, id, sizeof id);
-    return work;
+    return work + (t->dictionary.version - version) * WORK_PAIR;
 }
 
 bool texts_sweep(struct texts *t, struct nodes *nodes, uint32_t *id, uint64_t *work)
@@ -230,16 +323,17 @@ bool texts_sweep(struct texts *t, struct nodes *nodes, uint32_t *id, uint64_t *w
     const struct text *text = &t->of[*id];
     const uint8_t *at = text->tokens + t->swept_len;
 
-    for (unsigned i = 0; i < SWEPT_PER_CALL && at < text->tokens + text->len; i++) {
+    for (unsigned i = 0; i < SWEPT_PER_CALL && *at != 0; i++) {
         const uint32_t number = word_take_varint(&at);
         struct word *word = dictionary_word(&t->dictionary, number);
         t->n_unswept -= !word->is_stop;
-        *work += word->references > 1 ? WORK_POSTING : WORK_WORD;
+        *work += word->references > 1 ? WORK_POSTING : 2 * WORK_PAIR;
         word_list_set(&word->list, nodes->memory, (struct word_posting){*id, 0});
         dictionary_release(&t->dictionary, nodes, number);
     }
     t->swept_len = (uint32_t)(at - text->tokens);
-    if (t->swept_len < text->len) {
+    *work += WORK_TOKEN;
+    if (*at != 0) {
         return false;
     }
     t->tokens.len = t->swept_len = 0;
@@ -264,28 +358,37 @@ static bool has_posting(const struct word *word, struct word_posting posting)
     return r.posting.id == posting.id && r.posting.count == posting.count;
 }
 
-bool texts_agree(struct texts *t, uint32_t id, struct iovec words)
+bool texts_agree(struct texts *t, struct nodes *nodes, uint32_t id, struct iovec words)
 {
     const struct dictionary *d = &t->dictionary;
-    struct reader expected = reader_of(words), tokens = reader_of(term_span(t->of[id].tokens, t->of[id].len));
+    const struct text *text = &t->of[id];
+    const uint8_t *at = text->tokens;
     bool agree = true;
 
-    while (agree && reader_has_more(&expected)) {
-        const struct iovec term = take_text(&expected, SIZE_MAX);
-        const uint64_t number = take_number(&tokens) / 2;
-        const struct word *word =
-            number > 0 && number < dictionary_end(d) ? dictionary_word(d, (uint32_t)number) : NULL;
-        agree = word != NULL ? arg_equal(word_term(word), term) : number == 0 && term.iov_len == 0;
+    if (text->len == 0) {
+        return words.iov_len == 0;
     }
-    if (!agree || !tokens.ok || reader_has_more(&tokens)) {
+    for (struct reader expected = reader_of(words); agree && reader_has_more(&expected);) {
+        agree = at < text->tokens + text->len;
+        const struct token token = agree ? token_take(&at) : (struct token){0};
+        agree = agree && token.number < dictionary_end(d) &&
+                (token.number == 0 || dictionary_word(d, token.number) != NULL) &&
+                arg_equal(token_term(d, token), take_text(&expected, SIZE_MAX));
+    }
+    if (!agree || at != text->tokens + text->len) {
         return false;
     }
-    (void)begin_change(t, id);
-    for (size_t i = 0; i < count_tallies(t) && agree; i++) {
+    t->tallies.len = t->numbers.len = t->tokens.len = 0;
+    (void)tally_words(t, nodes, words);
+    for (size_t i = 0; i < count_tallies(t); i++) {
         const struct tally *tally = &tallies_begin(t)[i];
-        agree = has_posting(dictionary_word(d, tally->number), (struct word_posting){id, tally->counts[BEFORE]});
+        if (!has_posting(dictionary_word(d, tally->number), (struct word_posting){id, tally->counts[AFTER]})) {
+            return false;
+        }
     }
-    return agree;
+    write_tokens(t, nodes, id);
+    end_change(t, nodes->memory, id);
+    return true;
 }
 
 void texts_fini(struct texts *t)
@@ -294,6 +397,7 @@ void texts_fini(struct texts *t)
     free(t->of);
     free(t->lengths);
     free(t->top_frequencies);
+    buffer_fini(&t->numbers);
     buffer_fini(&t->table);
     buffer_fini(&t->deleted);
     buffer_fini(&t->tallies);

@@ -75,6 +75,18 @@ static void put_posting(struct writer *w, struct word_posting posting)
     w->last = posting.id;
 }
 
+struct word_list word_list_of(struct word_posting posting)
+{
+    struct writer w;
+
+    w.len = w.last = 0;
+    put_posting(&w, posting);
+    assert(block_capacity(w.len) == 0);
+    struct word_list list = {.n_blocks = 1, .one = {.last = w.last, .len = w.len}};
+    memcpy(list.one.here, w.bytes, w.len);
+    return list;
+}
+
 /* Postings that are encoded already, and end with the id `last`. */
 static void put_run(struct writer *w, const uint8_t *begin, const uint8_t *end, uint32_t last)
 {

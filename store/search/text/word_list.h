@@ -27,6 +27,8 @@ struct word_posting {
     uint32_t id, count; /* the id is below 2^31 */
 };
 
+/* A list of one posting, whose count is below 128. It takes no further memory. */
+struct word_list word_list_of(struct word_posting posting);
 /* Adds or changes a posting. A count of 0 removes it. */
 void word_list_set(struct word_list *list, struct memory *memory, struct word_posting posting);
 /* As memory_defrag_block, for all its memory. `move` gets the address of the pointer. */
