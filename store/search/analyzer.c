@@ -171,20 +171,22 @@ static unsigned smaller(unsigned a, unsigned b)
     return a < b ? a : b;
 }
 
-bool analyzer_is_near(struct iovec pattern, struct iovec word, unsigned edits, size_t *hopeless)
+/* Runs the Levenshtein automaton, whose state is a row of the matrix of distances, until all edits are used up. From
+ * there on, a near word must continue with one of a few endings of the pattern. */
+bool analyzer_is_near(struct iovec pattern, struct iovec word, unsigned edits, struct analyzer_skip *skip)
 {
     int32_t codes[ANALYZER_FUZZY_BYTES_MAX];
+    size_t starts[ANALYZER_FUZZY_BYTES_MAX + 1], at = 0;
     unsigned row[ANALYZER_FUZZY_BYTES_MAX + 1], n = 0, best = 0;
+    bool is_utf8 = true; /* otherwise the same bytes may begin other code points */
 
     assert(pattern.iov_len <= ANALYZER_FUZZY_BYTES_MAX);
-    row[0] = 0;
-    for (size_t at = 0; at < pattern.iov_len; n++) {
-        codes[n] = next_code_point(pattern, &at);
+    for (starts[0] = row[0] = 0; starts[n] < pattern.iov_len; n++) {
+        starts[n + 1] = starts[n];
+        codes[n] = next_code_point(pattern, &starts[n + 1]);
         row[n + 1] = n + 1;
     }
-    size_t at = 0;
-    bool is_utf8 = true; /* otherwise the same bytes may begin other code points */
-    while (at < word.iov_len && best <= edits) {
+    while (at < word.iov_len && best < edits) {
         const int32_t code = next_code_point(word, &at);
         is_utf8 = is_utf8 && code >= 0;
         unsigned diagonal = row[0]++;
@@ -196,6 +198,16 @@ bool analyzer_is_near(struct iovec pattern, struct iovec word, unsigned edits, s
             best = smaller(best, row[i + 1]);
         }
     }
-    *hopeless = best > edits && is_utf8 ? at : 0;
-    return row[n] <= edits;
+    *skip = (struct analyzer_skip){.kept = best == edits && is_utf8 ? at : 0};
+    const struct iovec rest = term_span((const char *)word.iov_base + at, word.iov_len - at);
+    bool is_near = false;
+    for (unsigned i = 0; i <= n; i++) {
+        const struct iovec ending = term_span((const char *)pattern.iov_base + starts[i], pattern.iov_len - starts[i]);
+        const int order = row[i] <= edits ? term_compare(ending, rest) : -1;
+        is_near = is_near || order == 0;
+        if (order > 0 && skip->kept > 0 && (skip->ending.iov_len == 0 || term_compare(ending, skip->ending) < 0)) {
+            skip->ending = ending;
+        }
+    }
+    return is_near;
 }

@@ -43,8 +43,14 @@ bool analyzer_is_stop_word(const struct analyzer *analyzer, struct iovec word);
 struct iovec analyzer_stem(const struct analyzer *analyzer, struct iovec word);
 
 #define ANALYZER_FUZZY_BYTES_MAX 128u
-/* True if the Levenshtein distance, in code points, is at most `edits`. `pattern` is within the limit above.
- * `*hopeless` is the length of a prefix of the word with which no near word begins, or 0. */
-bool analyzer_is_near(struct iovec pattern, struct iovec word, unsigned edits, size_t *hopeless);
+/* Where the next near word can be, in the order of bytes: not before the word's first `kept` bytes with `ending`
+ * appended. Without an ending, no later word that begins with these bytes is near. All zero: anywhere. */
+struct analyzer_skip {
+    size_t kept;
+    struct iovec ending; /* borrows from the pattern */
+};
+/* True if the Levenshtein distance, in code points, is at most `edits`, which is above 0. `pattern` is within the limit
+ * above. */
+bool analyzer_is_near(struct iovec pattern, struct iovec word, unsigned edits, struct analyzer_skip *skip);
 
 #endif

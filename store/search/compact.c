@@ -30,9 +30,8 @@ static unsigned compact_document(struct search_index *index, uint32_t id)
     unsigned cost = memory_defrag_block(c->nodes.memory, MEMORY_FIXED, term_span(c->records[id], c->records[id]->bytes),
                                         move_cb, &c->records[id]);
     if (c->records[id]->n_words > 0) {
-        struct text *text = &c->texts.of[id];
-        cost += memory_defrag_block(c->nodes.memory, MEMORY_FIXED, term_span(text->tokens, text->len), move_cb,
-                                    &text->tokens);
+        cost += memory_defrag_block(c->nodes.memory, MEMORY_FIXED, texts_block(&c->texts, id), move_cb,
+                                    (void *)&c->texts.blocks[id]);
     }
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
         if (c->vectors[i] != NULL && c->vectors[i][id].iov_len > 0) {

@@ -37,7 +37,7 @@ static bool agrees_with_draft(struct search_index *index, uint32_t id)
         agrees = c->vectors[i] == NULL || term_compare(c->vectors[i][id], index->draft.vectors[i]) == 0;
     }
     return agrees && id_set_has(&c->live, id) != fresh->has_failed &&
-           (c->texts.of == NULL || texts_agree(&c->texts, &c->nodes, id, buffer_bytes(&index->draft.words)));
+           (c->texts.blocks == NULL || texts_agree(&c->texts, &c->nodes, id, buffer_bytes(&index->draft.words)));
 }
 
 static bool check_key_cb(void *ctx, struct key *key)

@@ -353,7 +353,8 @@ START_TEST(corruption_is_found_and_repaired)
         postings_set(&c->nodes, &c->terms, search_record_term(c->records[7], 0), 8, true);
     } else if (_i >= 7) { /* a unique word is lost, or one is made up */
         struct dictionary *d = &c->texts.dictionary;
-        postings_set(&c->nodes, &d->terms, arg_of(_i == 7 ? "\bw7" : "\bv7"), dictionary_find(d, arg_of("\bw7")), _i == 8);
+        postings_set(&c->nodes, &d->terms, arg_of(_i == 7 ? "\bw7" : "\bv7"), dictionary_find(d, arg_of("\bw7")),
+                     _i == 8);
     } else if (_i >= 5) { /* a word loses a posting, or gets a wrong one */
         const uint32_t number = dictionary_find(&c->texts.dictionary, arg_of("\bword"));
         word_list_set(&dictionary_word(&c->texts.dictionary, number)->list, c->nodes.memory,

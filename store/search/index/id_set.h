@@ -63,6 +63,14 @@ uint32_t id_set_next(const struct id_set *set, uint32_t from);
 /* Frees the pages, and zeroes the set. */
 void id_set_fini(struct id_set *set);
 
+/* Unlike __builtin_popcountll, this is no call on the oldest x86-64 processors, for which the program is built. */
+static inline uint64_t id_bits_count(uint64_t bits)
+{
+    bits -= bits >> 1 & UINT64_MAX / 3;
+    bits = (bits & UINT64_MAX / 5) + (bits >> 2 & UINT64_MAX / 5);
+    return ((bits + (bits >> 4)) & UINT64_MAX / 17) * (UINT64_MAX / 255) >> 56;
+}
+
 /* The lowest set bit from `from` on; `64 * n_words` if there is none. */
 static inline uint32_t id_bits_next(const uint64_t *bits, uint32_t n_words, uint32_t from)
 {

@@ -106,7 +106,7 @@ static void grow_arrays(struct search_index *index)
 {
     struct search_index_data *c = &index->content;
     assert(c->capacity < UINT32_MAX / 4);
-    c->capacity += c->capacity / 2 + 16;
+    c->capacity += c->capacity / 4 + 16;
     c->records = resize(c->records, c->capacity * sizeof *c->records);
     c->slots = resize(c->slots, c->capacity * sizeof *c->slots);
     c->free_ids = resize(c->free_ids, c->capacity * sizeof *c->free_ids);
@@ -114,9 +114,8 @@ static void grow_arrays(struct search_index *index)
         if (index->definition.fields[i].type == SEARCH_VECTOR) {
             c->vectors[i] = resize(c->vectors[i], c->capacity * sizeof *c->vectors[i]);
         } else if (index->definition.fields[i].type == SEARCH_TEXT) {
-            c->texts.of = resize(c->texts.of, c->capacity * sizeof *c->texts.of);
-            c->texts.lengths = resize(c->texts.lengths, c->capacity);
-            c->texts.top_frequencies = resize(c->texts.top_frequencies, c->capacity * sizeof(uint32_t));
+            c->texts.blocks = (uint8_t **)resize((void *)c->texts.blocks, c->capacity * sizeof *c->texts.blocks);
+            c->texts.lengths = resize(c->texts.lengths, c->capacity * sizeof *c->texts.lengths);
             c->texts.fields = index->definition.fields;
             c->texts.analyzer = &index->analyzer;
             c->texts.seed = index->draft.seed;
@@ -141,10 +140,9 @@ static uint32_t take_id(struct search_index *index)
             c->vectors[i][c->n_ids] = (struct iovec){0};
         }
     }
-    if (c->texts.of != NULL) {
-        c->texts.of[c->n_ids] = (struct text){0};
+    if (c->texts.blocks != NULL) {
+        c->texts.blocks[c->n_ids] = NULL;
         c->texts.lengths[c->n_ids] = 0;
-        c->texts.top_frequencies[c->n_ids] = 0;
     }
     c->records[c->n_ids] = NULL;
     return c->n_ids++;
@@ -213,7 +211,7 @@ uint64_t search_index_array_bytes(const struct search_index *index)
 {
     const struct search_index_data *c = &index->content;
     uint64_t each = sizeof *c->records + sizeof *c->slots + sizeof *c->free_ids +
-                    (c->texts.of != NULL ? sizeof *c->texts.of + 1 + sizeof(uint32_t) : 0);
+                    (c->texts.blocks != NULL ? sizeof *c->texts.blocks + sizeof *c->texts.lengths : 0);
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
         each += c->vectors[i] != NULL ? sizeof(struct iovec) : 0;
     }
@@ -355,7 +353,8 @@ uint64_t search_index_strip(struct search_index *index, struct iovec name, const
         return 0;
     }
     const struct search_record *old = c->records[id];
-    const bool has_terms = old->n_terms > STRIPPED_TERMS_MAX && (c->stripped_from == c->stripped_to || c->stripped_id == id);
+    const bool has_terms =
+        old->n_terms > STRIPPED_TERMS_MAX && (c->stripped_from == c->stripped_to || c->stripped_id == id);
     const bool has_words = old->n_words > STRIPPED_TERMS_MAX && texts_spell_more(&c->texts, id, STRIPPED_TERMS_MAX);
     const bool stays = (has_terms || has_words) && key != NULL && search_draft_make(&index->draft, key, time_ms, old);
     if (has_words && loses_many_words(old, stays ? index->draft.record : NULL)) {
@@ -426,7 +425,7 @@ static uint64_t put_draft(struct search_index *index, uint32_t id)
         index->last_failure = draft->failure;
         (void)snprintf(index->last_failed_key, sizeof index->last_failed_key, "%.*s", SEARCH_QUOTED(name));
     }
-    if (draft->has_new_words && c->texts.of != NULL) {
+    if (draft->has_new_words && c->texts.blocks != NULL) {
         work += texts_set(&c->texts, &c->nodes, id, buffer_bytes(&draft->words));
     }
     return work + replace(index, id, draft);

@@ -9,7 +9,7 @@
 #define SEEK_NS 500u
 #define COLLECTED_BYTES_MAX ((size_t)32 * 1024 * 1024)
 /* After so many rejected pairs, a search for the next term is cheaper than reading on. */
-#define SKIP_AFTER 16u
+#define SKIP_AFTER 8u
 
 /* The pairs of a tree that are left of a clause's range. */
 struct span {
@@ -49,23 +49,40 @@ static bool span_close(struct query *q, const struct span *s, uint32_t id)
     return s->rank >= s->end;
 }
 
-/* Passes over the current term; with `shared` above 0, over all terms that have so many first bytes in common with it.
- */
-static void span_skip(struct query *q, struct span *s, size_t shared)
+/* Moves on to the first pair that is not below this one, which comes after the current pair. */
+static void span_skip(struct query *q, struct span *s, struct iovec term, uint32_t id)
 {
-    const struct iovec term = posting_term(&s->cursor), prefix = term_span(term.iov_base, shared);
-
     for (unsigned n = 0; n < SKIP_AFTER && query_spend(q, PAIR_NS + term.iov_len / 16); n++) {
         span_next(s);
-        if (s->rank >= s->end || !(shared > 0 ? arg_begins_with(posting_term(&s->cursor), prefix)
-                                              : arg_equal(posting_term(&s->cursor), term))) {
+        if (s->rank >= s->end || term_compare(posting_term(&s->cursor), term) >= (id > 0)) {
             return;
         }
     }
-    q->word.len = 0;
-    buffer_add(&q->word, prefix);
-    span_seek(s, shared > 0 ? term_successor(buffer_bytes(&q->word)) : term, shared > 0 ? 0 : UINT32_MAX);
+    span_seek(s, term, id);
     (void)query_spend(q, SEEK_NS);
+}
+
+/* True if the current word matches. Otherwise moves on to the next one that may. */
+static bool span_accepts(struct query *q, struct span *s, const struct clause *clause)
+{
+    const struct iovec term = posting_term(&s->cursor);
+    struct analyzer_skip skip = {0};
+
+    if (clause->kind == CLAUSE_FUZZY ? match_fuzzy(q, clause, term, &skip) : match_term(q, clause, term)) {
+        return true;
+    }
+    if (skip.kept == 0) {
+        (void)query_spend(q, PAIR_NS);
+        span_next(s);
+        return false;
+    }
+    q->word.len = 0;
+    buffer_add(&q->word, term_span(term.iov_base, 1 + skip.kept));
+    if (skip.ending.iov_len > 0) {
+        buffer_add(&q->word, skip.ending);
+    }
+    span_skip(q, s, skip.ending.iov_len > 0 ? buffer_bytes(&q->word) : term_successor(buffer_bytes(&q->word)), 0);
+    return false;
 }
 
 static void give_up(struct clause *sink)
@@ -94,7 +111,7 @@ bool collect_pairs(struct query *q, struct clause *clause)
     for (span_open(&s, q, clause, &c->terms); s.rank < s.end && query_goes_on(q);) {
         if (clause->kind > CLAUSE_RANGE && !arg_equal(posting_term(&s.cursor), accepted)) {
             if (!match_term(q, clause, posting_term(&s.cursor))) {
-                span_skip(q, &s, 0);
+                span_skip(q, &s, posting_term(&s.cursor), UINT32_MAX);
                 continue;
             }
             accepted = posting_term(&s.cursor);
@@ -114,7 +131,9 @@ bool collect_pairs(struct query *q, struct clause *clause)
 /* Returns the id from which to continue; 0: the list has ended. */
 static uint32_t read_list(struct query *q, struct id_set *ids, const struct word_list *list, uint32_t from)
 {
-    for (struct word_reader r; word_list_seek(list, from, &r);) {
+    struct word_reader r;
+
+    for (bool more = word_list_seek(list, from, &r); more; more = word_list_advance(list, from, &r)) {
         (void)query_spend(q, WORD_NS + POSTING_BYTE_NS * (uint64_t)(r.end - r.at));
         while (word_reader_next(&r)) {
             struct id_page *page = id_set_put(ids, r.posting.id, true);
@@ -140,10 +159,7 @@ bool collect_words(struct query *q, struct clause *clause, uint64_t postings_max
     span_open(&s, q, clause, &d->terms);
     uint32_t from = s.rank < s.end && arg_equal(posting_term(&s.cursor), buffer_bytes(&q->plan.term)) ? q->plan.id : 0;
     while (s.rank < s.end && query_goes_on(q)) {
-        size_t hopeless = 0;
-        if (clause->kind == CLAUSE_FUZZY ? !match_fuzzy(q, clause, posting_term(&s.cursor), &hopeless)
-                                         : !match_term(q, clause, posting_term(&s.cursor))) {
-            span_skip(q, &s, hopeless);
+        if (!span_accepts(q, &s, clause)) {
             continue;
         }
         const struct dictionary_entry word = dictionary_entry(d, posting_id(&s.cursor));

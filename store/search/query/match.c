@@ -27,12 +27,11 @@ static bool contains(struct iovec text, struct iovec part)
     return memmem(text.iov_base, text.iov_len, part.iov_base, part.iov_len) != NULL;
 }
 
-bool match_fuzzy(struct query *q, const struct clause *clause, struct iovec term, size_t *hopeless)
+bool match_fuzzy(struct query *q, const struct clause *clause, struct iovec term, struct analyzer_skip *skip)
 {
     const size_t len = clause->pattern.iov_len;
-    const bool is_near = analyzer_is_near(clause->pattern, term_value(term), (unsigned)clause->radius, hopeless);
+    const bool is_near = analyzer_is_near(clause->pattern, term_value(term), (unsigned)clause->radius, skip);
 
-    *hopeless += *hopeless > 0; /* add the term's first byte, which names the field */
     return query_spend(q, 60 + len * len) && is_near;
 }
 
@@ -60,7 +59,7 @@ bool match_term(struct query *q, const struct clause *clause, struct iovec term)
     case CLAUSE_WILDCARD:
         return wildcard_matches(q, clause, value);
     case CLAUSE_FUZZY:
-        return match_fuzzy(q, clause, term, &(size_t){0});
+        return match_fuzzy(q, clause, term, &(struct analyzer_skip){0});
     case CLAUSE_GEO:
         return query_spend(q, 80) && is_in_circle(q, clause, value.iov_base);
     default:
@@ -128,10 +127,10 @@ static bool match_token(struct query *q, struct clause *clause, struct token tok
 
 uint32_t match_tokens(struct query *q, struct clause *clause, uint32_t id, uint32_t *marks)
 {
-    const struct text *text = &q->index->content.texts.of[id];
+    const struct text text = texts_of(&q->index->content.texts, id);
     uint32_t count = 0, position = 0;
 
-    for (const uint8_t *at = text->tokens; text->len > 0 && at < text->tokens + text->len && query_spend(q, 5);) {
+    for (const uint8_t *at = text.tokens; at < text.tokens + text.len && query_spend(q, 5);) {
         const struct token token = token_take(&at);
         if (token.is_stop || (token.number == 0 && token.spelling.iov_len == 0)) {
             continue;
@@ -168,7 +167,8 @@ void match_prefetch(const struct query *q, const struct clause *clause, uint32_t
     const struct search_index_data *c = &q->index->content;
 
     if (clause->kind == CLAUSE_PHRASE || clause_is_word(clause)) {
-        __builtin_prefetch(c->texts.of[id].tokens);
+        __builtin_prefetch(c->texts.blocks[id]);
+        __builtin_prefetch((const void *)((uintptr_t)c->texts.blocks[id] + 31));
     } else if (clause->kind != CLAUSE_VECTOR) {
         __builtin_prefetch(c->records[id]);
         __builtin_prefetch((const void *)((uintptr_t)c->records[id] + 64));

@@ -7,8 +7,8 @@
 
 /* True if a clause accepts this term from its range. */
 bool match_term(struct query *query, const struct clause *clause, struct iovec term);
-/* As match_term, for a fuzzy word. Unless `*hopeless` is 0, no term with the same first `*hopeless` bytes matches. */
-bool match_fuzzy(struct query *query, const struct clause *clause, struct iovec term, size_t *hopeless);
+/* As match_term, for a fuzzy word. `skip` refers to the term's value. */
+bool match_fuzzy(struct query *query, const struct clause *clause, struct iovec term, struct analyzer_skip *skip);
 /* The term's value in the dictionary, or 0. Looks it up again if the dictionary has changed. */
 uint32_t match_resolve(const struct query *query, struct word_ref *ref, struct iovec term);
 /* The distance of the document's nearest vector. The vectors of `ahead_id` are prefetched. False: it has none. */

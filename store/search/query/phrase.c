@@ -9,8 +9,7 @@ static bool is_affix(const struct phrase_word *part)
 
 static bool has_affix(const struct phrase_word *part, struct iovec term)
 {
-    const struct iovec word = term_value(term),
-                       affix = term_value(part->term);
+    const struct iovec word = term_value(term), affix = term_value(part->term);
 
     if (term_head_of(term) != term_head_of(part->term) || word.iov_len < affix.iov_len) {
         return false;
@@ -42,11 +41,23 @@ static bool continues(struct query *q, const struct clause *phrase, const uint8_
     return query_spend(q, 2 * (uint64_t)(at - begin)) && matches;
 }
 
+/* Passes over the tokens that have a number other than this one. */
+static const uint8_t *skip_others(const uint8_t *at, const uint8_t *end, uint32_t number)
+{
+    for (const uint8_t *next = at; at < end; at = next) {
+        const uint32_t code = word_take_varint(&next);
+        if (code / 2 == number || code == TOKEN_SPELLED) {
+            break;
+        }
+    }
+    return at;
+}
+
 bool phrase_matches(struct query *q, struct clause *phrase, uint32_t id)
 {
-    const struct text *text = &q->index->content.texts.of[id];
+    const struct text text = texts_of(&q->index->content.texts, id);
 
-    if (!query_spend(q, QUERY_RECORD_NS + 2 * ((uint64_t)text->len + phrase->n_parts)) || text->len == 0) {
+    if (!query_spend(q, QUERY_RECORD_NS + 2 * ((uint64_t)text.len + phrase->n_parts)) || text.len == 0) {
         return false;
     }
     for (struct phrase_word *part = phrase->parts; part < phrase->parts + phrase->n_parts; part++) {
@@ -54,7 +65,11 @@ bool phrase_matches(struct query *q, struct clause *phrase, uint32_t id)
             return false;
         }
     }
-    for (const uint8_t *at = text->tokens; at < text->tokens + text->len && search_ok(&q->error);) {
+    for (const uint8_t *at = text.tokens, *end = at + text.len; search_ok(&q->error);) {
+        at = is_affix(phrase->parts) ? at : skip_others(at, end, phrase->parts->word.value);
+        if (at == end) {
+            break;
+        }
         const struct token token = token_take(&at);
         if ((!token.is_stop || phrase->has_stop_words) && is_part(q, phrase->parts, token) &&
             continues(q, phrase, at)) {

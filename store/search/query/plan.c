@@ -77,7 +77,8 @@ static void estimate_leaf(const struct query *q, struct clause *clause)
         clause->estimate = count_range(&c->terms, clause);
         clause->is_of_pairs = true;
     } else if (clause->kind == CLAUSE_TERM) {
-        clause->estimate = dictionary_entry(&c->texts.dictionary, match_resolve(q, &clause->word, clause->low)).n_documents;
+        clause->estimate =
+            dictionary_entry(&c->texts.dictionary, match_resolve(q, &clause->word, clause->low)).n_documents;
     } else {
         clause->estimate = c->texts.word_postings[clause->field->number];
     }

@@ -26,6 +26,7 @@ void query_interrupt(struct query *q)
                                "or raise " STORE_SEARCH_BUDGET);
         return;
     }
+    q->plan.epoch++;
     q->index->n_readers++;
     if (!pause_ask(q->store)) {
         search_fail(&q->error, QUERY_CANCELLED);

@@ -48,6 +48,13 @@ struct word_ref {
     uint32_t value;
 };
 
+/* Where a window has left a word's postings: on one that it has not used. Valid within one epoch of the plan. */
+struct word_cursor {
+    uint64_t epoch;
+    struct word_list list;
+    struct word_reader reader;
+};
+
 struct phrase_word {
     struct iovec term;
     bool has_star_before, has_star_after;
@@ -86,7 +93,8 @@ struct clause {
     double idf;
     /* Of the current window */
     const uint64_t *wanted;
-    uint32_t next; /* the clause has no match between the window and this id */
+    struct word_cursor *cursor; /* of a word that has been read */
+    uint32_t next;              /* the clause has no match between the window and this id */
 };
 
 /* True if the terms that the clause matches are text words, which the dictionary has. */
@@ -99,6 +107,7 @@ struct query_plan {
     struct clause **clauses; /* of the tree, operands before their operators */
     unsigned n;
     uint64_t n_documents, n_words;
+    uint64_t epoch;        /* grows whenever the index may have changed or moved */
     double average_length; /* of documents, for scores */
     /* How far plan_collect has come */
     unsigned at;

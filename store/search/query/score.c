@@ -1,5 +1,6 @@
 #include "store/search/query/score.h"
 
+#include <float.h>
 #include <math.h>
 
 #include "store/search/query/match.h"
@@ -118,7 +119,7 @@ static double slop_of(struct query *q, uint32_t id)
     for (unsigned i = 0; i < q->plan.n && query_spend(q, 2); i++) {
         struct clause *leaf = q->plan.clauses[i];
         if (leaf->query_word == 0 || !leaf->is_scored ||
- (leaf->kind == CLAUSE_TERM && match_resolve(q, &leaf->word, leaf->low) == 0)) {
+            (leaf->kind == CLAUSE_TERM && match_resolve(q, &leaf->word, leaf->low) == 0)) {
             continue;
         }
         if (leaf->query_word != word && word != 0) {
@@ -133,6 +134,7 @@ static double slop_of(struct query *q, uint32_t id)
 
 double score_finish(struct query *q, uint32_t id, double score)
 {
+    score = score < (double)FLT_MAX ? score : (double)FLT_MAX;
     if (q->scorer->penalizes_slop && q->n_query_words > 1 && score > 0) {
         return score / slop_of(q, id);
     }

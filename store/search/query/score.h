@@ -34,9 +34,8 @@ struct score_formula score_formula_of(const struct query *query, const struct cl
 
 static inline double score_term(const struct score_formula *f, const struct texts *texts, uint32_t id, double frequency)
 {
-    const double top = f->per_top_frequency > 0 ? f->per_top_frequency * texts->top_frequencies[id] : 0;
-    return f->factor * frequency /
-           (f->per_frequency * frequency + f->base + f->per_length * texts_length(texts, id) + top);
+    const double top = f->per_top_frequency > 0 ? f->per_top_frequency * texts_of(texts, id).top_frequency : 0;
+    return f->factor * frequency / (f->per_frequency * frequency + f->base + f->per_length * texts->lengths[id] + top);
 }
 
 /* The score of a document, from that of the query's root. It is never higher than that. */

@@ -11,7 +11,6 @@
 #include "store/search/query/select.h"
 
 #include <assert.h>
-#include <float.h>
 
 #include "store/search/hidden.h"
 #include "store/search/query/match.h"
@@ -23,8 +22,10 @@
 
 #define OFFER_NS 3u
 #define RECORDS_AHEAD 8u
+#define SPARSE_IDS 512u
 #define FLOATS_AHEAD 1024u
-/* Windows grow while they cost less than this, and shrink when they cost four times as much. */
+/* Windows grow while they cost less than this and the next match may be near, and shrink when they cost four times as
+ * much or it is far. */
 #define WINDOW_NS INT64_C(50000)
 
 enum stage { COLLECTING, MATCHING, COUNTING, RANKING, PROPOSING, REVISING, DONE };
@@ -76,25 +77,40 @@ struct order_key select_sort_key(struct query *q, uint32_t id)
 
 /* --- One window --------------------------------------------------------------------------------------------------- */
 
-/* With KNN, a document without a vector loses its bit. `scores` may be NULL. */
+/* Most matches of a common word are below the worst of the best rows, and cost only a comparison. */
+static void rank_by_score(struct selector *s, struct window w, const struct window_result *found)
+{
+    struct query *q = s->best.query;
+    double least = s->best.n == s->best.capacity ? s->best.rows->score : 0;
+
+    (void)query_spend(q, found->n);
+    for (uint32_t i = 0; i < found->n; i++) {
+        const uint32_t at = found->offsets[i];
+        if (found->scores[at] < least || (found->bits[at / 64] >> at % 64 & 1) == 0) {
+            continue;
+        }
+        const double score = score_finish(q, w.base + at, found->scores[at]);
+        best_offer(&s->best, &(struct selected){.id = w.base + at, .score = score, .key.rank = term_rank(-score)});
+        least = s->best.n == s->best.capacity ? s->best.rows->score : 0;
+        if (!query_spend(q, OFFER_NS)) {
+            return;
+        }
+    }
+}
+
+/* For any other order. With KNN, a document without a vector loses its bit. `scores` may be NULL. */
 static void rank(struct selector *s, struct window w, uint64_t *bits, const double *scores)
 {
     struct query *q = s->best.query;
     const uint32_t ahead =
         q->knn != NULL ? 1 + (uint32_t)(FLOATS_AHEAD / distance_stride(q->knn->field)) : RECORDS_AHEAD;
-    const bool is_by_score = q->knn == NULL && q->sort == NULL && scores != NULL;
     uint16_t offsets[ID_PAGE_IDS];
     const uint32_t n = window_list(w, bits, offsets);
 
     (void)query_spend(q, (uint64_t)n * OFFER_NS);
     for (uint32_t i = 0; i < n && search_ok(&q->error); i++) {
         const uint32_t at = offsets[i], ahead_id = w.base + offsets[i + ahead < n ? i + ahead : i];
-        double score = scores == NULL ? 0 : scores[at] < (double)FLT_MAX ? scores[at] : (double)FLT_MAX;
-        if (is_by_score && s->best.n == s->best.capacity && score < s->best.rows->score) {
-            continue;
-        }
-        score = is_by_score ? score_finish(q, w.base + at, score) : score;
-        struct selected row = {.id = w.base + at, .score = score, .key.rank = term_rank(-score)};
+        struct selected row = {.id = w.base + at, .key.rank = term_rank(0)};
         float distance;
         if (q->knn != NULL && !match_distance(q, q->knn, row.id, ahead_id, &distance)) {
             bits[at / 64] &= ~(UINT64_C(1) << at % 64);
@@ -102,12 +118,12 @@ static void rank(struct selector *s, struct window w, uint64_t *bits, const doub
         }
         if (q->knn != NULL) {
             row.key.rank = term_rank((double)distance);
-        } else if (q->sort != NULL || scores == NULL) {
+        } else {
             __builtin_prefetch(q->index->content.records[ahead_id] + 1);
             row.key = q->sort != NULL ? select_sort_key(q, row.id) : row.key;
         }
-        if (!is_by_score && scores != NULL && best_admits(&s->best, &row.key)) {
-            row.score = score_finish(q, row.id, score);
+        if (scores != NULL && best_admits(&s->best, &row.key)) {
+            row.score = score_finish(q, row.id, scores[at]);
         }
         best_offer(&s->best, &row);
     }
@@ -143,7 +159,9 @@ static void run_window(struct selector *s, struct window w, const uint64_t *due)
     if (q->store->hidden_keys > 0) {
         drop_hidden(q, w, found->bits);
     }
-    if (s->stage != COUNTING && (s->best.capacity > 0 || q->knn != NULL)) {
+    if (q->root->is_scored && q->knn == NULL && q->sort == NULL && s->best.capacity > 0) {
+        rank_by_score(s, w, found);
+    } else if (s->stage != COUNTING && (s->best.capacity > 0 || q->knn != NULL)) {
         rank(s, w, found->bits, q->root->is_scored ? found->scores : NULL);
     }
     if (id_set_page(&s->matches, w.base) == NULL && id_bits_next(found->bits, w.n_words, 0) == window_ids(w)) {
@@ -152,7 +170,7 @@ static void run_window(struct selector *s, struct window w, const uint64_t *due)
     uint64_t *matches = id_page_word(id_set_make_page(&s->matches, w.base), w.base);
     for (uint32_t i = 0; i < w.n_words; i++) {
         if ((found->bits[i] | matches[i]) != 0) {
-            s->total += (uint64_t)(__builtin_popcountll(found->bits[i]) - __builtin_popcountll(matches[i] & due[i]));
+            s->total += id_bits_count(found->bits[i]) - id_bits_count(matches[i] & due[i]);
             matches[i] = (matches[i] & ~due[i]) | found->bits[i];
         }
     }
@@ -178,9 +196,11 @@ static bool next_window(struct selector *s)
     }
     run_window(s, w, id_page_word(id_set_page(due, first), first));
     s->at = w.base + window_ids(w);
-    if (budget_ns - q->budget_ns < WINDOW_NS && w.n_words == s->window_words && s->window_words < ID_PAGE_WORDS) {
+    const bool is_far = s->stage < RANKING && q->root->next > s->at + SPARSE_IDS;
+    if (budget_ns - q->budget_ns < WINDOW_NS && !is_far && w.n_words == s->window_words &&
+        s->window_words < ID_PAGE_WORDS) {
         s->window_words *= 2;
-    } else if (budget_ns - q->budget_ns > 4 * WINDOW_NS && s->window_words > 1) {
+    } else if ((budget_ns - q->budget_ns > 4 * WINDOW_NS || is_far) && s->window_words > 1) {
         s->window_words /= 2;
     }
     return true;
@@ -238,6 +258,7 @@ static void begin(struct query *q)
 
 static void rewind_clauses(struct query *q)
 {
+    q->plan.epoch++;
     for (unsigned i = 0; i < q->plan.n; i++) {
         q->plan.clauses[i]->next = 0;
     }
@@ -278,6 +299,7 @@ bool select_step(struct query *q)
         begin(q);
     }
     struct selector *s = q->selector;
+    q->plan.epoch++;
     while (s->stage != DONE && query_goes_on(q)) {
         if (s->stage == COLLECTING) {
             if (plan_collect(q)) {

@@ -8,7 +8,7 @@
 
 #define BLOCK_NS 60u
 #define POSTING_BYTE_NS 4u
-#define SCORE_NS 8u
+#define SCORE_NS 4u
 #define DEPTH_MAX 1024u
 #define RECORDS_AHEAD 8u
 
@@ -25,30 +25,74 @@ static bool has_bit(const uint64_t *bits, uint32_t at)
 
 /* --- Leaves. They leave the weighted frequency of a word as its score --------------------------------------------- */
 
+/* NULL: the word has no posting from this id on. */
+static struct word_cursor *open_word(struct query *q, struct clause *clause, uint32_t id)
+{
+    struct word_cursor *c = clause->cursor != NULL ? clause->cursor : arena_alloc(&q->arena, sizeof *c);
+
+    clause->cursor = c;
+    if (c->epoch != q->plan.epoch) {
+        c->list =
+            dictionary_entry(&q->index->content.texts.dictionary, match_resolve(q, &clause->word, clause->low)).list;
+        if (!word_list_seek(&c->list, id, &c->reader)) {
+            return NULL;
+        }
+        (void)word_reader_next(&c->reader);
+        c->epoch = q->plan.epoch;
+    }
+    return c;
+}
+
+/* Reads the rest of a block, as far as it is in the window. True: the block has ended. This is the innermost loop of
+ * text queries, so it lists the wanted postings without a branch. */
+static bool read_block(struct window w, const struct clause *clause, struct window_result *to)
+{
+    struct word_reader r = clause->cursor->reader;
+    const uint64_t *wanted = clause->wanted;
+    const double weight = clause->field->weight;
+    uint32_t n = to->n;
+    bool more = true;
+
+    while (r.posting.id < w.base && (more = word_reader_next(&r))) {
+    }
+    for (uint32_t at; more && (at = r.posting.id - w.base) < window_ids(w); more = word_reader_next(&r)) {
+        to->offsets[n] = (uint16_t)at;
+        to->scores[at] = r.posting.count * weight;
+        n += has_bit(wanted, at);
+    }
+    to->n = n;
+    clause->cursor->reader = r;
+    return !more;
+}
+
 static void read_word(const struct pass *p, struct clause *clause, struct window_result *to)
 {
     const struct window w = p->window;
-    const struct dictionary_entry word = dictionary_entry(&p->query->index->content.texts.dictionary, match_resolve(p->query, &clause->word, clause->low));
-    const uint64_t *wanted = clause->wanted;
+    uint32_t at = id_bits_next(clause->wanted, w.n_words, 0);
+    uint64_t ns = 0;
 
-    for (uint32_t at = id_bits_next(wanted, w.n_words, 0); at < window_ids(w);) {
-        struct word_reader found;
-        if (!word_list_seek(&word.list, w.base + at, &found)) {
-            clause->next = ID_NONE;
-            return;
-        }
-        struct word_reader r = found;
-        (void)query_spend(p->query, BLOCK_NS + POSTING_BYTE_NS * (uint64_t)(r.end - r.at));
-        while (word_reader_next(&r) && r.posting.id < w.base + window_ids(w)) {
-            if (r.posting.id >= w.base) {
-                const uint32_t offset = r.posting.id - w.base;
-                to->bits[offset / 64] |= wanted[offset / 64] & UINT64_C(1) << offset % 64;
-                to->scores[offset] = r.posting.count * clause->field->weight;
-            }
-        }
-        clause->next = r.posting.id;
-        at = id_bits_next(wanted, w.n_words, r.posting.id + 1 - w.base);
+    if (at == window_ids(w)) {
+        return;
     }
+    struct word_cursor *c = open_word(p->query, clause, w.base + at);
+    bool more = c != NULL;
+    while (more && at < window_ids(w) && c->reader.posting.id < p->end) {
+        if (word_list_last(&c->list, &c->reader) >= w.base + at) {
+            const uint8_t *begin = c->reader.at;
+            const bool has_ended = read_block(w, clause, to);
+            ns += BLOCK_NS + POSTING_BYTE_NS * (uint64_t)(c->reader.at - begin);
+            if (!has_ended) {
+                break;
+            }
+            at = id_bits_next(clause->wanted, w.n_words, c->reader.posting.id + 1 - w.base);
+        }
+        more = word_list_advance(&c->list, w.base + at, &c->reader) && word_reader_next(&c->reader);
+    }
+    clause->next = more ? c->reader.posting.id : ID_NONE;
+    for (uint32_t i = 0; i < to->n; i++) {
+        to->bits[to->offsets[i] / 64] |= UINT64_C(1) << to->offsets[i] % 64;
+    }
+    (void)query_spend(p->query, ns);
 }
 
 static void read_collected(const struct pass *p, struct clause *clause, struct window_result *to)
@@ -60,7 +104,9 @@ static void read_collected(const struct pass *p, struct clause *clause, struct w
         to->bits[i] = clause->wanted[i] & id_page_word(page, w.base)[i];
     }
     if (page != NULL && clause->is_scored) {
-        WINDOW_EACH (at, w, to->bits) {
+        to->n = window_list(w, to->bits, to->offsets);
+        for (uint32_t i = 0; i < to->n; i++) {
+            const uint32_t at = to->offsets[i];
             const uint8_t count = page->counts[(w.base + at) % ID_PAGE_IDS];
             to->scores[at] = clause->field->weight *
                              (count < UINT8_MAX ? count : match_leaf(p->query, clause, w.base + at, w.base + at));
@@ -75,6 +121,9 @@ static void read_records(const struct pass *p, struct clause *clause, struct win
     uint16_t offsets[ID_PAGE_IDS];
     const uint32_t n = window_list(w, clause->wanted, offsets);
 
+    for (uint32_t i = 0; clause->field->type == SEARCH_TEXT && i < n; i++) {
+        __builtin_prefetch((const void *)&p->query->index->content.texts.blocks[w.base + offsets[i]]);
+    }
     for (uint32_t i = 0, fetched = 0; i < n && search_ok(&p->query->error); i++) {
         for (; fetched < n && fetched <= i + RECORDS_AHEAD; fetched++) {
             match_prefetch(p->query, clause, w.base + offsets[fetched]);
@@ -83,12 +132,16 @@ static void read_records(const struct pass *p, struct clause *clause, struct win
                        count = match_leaf(p->query, clause, w.base + at, w.base + offsets[i + 2 < n ? i + 2 : i]);
         to->bits[at / 64] |= (uint64_t)(count > 0) << at % 64;
         to->scores[at] = count * clause->field->weight;
+        to->offsets[to->n] = (uint16_t)at;
+        to->n += count > 0;
     }
 }
 
 static void read_leaf(const struct pass *p, struct clause *clause, struct window_result *to)
 {
     memset(to->bits, 0, p->window.n_words * sizeof *to->bits);
+    to->n = 0;
+    to->term = NULL;
     if (clause->next >= p->end) {
         return;
     }
@@ -105,31 +158,68 @@ static void read_leaf(const struct pass *p, struct clause *clause, struct window
 
 /* --- Operators ---------------------------------------------------------------------------------------------------- */
 
-/* Turns the frequencies of a query term into scores. */
-static void score_frequencies(const struct pass *p, const struct clause *term, struct window_result *to)
+/* Turns frequencies into scores, if that has been put off. */
+static void apply_formula(const struct pass *p, struct window_result *r)
 {
-    const struct score_formula formula = score_formula_of(p->query, term);
-    const struct texts *texts = &p->query->index->content.texts;
-    uint16_t offsets[ID_PAGE_IDS];
-    const uint32_t n = window_list(p->window, to->bits, offsets);
-
-    for (uint32_t i = 0; i < n; i++) {
-        to->scores[offsets[i]] = score_term(&formula, texts, p->window.base + offsets[i], to->scores[offsets[i]]);
+    if (r->term == NULL || r->n == 0) {
+        r->term = NULL;
+        return;
     }
-    (void)query_spend(p->query, (uint64_t)n * SCORE_NS);
+    const struct score_formula formula = score_formula_of(p->query, r->term);
+    const struct texts *texts = &p->query->index->content.texts;
+    for (uint32_t i = 0; i < r->n; i++) {
+        const uint32_t at = r->offsets[i];
+        r->scores[at] = score_term(&formula, texts, p->window.base + at, r->scores[at]);
+    }
+    r->term = NULL;
+    (void)query_spend(p->query, (uint64_t)r->n * SCORE_NS);
 }
 
 /* Turns the result of a clause into an operand of its parent. */
-static void weigh(const struct pass *p, const struct clause *clause, struct window_result *result)
+static void weigh(const struct pass *p, const struct clause *clause, struct window_result *r)
 {
-    if (clause->is_scored && clause->is_query_term) {
-        score_frequencies(p, clause, result);
-    }
+    r->term = clause->is_scored && clause->is_query_term ? clause : r->term;
     if (clause->is_scored ? clause->weight != 1 : clause->parent != NULL && clause->parent->is_scored) {
-        WINDOW_EACH (at, p->window, result->bits) {
-            const double score = clause->is_scored ? result->scores[at] * clause->weight : 0;
-            result->scores[at] = score < (double)FLT_MAX ? score : (double)FLT_MAX;
+        apply_formula(p, r);
+        r->n = clause->is_scored ? r->n : window_list(p->window, r->bits, r->offsets);
+        for (uint32_t i = 0; i < r->n; i++) {
+            const double score = clause->is_scored ? r->scores[r->offsets[i]] * clause->weight : 0;
+            r->scores[r->offsets[i]] = score < (double)FLT_MAX ? score : (double)FLT_MAX;
         }
+    }
+}
+
+/* The right operand has only matches of the left one. */
+static void intersect_scores(const struct pass *p, struct window_result *left, struct window_result *right)
+{
+    left->n = right->n;
+    memcpy(left->offsets, right->offsets, right->n * sizeof *right->offsets);
+    apply_formula(p, left);
+    apply_formula(p, right);
+    for (uint32_t i = 0; i < right->n; i++) {
+        left->scores[right->offsets[i]] += right->scores[right->offsets[i]];
+    }
+}
+
+static void unite_scores(const struct pass *p, bool adds, struct window_result *left, struct window_result *right)
+{
+    if (right->n == 0) {
+        return;
+    }
+    apply_formula(p, left);
+    apply_formula(p, right);
+    uint32_t n = left->n;
+    for (uint32_t i = 0; i < right->n; i++) { /* without a branch, which would be mispredicted */
+        left->offsets[n] = right->offsets[i];
+        n += !has_bit(left->bits, right->offsets[i]);
+    }
+    for (uint32_t i = left->n; i < n; i++) {
+        left->scores[left->offsets[i]] = 0;
+    }
+    left->n = n;
+    for (uint32_t i = 0; i < right->n; i++) {
+        const double a = left->scores[right->offsets[i]], b = right->scores[right->offsets[i]];
+        left->scores[right->offsets[i]] = adds ? a + b : a > b ? a : b;
     }
 }
 
@@ -142,10 +232,9 @@ static bool needs_right(const struct pass *p, const struct clause *clause, const
 
 /* `right` is NULL if it was not needed. */
 static void combine(const struct pass *p, struct clause *clause, struct window_result *left,
-                    const struct window_result *right)
+                    struct window_result *right)
 {
     const uint32_t n_words = p->window.n_words;
-    uint64_t ns = 5;
 
     if (clause->kind == CLAUSE_NOT) {
         for (uint32_t i = 0; i < n_words; i++) {
@@ -153,20 +242,17 @@ static void combine(const struct pass *p, struct clause *clause, struct window_r
         }
         return;
     }
-    if (right != NULL && clause->is_scored) {
-        const bool adds = clause->kind == CLAUSE_AND || clause->is_frequency || !p->query->scorer->takes_maximum;
-        WINDOW_EACH (at, p->window, right->bits) {
-            const double a = has_bit(left->bits, at) ? left->scores[at] : 0, b = right->scores[at];
-            left->scores[at] = adds ? a + b : a > b ? a : b;
-            ns += 2;
-        }
+    if (right != NULL && clause->is_scored && clause->kind == CLAUSE_AND) {
+        intersect_scores(p, left, right);
+    } else if (right != NULL && clause->is_scored) {
+        unite_scores(p, clause->is_frequency || !p->query->scorer->takes_maximum, left, right);
     }
     for (uint32_t i = 0; right != NULL && i < n_words; i++) {
         left->bits[i] = right->bits[i] | (clause->kind == CLAUSE_OR ? left->bits[i] : 0);
     }
     const bool takes_left = (clause->left->next < clause->right->next) == (clause->kind == CLAUSE_OR);
     clause->next = takes_left ? clause->left->next : clause->right->next;
-    (void)query_spend(p->query, ns);
+    (void)query_spend(p->query, 5 + (right != NULL && clause->is_scored ? 2 * (uint64_t)right->n : 0));
 }
 
 /* A left operand shares the result of its parent, so long chains need only two. NULL: the query has failed. */
@@ -204,13 +290,14 @@ struct window_result *window_match(struct query *q, struct window window, const 
         read_leaf(&p, clause, result);
         weigh(&p, clause, result);
         while (clause->parent != NULL && (clause != clause->parent->left || !needs_right(&p, clause->parent, result))) {
-            const struct window_result *right = clause == clause->parent->right ? result : NULL;
+            struct window_result *right = clause == clause->parent->right ? result : NULL;
             result = right != NULL ? result_at(q, --depth) : result;
             clause = clause->parent;
             combine(&p, clause, result, right);
             weigh(&p, clause, result);
         }
         if (clause->parent == NULL) {
+            apply_formula(&p, result);
             return search_ok(&q->error) ? result : NULL;
         }
         clause = clause->parent->right;

@@ -12,10 +12,15 @@ struct window {
     uint32_t n_words;
 };
 
-/* Both arrays are indexed by id minus the window's base. */
+/* An *offset* is an id minus the window's base. */
 struct window_result {
     uint64_t bits[ID_PAGE_WORDS];
-    double scores[ID_PAGE_IDS]; /* of the matches, if the clause `is_scored` */
+    /* If the clause `is_scored`: the offsets of the matches in any order, and their scores by offset. */
+    uint32_t n;
+    uint16_t offsets[ID_PAGE_IDS + 1];
+    double scores[ID_PAGE_IDS];
+    /* private: if set, `scores` still has the frequencies of this query term, since an intersection may drop most */
+    const struct clause *term;
 };
 
 static inline uint32_t window_ids(struct window window)

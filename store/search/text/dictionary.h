@@ -65,7 +65,8 @@ uint32_t dictionary_intern(struct dictionary *dictionary, struct nodes *nodes, c
 /* True if a word that has this posting can be inlined. */
 bool dictionary_can_inline(const struct word *word, struct word_posting posting);
 /* Inlines such a word, and frees its number. */
-void dictionary_inline(struct dictionary *dictionary, struct nodes *nodes, uint32_t number, struct word_posting posting);
+void dictionary_inline(struct dictionary *dictionary, struct nodes *nodes, uint32_t number,
+                       struct word_posting posting);
 /* True if the tree has as many terms as it should. */
 bool dictionary_is_sound(const struct dictionary *dictionary);
 /* Drops a reference to a word, and removes the word with its last one. */

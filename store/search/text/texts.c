@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "store/value/fields.h"
+
 #define WORK_TOKEN 256u
 #define WORK_POSTING 2048u
 #define WORK_PAIR 4096u /* to change a pair in the dictionary's tree */
@@ -59,11 +61,11 @@ static uint32_t number_of(struct texts *t, struct nodes *nodes, struct token tok
  * the work, without that of the dictionary. */
 static uint64_t begin_change(struct texts *t, struct nodes *nodes, uint32_t id)
 {
-    const struct text *text = &t->of[id];
+    const struct text text = texts_of(t, id);
     uint64_t work = 0;
 
     t->tallies.len = t->numbers.len = t->tokens.len = 0;
-    for (const uint8_t *at = text->tokens; text->len > 0 && at < text->tokens + text->len; work += WORK_TOKEN) {
+    for (const uint8_t *at = text.tokens; at < text.tokens + text.len; work += WORK_TOKEN) {
         const struct token token = token_take(&at);
         tally_word(t, number_of(t, nodes, token), BEFORE, token.spelling.iov_len > 0);
     }
@@ -151,10 +153,9 @@ static void update_statistics(struct texts *t, uint32_t id)
         word->n_first += (fields[AFTER] & -fields[AFTER]) == bit;
         word->n_first -= (fields[BEFORE] & -fields[BEFORE]) == bit;
     }
-    t->length += (uint64_t)saturate(length) - t->of[id].length;
-    t->of[id].length = saturate(length);
-    t->lengths[id] = (uint8_t)(length < UINT8_MAX ? length : UINT8_MAX);
-    t->top_frequencies[id] = saturate(top);
+    t->length += (uint64_t)saturate(length) - t->lengths[id];
+    t->lengths[id] = saturate(length);
+    t->top_frequency = saturate(top);
 }
 
 /* Writes the tokens to the scratch, and inlines the words that no other document has. Stems come last, since their
@@ -188,14 +189,15 @@ static void write_tokens(struct texts *t, struct nodes *nodes, uint32_t id)
 /* The document gets the tokens in the scratch. */
 static void end_change(struct texts *t, struct memory *memory, uint32_t id)
 {
-    struct text *text = &t->of[id];
-
-    if (text->len > 0) {
-        memory_release(memory, MEMORY_FIXED, text->tokens, text->len);
+    if (t->blocks[id] != NULL) {
+        memory_release(memory, MEMORY_FIXED, t->blocks[id], texts_block(t, id).iov_len);
+        t->blocks[id] = NULL;
     }
-    *text = (struct text){.len = (uint32_t)t->tokens.len, .length = text->length};
-    if (text->len > 0) {
-        text->tokens = memcpy(memory_alloc(memory, MEMORY_FIXED, text->len), t->tokens.data, text->len);
+    if (t->tokens.len > 0) {
+        uint8_t head[2 * 5];
+        const size_t n = (size_t)(put_number(put_number(head, t->tokens.len), t->top_frequency) - head);
+        t->blocks[id] = memcpy(memory_alloc(memory, MEMORY_FIXED, n + t->tokens.len), head, n);
+        memcpy(t->blocks[id] + n, t->tokens.data, t->tokens.len);
     }
     if (t->tallies.capacity + t->numbers.capacity + t->tokens.capacity > KEPT_BYTES) {
         buffer_fini(&t->tallies);
@@ -208,8 +210,9 @@ static void end_change(struct texts *t, struct memory *memory, uint32_t id)
 /* A function of the keys alone, unlike whether the word is inlined. */
 static uint64_t charge_of(const struct word *word)
 {
-    return word->n_documents == 0 ? 0
-                                  : (word->n_documents == 1 ? UNIQUE_WORD_CHARGE : WORD_CHARGE) + 2 * (uint64_t)word->len;
+    return word->n_documents == 0
+               ? 0
+               : (word->n_documents == 1 ? UNIQUE_WORD_CHARGE : WORD_CHARGE) + 2 * (uint64_t)word->len;
 }
 
 /* A document gets the word (`by` 1), or loses it (-1). */
@@ -263,10 +266,10 @@ uint64_t texts_set(struct texts *t, struct nodes *nodes, uint32_t id, struct iov
 
 bool texts_spell_more(const struct texts *t, uint32_t id, uint32_t n)
 {
-    const struct text *text = &t->of[id];
+    const struct text text = texts_of(t, id);
     uint32_t n_spelled = 0;
 
-    for (const uint8_t *at = text->tokens; text->len > n && at < text->tokens + text->len && n_spelled <= n;) {
+    for (const uint8_t *at = text.tokens; text.len > n && at < text.tokens + text.len && n_spelled <= n;) {
         n_spelled += token_take(&at).spelling.iov_len > 0;
     }
     return n_spelled > n;
@@ -274,12 +277,12 @@ bool texts_spell_more(const struct texts *t, uint32_t id, uint32_t n)
 
 uint64_t texts_number(struct texts *t, struct nodes *nodes, uint32_t id, uint32_t n)
 {
-    const struct text *text = &t->of[id];
+    const struct text text = texts_of(t, id);
     uint32_t left = n;
 
-    assert(text->len > 0);
     t->tokens.len = 0;
-    for (const uint8_t *at = text->tokens; at < text->tokens + text->len;) {
+    t->top_frequency = text.top_frequency;
+    for (const uint8_t *at = text.tokens; at < text.tokens + text.len;) {
         const struct token token = token_take(&at);
         if (token.spelling.iov_len > 0 && left == 0) {
             (void)token_put_spelling(&t->tokens, token.spelling, 0);
@@ -320,8 +323,8 @@ bool texts_sweep(struct texts *t, struct nodes *nodes, uint32_t *id, uint64_t *w
 {
     assert(texts_need_sweep(t));
     memcpy(id, t->deleted.data, sizeof *id);
-    const struct text *text = &t->of[*id];
-    const uint8_t *at = text->tokens + t->swept_len;
+    const struct text text = texts_of(t, *id);
+    const uint8_t *at = text.tokens + t->swept_len;
 
     for (unsigned i = 0; i < SWEPT_PER_CALL && *at != 0; i++) {
         const uint32_t number = word_take_varint(&at);
@@ -331,7 +334,7 @@ bool texts_sweep(struct texts *t, struct nodes *nodes, uint32_t *id, uint64_t *w
         word_list_set(&word->list, nodes->memory, (struct word_posting){*id, 0});
         dictionary_release(&t->dictionary, nodes, number);
     }
-    t->swept_len = (uint32_t)(at - text->tokens);
+    t->swept_len = (uint32_t)(at - text.tokens);
     *work += WORK_TOKEN;
     if (*at != 0) {
         return false;
@@ -361,24 +364,25 @@ static bool has_posting(const struct word *word, struct word_posting posting)
 bool texts_agree(struct texts *t, struct nodes *nodes, uint32_t id, struct iovec words)
 {
     const struct dictionary *d = &t->dictionary;
-    const struct text *text = &t->of[id];
-    const uint8_t *at = text->tokens;
+    const struct text text = texts_of(t, id);
+    const uint8_t *at = text.tokens;
     bool agree = true;
 
-    if (text->len == 0) {
+    if (text.len == 0) {
         return words.iov_len == 0;
     }
     for (struct reader expected = reader_of(words); agree && reader_has_more(&expected);) {
-        agree = at < text->tokens + text->len;
+        agree = at < text.tokens + text.len;
         const struct token token = agree ? token_take(&at) : (struct token){0};
         agree = agree && token.number < dictionary_end(d) &&
                 (token.number == 0 || dictionary_word(d, token.number) != NULL) &&
                 arg_equal(token_term(d, token), take_text(&expected, SIZE_MAX));
     }
-    if (!agree || at != text->tokens + text->len) {
+    if (!agree || at != text.tokens + text.len) {
         return false;
     }
     t->tallies.len = t->numbers.len = t->tokens.len = 0;
+    t->top_frequency = text.top_frequency;
     (void)tally_words(t, nodes, words);
     for (size_t i = 0; i < count_tallies(t); i++) {
         const struct tally *tally = &tallies_begin(t)[i];
@@ -394,9 +398,8 @@ bool texts_agree(struct texts *t, struct nodes *nodes, uint32_t id, struct iovec
 void texts_fini(struct texts *t)
 {
     dictionary_fini(&t->dictionary);
-    free(t->of);
+    free((void *)t->blocks);
     free(t->lengths);
-    free(t->top_frequencies);
     buffer_fini(&t->numbers);
     buffer_fini(&t->table);
     buffer_fini(&t->deleted);

@@ -7,11 +7,12 @@
 
 #include "store/search/text/token.h"
 
+/* A document's block begins with two varints: `len` and `top_frequency`. The tokens follow. */
 struct text {
     /* See token.h. Of a deleted document: the numbers of the words and stems that are left to sweep, and 0. */
-    uint8_t *tokens;
+    const uint8_t *tokens;
     uint32_t len;
-    uint32_t length; /* its words without stop words, each counted with the whole weight of its field */
+    uint32_t top_frequency; /* the part of the document's length that its most frequent word has */
 };
 
 /* All zero: empty. */
@@ -19,10 +20,9 @@ struct texts {
     /* The owner sets these before the first change. It allocates the arrays, and zeroes new items. */
     const struct search_field *fields;
     const struct analyzer *analyzer;
-    uint64_t seed;             /* secret */
-    struct text *of;           /* by id */
-    uint8_t *lengths;          /* by id: `length` capped at 255, to fit the CPU cache */
-    uint32_t *top_frequencies; /* by id: the part of `length` that the most frequent word has */
+    uint64_t seed;     /* secret */
+    uint8_t **blocks;  /* by id. NULL: no tokens */
+    uint32_t *lengths; /* by id: the words without stop words, each counted with the whole weight of its field */
     /* public, read only. The sums leave deleted documents out */
     struct dictionary dictionary;
     uint64_t n_words, length;
@@ -31,7 +31,8 @@ struct texts {
     uint64_t charged_bytes;                    /* for the dictionary */
     /* private */
     struct buffer deleted, tallies, numbers, tokens, table;
-    uint32_t swept_len; /* of the tokens of the first deleted document */
+    uint32_t top_frequency; /* of the document that changes */
+    uint32_t swept_len;     /* of the tokens of the first deleted document */
 };
 
 /* `words` are as in search_draft. Changes only the postings that differ, and returns the work. */
@@ -44,9 +45,21 @@ uint64_t texts_number(struct texts *texts, struct nodes *nodes, uint32_t id, uin
 /* Marks a document that has tokens as deleted, and removes the words that it spells. Returns the work. */
 uint64_t texts_delete(struct texts *texts, struct nodes *nodes, uint32_t id);
 
-static inline uint32_t texts_length(const struct texts *texts, uint32_t id)
+static inline struct text texts_of(const struct texts *texts, uint32_t id)
 {
-    return texts->lengths[id] < UINT8_MAX ? texts->lengths[id] : texts->of[id].length;
+    const uint8_t *at = texts->blocks[id];
+    if (at == NULL) {
+        return (struct text){.tokens = (const uint8_t *)""};
+    }
+    const uint32_t len = word_take_varint(&at), top_frequency = word_take_varint(&at);
+    return (struct text){at, len, top_frequency};
+}
+
+/* The document must have tokens. */
+static inline struct iovec texts_block(const struct texts *texts, uint32_t id)
+{
+    const struct text text = texts_of(texts, id);
+    return term_span(texts->blocks[id], (size_t)(text.tokens - texts->blocks[id]) + text.len);
 }
 
 static inline bool texts_need_sweep(const struct texts *texts)

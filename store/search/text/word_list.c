@@ -33,10 +33,9 @@ static struct word_reader reader_of_block(struct word_block *block)
     return (struct word_reader){.at = bytes_of(block), .end = bytes_of(block) + block->len};
 }
 
-static uint32_t find_block(const struct word_list *list, uint32_t id)
+static uint32_t find_block(const struct word_list *list, uint32_t id, uint32_t low, uint32_t high)
 {
     const struct word_block *blocks = blocks_of(list);
-    uint32_t low = 0, high = list->n_blocks;
 
     while (low < high) {
         const uint32_t middle = (low + high) / 2;
@@ -49,14 +48,35 @@ static uint32_t find_block(const struct word_list *list, uint32_t id)
     return low;
 }
 
-bool word_list_seek(const struct word_list *list, uint32_t id, struct word_reader *reader)
+/* Blocks lie anywhere in memory, so the next one is prefetched. */
+static bool open_block(const struct word_list *list, uint32_t i, struct word_reader *reader)
 {
-    const uint32_t i = find_block(list, id);
-
+    if (i + 1 < list->n_blocks) {
+        const uint8_t *next = bytes_of(&blocks_of(list)[i + 1]);
+        __builtin_prefetch(next);
+        __builtin_prefetch((const void *)((uintptr_t)next + BLOCK_BYTES_MAX / 2));
+    }
     if (i < list->n_blocks) {
         *reader = reader_of_block(&blocks_of(list)[i]);
+        reader->block = i;
     }
     return i < list->n_blocks;
+}
+
+bool word_list_seek(const struct word_list *list, uint32_t id, struct word_reader *reader)
+{
+    return open_block(list, find_block(list, id, 0, list->n_blocks), reader);
+}
+
+bool word_list_advance(const struct word_list *list, uint32_t id, struct word_reader *reader)
+{
+    uint32_t low = reader->block + 1, high = low;
+
+    for (uint32_t step = 1; high < list->n_blocks && blocks_of(list)[high].last < id; step *= 2) {
+        low = high + 1;
+        high += step;
+    }
+    return open_block(list, find_block(list, id, low, high < list->n_blocks ? high : list->n_blocks), reader);
 }
 
 /* --- Changes ------------------------------------------------------------------------------------------------------ */
@@ -196,7 +216,7 @@ void word_list_set(struct word_list *list, struct memory *memory, struct word_po
         }
         return;
     }
-    const uint32_t i = find_block(list, posting.id);
+    const uint32_t i = find_block(list, posting.id, 0, list->n_blocks);
     struct writer w = {0};
     splice(&w, &blocks_of(list)[i], posting);
     if (w.len > BLOCK_BYTES_MAX) {

@@ -34,13 +34,22 @@ void word_list_set(struct word_list *list, struct memory *memory, struct word_po
 /* As memory_defrag_block, for all its memory. `move` gets the address of the pointer. */
 unsigned word_list_compact(struct word_list *list, struct memory *memory, memory_move *move);
 
-/* Reads one block. Valid until the list changes. */
+/* Reads one block. Valid until the list changes or moves. */
 struct word_reader {
     const uint8_t *at, *end;
     struct word_posting posting;
+    uint32_t block;
 };
 /* Opens the first block with an id of at least `id`. False: there is none. */
 bool word_list_seek(const struct word_list *list, uint32_t id, struct word_reader *reader);
+/* As word_list_seek, for a reader of this list that is in an earlier block. Fast if the block is near. */
+bool word_list_advance(const struct word_list *list, uint32_t id, struct word_reader *reader);
+
+/* The highest id in the reader's block. */
+static inline uint32_t word_list_last(const struct word_list *list, const struct word_reader *reader)
+{
+    return list->n_blocks > 1 ? list->many[reader->block].last : list->one.last;
+}
 
 /* Decodes a varint that this process has written, so it checks no bounds. */
 static inline uint32_t word_take_varint(const uint8_t **at)
