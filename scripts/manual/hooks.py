@@ -18,7 +18,8 @@ INDEX = ROOT / "docs/README.md"
 AS_THEY_ARE = {".md", ".png", ".svg"}
 NAMED_LINK = re.compile(r"\[([^]]+)\]\(([^)#:]+\.md)\)")
 FENCE = re.compile(r"(^```.*\n(?:.*\n)*?```$)", re.M)
-FOUND_LAST = ("docs/internals/", "jepsen/", "CHANGELOG.md")
+FOUND_FIRST = "docs/guides/"
+FOUND_LAST = ("docs/internals/", "jepsen/", "CHANGELOG.md", "cmd/", "consensus/", "net/", "store/", "tests/")
 NOT_SEARCHED = "---\nsearch: {exclude: true}\n---\n"
 # The marks of tests/integration/pages.py that tell a reader something, and their captions.
 CAPTIONS = {
@@ -130,6 +131,8 @@ def translated(text: str) -> str:
 def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
     if "\n````" in markdown:  # a source file
         return markdown
-    if page.file.src_uri.startswith(FOUND_LAST):
+    if page.file.src_uri.startswith(FOUND_FIRST):
+        page.meta["search"] = {"boost": 2}
+    elif page.file.src_uri.startswith(FOUND_LAST):
         page.meta["search"] = {"boost": 0.3}
     return "".join(captioned(part) if number % 2 else translated(part) for number, part in enumerate(FENCE.split(markdown)))

@@ -451,7 +451,7 @@ def guide_tune():
 
 @test
 def guide_tiering():
-    """Hold more data than fits into memory."""
+    """Tiering: more data than fits into memory."""
     return run_guide("tiering")
 
 
