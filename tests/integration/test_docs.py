@@ -22,6 +22,7 @@ from topologies import set_up, succeed
 KILL = "kill -9 $(cat /var/log/lockstepd.pid)"
 RUN = uuid.uuid4().hex  # the processes of all tests of a run inherit it
 CLIENTS = os.path.join(ROOT, "tests", "conformance", "clients")
+MEMCACHED_CLIENTS = {"django", "gomemcache", "php-memcached", "pymemcache", "rails"}  # they have a guide of their own
 # What the guide shows of a client's program: a title, and the lines below it up to a gap, `return` or the block's end.
 EXCERPT = re.compile(r"^( *)(?:#|//) (?:All modes|Sentinel|Cluster mode|Load balancer|Retry)\n"
                      r"(?:\1(?!return\b).+\n)+", re.M)
@@ -507,7 +508,7 @@ def guide_clients():
     for path, text in shown.items():
         expect(text, "the guide shows nothing of %s", path)
         expect_equal(text, excerpts(path), "the lines of " + path)
-    folders = {entry.name for entry in os.scandir(CLIENTS) if entry.is_dir()}
+    folders = {entry.name for entry in os.scandir(CLIENTS) if entry.is_dir()} - MEMCACHED_CLIENTS
     expect_equal({path.split("/")[0] for path in shown}, folders, "the clients of the guide")
 
 
