@@ -54,6 +54,8 @@ int64_t store_search_merge_budget_ns(const struct store *store);
  * without one. False: see `error`, and discard what `to` has got. */
 bool store_search_merge_aggregate(struct store_search_merger *merge, struct store_reply *to);
 bool store_search_merge_tags(struct store_search_merger *merge, struct store_reply *to);
+/* As store_search_merge, but pauses while it writes the reply. */
+bool store_search_merge_rows(struct store_search_merger *merge, struct store_reply *to);
 
 /* The options of WITHCURSOR. */
 struct store_search_paging {

@@ -25,8 +25,9 @@
 #define REVISIONS_MAX 4u
 /* Rows beyond the wanted ones, which take the place of those that change. */
 #define SPARE_ROWS 32u
-#define TICKS_UNTAKEN 40u /* lifetime of an unused query; its request may be waiting for a leader or a lock */
-#define TICKS_TAKEN 2u    /* lifetime after the first use, for equal requests that have waited too */
+#define TICKS_UNTAKEN 40u  /* lifetime of an unused query; its request may be waiting for a leader or a lock */
+#define TICKS_UNRENEWED 5u /* after these it gets no more slices, since its client has probably gone */
+#define TICKS_TAKEN 2u     /* lifetime after the first use, for equal requests that have waited too */
 #define NO_VIEW UINT64_MAX
 
 /* A query that ends in its first slice is BRIEF: after any change it is cheaper to run again. One that is QUEUED
@@ -308,6 +309,9 @@ static struct pending *choose(struct store *store)
     unsigned n = 0;
 
     for (struct pending *p = store->search->pending; p != NULL; p = p->next) {
+        if (p->ticks_left + TICKS_UNRENEWED <= TICKS_UNTAKEN) {
+            continue;
+        }
         if (p->state == RUNNING && may_run(store, p)) {
             running[n++ % RUNNING_MAX] = p;
         } else if (p->state == QUEUED && p->index->state == SEARCH_READY) {

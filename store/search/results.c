@@ -2,6 +2,8 @@
 #include <stdlib.h>
 
 #include "store/search/envelope.h"
+#include "store/search/aggregate/aggregate.h"
+#include "store/search/pausing.h"
 #include "store/search/part.h"
 #include "store/search/query/order.h"
 
@@ -159,4 +161,21 @@ void store_search_merge(const struct reply_reader *parts, unsigned n, struct sto
     }
     store_reply_forms(to, (struct store_forms){write_cb, &r});
     free(r.rows);
+}
+
+static bool spend_cb(void *work, uint64_t ns)
+{
+    return agg_spend(work, ns);
+}
+
+/* The limits on rows and bytes bound this work, so it has no budget. */
+bool store_search_merge_rows(struct store_search_merger *merge, struct store_reply *to)
+{
+    struct search_error error = {{0}};
+    struct agg_work work = {.merge = merge, .error = &error};
+    struct pausing_reply pausing;
+
+    merge->budget_ns = INT64_MAX;
+    store_search_merge(merge->parts, merge->n_parts, pausing_reply_init(&pausing, to, spend_cb, &work));
+    return agg_merge_end(merge, &work);
 }

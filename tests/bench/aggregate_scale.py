@@ -68,7 +68,8 @@ def main(documents, shards, flags):
         client = stack.enter_context(cluster.nodes[0].client())
         client.call("FT.CREATE", "i", "SCHEMA", "t", "TAG")
         for first in range(0, documents, 10000):
-            client.write_all([("HMSET", f"{{{i // 1000}}}:{i}", "t", f"visitor{i}") for i in range(first, min(first + 10000, documents))])
+            numbers = range(first, min(first + 10000, documents))
+            client.write_all([("HMSET", f"{{{i // 1000}}}:{i}", "t", f"visitor{i}") for i in numbers])
         wait_for(lambda: client.call("FT.SEARCH", "i", "*", "LIMIT", 0, 0) == [documents])
         for name, query in QUERIES.items():
             measure(cluster.nodes, name, query)

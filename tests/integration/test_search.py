@@ -6,11 +6,13 @@ import random
 import re
 import select
 import signal
+import socket
 import threading
 
 from cluster import PATIENCE, Cluster, wait_for
 from harness import expect, expect_equal, expect_error, test
 from shards import ShardedCluster, sharded_test
+from test_memory import address_space
 
 DOCUMENTS = 5000
 
@@ -266,3 +268,52 @@ def merges_of_aggregations_outlive_their_clients(cluster):
             expect_equal(client.read(), [DOCUMENTS, [b"t", b"0"]], "the groups")
         asked.call("CLIENT", "KILL", "TYPE", "normal")
     expect_equal(len(asked.call("FT.TAGVALS", "i", "t")), DOCUMENTS, "the tags")
+
+
+def check_hang_ups(asked, holder):
+    def query(n_steps):
+        return ("FT.AGGREGATE", "i", "*", "APPLY", "'%s'" % ("a" * 4000), "AS", "text",
+                *["APPLY", "contains(@text,'b')", "AS", "n"] * n_steps, *"GROUPBY 0 REDUCE COUNT 0 AS n".split())
+
+    def is_idle():
+        before = holder.process.cpu_seconds()
+        holder.call("BLPOP", "{a}absent", 0.3)
+        return holder.process.cpu_seconds() - before < 0.03
+
+    with asked.client() as client:
+        client.call("CONFIG", "SET", "search-budget", 10**7)
+        client.call("FT.CREATE", "i", "SCHEMA", "t", "TAG")
+        client.write_all([("HMSET", f"{{a}}{i}", "t", i) for i in range(4 * DOCUMENTS)])
+        client.send(*query(1))  # takes some times longer than the node waits before its probe
+        client.socket.shutdown(socket.SHUT_WR)
+        expect_equal(client.read(), [1, [b"n", b"%d" % (4 * DOCUMENTS)]], "the reply after a half-close")
+    with asked.client() as client:
+        client.send(*query(60))  # would take half a minute or more
+        wait_for(lambda: not is_idle(), what="the query to run")
+    wait_for(is_idle, timeout=10, what="the query to end")
+
+
+@test
+def a_query_ends_when_its_client_has_gone():
+    with Cluster(1) as cluster:
+        check_hang_ups(cluster.leader(), cluster.leader())
+
+
+@sharded_test((1, 1))
+def a_query_of_another_shard_ends_when_its_client_has_gone(cluster):
+    check_hang_ups(*cluster.nodes)
+
+
+@test
+def an_aggregation_beyond_the_memory_fails_and_harms_nobody():
+    widen = ("APPLY", "format('%%s%s',@t)" % ("a" * 30000), "AS", "text")
+    with address_space(600 << 20), Cluster(1) as cluster, cluster.leader().client() as client:
+        client.call("FT.CREATE", "i", "SCHEMA", "t", "NUMERIC")
+        client.write_all([("HMSET", f"k{i}", "t", i) for i in range(4 * DOCUMENTS)])
+        for steps in ("GROUPBY 1 @text LIMIT 0 1", "GROUPBY 0 REDUCE COUNT_DISTINCT 1 @text", "WITHCURSOR COUNT 1"):
+            expect_error(client, "OOM", "FT.AGGREGATE", "i", "*", *widen, *steps.split())
+            client.once("SET", "other", "x" * 1000000)
+        opened = client.pipeline([("FT.AGGREGATE", "i", "@t:[0 499]", *widen, "WITHCURSOR", "COUNT", 1)] * 40)  # 15 MB each
+        expect(isinstance(opened[0], list) and opened[-1].code == "OOM", "the last cursor got %.99r", opened[-1])
+        client.once("SET", "other", "y" * 1000000)
+        expect_equal(client.call("FT.CURSOR", "READ", "i", opened[0][1])[0][1][:2], [b"t", b"1"], "an open cursor's row")

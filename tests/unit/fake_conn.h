@@ -3,6 +3,7 @@
 #ifndef LOCKSTEP_TESTS_UNIT_FAKE_CONN_H
 #define LOCKSTEP_TESTS_UNIT_FAKE_CONN_H
 
+#include "net/probe.h"
 #include "net/resp.h"
 #include "net/server.h"
 #include "net/shared.h"
@@ -85,6 +86,12 @@ bool conn_has_hung_up(const struct conn *conn)
 {
     (void)conn;
     return false; /* the end of its input says so */
+}
+bool conn_probe(const struct conn *conn, bool *is_sent)
+{
+    (void)conn;
+    *is_sent = true;
+    return false;
 }
 int conn_fd(const struct conn *conn)
 {

@@ -178,6 +178,7 @@ void session_closed(void *data, struct conn *conn, const char *why)
     buckets_remove(&s->owner->by_id, &s->by_id);
     replies_closed(s);
     connection_limits_closed(s);
+    hang_up_forget(s);
     s->conn = NULL;
     s->logins++; /* its user may be removed before its last requests end */
     parts_detach(s);
@@ -200,6 +201,7 @@ bool session_eof(void *data, struct conn *conn)
         wait_input_ended(s->wait);
     }
     forward_input_ended(s);
+    hang_up_watch(s);
     if (s->paused == 0 && s->replies.n_pending > 0) {
         session_finish(s);
     }

@@ -19,6 +19,7 @@
 #include "cmd/lockstepd/session/confirm.h"
 #include "cmd/lockstepd/session/groups/parts.h"
 #include "cmd/lockstepd/session/replies.h"
+#include "cmd/lockstepd/session/search/hang_up.h"
 #include "cmd/lockstepd/session/sessions.h"
 #include "cmd/lockstepd/session/messages/catch_up.h"
 #include "cmd/lockstepd/session/messages/subscribe.h"
@@ -69,6 +70,7 @@ struct session {
     struct list redirected;                       /* trackings of other clients, whose messages go to this one */
     struct catch_up catch_up;                     /* waits for push messages that are due */
     struct confirmation confirmation;             /* of an administrative command */
+    struct hang_up_check hang_up;                 /* of a client whose input has ended during a query */
     struct wait *wait;                            /* the command that is answered later; NULL: none */
     struct multi *multi;                          /* NULL: there never was a transaction */
     struct watch *watch;                          /* NULL: no key was ever watched */

@@ -6,6 +6,7 @@
 #include "store/search/aggregate/aggregate.h"
 #include "store/search/backfill.h"
 #include "store/search/hidden.h"
+#include "store/search/pausing.h"
 #include "store/search/part.h"
 #include "store/search/pending.h"
 #include "store/search/query/select.h"
@@ -149,17 +150,29 @@ void cmd_ft_dropindex(struct store_call *call)
 
 /* --- Reads -------------------------------------------------------------------------------------------------------- */
 
+static bool spend_cb(void *store, uint64_t ns)
+{
+    return pause_after(store, ns * QUERY_WORK_PER_NS);
+}
+
+/* The call's sink, for a result that is recorded already. It pauses as other long reads do. */
+static struct store_reply *pausing_sink(struct store_call *call, struct pausing_reply *pausing)
+{
+    return pausing_reply_init(pausing, call->reply, spend_cb, call->store);
+}
+
 static void reply_rows(struct store_call *call, struct query *query, bool is_alone)
 {
     struct reply_record part;
+    struct pausing_reply pausing;
 
     reply_record_init(&part);
     if (search_ok(&query->error) && part_of_query(query, is_alone, &part)) {
         struct reply_reader reader = {part.data, part.len};
         if (is_alone) {
-            store_search_merge(&reader, 1, call->reply);
+            store_search_merge(&reader, 1, pausing_sink(call, &pausing));
         } else {
-            reply_play(&reader, call->reply);
+            reply_play(&reader, pausing_sink(call, &pausing));
         }
     } else if (!call->store->given_up) {
         reply_error(call, "%s", query->error.text);
@@ -266,7 +279,7 @@ static void send_record(struct store_call *call, struct query *q, const struct r
     } else if (output == AGG_PACKED_PART) {
         reply_bulk(call, term_span(reply->data, reply->len));
     } else {
-        reply_play_bytes(reply->data, reply->len, call->reply);
+        reply_play_bytes(reply->data, reply->len, pausing_sink(call, &(struct pausing_reply){0}));
     }
 }
 

@@ -6,6 +6,7 @@
 
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/session/session.h"
+#include "net/probe.h"
 #include "net/shared.h"
 #include "tests/sim/sim_command.h"
 
@@ -446,6 +447,13 @@ const char *conn_local_name(const struct conn *conn)
 bool conn_has_hung_up(const struct conn *conn)
 {
     return conn->carrier != NULL && conn->carrier->is_closed; /* of a client, the end of its input says so */
+}
+
+bool conn_probe(const struct conn *conn, bool *is_sent)
+{
+    (void)conn;
+    *is_sent = true;
+    return false;
 }
 
 int conn_fd(const struct conn *conn)

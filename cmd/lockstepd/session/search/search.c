@@ -19,6 +19,8 @@
 
 #define UNEXPECTED "ERR unexpected answer of a group"
 #define QUERY_ELEMENTS 4u
+/* Smaller results of FT.SEARCH are merged at once. */
+#define MERGER_BYTES_MIN ((size_t)256 * 1024)
 
 /* Each stage but STARTING and MERGING waits for one round.
  *
@@ -390,6 +392,7 @@ static void start_merger(struct search *x, merger_function *function, const stru
 {
     x->stage = MERGING;
     render_init(&x->render, &x->merged, x->wait.session->proto);
+    x->render.reply.has_error = false;
     x->merger = merger_start(&x->wait, function, parts, x->round.n_replies,
                              x->paging.count > 0 ? &x->rows.reply : &x->render.reply);
     if (x->merger == NULL) {
@@ -400,6 +403,7 @@ static void start_merger(struct search *x, merger_function *function, const stru
 static void merge(struct search *x)
 {
     struct reply_reader *parts = malloc(x->round.n_replies * sizeof *parts);
+    size_t bytes = 0;
 
     if (parts == NULL) {
         end(x, ERROR_NO_MEMORY);
@@ -407,11 +411,14 @@ static void merge(struct search *x)
     }
     for (unsigned i = 0; i < x->round.n_replies; i++) {
         parts[i] = x->round.replies[i].value;
+        bytes += parts[i].left;
     }
     if (is_command(x, "ft.aggregate")) {
         start_merger(x, store_search_merge_aggregate, parts);
     } else if (is_command(x, "ft.tagvals")) {
         start_merger(x, store_search_merge_tags, parts);
+    } else if (is_command(x, "ft.search") && bytes >= MERGER_BYTES_MIN) {
+        start_merger(x, store_search_merge_rows, parts);
     } else {
         (is_command(x, "ft.info") ? store_search_merge_info : store_search_merge)(parts, x->round.n_replies,
                                                                                   begin_reply(x));
@@ -434,8 +441,7 @@ static void send_merged(struct search *x)
     } else {
         resp_buffer_append(out, x->merged.data, x->merged.len);
     }
-    count_call(x, false);
-    wait_end(&x->wait);
+    end_reply(x);
 }
 
 /* The user's permissions may have changed during a long merge. */
