@@ -81,11 +81,23 @@ struct order_key select_sort_key(struct query *q, uint32_t id)
 static void rank_by_score(struct selector *s, struct window w, const struct window_result *found)
 {
     struct query *q = s->best.query;
+    struct search_record *const *records = q->index->content.records + w.base;
     double least = s->best.n == s->best.capacity ? s->best.rows->score : 0;
+    uint16_t offsets[ID_PAGE_IDS];
+    uint32_t n = 0;
 
-    (void)query_spend(q, found->n);
     for (uint32_t i = 0; i < found->n; i++) {
-        const uint32_t at = found->offsets[i];
+        if (!(found->scores[found->offsets[i]] < least)) {
+            offsets[n++] = found->offsets[i];
+            __builtin_prefetch((const void *)&records[found->offsets[i]]);
+        }
+    }
+    (void)query_spend(q, found->n);
+    for (uint32_t i = 0, fetched = 0; i < n; i++) {
+        for (; fetched < n && fetched <= i + RECORDS_AHEAD; fetched++) { /* ties need the names */
+            __builtin_prefetch(records[offsets[fetched]] + 1);
+        }
+        const uint32_t at = offsets[i];
         if (found->scores[at] < least || (found->bits[at / 64] >> at % 64 & 1) == 0) {
             continue;
         }
@@ -168,12 +180,16 @@ static void run_window(struct selector *s, struct window w, const uint64_t *due)
         return;
     }
     uint64_t *matches = id_page_word(id_set_make_page(&s->matches, w.base), w.base);
-    for (uint32_t i = 0; i < w.n_words; i++) {
-        if ((found->bits[i] | matches[i]) != 0) {
-            s->total += id_bits_count(found->bits[i]) - id_bits_count(matches[i] & due[i]);
-            matches[i] = (matches[i] & ~due[i]) | found->bits[i];
-        }
+    uint64_t total = s->total;
+    for (uint32_t i = 0; s->stage == REVISING && i < w.n_words; i++) {
+        total -= id_bits_count(matches[i] & due[i]);
+        matches[i] &= ~due[i];
     }
+    for (uint32_t i = 0; i < w.n_words; i++) {
+        total += id_bits_count(found->bits[i]);
+        matches[i] |= found->bits[i];
+    }
+    s->total = total;
 }
 
 /* --- Stages ------------------------------------------------------------------------------------------------------- */
