@@ -121,9 +121,12 @@ def shard_runs(data: Data) -> list[tuple[str, str, Runs]]:
 
 def busy_warning(data: Data) -> str:
     """Misses are counted, not timed."""
-    busy = max((each["machine"]["busy"] for part, each in data["conditions"].items() if part != "misses"), default=0)
-    warning = f"\n**Other programs used {busy * 100:.0f} % of the CPUs, so these figures are unreliable.**\n"
-    return warning if busy > BUSY_MAX else ""
+    busy = {part: each["machine"]["busy"] for part, each in data["conditions"].items()
+            if part != "misses" and each["machine"]["busy"] > BUSY_MAX}
+    if not busy:
+        return ""
+    return (f"\n**Other programs used {max(busy.values()) * 100:.0f} % of the CPUs, so these figures are unreliable: "
+            f"{', '.join(busy)}.**\n")
 
 
 def conditions(data: Data) -> str:
