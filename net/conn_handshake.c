@@ -42,7 +42,8 @@ static void notify_owner(const struct conn *conn, const char *why)
 /* Refuse a client that does not speak TLS, with an error in plain text. */
 void conn_refuse_plain(struct conn *conn)
 {
-    static const char text[] = "ERR this port speaks TLS, and you don't: connect with TLS, or to a port without it";
+    static const char text[] = "ERR this port speaks TLS, and you don't: connect with TLS, or to a port without it. "
+                               "lockstep takes --cacert";
     if (conn->state != CONN_OPEN) {
         return;
     }

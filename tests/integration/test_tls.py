@@ -9,6 +9,7 @@ import socket
 import ssl
 import subprocess
 import sys
+import tempfile
 
 from cluster import HOST, ROOT, Client, Cluster, Node, free_ports, lockstep_path, release_ports, wait_for
 from harness import Load, expect, expect_equal, expect_error, expect_refuses_start, test
@@ -210,6 +211,14 @@ def tls_cluster_through_kills():
         run = lockstep(cluster, "status")
         expect_equal(run.returncode, 0, run.stdout + run.stderr)
         return load.verify(cluster.leader())
+
+
+@test
+def cert_add_names_a_missing_key_of_the_ca():
+    with tempfile.TemporaryDirectory() as directory:
+        os.remove(Authority(directory).path("ca.key"))
+        done = subprocess.run([LOCKSTEP, "cert", "add", directory, "2", HOST], capture_output=True, text=True, check=False)
+        expect(done.returncode == 1 and "ca.key can't be read" in done.stderr, done.stderr)
 
 
 @test

@@ -334,8 +334,10 @@ static bool read_authority(const char *dir, X509 **issuer, EVP_PKEY **issuer_key
     path_of(key_path, dir, ca_name, ".key");
     *issuer = read_cert(cert_path);
     *issuer_key = read_key(key_path);
-    return (*issuer != NULL && *issuer_key != NULL) ||
-           fail(error, "%.300s has no CA that can be read: lockstep cert init %.100s", dir, dir);
+    if (*issuer != NULL && *issuer_key == NULL) {
+        return fail(error, "the CA's key %.300s can't be read: run this where that file is, as its owner", key_path);
+    }
+    return *issuer != NULL || fail(error, "%.300s has no CA that can be read: lockstep cert init %.100s", dir, dir);
 }
 
 bool authority_issue(const char *dir, const struct certificate_request *request, char error[AUTHORITY_ERROR_MAX])

@@ -327,6 +327,8 @@ void new_cluster_advice(const struct new_cluster *c, const char *again, const st
         if (c->nodes[i].id == c->id) {
             printf("Start it with: lockstepd --id %" PRIu64 " --dir %s", c->id, to->path);
             flags_print(c->nodes[i].address);
+            printf("If the node has a configuration file, as for TLS, start its service instead, or name that file "
+                   "first.\n");
         }
     }
     if (c->n_nodes > 1 && old_dir != NULL) {
