@@ -82,6 +82,9 @@ uint32_t agg_lookup_find(struct agg_work *w, const struct agg_keyed_list *in, st
     if (*in->lookup == NULL || n > (*in->lookup)->mask / 4 * 3) {
         grow(w, in);
     }
+    if (*in->lookup == NULL) { /* the aggregation has failed */
+        return n;
+    }
     const uint32_t hash = hash_of(w, wanted, in->n_keys);
     for (uint32_t at = hash; agg_spend(w, at == hash && n > MISS_ITEMS ? MISS_NS : PROBE_NS); at++) {
         struct bucket *bucket = &(*in->lookup)->buckets[at & (*in->lookup)->mask];
