@@ -26,7 +26,7 @@ bool merge_sort(struct store *store, void *arrays[2], size_t n, const struct mer
         for (size_t i = 0; i < n; i += 2 * width) {
             const size_t at[3] = {i, smaller(i + width, n), smaller(i + 2 * width, n)};
             merge(by, arrays[1], arrays[0], at);
-            if (!keyspace_should_continue(store, (at[2] - at[0]) * KEYSPACE_WORK_ELEMENT)) {
+            if (store != NULL && !keyspace_should_continue(store, (at[2] - at[0]) * KEYSPACE_WORK_ELEMENT)) {
                 return false;
             }
         }

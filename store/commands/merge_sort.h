@@ -13,7 +13,7 @@ struct merge_sort {
 };
 
 /* Sorts the `n` items of arrays[0]; arrays[1] is scratch space of the same size. The two pointers may be swapped.
- * False: the read was cancelled. */
+ * False: the read was cancelled. Without a `store`, only `compare` can pause. */
 bool merge_sort(struct store *store, void *arrays[2], size_t n, const struct merge_sort *by);
 
 #endif

@@ -27,15 +27,12 @@ bool part_has_next(const struct part_reader *part, enum reply_kind kind)
     return part->reader.left > 0 && part->reader.at[0] == kind;
 }
 
-bool part_unpack(struct part_reader *part)
+void part_unpack(struct part_reader *part)
 {
-    const bool is_packed = part_has_next(part, REPLY_BULK);
-
-    if (is_packed) {
+    if (part_has_next(part, REPLY_BULK)) {
         const struct iovec content = part_take_text(part);
         part->reader = (struct reply_reader){content.iov_base, content.iov_len};
     }
-    return is_packed;
 }
 
 void part_take_array(struct part_reader *part, size_t n)

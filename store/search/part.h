@@ -25,8 +25,8 @@ struct part_reader {
     struct iovec error; /* the reply itself, if that is an error */
 };
 #define PART_MALFORMED "ERR a group has sent a malformed search result"
-/* If the part is packed (store/search_shared.h), continues with its content and returns true. */
-bool part_unpack(struct part_reader *part);
+/* If the part is packed (store/search_shared.h), continues with its content. */
+void part_unpack(struct part_reader *part);
 /* True if the next element is of this kind. */
 bool part_has_next(const struct part_reader *part, enum reply_kind kind);
 /* Reads the next element, which must be of `kind` or of `other`. */

@@ -1,17 +1,20 @@
 /* Merges the partial results of a query into the reply of FT.SEARCH. */
 #include <stdlib.h>
 
+#include "store/commands/merge_sort.h"
 #include "store/search/envelope.h"
 #include "store/search/aggregate/aggregate.h"
 #include "store/search/pausing.h"
 #include "store/search/part.h"
 #include "store/search/query/order.h"
 
+#define ITEM_NS 20u
+#define COMPARISON_NS 40u
+
 struct row {
     struct iovec name;
     struct order_key key;
     uint64_t distance, score; /* ranks */
-    bool is_descending;
     size_t n_items;
     struct reply_reader items; /* names and values */
 };
@@ -20,7 +23,15 @@ struct results {
     uint64_t head[PART_HEAD_ITEMS];
     struct row *rows;
     size_t n;
+    struct agg_work *work; /* lets a long merge pause; may be NULL */
 };
+
+static void spend(const struct results *r, uint64_t ns)
+{
+    if (r->work != NULL) {
+        (void)agg_spend(r->work, ns);
+    }
+}
 
 static void read_row(struct part_reader *part, struct row *row)
 {
@@ -62,26 +73,55 @@ static void read_part(struct part_reader *part, struct results *r, bool is_first
     r->rows = rows;
     for (size_t i = 0; i < n; i++, r->n++) {
         read_row(part, &rows[r->n]);
-        rows[r->n].is_descending = (r->head[PART_FLAGS] & PART_DESCENDING) != 0;
+        spend(r, ITEM_NS * (PART_ROW_ITEMS + rows[r->n].n_items));
     }
-}
-
-static int by_distance(const void *first, const void *second)
-{
-    const struct row *a = first, *b = second;
-    return a->distance != b->distance ? (a->distance > b->distance ? 1 : -1) : term_compare(a->name, b->name);
-}
-
-static int by_key(const void *first, const void *second)
-{
-    const struct row *a = first, *b = second;
-    const int order = order_compare(&a->key, &b->key, a->is_descending);
-    return order != 0 ? order : term_compare(a->name, b->name);
 }
 
 static uint64_t smaller(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
+}
+
+static int by_distance(void *results, const void *first, const void *second)
+{
+    const struct row *a = first, *b = second;
+    spend(results, COMPARISON_NS);
+    return a->distance != b->distance ? (a->distance > b->distance ? 1 : -1) : term_compare(a->name, b->name);
+}
+
+static int by_key(void *results, const void *first, const void *second)
+{
+    const struct results *r = results;
+    const struct row *a = first, *b = second;
+    const int order = order_compare(&a->key, &b->key, (r->head[PART_FLAGS] & PART_DESCENDING) != 0);
+    spend(results, COMPARISON_NS);
+    return order != 0 ? order : term_compare(a->name, b->name);
+}
+
+/* False: out of memory. */
+static bool sort_rows(struct results *r, int (*compare)(void *results, const void *a, const void *b))
+{
+    void *arrays[2] = {r->rows, malloc((r->n + 1) * sizeof *r->rows)};
+
+    if (arrays[1] == NULL) {
+        return false;
+    }
+    (void)merge_sort(NULL, arrays, r->n, &(struct merge_sort){sizeof *r->rows, compare, r});
+    r->rows = arrays[0];
+    free(arrays[1]);
+    return true;
+}
+
+/* False: out of memory. */
+static bool order_rows(struct results *r, unsigned n_parts)
+{
+    if ((r->head[PART_FLAGS] & PART_KNN) == 0) {
+        return n_parts == 1 || sort_rows(r, by_key);
+    }
+    const bool is_sorted = sort_rows(r, by_distance);
+    r->n = smaller(r->n, r->head[PART_K]);
+    r->head[PART_TOTAL] = smaller(r->head[PART_TOTAL], r->head[PART_K]);
+    return is_sorted && sort_rows(r, by_key);
 }
 
 /* RESP3 names the items that RESP2 gives by position. */
@@ -128,9 +168,9 @@ static void write_cb(void *ctx, struct store_reply *to, int proto)
     envelope_close(to, proto, r->head[PART_TOTAL]);
 }
 
-void store_search_merge(const struct reply_reader *parts, unsigned n, struct store_reply *to)
+static void merge_rows(const struct reply_reader *parts, unsigned n, struct agg_work *work, struct store_reply *to)
 {
-    struct results r = {0};
+    struct results r = {.work = work};
     struct part_reader part = {0};
 
     for (unsigned i = 0; i < n; i++) {
@@ -141,18 +181,13 @@ void store_search_merge(const struct reply_reader *parts, unsigned n, struct sto
     if (!is_knn && smaller(r.n, r.head[PART_OFFSET] + r.head[PART_LIMIT]) > QUERY_ROWS_MAX) {
         part_fail(&part, QUERY_TOO_MANY_ROWS);
     }
+    if (part.error.iov_base == NULL && r.rows != NULL && !order_rows(&r, n)) {
+        part_fail(&part, QUERY_NO_MEMORY);
+    }
     if (part.error.iov_base != NULL || r.rows == NULL) {
         to->ops->error(to, part.error.iov_base, part.error.iov_len);
         free(r.rows);
         return;
-    }
-    if (is_knn) {
-        qsort(r.rows, r.n, sizeof *r.rows, by_distance);
-        r.n = smaller(r.n, r.head[PART_K]);
-        r.head[PART_TOTAL] = smaller(r.head[PART_TOTAL], r.head[PART_K]);
-    }
-    if (is_knn || n > 1) {
-        qsort(r.rows, r.n, sizeof *r.rows, by_key);
     }
     if ((r.head[PART_FLAGS] & PART_NORMALIZED) != 0 && r.n > 0 && term_unrank(r.rows->score) > 0) {
         for (size_t i = r.n; i-- > 0;) {
@@ -161,6 +196,11 @@ void store_search_merge(const struct reply_reader *parts, unsigned n, struct sto
     }
     store_reply_forms(to, (struct store_forms){write_cb, &r});
     free(r.rows);
+}
+
+void store_search_merge(const struct reply_reader *parts, unsigned n, struct store_reply *to)
+{
+    merge_rows(parts, n, NULL, to);
 }
 
 static bool spend_cb(void *work, uint64_t ns)
@@ -176,6 +216,6 @@ bool store_search_merge_rows(struct store_search_merger *merge, struct store_rep
     struct pausing_reply pausing;
 
     merge->budget_ns = INT64_MAX;
-    store_search_merge(merge->parts, merge->n_parts, pausing_reply_init(&pausing, to, spend_cb, &work));
+    merge_rows(merge->parts, merge->n_parts, &work, pausing_reply_init(&pausing, to, spend_cb, &work));
     return agg_merge_end(merge, &work);
 }

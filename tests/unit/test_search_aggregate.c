@@ -11,7 +11,6 @@
 #define WORDS_MAX 64u
 
 static struct probe whole, halves[2];
-static bool is_estimate; /* so parts that are not packed give another, exact result */
 static store_search_reserve *reserve;
 
 static void write_key(unsigned number, const char *line)
@@ -97,9 +96,7 @@ static void expect(const char *line, const char *wanted)
     const char *reply = probe_execute(&whole, argv, argc);
     ck_assert_msg(strncmp(reply, wanted, strlen(wanted) + (wanted[0] != '-')) == 0, "%.200s: got <%s>", line, reply);
     expect_same_when_split(argv, argc, true);
-    if (!is_estimate) {
-        expect_same_when_split(argv, argc, false);
-    }
+    expect_same_when_split(argv, argc, false);
     free(copy);
 }
 
@@ -237,13 +234,11 @@ START_TEST(only_the_account_bounds_groups_and_distinct_values)
 #define DISTINCT(how) ALL "GROUPBY 0 REDUCE " how " 1 n AS r"
     expect(TOP, "*3 :210004 %2 $n $100 $k $2 %2 $n $1 $k $1");
     expect(DISTINCT("COUNT_DISTINCT"), "*2 :1 %1 $r $210003");
+    expect(DISTINCT("COUNT_DISTINCTISH"), "*2 :1 %1 $r $210003");
     reserve = reserve_cb;
     store_search_set_reserve(whole.store, reserve_cb, NULL);
     expect(TOP, "-OOM not enough memory for this query: narrow it");
     expect(DISTINCT("COUNT_DISTINCT"), "-OOM");
-    is_estimate = true;
-    expect(DISTINCT("COUNT_DISTINCTISH") " FILTER abs(@r/210003-1)<0.025", "*2 :1 %1 $r $209923");
-    is_estimate = false;
     reserve = NULL;
 }
 END_TEST

@@ -129,7 +129,7 @@ static void read_part(struct agg_table *table, struct part_reader *part)
 {
     struct agg_work *w = table->work;
 
-    (void)part_unpack(part);
+    part_unpack(part);
     (void)read_knn(part);
     table->n_rows += part_take_number(part);
     for (size_t n = part_take(part, REPLY_ARRAY, REPLY_ARRAY).n; n > 0 && part_check(part, w->error); n--) {
@@ -163,9 +163,7 @@ bool store_search_merge_aggregate(struct store_search_merger *merge, struct stor
     struct agg_table table;
 
     if (agg_pipeline_init(&pipeline, merge->argv, merge->argc, &error)) {
-        if (!part_unpack(&first)) {
-            agg_pipeline_avoid_sketches(&pipeline);
-        }
+        part_unpack(&first);
         const uint64_t knn = read_knn(&first);
         if (knn > 0) {
             agg_pipeline_add_knn(&pipeline, (uint32_t)(knn - 1));
@@ -197,8 +195,6 @@ bool agg_read(struct query *q, const struct iovec *argv, unsigned argc, enum agg
     }
     if (output == AGG_REPLY && a->pipeline.paging.count > 0) { /* the client's node has not taken it over */
         search_fail(&q->error, AGG_CURSOR_ALONE);
-    } else if (output == AGG_PART) {
-        agg_pipeline_avoid_sketches(&a->pipeline);
     }
     q->budget_ns = QUERY_REPLY_BUDGETS * query_budget_ns(q->store);
     a->loader = agg_loader_new(q, &a->pipeline);

@@ -291,16 +291,6 @@ void agg_pipeline_add_knn(struct agg_pipeline *pipeline, uint32_t k)
     *pipeline->first = (struct agg_step){.kind = AGG_ARRANGE, .keys = {AGG_DISTANCE}, .n_keys = 1, .limit = k};
 }
 
-void agg_pipeline_avoid_sketches(struct agg_pipeline *pipeline)
-{
-    for (const struct agg_step *step = pipeline->first; step < pipeline->end; step++) {
-        for (unsigned i = 0; i < step->n_reducers; i++) {
-            struct reducer *r = &step->reducers[i];
-            r->kind = r->kind == REDUCER_COUNT_DISTINCTISH ? REDUCER_COUNT_DISTINCT : r->kind;
-        }
-    }
-}
-
 void agg_pipeline_fini(struct agg_pipeline *pipeline)
 {
     buffer_fini(&pipeline->query_argv);

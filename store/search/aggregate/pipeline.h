@@ -38,8 +38,6 @@ bool agg_pipeline_init(struct agg_pipeline *pipeline, const struct iovec *argv, 
                        struct search_error *error);
 /* Puts a step before all others that keeps the `k` nearest rows. */
 void agg_pipeline_add_knn(struct agg_pipeline *pipeline, uint32_t k);
-/* Makes COUNT_DISTINCTISH keep its values, as the parts that are not packed have them. */
-void agg_pipeline_avoid_sketches(struct agg_pipeline *pipeline);
 void agg_pipeline_fini(struct agg_pipeline *pipeline);
 
 #endif

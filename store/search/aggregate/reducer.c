@@ -7,12 +7,8 @@
 /* The largest input of SUM and AVG. No sum of these overflows, which would make the result depend on their order. */
 #define TERM_MAX 1e290
 
-/* COUNT_DISTINCTISH keeps this many of the smallest hashes of its values (a KMV sketch). It counts fewer values
- * exactly, and more with a standard error of 1 / sqrt(SKETCH_HASHES), which is 0.8 %. */
-#define SKETCH_HASHES 16384u
-
 /* Indexes of the cells in a reducer's state. FIRST_VALUE uses the second enum. */
-enum { VALUES, COUNT, LOOKUP, HASH_MAX = COUNT };
+enum { VALUES, COUNT, LOOKUP };
 enum { FIRST_VALUE, FIRST_BY, FIRST_POSITION };
 
 const char *const reducer_names[] = {
@@ -76,8 +72,6 @@ void reducer_seed(struct agg_work *w, const struct reducer *r, const struct cell
         state[FIRST_POSITION] = row[AGG_POSITION];
     } else if (value.kind == CELL_LIST && r->kind != REDUCER_TOLIST) {
         search_fail(w->error, "ERR %s of a list is not supported: group by the list first", reducer_names[r->kind]);
-    } else if (r->kind == REDUCER_COUNT_DISTINCTISH && value.kind > CELL_NULL) {
-        state[VALUES] = cell_of_number((double)(cell_hash(w, value, 0) >> 11) * 0x1p-53);
     } else if (r->kind >= REDUCER_COUNT_DISTINCT) {
         state[VALUES] = value;
     } else if (cell_to_number(w, value, &number)) {
@@ -104,21 +98,6 @@ static void add_distinct(struct agg_work *w, struct agg_pool *pool, struct cell 
 
     if (agg_lookup_find(w, &values, value) == values.list.len) {
         cell_append(w, pool, &state[VALUES], cell_copy(w, pool, value));
-    }
-}
-
-/* A hash is a number from 0 to 1. The larger half is dropped whenever the sketch has twice the hashes that it needs. */
-static void add_hash(struct agg_work *w, struct agg_pool *pool, struct cell *state, struct cell hash)
-{
-    if (hash.kind != CELL_NUMBER || (state[HASH_MAX].kind == CELL_NUMBER && hash.number > state[HASH_MAX].number)) {
-        return;
-    }
-    add_distinct(w, pool, state, hash);
-    if (state[VALUES].len == 2 * SKETCH_HASHES - 1) {
-        cells_sort_values(w, &state[VALUES], false);
-        state[VALUES].len = SKETCH_HASHES;
-        state[HASH_MAX] = state[VALUES].items[SKETCH_HASHES - 1];
-        state[LOOKUP].lookup = NULL;
     }
 }
 
@@ -149,9 +128,7 @@ void reducer_merge(struct agg_work *w, struct agg_pool *pool, const struct reduc
     }
     for (uint32_t i = 0; i < cell_count(other[VALUES]) && agg_spend(w, 10); i++) {
         const struct cell value = cell_item(other[VALUES], i);
-        if (r->kind == REDUCER_COUNT_DISTINCTISH) {
-            add_hash(w, pool, state, value);
-        } else if (r->kind >= REDUCER_COUNT_DISTINCT && value.kind > CELL_NULL) {
+        if (r->kind >= REDUCER_COUNT_DISTINCT && value.kind > CELL_NULL) {
             add_distinct(w, pool, state, value);
         } else if (value.kind == CELL_NUMBER) {
             add_number(w, pool, r->kind, &state[VALUES], value.number);
@@ -185,20 +162,15 @@ struct cell reducer_finish(struct agg_work *w, const struct reducer *r, struct c
         return cell_of_number(sum_round(*values) / (r->kind == REDUCER_AVG ? fmax(state[COUNT].number, 1) : 1));
     }
     values->kind = CELL_LIST;
-    if (r->kind != REDUCER_COUNT_DISTINCT) {
-        cells_sort_values(w, values, false);
+    if (r->kind == REDUCER_COUNT_DISTINCT || r->kind == REDUCER_COUNT_DISTINCTISH) {
+        return cell_of_number(values->len);
     }
+    cells_sort_values(w, values, false);
     switch (r->kind) {
     case REDUCER_COUNT:
         return state[COUNT];
     case REDUCER_TOLIST:
         return *values;
-    case REDUCER_COUNT_DISTINCT:
-        return cell_of_number(values->len);
-    case REDUCER_COUNT_DISTINCTISH:
-        return cell_of_number(values->len < SKETCH_HASHES
-                                  ? values->len
-                                  : round((SKETCH_HASHES - 1) / values->items[SKETCH_HASHES - 1].number));
     case REDUCER_STDDEV:
         return cell_of_number(deviation(*values));
     default: /* MIN and MAX have kept one value */

@@ -75,7 +75,7 @@ static size_t merge_tags(struct agg_work *w, struct store_reply *to)
 
     for (unsigned i = 0; i < n_parts && search_ok(w->error); i++) {
         heads[i].part.reader = w->merge->parts[i];
-        (void)part_unpack(&heads[i].part);
+        part_unpack(&heads[i].part);
         heads[i].left = 1 + part_take(&heads[i].part, REPLY_ARRAY, REPLY_ARRAY).n;
         advance(w, &heads[i]);
     }
