@@ -30,8 +30,9 @@
 /* As STORE_QUERY_COMMAND, for FT.AGGREGATE and FT.TAGVALS. */
 #define STORE_QUERY_AGGREGATE_COMMAND "lockstep.queryaggregate"
 #define STORE_QUERY_TAGS_COMMAND "lockstep.querytags"
-/* As those two, but the part is *packed*: one string that holds it as a recorded reply. On its way it is then copied
- * as a whole, not element by element. */
+/* As the three queries, but the group's default dialect precedes the part, and the part is *packed*: one string that
+ * holds it as a recorded reply. On its way it is then copied as a whole, not element by element. */
+#define STORE_PACKED_SEARCH_COMMAND "lockstep.packedsearch"
 #define STORE_PACKED_AGGREGATE_COMMAND "lockstep.packedaggregate"
 #define STORE_PACKED_TAGS_COMMAND "lockstep.packedtags"
 /* The level that brought packed parts and cursors. */
@@ -76,6 +77,7 @@ struct store_search_rows store_search_take_page(struct store_search_rows *rows, 
 /* Gives the reply of FT.CURSOR READ. */
 void store_search_put_page(struct store_search_rows page, uint64_t cursor, struct store_reply *to);
 
+#define STORE_SEARCH_OTHER_DIALECT "TRYAGAIN " STORE_SEARCH_DIALECT " is being changed: retry, or pass DIALECT"
 #define STORE_INDEX_UNKNOWN "Unknown index name"
 #define STORE_INDEX_LACKS_GROUP                                                                                        \
     "CLUSTERDOWN the index covers keys of a group that this node lacks: ask another node, and repeat `lockstep group " \

@@ -29,13 +29,25 @@ double search_backfill_progress(const struct search_index *index)
     return index->state == SEARCH_READY ? 1 : (double)index->cursor / (double)TABLE_CURSOR_END;
 }
 
+struct search_size search_backfill_known_size(const struct search_index *index)
+{
+    if (index == NULL || index->state == SEARCH_DISCARDED) {
+        return (struct search_size){0};
+    }
+    return index->state == SEARCH_READY
+               ? (struct search_size){search_index_charged_bytes(index), index->definition.n_fields}
+               : index->before;
+}
+
 uint64_t store_search_unbuilt_bytes(const struct store *store)
 {
     double bytes = 0;
 
     for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
         const struct search_index *index = store->search->indexes[i];
-        if (index->state == SEARCH_BUILDING && !index->is_new && index->cursor > 0) {
+        if (index->before.bytes > search_index_charged_bytes(index)) {
+            bytes += (double)(index->before.bytes - search_index_charged_bytes(index));
+        } else if (index->state == SEARCH_BUILDING && !index->is_new && index->cursor > 0) {
             const double margin = 2 + 32.0 / (1 + (double)index->content.names.count); /* wider for small samples */
             bytes += margin * (double)search_index_charged_bytes(index) * (1 / search_backfill_progress(index) - 1);
         }
@@ -144,6 +156,7 @@ void search_backfill_step(struct store *store, struct search_index *index, uint6
             walk.work += KEYSPACE_WORK_KEY;
             discard_if_full(store, index);
             index->is_new = index->is_new && index->state != SEARCH_READY;
+            index->before = index->state == SEARCH_BUILDING ? index->before : (struct search_size){0};
         }
     }
 }
@@ -169,6 +182,7 @@ enum store_readiness store_search_prepare(struct store *store, const struct stor
         bool is_info;
     } commands[] = {{"ft.search", PENDING_SEARCH, false},
                     {STORE_QUERY_COMMAND, PENDING_SEARCH, false},
+                    {STORE_PACKED_SEARCH_COMMAND, PENDING_SEARCH, false},
                     {"ft.aggregate", PENDING_AGGREGATION, false},
                     {STORE_QUERY_AGGREGATE_COMMAND, PENDING_AGGREGATION_PART, false},
                     {STORE_PACKED_AGGREGATE_COMMAND, PENDING_AGGREGATION_PACKED, false},

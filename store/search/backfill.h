@@ -17,5 +17,7 @@ void search_backfill_step(struct store *store, struct search_index *index, uint6
 bool search_backfill_finish(struct store *store, struct search_index *index);
 /* The fraction of the backfill that is done, from 0 to 1. */
 double search_backfill_progress(const struct search_index *index);
+/* The part of the index's full size that is known: all of it, that before FT.ALTER, or none. `index` may be NULL. */
+struct search_size search_backfill_known_size(const struct search_index *index);
 
 #endif

@@ -6,6 +6,7 @@
 #include "store/keyspace/pause.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/plant.h"
+#include "store/search/backfill.h"
 #include "store/search/hidden.h"
 #include "store/search/hooks.h"
 #include "store/search/pending.h"
@@ -149,7 +150,8 @@ static void define(struct store *store, struct search_index *old, struct iovec s
         search_definition_set_aliases(&old->definition, stored);
         search_index_free(index, store->memory);
     } else {
-        index->is_new = old == NULL || old->is_new || old->state == SEARCH_DISCARDED;
+        index->is_new = true;
+        index->before = search_backfill_known_size(old);
         if (old != NULL) {
             forget(store, old);
         }

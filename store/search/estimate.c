@@ -2,27 +2,47 @@
 
 #include "store/keyspace/pause.h"
 #include "store/keyspace/state.h"
+#include "store/search/source.h"
 #include "store/tier/lookup.h"
 
-/* The first round of a sample ends at either limit, and each later one doubles the sample. Writes wait meanwhile: for
- * some tens of milliseconds in two rounds, and for about half a second in all. */
-#define FIRST_DOCUMENTS 1024u
+/* Each round doubles the work of the sample. Writes wait meanwhile: for some tens of milliseconds in the first two
+ * rounds, and for about half a second in all. */
 #define FIRST_WORK (128 * PAUSE_EVERY)
 #define WORK_MAX (4096 * PAUSE_EVERY)
+#define FIELD_WORK KEYSPACE_WORK_KEY
+/* A round with fewer documents says too little about the rest. */
+#define ROUND_DOCUMENTS_MIN 100u
 #define MARGIN 1.1
 
-/* The first keys in the order of their hashes, in two scratch indexes: one with the added fields only, one with none.
- */
+/* The first keys in the order of their hashes, in two scratch indexes: one with the added fields, and one with none. */
 struct sample {
     struct store *store;
-    struct search_index *with, *without;
-    uint64_t cursor, n_documents, work;
-    uint64_t documents_end, work_end; /* of the current step */
+    struct search_index *with, *without; /* `without` stays empty if all fields are added */
+    unsigned first;
+    uint64_t cursor, n_documents, work, step_end;
 };
 
 static double charged(const struct sample *s)
 {
     return (double)search_index_charged_bytes(s->with) - (double)search_index_charged_bytes(s->without);
+}
+
+/* Other documents don't grow. They are passed over quickly, so that the sample also meets a field that is rare. */
+static bool has_added_field(struct sample *s, const struct key *key)
+{
+    const struct search_definition *d = &s->with->definition;
+    struct search_source source = {0};
+    const bool is_live = search_source_open(&source, key, s->store->time_ms);
+    bool has = s->first == 0;
+
+    for (unsigned i = s->first; is_live && !has && i < d->n_fields; i++) {
+        has = (d->fields[i].flags & SEARCH_INDEXMISSING) != 0 ||
+              search_source_select(&source, &d->fields[i].location, false);
+        s->work += FIELD_WORK;
+    }
+    s->work += search_source_work(&source);
+    search_source_fini(&source);
+    return has;
 }
 
 static bool add_key_cb(void *ctx, struct key *key)
@@ -33,26 +53,39 @@ static bool add_key_cb(void *ctx, struct key *key)
     s->work += KEYSPACE_WORK_KEY;
     if (key_type(key) == definition->type && search_definition_covers(definition, key_name(key))) {
         const struct key *opened = tier_open(s->store, key);
-        s->work += search_index_update(s->with, key_name(key), opened, s->store->time_ms) +
-                   search_index_update(s->without, key_name(key), opened, s->store->time_ms) +
-                   (opened != key ? PAUSE_EVERY : 0);
-        s->n_documents++;
+        if (has_added_field(s, opened)) {
+            s->work += search_index_update(s->with, key_name(key), opened, s->store->time_ms);
+            s->work += s->first > 0 ? search_index_update(s->without, key_name(key), opened, s->store->time_ms) : 0;
+            s->n_documents++;
+        }
+        s->work += opened != key ? PAUSE_EVERY / 4 : 0;
         tier_close(s->store, key, opened);
     }
-    return s->work < s->work_end && s->n_documents < s->documents_end;
+    return s->work < s->step_end;
 }
 
 static void add_round(struct sample *s)
 {
     const uint64_t work_end = s->work + (s->work > FIRST_WORK ? s->work : FIRST_WORK);
 
-    s->documents_end = s->n_documents + (s->n_documents > FIRST_DOCUMENTS ? s->n_documents : FIRST_DOCUMENTS);
-    while (s->cursor != TABLE_CURSOR_END && s->work < work_end && s->n_documents < s->documents_end &&
-           pause_after(s->store, PAUSE_EVERY)) {
-        s->work_end = s->work + PAUSE_EVERY;
+    s->n_documents = 0;
+    while (s->cursor != TABLE_CURSOR_END && s->work < work_end && pause_after(s->store, PAUSE_EVERY)) {
+        s->step_end = s->work + PAUSE_EVERY;
         s->cursor = table_walk(database_table(s->store, 0), s->cursor, add_key_cb, s);
         s->work += KEYSPACE_WORK_KEY;
     }
+}
+
+/* Adds a round. The remaining keys are taken to cost as much as its keys, since earlier ones paid for common words. */
+static double extrapolate(struct sample *s)
+{
+    const double before = charged(s), begin = (double)s->cursor;
+
+    add_round(s);
+    const double end = (double)s->cursor;
+    const double rate = s->n_documents >= ROUND_DOCUMENTS_MIN ? (charged(s) - before) / (end - begin)
+                                                              : charged(s) / (end > 0 ? end : 1);
+    return charged(s) + MARGIN * rate * ((double)TABLE_CURSOR_END - end);
 }
 
 /* The result has the fields from `first` on. */
@@ -66,22 +99,12 @@ static struct search_index *scratch_new(const struct store *store, struct iovec 
     return index;
 }
 
-/* Adds a round, and assumes that the remaining keys cost as much as those of that round. */
-static double extrapolate(struct sample *s)
-{
-    const double before = charged(s), begin = (double)s->cursor;
-
-    add_round(s);
-    const double end = (double)s->cursor, rate = end > begin ? (charged(s) - before) / (end - begin) : 0;
-    return charged(s) + MARGIN * rate * ((double)TABLE_CURSOR_END - end);
-}
-
-uint64_t search_estimate_growth(struct store *store, const struct search_definition *old, struct iovec altered,
-                                uint64_t free_bytes)
+uint64_t search_estimate_growth(struct store *store, struct iovec altered, unsigned first, uint64_t free_bytes)
 {
     struct sample s = {.store = store,
-                       .with = scratch_new(store, altered, old->n_fields),
-                       .without = scratch_new(store, altered, SEARCH_FIELDS_MAX)};
+                       .with = scratch_new(store, altered, first),
+                       .without = scratch_new(store, altered, SEARCH_FIELDS_MAX),
+                       .first = first};
 
     if (s.with == NULL || s.without == NULL) { /* both fail if the definition is invalid */
         return 0;

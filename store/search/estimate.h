@@ -4,10 +4,9 @@
 
 #include "store/search/index/index.h"
 
-/* About how much more an index is charged once it has the stored definition `altered`, which has the fields of `old`
- * and further ones. A small sample errs on the high side for text, whose dictionary grows ever more slowly. So the
+/* About what the fields of the stored definition `altered` from number `first` on add to the charge of its index; with
+ * 0, the whole charge. A small sample errs on the high side for text, whose dictionary grows ever more slowly. So the
  * sample grows while the result exceeds `free_bytes`. May pause. */
-uint64_t search_estimate_growth(struct store *store, const struct search_definition *old, struct iovec altered,
-                                uint64_t free_bytes);
+uint64_t search_estimate_growth(struct store *store, struct iovec altered, unsigned first, uint64_t free_bytes);
 
 #endif

@@ -175,6 +175,7 @@ static void merge_rows(const struct reply_reader *parts, unsigned n, struct agg_
 
     for (unsigned i = 0; i < n; i++) {
         part.reader = parts[i];
+        part_unpack(&part);
         read_part(&part, &r, i == 0);
     }
     const bool is_knn = (r.head[PART_FLAGS] & PART_KNN) != 0;

@@ -42,6 +42,19 @@ def the_default_dialect_holds_in_every_shard(cluster):
     check_default_dialect(cluster.nodes)
 
 
+@sharded_test((1, 1))
+def no_query_mixes_the_default_dialects_of_shards(cluster):
+    """Each shard has 2 matches in dialect 1, and 1 in dialect 2."""
+    first, second = cluster.nodes
+    with first.client() as client:
+        client.call("FT.CREATE", "i", "SCHEMA", "status", "TAG", "tenant", "TAG")
+        client.write_all([("HMSET", f"{{{slot}}}{tenant}", "status", "old", "tenant", tenant) for slot in "ab" for tenant in "ab"])
+        second.kill()
+        expect_error(client, "INCOMPLETE", "FT.CONFIG", "SET", "DEFAULT_DIALECT", 2)
+        second.start()
+        expect_equal(wait_for(lambda: (n := client.call(*NOT_KEPT_OF_A)[0]) != 4 and n), 2, "the matches")
+
+
 def check_alter(node):
     """Only the words of `large` don't fit. All keys have one slot."""
     words = random.Random(1)
@@ -52,7 +65,8 @@ def check_alter(node):
         client.call("CONFIG", "SET", "maxmemory", "16mb", "maxmemory-policy", "noeviction")
         wait_for(lambda: client.call("FT.SEARCH", "i", "@kind:{order}", "LIMIT", 0, 0) == [5000])
         expect_error(client, "OOM", "FT.ALTER", "i", "SCHEMA", "ADD", "large", "TEXT")
-        expect_equal(client.call("FT.ALTER", "i", "SCHEMA", "ADD", "small", "TEXT"), "OK", "a field that fits")
+        replies = client.pipeline([("FT.ALTER", "i", "SCHEMA", "ADD", field, "TEXT") for field in ("small", "none", "large")])
+        expect_equal([getattr(r, "code", r) for r in replies], ["OK", "OK", "OOM"], "while the index is built again")
         expect_equal(wait_for(lambda: client.call("FT.SEARCH", "i", "@kind:{order} shoe", "LIMIT", 0, 0)), [5000], "matches")
         client.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
         expect_equal(client.call("FT.ALTER", "i", "SCHEMA", "ADD", "large", "TEXT"), "OK", "if keys may be evicted")
@@ -66,6 +80,19 @@ def an_index_is_not_altered_beyond_maxmemory(cluster):
 @sharded_test((1, 1))
 def an_index_is_not_altered_beyond_the_memory_of_another_shard(cluster):
     check_alter(cluster.nodes[0])
+
+
+@cluster_test(1)
+def a_rare_field_is_estimated_too(cluster):
+    words = random.Random(1)
+    with cluster.nodes[0].client() as client:
+        client.write_all([("HMSET", i, "kind", "a") for i in range(40000)])
+        client.write_all([("HMSET", i, "body", " ".join("%08x" % words.getrandbits(32) for _ in range(40000)))
+                          for i in range(20)])
+        client.call("CONFIG", "SET", "maxmemory", "24mb", "maxmemory-policy", "noeviction")
+        client.call("FT.CREATE", "i", "SCHEMA", "kind", "TAG")
+        expect_error(client, "OOM", "FT.ALTER", "i", "SCHEMA", "ADD", "body", "TEXT")
+        expect_equal(wait_for(lambda: client.call("FT.SEARCH", "i", "*", "LIMIT", 0, 0)), [40000], "the documents")
 
 
 @cluster_test(1)

@@ -64,7 +64,7 @@ static void expect_same_when_split(const struct iovec *argv, unsigned argc, bool
         read_into(&records[i], &halves[i], names[packs][lists_tags], argv, argc);
         reply_reader_init(&parts[i], records[i].data, records[i].len);
         reply_next(&parts[i], &(struct reply_element){0});
-        for (unsigned skipped = 0; skipped < 3; skipped++) {
+        for (unsigned skipped = 0; skipped < 3u + packs; skipped++) {
             reply_skip(&parts[i]);
         }
     }

@@ -4,6 +4,7 @@
 #include "store/commands/search/search.h"
 #include "store/keyspace/state.h"
 #include "store/script/texts.h"
+#include "store/search/backfill.h"
 #include "store/search/catalog.h"
 #include "store/search/estimate.h"
 #include "store/search_shared.h"
@@ -69,12 +70,14 @@ static void check_memory(struct store_call *call, struct search_error *error)
     struct buffer stored = {0};
 
     if (altered != NULL && search_definition_encode(&stored, altered)) {
-        const uint64_t used = store_charged_memory(store) + store_search_unbuilt_bytes(store);
+        const struct search_index *index = search_catalog_find(store, call->argv[1]);
+        const struct search_size known = search_backfill_known_size(index);
+        const uint64_t used = store_charged_memory(store) - search_index_charged_bytes(index) + known.bytes;
         const uint64_t free_bytes = used < store->search_limit_bytes ? store->search_limit_bytes - used : 0;
-        const uint64_t growth = search_estimate_growth(store, old, buffer_bytes(&stored), free_bytes);
+        const uint64_t growth = search_estimate_growth(store, buffer_bytes(&stored), known.n_fields, free_bytes);
         if (growth > free_bytes) {
             search_fail(error,
-                        "OOM the added fields need about %" PRIu64 " KiB, and %" PRIu64
+                        "OOM the index would need about %" PRIu64 " KiB more, and %" PRIu64
                         " KiB are free. The index is unchanged: delete keys or raise maxmemory first",
                         (growth + 1023) / 1024, free_bytes / 1024);
         }

@@ -161,8 +161,9 @@ static struct store_reply *pausing_sink(struct store_call *call, struct pausing_
     return pausing_reply_init(pausing, call->reply, spend_cb, call->store);
 }
 
-static void reply_rows(struct store_call *call, struct query *query, bool is_alone)
+static void reply_rows(struct store_call *call, struct query *query, enum agg_output output)
 {
+    const bool is_alone = output == AGG_REPLY;
     struct reply_record part;
     struct pausing_reply pausing;
 
@@ -171,6 +172,8 @@ static void reply_rows(struct store_call *call, struct query *query, bool is_alo
         struct reply_reader reader = {part.data, part.len};
         if (is_alone) {
             store_search_merge(&reader, 1, pausing_sink(call, &pausing));
+        } else if (output == AGG_PACKED_PART) {
+            reply_bulk(call, term_span(part.data, part.len));
         } else {
             reply_play(&reader, pausing_sink(call, &pausing));
         }
@@ -203,9 +206,9 @@ static struct query *take_prepared(struct store_call *call, struct search_index 
                : NULL;
 }
 
-static void search(struct store_call *call, bool is_alone)
+void search_documents(struct store_call *call, enum agg_output output)
 {
-    struct search_index *index = call->reply != NULL ? find_index(call, is_alone) : NULL;
+    struct search_index *index = call->reply != NULL ? find_index(call, output == AGG_REPLY) : NULL;
     struct query own;
 
     if (index == NULL) {
@@ -213,25 +216,25 @@ static void search(struct store_call *call, bool is_alone)
     }
     struct query *prepared = take_prepared(call, index, PENDING_SEARCH);
     if (prepared != NULL) {
-        reply_rows(call, prepared, is_alone);
+        reply_rows(call, prepared, output);
         pending_give_back(prepared);
         return;
     }
     if (query_init(&own, call->store, index, call->argv, call->argc)) {
         (void)await_index(&own);
     }
-    reply_rows(call, &own, is_alone);
+    reply_rows(call, &own, output);
     query_fini(&own);
 }
 
 void cmd_ft_search(struct store_call *call)
 {
-    search(call, true);
+    search_documents(call, AGG_REPLY);
 }
 
 void cmd_search_part(struct store_call *call)
 {
-    search(call, false);
+    search_documents(call, AGG_PART);
 }
 
 /* False: the error has been replied. */

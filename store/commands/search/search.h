@@ -12,7 +12,8 @@ bool search_is_allowed(struct store_call *call);
 void search_reply_outcome(struct store_call *call, const struct search_error *error);
 /* Deletes the visible keys of the definition's type and prefixes. The index need not exist. May pause. */
 void search_delete_documents(struct store *store, const struct search_definition *definition);
-/* FT.AGGREGATE and FT.TAGVALS. */
+/* FT.SEARCH, FT.AGGREGATE and FT.TAGVALS. */
+void search_documents(struct store_call *call, enum agg_output output);
 void search_aggregate(struct store_call *call, enum agg_output output);
 void search_list_tags(struct store_call *call, enum agg_output output);
 

@@ -8,6 +8,7 @@
 #include "store/commands/search/search.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/recovery.h"
+#include "store/search/backfill.h"
 #include "store/search/catalog.h"
 #include "store/search/hidden.h"
 #include "store/slots.h"
@@ -144,13 +145,13 @@ void cmd_indexes(struct store_call *call)
 }
 
 /* Begins the reply: the covered slots, the catalog's digest, the definition. The caller adds its partial result. */
-static void reply_coverage(struct store_call *call)
+static void reply_coverage(struct store_call *call, bool is_packed)
 {
     struct store_index index;
     struct slot_set slots;
     const bool exists = store_index_find(call->store, call->argv[1], &index);
     (void)find_slots(call->store, &slots);
-    reply_array(call, 4);
+    reply_array(call, is_packed ? 5 : 4);
     reply_slots(call, &slots, exists ? &index : NULL);
     reply_integer(call, (int64_t)(search_catalog_digest(call->store) >> 1));
     if (exists) {
@@ -158,61 +159,81 @@ static void reply_coverage(struct store_call *call)
     } else {
         reply_text(call, "");
     }
+    if (is_packed) {
+        reply_integer(call, query_default_dialect(call->store));
+    }
 }
 
 void cmd_query(struct store_call *call)
 {
-    reply_coverage(call);
+    reply_coverage(call, false);
     call_as(call, STORE_SEARCH_PART_COMMAND, 0);
 }
 
 void cmd_query_info(struct store_call *call)
 {
-    reply_coverage(call);
+    reply_coverage(call, false);
     call_as(call, STORE_SEARCH_INFO_PART_COMMAND, 0);
 }
 
 void cmd_query_aggregate(struct store_call *call)
 {
-    reply_coverage(call);
+    reply_coverage(call, false);
     search_aggregate(call, AGG_PART);
 }
 
 void cmd_query_tags(struct store_call *call)
 {
-    reply_coverage(call);
+    reply_coverage(call, false);
     search_list_tags(call, AGG_PART);
+}
+
+void cmd_packed_search(struct store_call *call)
+{
+    reply_coverage(call, true);
+    search_documents(call, AGG_PACKED_PART);
 }
 
 void cmd_packed_aggregate(struct store_call *call)
 {
-    reply_coverage(call);
+    reply_coverage(call, true);
     search_aggregate(call, AGG_PACKED_PART);
 }
 
 void cmd_packed_tags(struct store_call *call)
 {
-    reply_coverage(call);
+    reply_coverage(call, true);
     search_list_tags(call, AGG_PACKED_PART);
 }
 
 /* --- Writes ------------------------------------------------------------------------------------------------------- */
 
+/* True if `wanted` has the arguments of `old`, and further ones. */
+static bool is_altered(const struct store_index *old, const struct store_index *wanted)
+{
+    bool is = old->argc < wanted->argc;
+    for (unsigned i = 1; is && i < old->argc; i++) {
+        is = arg_equal(old->argv[i], wanted->argv[i]);
+    }
+    return is;
+}
+
 static void copy(struct store_call *call, struct store_index *const *wanted, unsigned n)
 {
     struct search_error error = {{0}};
     uint64_t versions[SEARCH_INDEXES_MAX] = {0};
-    bool worked[SEARCH_INDEXES_MAX] = {0};
+    struct search_size before[SEARCH_INDEXES_MAX] = {0};
     for (unsigned i = 0; i < n; i++) {
         const struct search_index *old = search_catalog_find(call->store, wanted[i]->argv[1]);
         versions[i] = wanted[i]->version;
-        worked[i] = old != NULL && !old->is_new && old->state != SEARCH_DISCARDED;
+        before[i] =
+            search_backfill_known_size(old != NULL && is_altered(&old->definition.about, wanted[i]) ? old : NULL);
     }
     search_catalog_keep(call->store, versions, n);
     for (unsigned i = 0; i < n && search_ok(&error); i++) {
         search_catalog_put(call->store, wanted[i], &error);
-        if (search_ok(&error) && worked[i]) { /* it may have been altered */
-            search_catalog_find(call->store, wanted[i]->argv[1])->is_new = false;
+        if (search_ok(&error) && before[i].n_fields > 0) {
+            search_catalog_find(call->store, wanted[i]->argv[1])->before = before[i];
         }
     }
     search_reply_outcome(call, &error);

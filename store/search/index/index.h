@@ -53,16 +53,23 @@ struct search_watch {
     struct search_watch *next; /* private */
 };
 
+/* What an index is charged with its first fields. */
+struct search_size {
+    uint64_t bytes;
+    unsigned n_fields;
+};
+
 struct search_index {
     struct search_definition definition;
     struct analyzer analyzer;
     struct search_draft draft;
     struct search_index_data content;
     enum search_state state;
-    uint64_t cursor;       /* in the table of keys: of the backfill, and then of the verification */
-    uint64_t needed_bytes; /* of a discarded index: an estimate of its full size */
-    uint64_t written_work; /* of updates by writes, since search_follow_expiry */
-    uint64_t n_updates;    /* updates since a long query last ran a slice */
+    uint64_t cursor;           /* in the table of keys: of the backfill, and then of the verification */
+    uint64_t needed_bytes;     /* of a discarded index: an estimate of its full size */
+    struct search_size before; /* while it is built after FT.ALTER: the size of the last index that was ready */
+    uint64_t written_work;     /* of updates by writes, since search_follow_expiry */
+    uint64_t n_updates;        /* updates since a long query last ran a slice */
     uint64_t verified_id, verified_rank, verified_word;
     bool is_new;        /* a command has created it, and it has never been ready */
     unsigned n_readers; /* queries that are paused, and may point into postings */

@@ -109,7 +109,7 @@ static bool has_stem(struct query *q, struct clause *clause, struct token token)
     }
     const struct iovec word = term_value(token.spelling);
     return term_field(token.spelling) == clause->field->number && !arg_equal(word, clause->pattern) &&
-           query_spend(q, 200) && arg_equal(analyzer_stem(analyzer, word), clause->pattern);
+           query_spend(q, 400) && arg_equal(analyzer_stem(analyzer, word), clause->pattern);
 }
 
 static bool match_token(struct query *q, struct clause *clause, struct token token)

@@ -31,14 +31,14 @@ static inline bool is_part(struct query *q, const struct phrase_word *part, stru
 /* True if the rest of the phrase follows its first word, at `at`. The 0 that ends a value never matches a word. */
 static bool continues(struct query *q, const struct clause *phrase, const uint8_t *at)
 {
-    const uint8_t *begin = at;
+    uint64_t n_tokens = 0;
     bool matches = true;
 
-    for (unsigned i = 1; i < phrase->n_parts && matches;) {
+    for (unsigned i = 1; i < phrase->n_parts && matches; n_tokens++) {
         const struct token token = token_take(&at);
         matches = (token.is_stop && !phrase->has_stop_words) || is_part(q, &phrase->parts[i++], token);
     }
-    return query_spend(q, 2 * (uint64_t)(at - begin)) && matches;
+    return query_spend(q, 4 * n_tokens) && matches;
 }
 
 /* Passes over the tokens that have a number other than this one. */
@@ -53,11 +53,21 @@ static const uint8_t *skip_others(const uint8_t *at, const uint8_t *end, uint32_
     return at;
 }
 
+/* A scan jumps over the spellings of unique words, so those cost nothing. Only a long text is worth its record. */
+static uint64_t scanned_bytes(const struct query *q, struct text text, uint32_t id)
+{
+    enum { SHORT_BYTES = 64, TOKEN_BYTES = 3 };
+    const uint64_t most =
+        text.len > SHORT_BYTES ? TOKEN_BYTES * (uint64_t)q->index->content.records[id]->n_words : text.len;
+
+    return text.len < most ? text.len : most;
+}
+
 bool phrase_matches(struct query *q, struct clause *phrase, uint32_t id)
 {
     const struct text text = texts_of(&q->index->content.texts, id);
 
-    if (!query_spend(q, QUERY_RECORD_NS + 2 * ((uint64_t)text.len + phrase->n_parts)) || text.len == 0) {
+    if (!query_spend(q, QUERY_RECORD_NS + 2 * (scanned_bytes(q, text, id) + phrase->n_parts)) || text.len == 0) {
         return false;
     }
     for (struct phrase_word *part = phrase->parts; part < phrase->parts + phrase->n_parts; part++) {

@@ -1,5 +1,7 @@
 #include "store/search/query/plan.h"
 
+#include <xxhash.h>
+
 #include "store/search/hidden.h"
 #include "store/search/query/collect.h"
 #include "store/search/query/match.h"
@@ -41,9 +43,29 @@ static uint64_t count_in_all_fields(struct query *q, struct iovec term)
     return n;
 }
 
+/* A phrase has its words once for each field, so the last counts are kept, by a hash of the word. */
+struct counted {
+    struct iovec term;
+    uint64_t n;
+};
+#define COUNTED_MAX 256u
+
+static uint64_t count_once(struct query *q, struct counted known[COUNTED_MAX], struct iovec term)
+{
+    const struct iovec word = term_value(term);
+    struct counted *c = &known[(XXH3_64bits(word.iov_base, word.iov_len) + term_kind_of(term)) % COUNTED_MAX];
+
+    if (c->term.iov_len == 0 || term_kind_of(c->term) != term_kind_of(term) || !arg_equal(term_value(c->term), word)) {
+        *c = (struct counted){term, count_in_all_fields(q, term)};
+    }
+    return c->n;
+}
+
 /* A pattern counts as one word, whose number of documents is that of its postings. */
 static void set_rarities(struct query *q, bool of_patterns)
 {
+    struct counted known[COUNTED_MAX] = {0};
+
     for (unsigned i = 0; i < q->plan.n; i++) {
         struct clause *clause = q->plan.clauses[i];
         if (!clause->is_scored || !clause->is_frequency) {
@@ -55,7 +77,7 @@ static void set_rarities(struct query *q, bool of_patterns)
         if (!clause->is_query_term || (leftmost(clause)->kind != CLAUSE_TERM) != of_patterns) {
             continue;
         }
-        const uint64_t n = of_patterns ? clause->n_documents : count_in_all_fields(q, leftmost(clause)->low);
+        const uint64_t n = of_patterns ? clause->n_documents : count_once(q, known, leftmost(clause)->low);
         clause->idf = q->scorer->idf != NULL
                           ? q->scorer->idf((double)q->plan.n_documents, (double)smaller(n, q->plan.n_documents))
                           : 1;

@@ -19,6 +19,13 @@ int64_t query_budget_ns(const struct store *store)
     return 1000 * (int64_t)(us < UINT32_MAX ? us : UINT32_MAX);
 }
 
+unsigned query_default_dialect(const struct store *store)
+{
+    uint64_t dialect = 1;
+    (void)store_setting_number(store, STORE_SEARCH_DIALECT, &dialect);
+    return (unsigned)dialect;
+}
+
 void query_interrupt(struct query *q)
 {
     if (q->budget_ns < 0) {
@@ -98,7 +105,7 @@ static void parse_infields(struct query *q, struct search_options list)
 }
 
 /* Dialect 3 has the syntax of dialect 2. */
-static void set_dialect(struct query *q, uint64_t dialect)
+static void set_dialect(struct query *q, unsigned dialect)
 {
     q->dialect = dialect > 1 ? 2 : 1;
     q->returns_arrays = dialect > 2 && q->index->definition.type == KEYSPACE_JSON;
@@ -195,10 +202,7 @@ bool query_init(struct query *q, struct store *store, struct search_index *index
 
 bool query_read(struct query *q, const struct iovec *argv, unsigned argc)
 {
-    uint64_t dialect = 1;
-
-    (void)store_setting_number(q->store, STORE_SEARCH_DIALECT, &dialect);
-    set_dialect(q, dialect);
+    set_dialect(q, query_default_dialect(q->store));
     q->budget_ns = query_budget_ns(q->store);
     q->limit = 10;
     q->scorer = score_default;

@@ -173,6 +173,7 @@ void query_resolve_column(struct query *query, struct query_column *column);
 
 /* The whole budget of a query in this store. */
 int64_t query_budget_ns(const struct store *store);
+unsigned query_default_dialect(const struct store *store);
 /* The slow path of query_spend: fails the query if its budget is spent, or pauses. */
 void query_interrupt(struct query *query);
 

@@ -49,8 +49,7 @@ static const struct scorer scorers[] = {
     {"BM25STD", OKAPI},
     {"BM25STD.TANH", OKAPI, .is_tanh = true},
     {"BM25STD.NORM", OKAPI, .is_share_of_first = true},
-    {"BM25", binary_idf, .gain = 1, .per_frequency = 1, .base = OLD_K1_B, .per_average_length = OLD_K1_B,
-     .penalizes_slop = true},
+    {"BM25", binary_idf, .gain = 1, .per_frequency = 1, .base = OLD_K1_B, .per_average_length = OLD_K1_B},
     {"TFIDF", binary_idf, .gain = 1, .per_top_frequency = 1, .penalizes_slop = true},
     {"TFIDF.DOCNORM", binary_idf, .gain = 1, .per_length = 1, .penalizes_slop = true},
     {"DISMAX", .gain = 1, .base = 1, .takes_maximum = true, .ignores_document = true},
@@ -122,7 +121,7 @@ static double slop_of(struct query *q, uint32_t id)
             (leaf->kind == CLAUSE_TERM && match_resolve(q, &leaf->word, leaf->low) == 0)) {
             continue;
         }
-        if (leaf->query_word != word && word != 0) {
+        if (leaf->query_word != word && word != 0 && query_spend(q, 3 * (uint64_t)s.n_marks)) {
             add_distance(&s, word);
         }
         word = leaf->query_word;

@@ -10,6 +10,8 @@ struct session;
 /* Part of a session. Starts as zeros. */
 struct hang_up_check {
     struct timeout timeout;
+    uint64_t ended_ms; /* of its input; scale of uv_now */
+    bool is_counted;   /* in the owner's n_hang_ups */
     bool has_probed;
 };
 

@@ -18,7 +18,7 @@
 #include "store/search_shared.h"
 
 #define UNEXPECTED "ERR unexpected answer of a group"
-#define QUERY_ELEMENTS 4u
+#define QUERY_ELEMENTS 4u /* and the dialect, if the part is packed */
 /* Smaller results of FT.SEARCH are merged at once. */
 #define MERGER_BYTES_MIN ((size_t)256 * 1024)
 
@@ -79,7 +79,7 @@ static bool may_pack(const struct sessions *owner)
 static const char *part_command(const struct search *x)
 {
     static const char *const names[][3] = {
-        {"ft.search", STORE_QUERY_COMMAND},
+        {"ft.search", STORE_QUERY_COMMAND, STORE_PACKED_SEARCH_COMMAND},
         {"ft.info", STORE_QUERY_INFO_COMMAND},
         {"ft.aggregate", STORE_QUERY_AGGREGATE_COMMAND, STORE_PACKED_AGGREGATE_COMMAND},
         {"ft.tagvals", STORE_QUERY_TAGS_COMMAND, STORE_PACKED_TAGS_COMMAND}};
@@ -462,23 +462,37 @@ static void merged(struct search *x)
     }
 }
 
-/* Other indexes may change all the time, so differences in them are repaired only once. */
-static void compare_definitions(struct search *x)
+static bool uses_default_dialect(const struct search *x)
 {
-    struct reply_element digest[2] = {0}, definition[2] = {0}; /* [0]: the catalog's, [1]: a copy's */
-    bool differs = false;
+    bool uses = !is_command(x, "ft.tagvals");
+
+    for (unsigned i = 3; uses && i + 1 < x->wait.argc; i++) {
+        uses = !arg_is(x->wait.argv[i], "DIALECT");
+    }
+    return uses;
+}
+
+/* Other indexes may change all the time, so differences in them are repaired only once. */
+static void compare_definitions(struct search *x, bool has_dialects)
+{
+    struct reply_element digest[2] = {0}, definition[2] = {0}, dialect[2] = {0}; /* the catalog's, and a copy's */
+    bool differs = false, dialects_differ = false;
 
     for (unsigned i = 0; i < x->round.n_replies; i++) {
         struct reply_reader *reply = &x->round.replies[i].value;
-        if (!take(reply, REPLY_INTEGER, &digest[i > 0]) || !take(reply, REPLY_BULK, &definition[i > 0])) {
+        if (!take(reply, REPLY_INTEGER, &digest[i > 0]) || !take(reply, REPLY_BULK, &definition[i > 0]) ||
+            (has_dialects && !take(reply, REPLY_INTEGER, &dialect[i > 0]))) {
             end(x, UNEXPECTED);
             return;
         }
         differs = differs || !arg_equal(definition[i > 0].text, definition[0].text) ||
                   (x->progress != CATALOG_COPIED && digest[i > 0].integer != digest[0].integer);
+        dialects_differ = dialects_differ || dialect[i > 0].integer != dialect[0].integer;
     }
     if (differs) {
         read_catalog(x, FETCHING);
+    } else if (dialects_differ && uses_default_dialect(x)) {
+        retry(x, STORE_SEARCH_OTHER_DIALECT);
     } else if (admit(x, store_index_decode(definition[0].text))) {
         x->definition = definition[0].text;
         merge(x);
@@ -487,16 +501,17 @@ static void compare_definitions(struct search *x)
 
 static void queried(struct search *x)
 {
-    struct reply_element array;
+    struct reply_element array = {0};
 
     for (unsigned i = 0; i < x->round.n_replies; i++) {
-        if (!take(&x->round.replies[i].value, REPLY_ARRAY, &array) || array.n != QUERY_ELEMENTS) {
+        if (!take(&x->round.replies[i].value, REPLY_ARRAY, &array) || array.n < QUERY_ELEMENTS ||
+            array.n > QUERY_ELEMENTS + 1) {
             end(x, UNEXPECTED);
             return;
         }
     }
     if (covers_all(x)) {
-        compare_definitions(x);
+        compare_definitions(x, array.n > QUERY_ELEMENTS);
     }
 }
 
