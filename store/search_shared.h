@@ -99,6 +99,8 @@ bool store_index_fits_level(const struct store_index *index, unsigned level);
 bool store_index_next_alias(struct iovec *aliases, struct iovec *alias);
 /* True if `name` is the index's name, or one of its aliases. */
 bool store_index_is_called(const struct store_index *index, struct iovec name);
+/* True if the index has the definition of `old`, or what FT.ALTER can make of it. */
+bool store_index_continues(const struct store_index *index, const struct store_index *old);
 /* True if keys that the index covers could have this prefix. */
 bool store_index_overlaps(const struct store_index *index, struct iovec prefix);
 

@@ -56,9 +56,19 @@ def empty_redis_stack(kind="TAG", dialect="1", synonyms=()):
 def import_names_what_it_leaves_out_of_search(cluster):
     for options, code, words in (({"kind": "GEOSHAPE"}, 3, "left out the index: ERR `GEOSHAPE`"),
                                  ({"dialect": "4"}, 3, "left out DEFAULT_DIALECT 4"),
-                                 ({"dialect": "2"}, 0, "set search-default-dialect to 2"),
-                                 ({"synonyms": ["boy", ["1"]]}, 3, "left out the synonyms"), ({}, 0, "aliases")):
+                                 ({"synonyms": ["boy", ["1"]]}, 3, "left out the synonyms"), ({}, 0, "aliases"),
+                                 ({"dialect": "2"}, 0, "set search-default-dialect to 2"), ({"dialect": "2"}, 0, "aliases"),
+                                 ({}, 3, "left out DEFAULT_DIALECT 1")):
         with empty_redis_stack(**options) as source:
             output = run("import", "--from", "127.0.0.1:%d" % source.port, "--addr", address(cluster), code=code)
             expect(words in output, "no mention of %s in:\n%s", words, output)
     expect_equal(cluster.nodes[0].call("FT.CONFIG", "GET", "*"), [[b"DEFAULT_DIALECT", b"2"]], "the dialect")
+
+
+@cluster_test(1)
+def import_keeps_the_dialect_of_a_cluster_with_other_indexes(cluster):
+    cluster.nodes[0].call("FT.CREATE", "own", "SCHEMA", "a", "TAG")
+    with empty_redis_stack(dialect="2") as source:
+        output = run("import", "--from", "127.0.0.1:%d" % source.port, "--addr", address(cluster), "--replace", code=3)
+    expect("left out DEFAULT_DIALECT 2" in output, output)
+    expect_equal(cluster.nodes[0].call("FT.CONFIG", "GET", "*"), [[b"DEFAULT_DIALECT", b"1"]], "the dialect")

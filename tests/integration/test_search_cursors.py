@@ -43,7 +43,20 @@ def check_pages(node):
         expect_refusal(client, "Cursor does not exist", "FT.CURSOR", "DEL", "i", cursor)
         cursor = client.call(*OPEN, "COUNT", 1)[1]
         client.call("FT.DROPINDEX", "i")
-        expect_refusal(client, "The index was dropped", "FT.CURSOR", "READ", "i", cursor)
+        client.call("FT.CREATE", "i", "PREFIX", 1, "other:", "SCHEMA", "n", "NUMERIC")
+        expect_refusal(client, "Cursor not found: its index was dropped", "FT.CURSOR", "READ", "i", cursor)
+        client.call("FT.DROPINDEX", "i")
+
+
+@test
+def the_cursors_of_a_user_stay_within_half_of_maxmemory_clients():
+    wide = (*OPEN, "COUNT", 1, "APPLY", "'%s'" % ("a" * 30000), "AS", "text")  # 0.75 MB
+    with Cluster(1, flags=["--maxmemory-clients", "16mb"]) as cluster, cluster.leader().client() as client:
+        fill(client)
+        cursors = [client.call(*wide)[1] for _ in range(11)]
+        expect_refusal(client, "maxmemory-clients", *wide)
+        client.call("FT.CURSOR", "DEL", "i", cursors[0])
+        expect(client.call(*wide)[1] != 0, "no cursor after one was deleted")
 
 
 @sharded_test((1, 1))

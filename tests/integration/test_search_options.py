@@ -48,7 +48,8 @@ def no_query_mixes_the_default_dialects_of_shards(cluster):
     first, second = cluster.nodes
     with first.client() as client:
         client.call("FT.CREATE", "i", "SCHEMA", "status", "TAG", "tenant", "TAG")
-        client.write_all([("HMSET", f"{{{slot}}}{tenant}", "status", "old", "tenant", tenant) for slot in "ab" for tenant in "ab"])
+        client.write_all([("HMSET", f"{{{slot}}}{tenant}", "status", "old", "tenant", tenant)
+                          for slot in "ab" for tenant in "ab"])
         second.kill()
         expect_error(client, "INCOMPLETE", "FT.CONFIG", "SET", "DEFAULT_DIALECT", 2)
         second.start()
@@ -65,7 +66,7 @@ def check_alter(node):
         client.call("CONFIG", "SET", "maxmemory", "16mb", "maxmemory-policy", "noeviction")
         wait_for(lambda: client.call("FT.SEARCH", "i", "@kind:{order}", "LIMIT", 0, 0) == [5000])
         expect_error(client, "OOM", "FT.ALTER", "i", "SCHEMA", "ADD", "large", "TEXT")
-        replies = client.pipeline([("FT.ALTER", "i", "SCHEMA", "ADD", field, "TEXT") for field in ("small", "none", "large")])
+        replies = client.pipeline([("FT.ALTER", "i", "SCHEMA", "ADD", name, "TEXT") for name in ("small", "none", "large")])
         expect_equal([getattr(r, "code", r) for r in replies], ["OK", "OK", "OOM"], "while the index is built again")
         expect_equal(wait_for(lambda: client.call("FT.SEARCH", "i", "@kind:{order} shoe", "LIMIT", 0, 0)), [5000], "matches")
         client.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")

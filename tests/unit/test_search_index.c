@@ -241,7 +241,7 @@ START_TEST(large_document_expires_in_steps_and_may_return_meanwhile)
     backfill();
     say(&probe, _i % 2 == 0 ? "PEXPIRE k0 5" : "HPEXPIRE k0 5 FIELDS 1 t");
     keyspace_advance(probe.store, probe.time_ms += 5, 1);
-    for (unsigned i = 0; i < (_i < 2 ? 1 : 4); i++) { /* words get numbers in three steps, and are then marked */
+    for (unsigned i = 0; i < (_i < 2 ? 1 : 2); i++) { /* words are marked, and then swept */
         ck_assert_int_ne(store_search_step(probe.store), STORE_BACKFILL_IDLE);
     }
     ck_assert(n_postings() > WORDS / 2 && n_postings() < WORDS);
@@ -253,6 +253,22 @@ START_TEST(large_document_expires_in_steps_and_may_return_meanwhile)
     say(&probe, "DEL k0");
     backfill();
     ck_assert_uint_eq(n_postings(), 0);
+}
+END_TEST
+
+START_TEST(a_word_that_was_shared_is_charged_what_it_takes)
+{
+    say(&probe, "FT.CREATE i SCHEMA t TEXT");
+    backfill();
+    for (unsigned i = 0; i < 5000; i++) {
+        char text[100] = "";
+        for (unsigned k = 0; k < 10; k++) {
+            append_text(text, sizeof text, "w%06u,", 10 * i + k);
+        }
+        say(&probe, "HSET draft t %s; HSET k%u t %s; DEL draft", text, i, text);
+    }
+    const struct search_index *index = search_catalog_find(probe.store, arg_of("i"));
+    ck_assert_uint_gt(search_index_charged_bytes(index), memory_used(index->content.nodes.memory) * 3 / 4);
 }
 END_TEST
 
@@ -583,6 +599,7 @@ int main(void)
     tcase_add_test(tcase, queries_can_pause_and_be_given_up);
     tcase_add_loop_test(tcase, expiry_leaves_postings_to_the_backfill_and_to_writes, 0, 4);
     tcase_add_loop_test(tcase, large_document_expires_in_steps_and_may_return_meanwhile, 0, 4);
+    tcase_add_test(tcase, a_word_that_was_shared_is_charged_what_it_takes);
     tcase_add_test(tcase, unique_words_take_no_more_than_in_0_4_0);
     tcase_add_test(tcase, deleted_words_are_swept_and_their_memory_goes_back);
     tcase_add_loop_test(tcase, deletes_pause_between_documents, 0, 2);

@@ -161,6 +161,18 @@ static struct store_reply *pausing_sink(struct store_call *call, struct pausing_
     return pausing_reply_init(pausing, call->reply, spend_cb, call->store);
 }
 
+/* The reply is a second copy of the part. */
+static void reply_packed(struct store_call *call, const struct reply_record *part)
+{
+    const struct store *store = call->store;
+
+    if (store->search_reserve == NULL || store->search_reserve(store->search_reserve_ctx, 0, part->len)) {
+        reply_bulk(call, term_span(part->data, part->len));
+    } else {
+        reply_error(call, QUERY_NO_MEMORY);
+    }
+}
+
 static void reply_rows(struct store_call *call, struct query *query, enum agg_output output)
 {
     const bool is_alone = output == AGG_REPLY;
@@ -173,7 +185,7 @@ static void reply_rows(struct store_call *call, struct query *query, enum agg_ou
         if (is_alone) {
             store_search_merge(&reader, 1, pausing_sink(call, &pausing));
         } else if (output == AGG_PACKED_PART) {
-            reply_bulk(call, term_span(part.data, part.len));
+            reply_packed(call, &part);
         } else {
             reply_play(&reader, pausing_sink(call, &pausing));
         }
@@ -280,7 +292,7 @@ static void send_record(struct store_call *call, struct query *q, const struct r
     if (!part_record_check(reply, &q->error)) {
         reply_error(call, "%s", q->error.text);
     } else if (output == AGG_PACKED_PART) {
-        reply_bulk(call, term_span(reply->data, reply->len));
+        reply_packed(call, reply);
     } else {
         reply_play_bytes(reply->data, reply->len, pausing_sink(call, &(struct pausing_reply){0}));
     }

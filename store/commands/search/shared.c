@@ -70,6 +70,15 @@ bool store_index_fits_level(const struct store_index *index, unsigned level)
     return fits;
 }
 
+bool store_index_continues(const struct store_index *index, const struct store_index *old)
+{
+    bool is_equal = old->argc <= index->argc;
+    for (unsigned i = 1; is_equal && i < old->argc; i++) {
+        is_equal = arg_equal(old->argv[i], index->argv[i]);
+    }
+    return is_equal;
+}
+
 bool store_index_overlaps(const struct store_index *index, struct iovec prefix)
 {
     bool overlaps = false;
@@ -208,16 +217,6 @@ void cmd_packed_tags(struct store_call *call)
 
 /* --- Writes ------------------------------------------------------------------------------------------------------- */
 
-/* True if `wanted` has the arguments of `old`, and further ones. */
-static bool is_altered(const struct store_index *old, const struct store_index *wanted)
-{
-    bool is = old->argc < wanted->argc;
-    for (unsigned i = 1; is && i < old->argc; i++) {
-        is = arg_equal(old->argv[i], wanted->argv[i]);
-    }
-    return is;
-}
-
 static void copy(struct store_call *call, struct store_index *const *wanted, unsigned n)
 {
     struct search_error error = {{0}};
@@ -226,8 +225,10 @@ static void copy(struct store_call *call, struct store_index *const *wanted, uns
     for (unsigned i = 0; i < n; i++) {
         const struct search_index *old = search_catalog_find(call->store, wanted[i]->argv[1]);
         versions[i] = wanted[i]->version;
-        before[i] =
-            search_backfill_known_size(old != NULL && is_altered(&old->definition.about, wanted[i]) ? old : NULL);
+        before[i] = search_backfill_known_size(old != NULL && old->definition.about.argc < wanted[i]->argc &&
+                                                       store_index_continues(wanted[i], &old->definition.about)
+                                                   ? old
+                                                   : NULL);
     }
     search_catalog_keep(call->store, versions, n);
     for (unsigned i = 0; i < n && search_ok(&error); i++) {

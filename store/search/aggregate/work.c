@@ -5,6 +5,7 @@
 #include "store/search/part.h"
 
 #define EXPRESSION_BYTES_MAX ((size_t)64 * 1024 * 1024)
+#define MERGE_BUDGET_NS_MIN INT64_C(100000000)
 #define BLOCK_BYTES_MIN 4000u
 /* Memory is reserved and zeroed in chunks of this size. */
 #define CHUNK_BYTES ((size_t)256 * 1024)
@@ -19,7 +20,8 @@ struct agg_block {
 
 int64_t store_search_merge_budget_ns(const struct store *store)
 {
-    return QUERY_SLICED_BUDGETS * query_budget_ns(store);
+    const int64_t ns = QUERY_SLICED_BUDGETS * query_budget_ns(store);
+    return ns > MERGE_BUDGET_NS_MIN ? ns : MERGE_BUDGET_NS_MIN;
 }
 
 static void spend_on_merge(struct agg_work *w, uint64_t ns)

@@ -338,31 +338,17 @@ static uint64_t replace(struct search_index *index, uint32_t id, const struct se
     return n * WORK_POSTING;
 }
 
-/* `record` NULL: the document goes. */
-static bool loses_many_words(const struct search_record *old, const struct search_record *record)
-{
-    return record == NULL || old->n_words > record->n_words + STRIPPED_TERMS_MAX;
-}
-
 uint64_t search_index_strip(struct search_index *index, struct iovec name, const struct key *key, uint64_t time_ms)
 {
     struct search_index_data *c = &index->content;
     uint32_t id, n = 0;
 
-    if (!search_index_find(index, name, &id)) {
+    if (!search_index_find(index, name, &id) || c->records[id]->n_terms <= STRIPPED_TERMS_MAX ||
+        (c->stripped_from < c->stripped_to && c->stripped_id != id)) {
         return 0;
     }
     const struct search_record *old = c->records[id];
-    const bool has_terms =
-        old->n_terms > STRIPPED_TERMS_MAX && (c->stripped_from == c->stripped_to || c->stripped_id == id);
-    const bool has_words = old->n_words > STRIPPED_TERMS_MAX && texts_spell_more(&c->texts, id, STRIPPED_TERMS_MAX);
-    const bool stays = (has_terms || has_words) && key != NULL && search_draft_make(&index->draft, key, time_ms, old);
-    if (has_words && loses_many_words(old, stays ? index->draft.record : NULL)) {
-        return texts_number(&c->texts, &c->nodes, id, STRIPPED_TERMS_MAX);
-    }
-    if (!has_terms) {
-        return 0;
-    }
+    const bool stays = key != NULL && search_draft_make(&index->draft, key, time_ms, old);
     c->stripped_id = id;
     for (; c->stripped_to < old->n_terms && n < STRIPPED_TERMS_MAX; c->stripped_to++) {
         const struct iovec term = search_record_term(old, c->stripped_to);
@@ -441,7 +427,7 @@ uint64_t search_index_update(struct search_index *index, struct iovec name, cons
     const bool is_there = key != NULL && search_draft_make(&index->draft, key, time_ms, old);
     uint64_t work = WORK_POSTING;
 
-    if (old != NULL && loses_many_words(old, is_there ? index->draft.record : NULL)) {
+    if (old != NULL && (!is_there || old->n_words > index->draft.record->n_words + STRIPPED_TERMS_MAX)) {
         work += remove_document(index, id);
         id = ID_NONE;
     }

@@ -117,7 +117,7 @@ uint64_t search_index_charge(const struct search_index *index, uint32_t id);
 /* The sum of search_index_charge over all keys, plus the charge for the dictionary. */
 static inline uint64_t search_index_charged_bytes(const struct search_index *index)
 {
-    return index->content.charged_bytes + index->content.texts.charged_bytes;
+    return index->content.charged_bytes + texts_charged_bytes(&index->content.texts);
 }
 /* The memory outside `nodes`, without graphs. */
 uint64_t search_index_array_bytes(const struct search_index *index);

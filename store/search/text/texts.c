@@ -10,9 +10,11 @@
 #define WORK_POSTING 2048u
 #define WORK_PAIR 4096u /* to change a pair in the dictionary's tree */
 #define SWEPT_PER_CALL 128u
-/* Bytes charged per word of the dictionary besides twice its length, if one document has it, or more. */
-#define UNIQUE_WORD_CHARGE 6u
+/* Bytes charged per word of the dictionary besides twice its length, if it has a number or is inlined. */
 #define WORD_CHARGE 72u
+#define INLINED_WORD_CHARGE 6u
+/* A longer document spells no words. Each of its changes would look them all up again, in one step. */
+#define SPELLING_TOKENS_MAX 8192u
 #define KEPT_BYTES ((size_t)64 * 1024)
 
 enum side { BEFORE, AFTER };
@@ -164,17 +166,19 @@ static void write_tokens(struct texts *t, struct nodes *nodes, uint32_t id)
 {
     struct dictionary *d = &t->dictionary;
     const uint32_t *numbers = (void *)t->numbers.data;
+    const bool may_inline = t->numbers.len / sizeof *numbers <= SPELLING_TOKENS_MAX;
 
     for (size_t i = 0; i < t->numbers.len / sizeof *numbers; i++) {
         const struct word *word = numbers[i] != 0 ? dictionary_word(d, numbers[i]) : NULL;
         struct tally *tally = word != NULL ? &tallies_begin(t)[word->tally] : NULL;
-        if (word != NULL && dictionary_can_inline(word, (struct word_posting){id, tally->counts[AFTER]})) {
+        if (may_inline && word != NULL &&
+            dictionary_can_inline(word, (struct word_posting){id, tally->counts[AFTER]})) {
             tally->spelled_at = token_put_spelling(&t->tokens, word_term(word), tally->spelled_at);
         } else {
             token_put_number(&t->tokens, d, numbers[i]);
         }
     }
-    for (enum term_kind kind = TERM_VALUE; kind <= TERM_STEM; kind++) {
+    for (enum term_kind kind = TERM_VALUE; may_inline && kind <= TERM_STEM; kind++) {
         for (size_t i = 0; i < count_tallies(t); i++) {
             const struct tally *tally = &tallies_begin(t)[i];
             const struct word_posting posting = {id, tally->counts[AFTER]};
@@ -207,12 +211,14 @@ static void end_change(struct texts *t, struct memory *memory, uint32_t id)
     }
 }
 
-/* A function of the keys alone, unlike whether the word is inlined. */
 static uint64_t charge_of(const struct word *word)
 {
-    return word->n_documents == 0
-               ? 0
-               : (word->n_documents == 1 ? UNIQUE_WORD_CHARGE : WORD_CHARGE) + 2 * (uint64_t)word->len;
+    return word->n_documents == 0 ? 0 : WORD_CHARGE + 2 * (uint64_t)word->len;
+}
+
+uint64_t texts_charged_bytes(const struct texts *t)
+{
+    return t->numbered_bytes - (WORD_CHARGE - INLINED_WORD_CHARGE) * t->dictionary.n_inlined;
 }
 
 /* A document gets the word (`by` 1), or loses it (-1). */
@@ -220,9 +226,9 @@ static void count(struct texts *t, struct word *word, uint64_t by)
 {
     const unsigned field = term_field(word_term(word));
 
-    t->charged_bytes -= charge_of(word);
+    t->numbered_bytes -= charge_of(word);
     word->n_documents += (uint32_t)by;
-    t->charged_bytes += charge_of(word);
+    t->numbered_bytes += charge_of(word);
     if (!word->is_stop) {
         t->n_postings += by;
         t->word_postings[field] += word->bytes[0] == term_head(field, TERM_VALUE) ? by : 0;
@@ -262,37 +268,6 @@ uint64_t texts_set(struct texts *t, struct nodes *nodes, uint32_t id, struct iov
     write_tokens(t, nodes, id);
     end_change(t, nodes->memory, id);
     return work + (t->dictionary.version - version) * WORK_PAIR;
-}
-
-bool texts_spell_more(const struct texts *t, uint32_t id, uint32_t n)
-{
-    const struct text text = texts_of(t, id);
-    uint32_t n_spelled = 0;
-
-    for (const uint8_t *at = text.tokens; text.len > n && at < text.tokens + text.len && n_spelled <= n;) {
-        n_spelled += token_take(&at).spelling.iov_len > 0;
-    }
-    return n_spelled > n;
-}
-
-uint64_t texts_number(struct texts *t, struct nodes *nodes, uint32_t id, uint32_t n)
-{
-    const struct text text = texts_of(t, id);
-    uint32_t left = n;
-
-    t->tokens.len = 0;
-    t->top_frequency = text.top_frequency;
-    for (const uint8_t *at = text.tokens; at < text.tokens + text.len;) {
-        const struct token token = token_take(&at);
-        if (token.spelling.iov_len > 0 && left == 0) {
-            (void)token_put_spelling(&t->tokens, token.spelling, 0);
-        } else {
-            left -= token.spelling.iov_len > 0;
-            token_put_number(&t->tokens, &t->dictionary, number_of(t, nodes, token));
-        }
-    }
-    end_change(t, nodes->memory, id);
-    return (uint64_t)(n - left) * WORK_PAIR;
 }
 
 /* The statistics change at once: scores must not depend on how far a replica has swept. */

@@ -28,8 +28,8 @@ struct texts {
     uint64_t n_words, length;
     uint64_t n_postings, n_unswept;
     uint64_t word_postings[SEARCH_FIELDS_MAX]; /* by field, without those of stems */
-    uint64_t charged_bytes;                    /* for the dictionary */
     /* private */
+    uint64_t numbered_bytes; /* the charge for the dictionary, if no word were inlined */
     struct buffer deleted, tallies, numbers, tokens, table;
     uint32_t top_frequency; /* of the document that changes */
     uint32_t swept_len;     /* of the tokens of the first deleted document */
@@ -37,13 +37,11 @@ struct texts {
 
 /* `words` are as in search_draft. Changes only the postings that differ, and returns the work. */
 uint64_t texts_set(struct texts *texts, struct nodes *nodes, uint32_t id, struct iovec words);
-/* True if the document spells more than `n` words. */
-bool texts_spell_more(const struct texts *texts, uint32_t id, uint32_t n);
-/* Gives numbers to the first `n` words that the document spells, so that texts_delete leaves them to the sweep. Changes
- * no result of a query. Returns the work. */
-uint64_t texts_number(struct texts *texts, struct nodes *nodes, uint32_t id, uint32_t n);
 /* Marks a document that has tokens as deleted, and removes the words that it spells. Returns the work. */
 uint64_t texts_delete(struct texts *texts, struct nodes *nodes, uint32_t id);
+
+/* For the dictionary. */
+uint64_t texts_charged_bytes(const struct texts *texts);
 
 static inline struct text texts_of(const struct texts *texts, uint32_t id)
 {

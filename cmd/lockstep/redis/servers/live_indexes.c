@@ -180,9 +180,69 @@ static void note_refusal(struct import *import, struct source *source)
     source->error[0] = '\0';
 }
 
-/* Redis 8 has moved the setting from FT.CONFIG to CONFIG. Dialect 1 is every server's default, so it does not replace
- * the cluster's own choice. */
-static bool copy_dialect(struct live *live, struct source *source)
+/* What the cluster has before the import changes its default dialect. */
+struct own_search {
+    char dialect;
+    bool has_other_indexes;
+};
+
+static bool read_own_search(struct live *live, const struct names *copied, struct own_search *own)
+{
+    struct reply_item item;
+    bool ok = call(live, (const struct iovec[]){arg_of("FT._LIST")}, 1, &item);
+
+    *own = (struct own_search){.dialect = '1'};
+    if (ok && reply_is_aggregate(&item)) {
+        for (struct reply_cursor list = live->import->target.inside; reply_read(&list, &item);) {
+            own->has_other_indexes = own->has_other_indexes || !names_has(copied, 0, text_of(&item));
+        }
+    }
+    ok = ok &&
+         call(live, (const struct iovec[]){arg_of("CONFIG"), arg_of("GET"), arg_of(STORE_SEARCH_DIALECT)}, 3, &item);
+    if (ok && reply_is_aggregate(&item)) {
+        for (struct reply_cursor pair = live->import->target.inside; reply_read(&pair, &item);) {
+            own->dialect = item.len == 1 ? item.text[0] : own->dialect;
+        }
+    }
+    return ok;
+}
+
+/* Queries that the cluster serves already must keep their meaning. */
+static bool set_dialect(struct live *live, const struct names *copied, struct iovec dialect)
+{
+    const struct iovec argv[] = {arg_of("CONFIG"), arg_of("SET"), arg_of(STORE_SEARCH_DIALECT), dialect};
+    struct iovec why = arg_of("the cluster has other indexes, or a default of its own");
+    struct own_search own;
+    struct reply_item reply;
+
+    if (!read_own_search(live, copied, &own)) {
+        return false;
+    }
+    if (arg_equal(dialect, (struct iovec){&own.dialect, 1})) {
+        return true;
+    }
+    if (own.dialect == '1' && !own.has_other_indexes) {
+        if (!call(live, argv, 4, &reply)) {
+            return false;
+        }
+        if (!reply_is_error(&reply)) {
+            import_fail("note: set " STORE_SEARCH_DIALECT " to %.*s, as on the server", (int)dialect.iov_len,
+                        (const char *)dialect.iov_base);
+            return true;
+        }
+        why = text_of(&reply);
+    }
+    import_fail(
+        "left out DEFAULT_DIALECT %.*s: here it is %c, so queries without DIALECT can match other documents (%.*s)",
+        (int)dialect.iov_len, (const char *)dialect.iov_base, own.dialect, (int)why.iov_len,
+        (const char *)why.iov_base);
+    mark_incomplete(live->import,
+                    "DEFAULT_DIALECT was left out: pass DIALECT with each query, or set " STORE_SEARCH_DIALECT);
+    return true;
+}
+
+/* Redis 8 has moved the setting from FT.CONFIG to CONFIG. */
+static bool copy_dialect(struct live *live, struct source *source, const struct names *copied)
 {
     struct reply_item dialect, reply;
     const bool is_lockstep =
@@ -198,21 +258,7 @@ static bool copy_dialect(struct live *live, struct source *source)
         }
         return true;
     }
-    const struct iovec argv[] = {arg_of("CONFIG"), arg_of("SET"), arg_of(STORE_SEARCH_DIALECT), text_of(&dialect)};
-    if (arg_is(argv[3], "1")) {
-        return true;
-    }
-    if (!call(live, argv, 4, &reply)) {
-        return false;
-    }
-    if (reply_is_error(&reply)) {
-        import_fail("left out DEFAULT_DIALECT %.*s, so queries without DIALECT can match other documents: %.*s",
-                    (int)dialect.len, dialect.text, (int)reply.len, reply.text);
-        mark_incomplete(live->import, "DEFAULT_DIALECT was left out: set " STORE_SEARCH_DIALECT);
-    } else {
-        import_fail("note: set " STORE_SEARCH_DIALECT " to %.*s, as on the server", (int)dialect.len, dialect.text);
-    }
-    return true;
+    return set_dialect(live, copied, text_of(&dialect));
 }
 
 /* All primaries of a Redis Cluster have the same indexes. */
@@ -243,7 +289,7 @@ bool live_copy_indexes(struct live *live)
              call(live, (const struct iovec[]){arg_of("FT.ALIASDEL"), copied.at[i].text}, 2, &name);
     }
     names_clear(&copied);
-    ok = ok && (names.n == 0 || copy_dialect(live, source));
+    ok = ok && (names.n == 0 || copy_dialect(live, source, &names));
     names_clear(&live->indexes);
     live->indexes = names;
     return ok;

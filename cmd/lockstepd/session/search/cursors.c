@@ -89,20 +89,27 @@ void cursor_read(struct search_cursor *c, uint32_t count, struct store_reply *to
     }
 }
 
-/* All cursors of a user count as one holder in the account. */
+/* The data may grow into all memory but the clients' share, and cursors live long. So together they stay within that
+ * share, and those of one user within half of it. */
 static const char *check_limits(const struct session *s, size_t bytes)
 {
     struct sessions *owner = s->owner;
-    size_t held = 0;
+    const uint64_t bytes_max = config_maxmemory_clients(owner->config);
+    size_t held = 0, held_by_all = 0;
     unsigned n = 0;
 
     for (struct list *l = owner->cursors.next; l != &owner->cursors; l = l->next) {
         const struct search_cursor *c = cursor_at(l);
         n += c->user == s->user->id;
         held += c->user == s->user->id ? c->record.len : 0;
+        held_by_all += c->record.len;
     }
     if (n >= PER_USER_MAX) {
         return TOO_MANY;
+    }
+    if (held + bytes > bytes_max / 2 || held_by_all + bytes > bytes_max) {
+        return "OOM cursors would exceed maxmemory-clients, or this user's half of it: delete some, or ask for fewer "
+               "rows or fields";
     }
     return account_reserve(owner->config->account, held + bytes, 0)
                ? NULL

@@ -8,12 +8,20 @@
 #include "cmd/lockstepd/router/legacy.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/submit.h"
+#include "cmd/lockstepd/util/account.h"
 #include "consensus/plant.h"
 #include "store/search_shared.h"
 
+#define ASK_FOR_LESS "ask for fewer rows, groups or fields"
+
+static bool is_oom(struct iovec error)
+{
+    return arg_begins_with(error, arg_of("OOM "));
+}
+
 static void fail(struct search_round *round, struct iovec error, enum exec_outcome outcome)
 {
-    if (round->error[0] == '\0') {
+    if (round->error[0] == '\0' || (is_oom(error) && !is_oom(arg_of(round->error)))) {
         (void)snprintf(round->error, sizeof round->error, "%.*s", (int)error.iov_len, (const char *)error.iov_base);
         round->outcome = outcome;
     }
@@ -23,39 +31,44 @@ static void end_round(struct search_round *round)
 {
     for (unsigned i = 0; i < round->n_replies && round->error[0] == '\0'; i++) {
         struct search_reply *reply = &round->replies[i];
-        const size_t end = i + 1 < round->n_replies ? reply[1].at : round->recorded.len;
-        reply_reader_init(&reply->value, round->recorded.data + reply->at, end - reply->at);
+        reply_reader_init(&reply->value, reply->record.data, reply->record.len);
     }
     wait_go(round->wait);
 }
 
-static void keep(struct search_round *round, struct iovec resp)
+static void keep(struct search_round *round, struct reply_record *record, struct iovec resp)
 {
-    struct reply_record record;
+    const struct config *config = round->wait->session->owner->config;
 
-    reply_record_init(&record);
-    if (resp.iov_len > 0 && render_read(&record, resp.iov_base, resp.iov_len)) {
-        resp_buffer_append(&round->recorded, record.data, record.len);
-    } else {
+    if (config->client_output_bytes != 0 && round->recorded_bytes + resp.iov_len > config->client_output_bytes) {
+        fail(round, arg_of("OOM the results of all shards exceed client-output-limit: " ASK_FOR_LESS), EXEC_REFUSED);
+    } else if (!account_reserve(config->account, round->recorded_bytes, resp.iov_len)) {
+        fail(round, arg_of("OOM not enough memory for the results of all shards: " ASK_FOR_LESS), EXEC_REFUSED);
+    } else if (resp.iov_len == 0 || !render_read(record, resp.iov_base, resp.iov_len)) {
         fail(round, arg_of(ERROR_UNKNOWN), EXEC_NOT_KNOWN);
     }
-    if (round->recorded.failed) {
-        fail(round, arg_of("OOM the results of all shards exceed client-output-limit: lower LIMIT, or use RETURN"),
-             EXEC_REFUSED);
+    round->recorded_bytes += record->len;
+}
+
+static void forget_replies(struct search_round *round, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++) {
+        reply_record_fini(&round->replies[i].record);
     }
-    reply_record_fini(&record);
+    round->recorded_bytes = 0;
 }
 
 static void take_cb(struct router_operation *operation, enum exec_outcome outcome, struct iovec resp)
 {
     struct search_round *round = LIST_OWNER(operation, struct search_round, operation);
+    struct reply_record *record = &round->replies[round->n_taken++].record;
 
-    round->replies[round->n_taken++].at = round->recorded.len;
+    reply_record_init(record);
     if (resp.iov_len > 3 && *(const char *)resp.iov_base == '-') {
         const struct iovec error = {(char *)resp.iov_base + 1, resp.iov_len - 3};
         fail(round, error, outcome == EXEC_EXECUTED ? outcome : legacy_error_outcome(outcome, error));
     } else {
-        keep(round, resp);
+        keep(round, record, resp);
     }
     if (operation->n_pending == 0) {
         end_round(round);
@@ -117,6 +130,7 @@ void search_round_begin(struct search_round *round, struct wait *wait, enum sear
                                      .argv = argv,
                                      .argc = argc,
                                      .database = database};
+    const unsigned n_earlier = round->n_taken;
 
     round->error[0] = '\0';
     round->outcome = EXEC_UNDECIDED;
@@ -131,8 +145,7 @@ void search_round_begin(struct search_round *round, struct wait *wait, enum sear
             ask(round, &in, group, (unsigned)__builtin_ctzll(left));
         }
     }
-    resp_buffer_fini(&round->recorded);
-    round->recorded = (struct resp_buffer){.max = owner->config->client_output_bytes};
+    forget_replies(round, n_earlier);
     if (round->n_replies == 0) {
         end_round(round);
     }
@@ -195,6 +208,6 @@ const char *search_round_find_gap(struct search_round *round, bool *may_retry)
 void search_round_fini(struct search_round *round)
 {
     router_operation_end(&round->operation);
-    resp_buffer_fini(&round->recorded);
+    forget_replies(round, round->n_taken);
     free(round->replies);
 }

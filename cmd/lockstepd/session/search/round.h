@@ -10,9 +10,9 @@ struct wait;
 enum search_scope { SEARCH_CATALOG = 1, SEARCH_COPIES = 2, SEARCH_ALL = SEARCH_CATALOG | SEARCH_COPIES };
 
 struct search_reply {
-    unsigned group;            /* node_number_of */
-    size_t at;                 /* private */
-    struct reply_reader value; /* once the round has ended without an error */
+    unsigned group;             /* node_number_of */
+    struct reply_record record; /* private */
+    struct reply_reader value;  /* once the round has ended without an error */
 };
 
 /* Starts as zeros. */
@@ -20,12 +20,12 @@ struct search_round {
     /* public, read only, until the next round */
     struct search_reply *replies; /* group by group, the catalog's first */
     unsigned n_replies;
-    char error[512];           /* the first one; "": none */
+    char error[512];           /* the first -OOM, or else the first one; "": none */
     enum exec_outcome outcome; /* of the request with that error */
     /* private */
     struct wait *wait;
     struct router_operation operation;
-    struct resp_buffer recorded;
+    size_t recorded_bytes;
     unsigned n_taken;
 };
 

@@ -317,7 +317,6 @@ static void start_cursor(struct search *x)
     }
 }
 
-/* FT.ALTER changes a definition, so this compares only the name. */
 static bool is_in_catalog(const struct search *x, const struct store_index *wanted)
 {
     struct reply_element definition;
@@ -326,7 +325,7 @@ static bool is_in_catalog(const struct search *x, const struct store_index *want
 
     for (struct reply_reader reader = definitions_of(x, &n); !is_found && take(&reader, REPLY_BULK, &definition);) {
         struct store_index *index = store_index_decode(definition.text);
-        is_found = index != NULL && wanted != NULL && arg_equal(index->argv[1], wanted->argv[1]);
+        is_found = index != NULL && wanted != NULL && store_index_continues(index, wanted);
         store_index_free(index);
     }
     return is_found;
@@ -357,7 +356,7 @@ static void paged(struct search *x)
     if (!is_in_catalog(x, index)) {
         store_index_free(index);
         cursor_free(cursor);
-        end(x, "The index was dropped while the cursor was idle");
+        end(x, "Cursor not found: its index was dropped");
     } else if (admit(x, index)) {
         cursor_read(cursor, request.count, begin_reply(x));
         end_reply(x);
