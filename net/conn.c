@@ -249,7 +249,8 @@ bool conn_probe(const struct conn *conn, bool *is_sent)
     if (socket.fd < 0 || conn->state != CONN_OPEN) {
         return false;
     }
-    if (!*is_sent && conn->tcp.type == UV_TCP && conn_output_bytes(conn) == 0 && !conn->write_busy) {
+    if (!*is_sent && conn->is_interactive && conn->tcp.type == UV_TCP && conn_output_bytes(conn) == 0 &&
+        !conn->write_busy) {
         *is_sent = send(socket.fd, "\n", 1, MSG_OOB | MSG_DONTWAIT | MSG_NOSIGNAL) == 1;
     }
     return poll(&socket, 1, 0) > 0;

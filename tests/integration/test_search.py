@@ -286,16 +286,18 @@ def check_hang_ups(asked, holder):
         client.write_all([("HMSET", f"{{a}}{i}", "t", i) for i in range(4 * DOCUMENTS)])
         client.send(*query(1))  # takes some times longer than the node waits before its probe
         client.socket.shutdown(socket.SHUT_WR)
-        expect_equal(select.select([client.socket], [], [client.socket], PATIENCE)[2], [], "sockets with urgent data")
         expect_equal(client.read(), [1, [b"n", b"%d" % (4 * DOCUMENTS)]], "the reply after a half-close")
     with asked.client() as client:
-        client.send(*query(60))  # would take half a minute or more
-        wait_for(lambda: not is_idle(), what="the query to run")
-    wait_for(is_idle, timeout=10, what="the query to end")
-    for i in range(20):  # these look like half-closes
+        client.send(*query(1))
+        client.socket.shutdown(socket.SHUT_WR)
+        expect_equal(select.select([client.socket], [], [client.socket], PATIENCE)[2], [], "urgent data for a script")
+    for first_requests, option in ([("PING",)], "no"), ([], "yes"):
+        asked.call("CONFIG", "SET", "search-cancel-at-eof", option)
         with asked.client() as client:
-            client.send(*query(60 + i))
-    wait_for(is_idle, timeout=15, what="the queries of many clients to end")
+            client.pipeline(first_requests)
+            client.send(*query(60))  # would take half a minute or more
+            wait_for(lambda: not is_idle(), what="the query to run")
+        wait_for(is_idle, timeout=10, what="the query to end")
 
 
 @test

@@ -161,6 +161,7 @@ struct config {
     uint32_t tcp_keepalive_s;
     uint32_t io_threads; /* including the one that executes commands; 0 until main has chosen */
     bool io_threads_always;
+    bool search_ends_at_eof;
     uint64_t search_budget_us, search_dialect; /* the store reads these settings itself */
     /* Redis's limits of small collections, which only OBJECT ENCODING knows here (store/commands/keys/encoding.c). */
     uint64_t hash_entries, hash_value, zset_entries, zset_value, intset_entries, set_entries, set_value;

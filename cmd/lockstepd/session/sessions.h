@@ -92,7 +92,6 @@ struct sessions {
     struct deferred_call merging;
     struct list cursors; /* search/cursors.h */
     uint64_t last_cursor_id;
-    unsigned n_hang_ups;       /* sessions whose input has ended during a query */
     struct services *services; /* of the layers above, and opaque here: control/services.h */
 };
 

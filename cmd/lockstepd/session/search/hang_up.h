@@ -1,5 +1,6 @@
 /* Closes the connection of a client that has gone while its query runs, which ends the query in all groups. A client
- * that has only shut down its sending side still gets its reply. Loop thread only. */
+ * that has only shut down its sending side still gets its reply, unless search-cancel-at-eof is set. Loop thread only.
+ */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_SEARCH_HANG_UP_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_SEARCH_HANG_UP_H
 
@@ -10,8 +11,6 @@ struct session;
 /* Part of a session. Starts as zeros. */
 struct hang_up_check {
     struct timeout timeout;
-    uint64_t ended_ms; /* of its input; scale of uv_now */
-    bool is_counted;   /* in the owner's n_hang_ups */
     bool has_probed;
 };
 
