@@ -76,6 +76,8 @@ struct store_search_rows store_search_rows_of(const struct reply_record *record)
 struct store_search_rows store_search_take_page(struct store_search_rows *rows, uint32_t count);
 /* Gives the reply of FT.CURSOR READ. */
 void store_search_put_page(struct store_search_rows page, uint64_t cursor, struct store_reply *to);
+/* Gives the reply of FT.AGGREGATE without a cursor. */
+void store_search_put_rows(struct store_search_rows rows, struct store_reply *to);
 
 #define STORE_SEARCH_OTHER_DIALECT "TRYAGAIN " STORE_SEARCH_DIALECT " is being changed: retry, or pass DIALECT"
 #define STORE_INDEX_UNKNOWN "Unknown index name"

@@ -39,15 +39,25 @@ struct search_size search_backfill_known_size(const struct search_index *index)
                : index->before;
 }
 
-uint64_t store_search_unbuilt_bytes(const struct store *store)
+uint64_t search_backfill_reserved_bytes(const struct store *store)
 {
-    double bytes = 0;
+    uint64_t bytes = 0;
 
     for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
         const struct search_index *index = store->search->indexes[i];
-        if (index->before.bytes > search_index_charged_bytes(index)) {
-            bytes += (double)(index->before.bytes - search_index_charged_bytes(index));
-        } else if (index->state == SEARCH_BUILDING && !index->is_new && index->cursor > 0) {
+        const uint64_t built = search_index_charged_bytes(index);
+        bytes += index->before.bytes > built ? index->before.bytes - built : 0;
+    }
+    return bytes;
+}
+
+uint64_t store_search_unbuilt_bytes(const struct store *store)
+{
+    double bytes = (double)search_backfill_reserved_bytes(store);
+
+    for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
+        const struct search_index *index = store->search->indexes[i];
+        if (index->state == SEARCH_BUILDING && !index->is_new && index->cursor > 0) {
             const double margin = 2 + 32.0 / (1 + (double)index->content.names.count); /* wider for small samples */
             bytes += margin * (double)search_index_charged_bytes(index) * (1 / search_backfill_progress(index) - 1);
         }

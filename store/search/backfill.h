@@ -19,5 +19,7 @@ bool search_backfill_finish(struct store *store, struct search_index *index);
 double search_backfill_progress(const struct search_index *index);
 /* The part of the index's full size that is known: all of it, that before FT.ALTER, or none. `index` may be NULL. */
 struct search_size search_backfill_known_size(const struct search_index *index);
+/* What altered indexes lack of the sizes that they had. */
+uint64_t search_backfill_reserved_bytes(const struct store *store);
 
 #endif

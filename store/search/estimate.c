@@ -13,6 +13,8 @@
 /* A round with fewer documents says too little about the rest. */
 #define ROUND_DOCUMENTS_MIN 100u
 #define MARGIN 1.1
+/* For a whole index, whose old fields may well have fitted. The estimate of their text can be twice too high. */
+#define WHOLE_MARGIN 0.5
 
 /* The first keys in the order of their hashes, in two scratch indexes: one with the added fields, and one with none. */
 struct sample {
@@ -85,7 +87,7 @@ static double extrapolate(struct sample *s)
     const double end = (double)s->cursor;
     const double rate = s->n_documents >= ROUND_DOCUMENTS_MIN ? (charged(s) - before) / (end - begin)
                                                               : charged(s) / (end > 0 ? end : 1);
-    return charged(s) + MARGIN * rate * ((double)TABLE_CURSOR_END - end);
+    return charged(s) + (s->first > 0 ? MARGIN : WHOLE_MARGIN) * rate * ((double)TABLE_CURSOR_END - end);
 }
 
 /* The result has the fields from `first` on. */

@@ -60,11 +60,11 @@ void store_search_set_since(struct store *store, uint64_t since)
     store->search_since = since;
 }
 
-/* A digest of what decides which keys this group answers for. */
+/* A digest of what decides which keys this group answers for, and how it reads a query. */
 static uint64_t placement_of(const struct store *store, const struct search_index *index)
 {
     return store_slots_digest(store) + store_prefixes_digest(store) +
-           search_meets_copy(store, &index->definition.about);
+           search_meets_copy(store, &index->definition.about) + 2 * (uint64_t)query_default_dialect(store);
 }
 
 static void end_query(struct pending *p)

@@ -84,6 +84,21 @@ def an_index_is_not_altered_beyond_the_memory_of_another_shard(cluster):
 
 
 @cluster_test(1)
+def an_index_that_is_built_again_keeps_its_memory_from_another(cluster):
+    words = random.Random(1)
+    with cluster.nodes[0].client() as client:
+        client.call("FT.CREATE", "i", "SCHEMA", "t", "TEXT")
+        client.call("FT.CREATE", "j", "SCHEMA", "kind", "TAG")
+        client.write_all([("HMSET", i, "t", " ".join("%08x" % words.getrandbits(32) for _ in range(20)))
+                          for i in range(20000)])  # each index of t takes 14 MB, and the rest 7 MB
+        client.call("CONFIG", "SET", "maxmemory", "28mb", "maxmemory-policy", "noeviction")
+        wait_for(lambda: client.call("FT.SEARCH", "i", "*", "LIMIT", 0, 0) == [20000])
+        replies = client.pipeline([("FT.ALTER", "i", "SCHEMA", "ADD", "none", "TAG"),
+                                   ("FT.ALTER", "j", "SCHEMA", "ADD", "t", "TEXT")])
+        expect_equal([getattr(r, "code", r) for r in replies], ["OK", "OOM"], "the replies")
+
+
+@cluster_test(1)
 def a_rare_field_is_estimated_too(cluster):
     words = random.Random(1)
     with cluster.nodes[0].client() as client:

@@ -293,6 +293,8 @@ static void send_record(struct store_call *call, struct query *q, const struct r
         reply_error(call, "%s", q->error.text);
     } else if (output == AGG_PACKED_PART) {
         reply_packed(call, reply);
+    } else if (output == AGG_REPLY && q->aggregation != NULL) {
+        store_search_put_rows(store_search_rows_of(reply), pausing_sink(call, &(struct pausing_reply){0}));
     } else {
         reply_play_bytes(reply->data, reply->len, pausing_sink(call, &(struct pausing_reply){0}));
     }

@@ -78,7 +78,8 @@ static void write_cb(void *ctx, struct store_reply *to, int proto)
     envelope_close(to, proto, r->total);
 }
 
-/* Runs the remaining stages. `table` has all input of the first stage, and ends as the table of the last. */
+/* Runs the remaining stages. `table` has all input of the first stage, and ends as the table of the last. A result that
+ * is kept is written only for RESP2, and gets its envelope later (pages.c). */
 static void finish(const struct agg_pipeline *pipeline, struct agg_table *table, struct store_reply *to)
 {
     struct result result = {.columns = &pipeline->columns, .table = table};
@@ -93,7 +94,7 @@ static void finish(const struct agg_pipeline *pipeline, struct agg_table *table,
         agg_table_pour(table, &next);
         agg_table_fini(table);
     }
-    if (search_ok(table->work->error) && pipeline->paging.count > 0) {
+    if (search_ok(table->work->error) && (pipeline->paging.count > 0 || table->work->query != NULL)) {
         write_cb(&result, to, 2);
     } else if (search_ok(table->work->error)) {
         store_reply_forms(to, (struct store_forms){write_cb, &result});

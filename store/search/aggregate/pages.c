@@ -1,4 +1,4 @@
-/* Replies with the rows of a cursor, page by page. */
+/* Replies with the recorded rows of an aggregation, at once or page by page. */
 #include "store/search/aggregate/pipeline.h"
 #include "store/search/envelope.h"
 
@@ -57,9 +57,14 @@ static void write_cb(void *ctx, struct store_reply *to, int proto)
     envelope_close(to, proto, page.total);
 }
 
+void store_search_put_rows(struct store_search_rows rows, struct store_reply *to)
+{
+    store_reply_forms(to, (struct store_forms){write_cb, &rows});
+}
+
 void store_search_put_page(struct store_search_rows page, uint64_t cursor, struct store_reply *to)
 {
     to->ops->aggregate(to, STORE_ARRAY, 2);
-    store_reply_forms(to, (struct store_forms){write_cb, &page});
+    store_search_put_rows(page, to);
     to->ops->integer(to, (int64_t)cursor);
 }

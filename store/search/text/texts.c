@@ -160,13 +160,18 @@ static void update_statistics(struct texts *t, uint32_t id)
     t->top_frequency = saturate(top);
 }
 
+static bool may_spell(const struct texts *t)
+{
+    return t->numbers.len / sizeof(uint32_t) <= SPELLING_TOKENS_MAX;
+}
+
 /* Writes the tokens to the scratch, and inlines the words that no other document has. Stems come last, since their
  * words refer to them. */
 static void write_tokens(struct texts *t, struct nodes *nodes, uint32_t id)
 {
     struct dictionary *d = &t->dictionary;
     const uint32_t *numbers = (void *)t->numbers.data;
-    const bool may_inline = t->numbers.len / sizeof *numbers <= SPELLING_TOKENS_MAX;
+    const bool may_inline = may_spell(t);
 
     for (size_t i = 0; i < t->numbers.len / sizeof *numbers; i++) {
         const struct word *word = numbers[i] != 0 ? dictionary_word(d, numbers[i]) : NULL;
@@ -190,6 +195,16 @@ static void write_tokens(struct texts *t, struct nodes *nodes, uint32_t id)
     }
 }
 
+static void trim_scratch(struct texts *t)
+{
+    if (t->tallies.capacity + t->numbers.capacity + t->tokens.capacity > KEPT_BYTES) {
+        buffer_fini(&t->tallies);
+        buffer_fini(&t->tokens);
+        buffer_fini(&t->numbers);
+        buffer_fini(&t->table);
+    }
+}
+
 /* The document gets the tokens in the scratch. */
 static void end_change(struct texts *t, struct memory *memory, uint32_t id)
 {
@@ -203,12 +218,7 @@ static void end_change(struct texts *t, struct memory *memory, uint32_t id)
         t->blocks[id] = memcpy(memory_alloc(memory, MEMORY_FIXED, n + t->tokens.len), head, n);
         memcpy(t->blocks[id] + n, t->tokens.data, t->tokens.len);
     }
-    if (t->tallies.capacity + t->numbers.capacity + t->tokens.capacity > KEPT_BYTES) {
-        buffer_fini(&t->tallies);
-        buffer_fini(&t->tokens);
-        buffer_fini(&t->numbers);
-        buffer_fini(&t->table);
-    }
+    trim_scratch(t);
 }
 
 static uint64_t charge_of(const struct word *word)
@@ -365,8 +375,11 @@ bool texts_agree(struct texts *t, struct nodes *nodes, uint32_t id, struct iovec
             return false;
         }
     }
-    write_tokens(t, nodes, id);
-    end_change(t, nodes->memory, id);
+    if (may_spell(t)) {
+        write_tokens(t, nodes, id);
+        end_change(t, nodes->memory, id);
+    }
+    trim_scratch(t);
     return true;
 }
 
