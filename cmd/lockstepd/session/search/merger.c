@@ -9,8 +9,6 @@
 
 /* Later merges wait until one of these ends, so that they don't compete for memory. */
 #define RUNNING_MAX 16u
-/* A merge of fewer bytes does not wait, since it ends within a few slices. */
-#define SMALL_BYTES ((size_t)1024 * 1024)
 #define SLICES_PER_ITERATION 4u
 #define MERGES_PER_ITERATION 64u /* of those that end within a slice */
 #define STACK_BYTES ((size_t)256 * 1024)
@@ -127,11 +125,7 @@ struct merger *merger_start(struct wait *wait, merger_function *function, const 
                                             .reserve = reserve_cb,
                                             .pause = pause_cb,
                                             .ctx = m};
-    size_t bytes = 0;
-    for (unsigned i = 0; i < n; i++) {
-        bytes += parts[i].left;
-    }
-    list_push(bytes < SMALL_BYTES ? owner->mergers.next : &owner->mergers, &m->link);
+    list_push(&owner->mergers, &m->link);
     deferred_schedule(&owner->steps, &owner->merging);
     return m;
 }

@@ -20,7 +20,7 @@
 #define UNEXPECTED "ERR unexpected answer of a group"
 #define QUERY_ELEMENTS 4u /* and the dialect, if the part is packed */
 /* Smaller results of FT.SEARCH are merged at once. */
-#define MERGER_BYTES_MIN ((size_t)256 * 1024)
+#define MERGER_BYTES_MIN ((size_t)1024 * 1024)
 
 /* Each stage but STARTING and MERGING waits for one round.
  *
