@@ -9,6 +9,7 @@
 #include "store/budgets.h"
 #include "store/overdue.h"
 #include "store/plant.h"
+#include "store/item.h"
 #include "tests/unit/cross_cluster.h"
 #include "tests/unit/random_commands.h"
 
@@ -103,7 +104,8 @@ static bool is_refused(const char *text)
         (begins(text, "lock ") || strcmp(text, "lock") == 0 || begins(text, "getfill") || begins(text, "swapdb"))) {
         return true;
     }
-    return way != PLAIN && (begins(text, "function") || begins(text, "ft.") || begins(text, "cancelfills"));
+    return way != PLAIN && (begins(text, "function") || begins(text, "ft.") || begins(text, "cancelfills") ||
+                            begins(text, "memcached."));
 }
 
 /* Lists the write commands that have not changed the reference yet. */
@@ -447,6 +449,14 @@ static void error_across_cb(struct store_reply *reply, const char *text, size_t 
     }
 }
 
+static unsigned n_item_fields;
+
+/* An item's CAS value is a revision, and so depends on when other keys were reclaimed. */
+static void item_integer_cb(struct store_reply *reply, int64_t value)
+{
+    probe_integer(reply, n_item_fields++ == ITEM_FIELD_CAS ? 0 : value);
+}
+
 /* A reply that has passed through Lua has only the types of RESP2. */
 static void compare_reply(struct reply_reader *reader, const struct texts *t)
 {
@@ -458,9 +468,11 @@ static void compare_reply(struct reply_reader *reader, const struct texts *t)
         ops.aggregate = lua_aggregate_cb;
     }
     ops.error = way == ACROSS ? error_across_cb : probe_error;
+    ops.integer = begins(t->plain, "memcached.") ? item_integer_cb : probe_integer;
     memset(&errors, 0, sizeof errors);
+    n_item_fields = 0;
     reply_play_bytes(reference.reply.data, reference.reply.len, &want.base);
-    errors.n = 0;
+    errors.n = n_item_fields = 0;
     errors.of_subject = true;
     reply_play(reader, &got.base);
     if (difference[0] == '\0' && (got.len != want.len || memcmp(got.text, want.text, got.len) != 0)) {
