@@ -168,7 +168,7 @@ static void encode(struct conn *conn)
 
 void conn_flush(struct conn *conn)
 {
-    if (conn->unencoded.len > 0) {
+    if (conn->codec != NULL && conn->unencoded.len > 0) {
         encode(conn);
     }
     if (is_mute(conn) || output_limit_check(conn) || conn->held) {
@@ -240,7 +240,7 @@ void conn_uncork(struct conn *conn)
 
 static void flush_early(struct conn *conn)
 {
-    if (conn->unencoded.len > 0) {
+    if (conn->codec != NULL && conn->unencoded.len > 0) {
         encode(conn);
     }
     if (conn->held || output_limit_check(conn) || outgoing_len(&conn->output) == 0 || !reclaim(conn)) {
