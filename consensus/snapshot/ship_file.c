@@ -109,7 +109,7 @@ void ship_file_follow(struct ship *ship, bool begin)
     const struct message_snapshot_ask *ask = &ship->ask;
     const uint32_t window = ask->window < FETCH_WINDOW_MAX ? ask->window : FETCH_WINDOW_MAX;
 
-    if (begin) {
+    if (begin || ship->at.offset == 0) { /* offset 0: the round began with a keepalive, which has no position */
         ship->at = (struct snapshot_position){ask->at.number, ask->at.offset, ask->at.payload, ask->at.check};
         ship->ended = false;
         ship->retry_us = 0;

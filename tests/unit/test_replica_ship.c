@@ -4,7 +4,7 @@
 #include "tests/unit/replica_toy.h"
 
 #include "consensus/messages/message.h"
-#include "consensus/snapshot/file/snapshot.h"
+#include "consensus/snapshot/file/format.h"
 #include "tests/unit/suite.h"
 
 #define LEARNER 2u
@@ -21,6 +21,9 @@ static struct {
     bool asked;
     unsigned offers;
     uint8_t file_id[16];
+    uint64_t file_index;
+    struct message_position start; /* of the first chunk of that file */
+    unsigned chunks;
 } learner;
 
 static bool send_cb(void *ctx, uint64_t peer, const struct iovec *pieces, unsigned n)
@@ -48,9 +51,14 @@ static bool send_cb(void *ctx, uint64_t peer, const struct iovec *pieces, unsign
     } else if (m.type == MESSAGE_SNAPSHOT_OFFER) {
         struct snapshot_meta meta;
         learner.offers++;
-        ck_assert_int_eq(snapshot_header_check(m.snapshot_offer.header, m.snapshot_offer.header_len, &meta),
-                         SNAPSHOT_OK);
+        learner.start.offset = m.snapshot_offer.header_len;
+        ck_assert_int_eq(
+            snapshot_header_decode(m.snapshot_offer.header, m.snapshot_offer.header_len, &meta, &learner.start.check),
+            SNAPSHOT_OK);
         memcpy(learner.file_id, meta.file_id, sizeof learner.file_id);
+        learner.file_index = meta.index;
+    } else if (m.type == MESSAGE_SNAPSHOT_CHUNK) {
+        learner.chunks++;
     }
     return true;
 }
@@ -180,6 +188,27 @@ START_TEST(one_that_fetches_this_nodes_file_needs_no_log_behind_another_one)
     live(10);
     ck_assert_uint_eq(look().snapshot_sends, 1);
     ck_assert_uint_ge(look().log_start + KEPT_ENTRIES, look().snapshot.index);
+}
+END_TEST
+
+START_TEST(a_request_that_a_keepalive_has_overtaken_is_served)
+{
+    struct message ask = {.type = MESSAGE_SNAPSHOT_ASK};
+
+    (void)hold();
+    ask.term = ask.snapshot_ask.file.term = look().term;
+    ask.snapshot_ask.round = 1;
+    ask.snapshot_ask.file.index = learner.file_index;
+    memcpy(ask.snapshot_ask.file.id, learner.file_id, sizeof learner.file_id);
+    say(&ask);
+    live(10);
+    ck_assert_uint_eq(learner.chunks, 0);
+    ask.snapshot_ask.at = learner.start;
+    ask.snapshot_ask.window = 1;
+    say(&ask);
+    live(10);
+    ck_assert_ptr_null(strstr(mem_env_log(mem), "DAMAGE"));
+    ck_assert_uint_eq(learner.chunks, 1);
 }
 END_TEST
 
@@ -332,6 +361,7 @@ int main(void)
     tcase_add_test(tcase, a_removed_one_holds_nothing);
     tcase_add_test(tcase, one_that_refuses_holds_nothing);
     tcase_add_test(tcase, one_that_fetches_this_nodes_file_needs_no_log_behind_another_one);
+    tcase_add_test(tcase, a_request_that_a_keepalive_has_overtaken_is_served);
     tcase_add_test(tcase, one_that_has_caught_up_holds_nothing);
     tcase_add_test(tcase, nothing_is_held_across_a_restart);
     tcase_add_test(tcase, what_is_released_is_dropped_once_and_the_log_goes_on);
