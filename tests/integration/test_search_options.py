@@ -112,6 +112,16 @@ def a_rare_field_is_estimated_too(cluster):
 
 
 @cluster_test(1)
+def a_field_is_not_underestimated_while_its_index_is_built(cluster):
+    vector = ("v", "VECTOR", "FLAT", 6, "TYPE", "FLOAT32", "DIM", 256, "DISTANCE_METRIC", "L2")
+    with cluster.nodes[0].client() as client:
+        client.write_all([("HMSET", i, "kind", "a", "v", bytes(1024)) for i in range(40000)])
+        client.call("CONFIG", "SET", "maxmemory", "80mb", "maxmemory-policy", "noeviction")  # the vectors take 41 MB
+        replies = client.pipeline([("FT.CREATE", "i", "SCHEMA", "kind", "TAG"), ("FT.ALTER", "i", "SCHEMA", "ADD", *vector)])
+        expect_equal([getattr(r, "code", r) for r in replies], ["OK", "OOM"], "the replies")
+
+
+@cluster_test(1)
 def a_field_with_a_bounded_vocabulary_is_not_overestimated(cluster):
     """Of the first documents nearly every word is new. At that rate, the field would take more than 40 MB."""
     words = random.Random(1)

@@ -61,6 +61,22 @@ static void add_fields(struct store_call *call, struct search_error *error)
     buffer_fini(&argv);
 }
 
+/* What the index needs beyond its first `n_known` fields. The old fields have a lower margin, so they are estimated
+ * apart. */
+static uint64_t estimate(struct store *store, const struct search_definition *old, unsigned n_known,
+                         struct iovec altered, uint64_t free_bytes)
+{
+    struct buffer stored = {0};
+    uint64_t unbuilt = 0;
+
+    if (n_known < old->n_fields && search_definition_encode(&stored, &old->about)) {
+        unbuilt = search_estimate_growth(store, buffer_bytes(&stored), n_known, free_bytes);
+    }
+    buffer_fini(&stored);
+    return unbuilt > free_bytes ? unbuilt
+                                : unbuilt + search_estimate_growth(store, altered, old->n_fields, free_bytes - unbuilt);
+}
+
 /* Mistakes in the arguments are left to FT.ALTER. */
 static void check_memory(struct store_call *call, struct search_error *error)
 {
@@ -76,7 +92,7 @@ static void check_memory(struct store_call *call, struct search_error *error)
         const uint64_t used = store_charged_memory(store) + search_backfill_reserved_bytes(store) -
                               (built > known.bytes ? built - known.bytes : 0);
         const uint64_t free_bytes = used < store->search_limit_bytes ? store->search_limit_bytes - used : 0;
-        const uint64_t growth = search_estimate_growth(store, buffer_bytes(&stored), known.n_fields, free_bytes);
+        const uint64_t growth = estimate(store, old, known.n_fields, buffer_bytes(&stored), free_bytes);
         if (growth > free_bytes) {
             search_fail(error,
                         "OOM the index would need about %" PRIu64 " KiB more, and %" PRIu64
