@@ -270,6 +270,23 @@ def merges_of_aggregations_outlive_their_clients(cluster):
     expect_equal(len(asked.call("FT.TAGVALS", "i", "t")), DOCUMENTS, "the tags")
 
 
+@sharded_test((1, 1))
+def a_small_merge_passes_long_ones(cluster):
+    asked = cluster.nodes[0]
+    steps = ["APPLY", "'%s'" % ("a" * 4000), "AS", "text", *["APPLY", "contains(@text,'b')", "AS", "n"] * 60]
+    with asked.client() as client, contextlib.ExitStack() as stack:
+        client.call("CONFIG", "SET", "search-budget", 10**7)
+        client.call("FT.CREATE", "i", "SCHEMA", "t", "TAG")
+        client.write_all([("HMSET", i, "t", i) for i in range(2000)])
+        others = [stack.enter_context(asked.client()) for _ in range(20)]  # more than may run at a time
+        for other in others:
+            other.send("FT.AGGREGATE", "i", "*", "GROUPBY", 1, "@t", *steps, "GROUPBY", 0, "REDUCE", "COUNT", 0)
+        for _ in range(200):
+            expect_equal(client.call(*"FT.AGGREGATE i @t:{7} GROUPBY 0 REDUCE COUNT 0 AS n".split()), [1, [b"n", b"1"]],
+                         "the small result")
+        expect_equal(select.select([other.socket for other in others], [], [], 0)[0], [], "long merges that have ended")
+
+
 def check_hang_ups(asked, holder):
     def query(n_steps):
         return ("FT.AGGREGATE", "i", "*", "APPLY", "'%s'" % ("a" * 4000), "AS", "text",

@@ -130,6 +130,16 @@ struct merger *merger_start(struct wait *wait, merger_function *function, const 
     return m;
 }
 
+bool merger_try(struct merger *m)
+{
+    const bool is_done = run_slice(m);
+
+    if (is_done) {
+        stop(m);
+    }
+    return is_done;
+}
+
 const char *merger_error(const struct merger *m)
 {
     return m->error;

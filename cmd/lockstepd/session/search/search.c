@@ -19,7 +19,7 @@
 
 #define UNEXPECTED "ERR unexpected answer of a group"
 #define QUERY_ELEMENTS 4u /* and the dialect, if the part is packed */
-/* Smaller results of FT.SEARCH are merged at once. */
+/* Smaller results of FT.SEARCH are merged at once, and those of other commands get their first slice at once. */
 #define MERGER_BYTES_MIN ((size_t)1024 * 1024)
 
 /* Each stage but STARTING and MERGING waits for one round.
@@ -387,45 +387,6 @@ static void start(struct search *x)
     }
 }
 
-static void start_merger(struct search *x, merger_function *function, const struct reply_reader *parts)
-{
-    x->stage = MERGING;
-    render_init(&x->render, &x->merged, x->wait.session->proto);
-    x->render.reply.has_error = false;
-    x->merger = merger_start(&x->wait, function, parts, x->round.n_replies,
-                             x->paging.count > 0 ? &x->rows.reply : &x->render.reply);
-    if (x->merger == NULL) {
-        end(x, ERROR_NO_MEMORY);
-    }
-}
-
-static void merge(struct search *x)
-{
-    struct reply_reader *parts = malloc(x->round.n_replies * sizeof *parts);
-    size_t bytes = 0;
-
-    if (parts == NULL) {
-        end(x, ERROR_NO_MEMORY);
-        return;
-    }
-    for (unsigned i = 0; i < x->round.n_replies; i++) {
-        parts[i] = x->round.replies[i].value;
-        bytes += parts[i].left;
-    }
-    if (is_command(x, "ft.aggregate")) {
-        start_merger(x, store_search_merge_aggregate, parts);
-    } else if (is_command(x, "ft.tagvals")) {
-        start_merger(x, store_search_merge_tags, parts);
-    } else if (is_command(x, "ft.search") && bytes >= MERGER_BYTES_MIN) {
-        start_merger(x, store_search_merge_rows, parts);
-    } else {
-        (is_command(x, "ft.info") ? store_search_merge_info : store_search_merge)(parts, x->round.n_replies,
-                                                                                  begin_reply(x));
-        end_reply(x);
-    }
-    free(parts);
-}
-
 /* A large reply replaces an empty output buffer, since copying it would delay other clients. */
 static void send_merged(struct search *x)
 {
@@ -459,6 +420,48 @@ static void merged(struct search *x)
     } else {
         end_reply(x);
     }
+}
+
+static void start_merger(struct search *x, merger_function *function, const struct reply_reader *parts, bool is_small)
+{
+    x->stage = MERGING;
+    render_init(&x->render, &x->merged, x->wait.session->proto);
+    x->render.reply.has_error = false;
+    x->merger = merger_start(&x->wait, function, parts, x->round.n_replies,
+                             x->paging.count > 0 ? &x->rows.reply : &x->render.reply);
+    if (x->merger == NULL) {
+        end(x, ERROR_NO_MEMORY);
+    } else if (is_small && merger_try(x->merger)) {
+        merged(x);
+    }
+}
+
+static void merge(struct search *x)
+{
+    struct reply_reader *parts = malloc(x->round.n_replies * sizeof *parts);
+    size_t bytes = 0;
+
+    if (parts == NULL) {
+        end(x, ERROR_NO_MEMORY);
+        return;
+    }
+    for (unsigned i = 0; i < x->round.n_replies; i++) {
+        parts[i] = x->round.replies[i].value;
+        bytes += parts[i].left;
+    }
+    const bool is_small = bytes < MERGER_BYTES_MIN;
+    if (is_command(x, "ft.aggregate")) {
+        start_merger(x, store_search_merge_aggregate, parts, is_small);
+    } else if (is_command(x, "ft.tagvals")) {
+        start_merger(x, store_search_merge_tags, parts, is_small);
+    } else if (is_command(x, "ft.search") && !is_small) {
+        start_merger(x, store_search_merge_rows, parts, false);
+    } else {
+        (is_command(x, "ft.info") ? store_search_merge_info : store_search_merge)(parts, x->round.n_replies,
+                                                                                  begin_reply(x));
+        end_reply(x);
+    }
+    free(parts);
 }
 
 static bool uses_default_dialect(const struct search *x)
