@@ -10,9 +10,9 @@ import socket
 import threading
 
 from cluster import PATIENCE, Cluster, wait_for
-from harness import expect, expect_equal, expect_error, test
+from harness import expect, expect_equal, expect_error, expect_rss, test
 from shards import ShardedCluster, sharded_test
-from test_memory import address_space
+from test_memory import address_space, peak_bytes
 
 DOCUMENTS = 5000
 
@@ -285,6 +285,30 @@ def a_small_merge_passes_long_ones(cluster):
             expect_equal(client.call(*"FT.AGGREGATE i @t:{7} GROUPBY 0 REDUCE COUNT 0 AS n".split()), [1, [b"n", b"1"]],
                          "the small result")
         expect_equal(select.select([other.socket for other in others], [], [], 0)[0], [], "long merges that have ended")
+
+
+@sharded_test((1, 1))
+def merges_that_wait_hold_little_memory(cluster):
+    """The parts are small, but each row grows to 1 MB in the merge."""
+    def widen(source):
+        return "format('%s',%s)" % ("%s" * 15, ",".join([source] * 15))
+
+    asked = cluster.nodes[0]
+    steps = ["APPLY", "'%s'" % ("a" * 4000), "AS", "a", "APPLY", widen("@a"), "AS", "b", "APPLY", widen("@b"), "AS", "c"]
+    with asked.client() as client, contextlib.ExitStack() as stack:
+        client.call("FT.CREATE", "i", "SCHEMA", "t", "TAG")
+        client.write_all([("HMSET", i, "t", i) for i in range(4)])
+        others = [stack.enter_context(asked.client()) for _ in range(800)]
+        before = peak_bytes(asked)
+        asked.process.signal(signal.SIGSTOP)
+        for other in others:
+            other.send("FT.AGGREGATE", "i", "*", "GROUPBY", 1, "@t", *steps, *"GROUPBY 0 REDUCE COUNT 0 AS n".split())
+        asked.process.signal(signal.SIGCONT)
+        for other in others:
+            expect_equal(other.read(), [1, [b"n", b"4"]], "the result")
+        grown = peak_bytes(asked) - before
+        expect_rss(grown < 120 << 20, "the node has grown by %d MiB", grown >> 20)
+        return f"{grown >> 20} MiB"
 
 
 def check_hang_ups(asked, holder):

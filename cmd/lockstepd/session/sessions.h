@@ -89,6 +89,7 @@ struct sessions {
     uint64_t clients_evicted;
     bool restarts;       /* the node stops in order to start again */
     struct list mergers; /* search/merger.h */
+    unsigned n_begun_mergers;
     struct deferred_call merging;
     struct list cursors; /* search/cursors.h */
     uint64_t last_cursor_id;

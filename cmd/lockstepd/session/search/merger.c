@@ -9,12 +9,15 @@
 
 /* Later merges wait until one of these ends, so that they don't compete for memory. */
 #define RUNNING_MAX 16u
+/* Those that wait after merger_try hold the memory of a slice. */
+#define BEGUN_MAX 64u
 #define SLICES_PER_ITERATION 4u
 #define MERGES_PER_ITERATION 64u /* of those that end within a slice */
 #define STACK_BYTES ((size_t)256 * 1024)
 
 struct merger {
     struct list link; /* in the owner's mergers, until it is done */
+    struct sessions *owner;
     struct wait *wait;
     merger_function *function;
     struct store_search_merger merge;
@@ -29,7 +32,7 @@ static bool reserve_cb(void *ctx, uint64_t held, uint64_t more)
 {
     const struct merger *m = ctx;
 
-    return account_reserve(m->wait->session->owner->config->account, held, more);
+    return account_reserve(m->owner->config->account, held, more);
 }
 
 static bool pause_cb(void *ctx)
@@ -56,6 +59,7 @@ static bool run_slice(struct merger *m)
         return coroutine_resume(m->coroutine);
     }
     m->coroutine = coroutine_new(STACK_BYTES);
+    m->owner->n_begun_mergers += m->coroutine != NULL;
     return m->coroutine == NULL || coroutine_run(m->coroutine, merge_cb, m);
 }
 
@@ -65,6 +69,7 @@ static void stop(struct merger *m)
     if (m->coroutine != NULL) {
         coroutine_free(m->coroutine);
         m->coroutine = NULL;
+        m->owner->n_begun_mergers--;
     }
 }
 
@@ -116,7 +121,7 @@ struct merger *merger_start(struct wait *wait, merger_function *function, const 
     if (m == NULL) {
         return NULL;
     }
-    *m = (struct merger){.wait = wait, .function = function, .to = to, .error = ERROR_NO_MEMORY};
+    *m = (struct merger){.owner = owner, .wait = wait, .function = function, .to = to, .error = ERROR_NO_MEMORY};
     m->merge = (struct store_search_merger){.argv = wait->argv,
                                             .argc = wait->argc,
                                             .parts = memcpy(m->parts, parts, n * sizeof *parts),
@@ -132,7 +137,7 @@ struct merger *merger_start(struct wait *wait, merger_function *function, const 
 
 bool merger_try(struct merger *m)
 {
-    const bool is_done = run_slice(m);
+    const bool is_done = m->owner->n_begun_mergers < BEGUN_MAX && run_slice(m);
 
     if (is_done) {
         stop(m);

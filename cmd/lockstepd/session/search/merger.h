@@ -18,7 +18,8 @@ void mergers_init(struct sessions *sessions);
  * until merger_close. NULL: out of memory. */
 struct merger *merger_start(struct wait *wait, merger_function *function, const struct reply_reader *parts, unsigned n,
                             struct store_reply *to);
-/* Runs the first slice at once, before the merges that wait. True: the merge is done, and `run` is not called. */
+/* Runs the first slice at once, before the merges that wait, unless too many have begun. True: the merge is done, and
+ * `run` is not called. */
 bool merger_try(struct merger *merger);
 /* When the merge is done: NULL, or its error, in which case `to` has got no whole reply. */
 const char *merger_error(const struct merger *merger);
