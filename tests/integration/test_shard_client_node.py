@@ -87,11 +87,11 @@ def check_memory(cluster, node, client, near, far):
 
 
 def check_restart(cluster, near, far):
-    """Without a quorum the node applies nothing, so it takes the requests before it knows of shards."""
+    """Without a quorum the node applies nothing, so it takes the requests before it knows which slots have moved."""
     node, other = cluster.first.nodes
     cluster.first.kill_all()
     node.start()
-    wait_for(node.status, what="the node to start")
+    wait_for(lambda: node.status()["role"] != "loading", what="the node to load its snapshot")
     commands = [("SET", far, 1), ("SET", near, 2), ("INCR", far), ("MGET", near, far), ("SELECT", 1), ("GET", far)]
     with node.client() as client, node.client() as watcher:
         watcher.send("WATCH", far)
