@@ -116,12 +116,14 @@ bool replica_compaction_can_resume_after(const struct replica *r, uint64_t index
     return index >= r->compaction.log_start || index == r->compaction.core_index;
 }
 
+/* The WAL is told even if the log's start stays. It sizes its spares by the interval of these calls, and after a start
+ * it may still have entries that libraft never had. */
 static void drop_log(struct replica *r, uint64_t drop)
 {
     if (drop >= r->compaction.log_start) {
         r->compaction.log_start = drop + 1;
-        wal_drop_prefix(r->log.wal, drop);
     }
+    wal_drop_prefix(r->log.wal, drop);
 }
 
 void replica_compaction_pin(struct replica *r, uint64_t index)
@@ -143,7 +145,6 @@ void replica_compaction_drop(struct replica *r, uint64_t index)
         return;
     }
     drop_log(r, index);
-    wal_drop_prefix(r->log.wal, index); /* after a start, the WAL may still have entries that libraft never had */
 }
 
 /* Drop what a pin, now ended, or an earlier run of this node kept beyond the newest snapshot's tail: the next snapshot
@@ -183,9 +184,7 @@ bool replica_compaction_taken(struct replica *r, const struct replica_snapshot_i
     }
     replica_snapshots_taken(r, info);
     r->compaction.bytes_at_newest = log_bytes;
-    if (is_told) {
-        drop_log(r, drop);
-    }
+    drop_log(r, is_told ? drop : r->compaction.log_start - 1);
     return true;
 }
 

@@ -118,8 +118,8 @@ void wal_drop_prefix(struct wal *wal, uint64_t index)
 {
     if (index > wal->drop_index) {
         wal->drop_index = index;
-        wal_spares_count_cycle(wal);
     }
+    wal_spares_count_cycle(wal);
     wal->drop_stalled = false;
     wal_segments_prepare(wal);
 }

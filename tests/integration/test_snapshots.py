@@ -110,11 +110,10 @@ def fill_random(cluster, megabytes):
             client.write_all([("SET", "r%d" % (part % 3 * 64 + i), value) for i, value in enumerate(values)])
 
 
-@test
-def a_follower_that_stops_holds_nothing_back():
+def check_stopped_follower(log_keep):
     """Log that is kept for a follower to which a snapshot is sent goes when the follower is given up: nobody writes any
     more, so no later snapshot comes, and every directory is within the documented bound again."""
-    flags = SMALL_SEGMENTS + ["--snapshot-log-size", "2mb", "--log-keep", "1mb", "--snapshot-rate", "0"]
+    flags = SMALL_SEGMENTS + ["--snapshot-log-size", "2mb", "--log-keep", log_keep, "--snapshot-rate", "0"]
     bound = 2 * 2 * MIB + 1 * MIB + 11 * MIB + 3 * 2 * MIB
     with Cluster(3, flags=flags) as cluster:
         fill_random(cluster, 2)
@@ -142,6 +141,16 @@ def a_follower_that_stops_holds_nothing_back():
         cluster.wait_converged(timeout=60)
         expect_same_content(cluster)
     return "%.1f MB during the transfer, %.1f allowed" % (held / MIB, bound / MIB)
+
+
+@test
+def a_follower_that_stops_holds_nothing_back():
+    return check_stopped_follower("1mb")
+
+
+@test
+def a_follower_that_stops_holds_nothing_back_without_a_kept_log():
+    return check_stopped_follower("0")
 
 
 def begun_and_ended(node):
