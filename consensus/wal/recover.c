@@ -199,7 +199,7 @@ static enum wal_status adopt_files(struct wal_recovery *rec)
         wal->segments[wal->current].used = rec->end_offset;
     }
     wal->writing_generation = wal->segments[wal->current].generation;
-    wal->cycle_generation = wal->segments[0].generation;
+    wal->cycle_generation = wal->writing_generation;
     wal->durable_generation = rec->n_used > 0 ? wal->writing_generation : 0;
     return WAL_OK;
 }

@@ -301,6 +301,23 @@ START_TEST(the_directory_stays_within_its_bound)
 }
 END_TEST
 
+START_TEST(a_log_from_before_a_start_does_not_become_spares)
+{
+    struct fix fix;
+    fix_init(&fix);
+    fix.recycle_min = 1;
+    fix_open(&fix);
+    fix_append_durable(&fix, 1, 600, 1, LEN);
+    fix_close(&fix);
+    fix_open(&fix);
+    ck_assert_uint_gt(wal_files(fix.mem), 15);
+    wal_drop_prefix(fix.wal, 600);
+    mem_env_run(fix.mem);
+    ck_assert_uint_le(wal_files(fix.mem), 3);
+    fix_fini(&fix);
+}
+END_TEST
+
 START_TEST(spares_outlive_a_start_and_yield_their_space)
 {
     struct mem_env *image = image_new();
@@ -797,6 +814,7 @@ int main(void)
     tcase_add_test(cases, no_flipped_bit_in_a_recycled_segment_loses_an_entry);
     tcase_add_test(cases, old_bytes_of_a_recycled_segment_are_not_reported_as_a_torn_tail);
     tcase_add_test(cases, the_directory_stays_within_its_bound);
+    tcase_add_test(cases, a_log_from_before_a_start_does_not_become_spares);
     tcase_add_test(cases, spares_outlive_a_start_and_yield_their_space);
     tcase_add_test(cases, room_counts_recycled_segments);
     tcase_add_test(cases, when_space_runs_low_no_spares_are_kept);
