@@ -72,8 +72,9 @@ def fill(redis, n, seed=1):
                          ("XGROUP", "CREATE", "log", "others", 0),
                          ("XREADGROUP", "GROUP", "others", "ann", "COUNT", 9, "STREAMS", "log", ">"),
                          ("XDEL", "log", "2-0", "7-0")])  # they stay pending
+        n += client.call("DBSIZE")
         client.call("SET", "short-lived", "x", "PX", 1)
-        return n - client.call("EXISTS", "short-lived") + client.call("DBSIZE")  # EXISTS removes it once it has expired
+        return n
 
 
 def read(client, commands):
