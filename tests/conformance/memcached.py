@@ -30,7 +30,7 @@ from memcached_differences import REFUSED, comparable  # noqa: E402
 from memcached_streams import PROTOCOLS, Request  # noqa: E402
 from shards import ShardedCluster  # noqa: E402
 
-DEBIAN_VERSION = (1, 6, 18)
+NEWER_VERSION = (1, 6, 45)  # Debian 13's 1.6.38 still has some of the old replies
 EPISODE_BURSTS = 40  # then the caches are emptied, so that a difference has a short history
 SHRINK_S = 30
 
@@ -50,7 +50,7 @@ def memcached(program):
                            "-o", "no_lru_maintainer,no_lru_crawler"], log.name)
         try:
             version = wait_for(lambda: ask(port, b"version\r\n"), what="memcached to start")
-            newer = tuple(map(int, re.findall(rb"\d+", version)[:3])) > DEBIAN_VERSION
+            newer = tuple(map(int, re.findall(rb"\d+", version)[:3])) >= NEWER_VERSION
             yield Server(port, is_memcached=True, is_newer=newer)
         finally:
             process.kill()

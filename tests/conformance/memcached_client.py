@@ -31,7 +31,7 @@ class Reply:
 class Server:
     port: int
     is_memcached: bool = False
-    is_newer: bool = True  # than Memcached 1.6.18
+    is_newer: bool = True  # Lockstep, or Memcached from 1.6.45 on
 
 
 class Client:

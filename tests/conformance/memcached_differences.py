@@ -21,7 +21,7 @@ Deliberate differences:
 - A counter has no minus sign, not even "-0".
 - The requests in REFUSED would each need a mechanism of their own.
 
-Where Memcached 1.6.18 differs from later releases, Lockstep follows the later ones:
+Where Memcached 1.6.18 differs from 1.6.45, Lockstep follows the latter. Releases in between are treated as 1.6.18:
 - After a bad storage line, 1.6.18 reads the data block as a command. So it is not sent the block.
 - The meta flags N and s of `ms`, C of `mg`, and q with N of `ma` are sent only to later releases.
 - Only 1.6.18 accepts blanks before a command, `gat` without a key, and a sign before a delta. These are not sent.

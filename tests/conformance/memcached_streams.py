@@ -39,7 +39,7 @@ class Request:
 
 
 class Stream:
-    """`newer` adds the requests that only a Memcached after 1.6.18 answers as Lockstep does."""
+    """`newer` adds the requests that only a Memcached from 1.6.45 on answers as Lockstep does."""
 
     def __init__(self, seed, newer):
         self.random = random.Random(seed)
