@@ -9,7 +9,7 @@
 
 /* Later merges wait until one of these ends, so that they don't compete for memory. */
 #define RUNNING_MAX 16u
-/* Those that wait after merger_try hold the memory of a slice. */
+/* merger_try begins no more than this many, since each keeps its memory while it waits. */
 #define BEGUN_MAX 64u
 #define SLICES_PER_ITERATION 4u
 #define MERGES_PER_ITERATION 64u /* of those that end within a slice */
