@@ -5,12 +5,14 @@ import shutil
 import time
 
 from cluster import PATIENCE, wait_for
+from faults import FaultyDisks
 from harness import expect, expect_equal, expect_error, test
 from shards import sharded_test
 from sites import Site, configure_founders, down, found, grow, replace, wait_met
 from test_backup import run, run_json
 from test_shard_backup import address
 from test_shard_recover import recover
+from test_snapshots import SMALL_SEGMENTS
 
 WAITS = ("--wait-for-init", "yes")
 EXIT_CONFIG = 78
@@ -242,15 +244,41 @@ def a_lost_first_shard_is_recovered_after_the_others_have_restarted(cluster):
     wait_for(lambda: blue.once("MGET", *keys) == [b"1", b"2"], what="both shards to serve")
 
 
+def grow_from_one_founder(site):
+    first, second, third = site.nodes
+    history = found([first])
+    grow(first, second, 2), grow(first, third, 3)
+    wait_met(site.nodes)
+    wait_next_second(history)
+
+
 @test
 def a_single_founder_without_options_stops_as_a_twin():
+    """The other nodes reach it only after it has begun a history."""
     with Site(3) as site:
         first, second, third = site.nodes
-        history = found([first])
-        grow(first, second, 2), grow(first, third, 3)
-        wait_met(site.nodes)
-        wait_next_second(history)
-        expect_equal(first.wipe().start().process.wait(PATIENCE), EXIT_CONFIG, "the exit code of the twin")
+        grow_from_one_founder(site)
+        second.pause(), third.pause()
+        wait_for(first.wipe().start().history)
+        second.resume(), third.resume()
+        expect_equal(first.process.wait(PATIENCE), EXIT_CONFIG, "the exit code of the twin")
+        second.wait_value("balance", b"100")
+
+
+@test
+def a_single_founder_that_is_claimed_in_time_stays_empty():
+    """Its disk is slow, so the other nodes reach it before its first election. It goes on listening to them."""
+    with Site(3) as site:
+        first, second, _ = site.nodes
+        disks = FaultyDisks(site)
+        grow_from_one_founder(site)
+        disks[first].set("WRITE_DELAY_US", 2500000)
+        first.wipe().configure(*first.options, *SMALL_SEGMENTS)  # few writes before it opens its ports
+        disks.start(first).wait_stage("refused")
+        disks[first].heal()
+        until = time.monotonic() + 12  # a claim that is not repeated lasts five seconds
+        wait_for(lambda: first.stage() != "refused" or time.monotonic() >= until)
+        expect_equal((first.stage(), first.history()), ("refused", None), "the stage and the history")
         second.wait_value("balance", b"100")
 
 

@@ -142,6 +142,7 @@ static void setup_node(unsigned servers, bool several_groups, unsigned members)
     const int reserved = bound_socket(&config.peer_port);
     third = bound_socket(&config.members[0].peer_port);
     config.members[1].peer_port = config.members[0].peer_port;
+    config.members[0].id = servers == 1 ? config.id : config.members[0].id;
     ck_assert_int_eq(listen(third, 8), 0);
     history = (struct history_id){0};
     twin_of = 0;
@@ -160,6 +161,12 @@ static void setup(void)
 static void setup_two(void)
 {
     setup_node(3, false, 2);
+}
+
+/* Node 1 is the only initial member. */
+static void setup_alone(void)
+{
+    setup_node(1, false, 1);
 }
 
 /* The files of this node's copy are damaged. */
@@ -511,6 +518,39 @@ START_TEST(a_caller_that_has_met_another_disk_claims_the_address)
 }
 END_TEST
 
+static bool is_port_open(void)
+{
+    const struct sockaddr_in address = {.sin_family = AF_INET,
+                                        .sin_addr.s_addr = htonl(INADDR_LOOPBACK),
+                                        .sin_port = htons((uint16_t)config.peer_port)};
+    const int fd = socket(AF_INET, SOCK_STREAM, 0);
+    const bool is_open = connect(fd, (const struct sockaddr *)&address, sizeof address) == 0;
+
+    ck_assert_int_eq(close(fd), 0);
+    return is_open;
+}
+
+/* The loop reads the real clock again when it runs. */
+static void update_after(uint64_t ms)
+{
+    loop.time += ms;
+    node_links_update(links, false);
+}
+
+START_TEST(a_single_founder_listens_until_its_history_is_some_seconds_old)
+{
+    update_after(0);
+    update_after(UINT64_C(10) * BOOTSTRAP_CLAIM_MS);
+    ck_assert(is_port_open());
+    history.id = UINT64_C(2) << 32;
+    update_after(0);
+    update_after(BOOTSTRAP_CLAIM_MS - 1);
+    ck_assert(is_port_open());
+    update_after(1);
+    ck_assert(!is_port_open());
+}
+END_TEST
+
 START_TEST(another_history_is_refused_and_an_older_one_shows_a_twin)
 {
     struct hello other = hello_of(3, 1);
@@ -803,6 +843,11 @@ int main(void)
     suite_add_tcase(suite, two);
     tcase_add_checked_fixture(two, setup_two, teardown);
     tcase_add_test(two, most_members_can_say_that_the_group_was_lost);
+
+    TCase *alone = tcase_create("alone");
+    suite_add_tcase(suite, alone);
+    tcase_add_checked_fixture(alone, setup_alone, teardown);
+    tcase_add_test(alone, a_single_founder_listens_until_its_history_is_some_seconds_old);
 
     TCase *stand_in = tcase_create("stand-in");
     suite_add_tcase(suite, stand_in);

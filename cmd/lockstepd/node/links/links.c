@@ -35,10 +35,10 @@ struct node_links {
     struct node_links_config config;
     struct link_handshake handshake;
     struct peers *peers; /* NULL: closing */
-    /* The only member of a cluster keeps its peer port closed. But after an empty start it listens for a while and
-     * refuses all connections, to detect a cluster that has grown from an earlier disk. NULL: it is not listening. */
+    /* The only member of a cluster keeps its peer port closed. But after an empty start it listens and refuses all
+     * connections, to detect a cluster that has grown from an earlier disk. NULL: it is not listening. */
     struct peers *lookout;
-    uint64_t lookout_until_ms;
+    uint64_t lookout_until_ms; /* 0: the group has no history yet */
     struct linked_nodes nodes;
     bool has_new;      /* some strangers are still to be dialled at the end of the loop iteration */
     uint64_t history;  /* the group's history id when the nodes' `counts` flags were set */
@@ -596,9 +596,22 @@ static void open_lookout(struct node_links *l)
     const char *error;
 
     l->lookout = open_peers(l, true);
-    l->lookout_until_ms = now_ms(l) + BOOTSTRAP_CLAIM_MS;
     if (l->lookout != NULL &&
         peers_listen(l->lookout, l->config.config->addresses, l->config.config->peer_port, &error) != 0) {
+        close_lookout(l);
+    }
+}
+
+/* The time counts from when the group has a history. Before that, a caller can't show it to be a twin, and a claim
+ * that blocks the bootstrap would expire behind the closed port. */
+static void expire_lookout(struct node_links *l)
+{
+    if (l->lookout == NULL || group_history_id(l->config.group)->id == 0) {
+        return;
+    }
+    if (l->lookout_until_ms == 0) {
+        l->lookout_until_ms = now_ms(l) + BOOTSTRAP_CLAIM_MS;
+    } else if (now_ms(l) >= l->lookout_until_ms) {
         close_lookout(l);
     }
 }
@@ -728,9 +741,7 @@ void node_links_update(struct node_links *l, bool changed)
         sweep_strangers(l);
         add_repair_servers(l);
     }
-    if (l->lookout != NULL && now_ms(l) >= l->lookout_until_ms) {
-        close_lookout(l);
-    }
+    expire_lookout(l);
     follow_founding(l);
     if (l->departing || removed) {
         drop_departed(l);
