@@ -462,6 +462,8 @@ struct replica_loading_info {
  * soon as it knows them to be committed; that counts as loading too if there are at least 4 MiB of them. A replica
  * that replays its log takes part in everything, but has old data. */
 bool replica_is_loading(const struct replica *replica);
+/* True while the replica reads the snapshot that it starts from, if that file has less than 4 MiB. */
+bool replica_loads_small_snapshot(const struct replica *replica);
 void replica_loading_info(const struct replica *replica, struct replica_loading_info *info);
 
 /* Information */

@@ -128,6 +128,14 @@ static void readable_cb(uv_poll_t *poll, int status, int events)
     }
 }
 
+void listener_hold(struct listener *l, bool is_held)
+{
+    for (unsigned i = 0; i < l->n_open; i++) {
+        (void)(is_held ? uv_poll_stop(&l->sockets[i].poll)
+                       : uv_poll_start(&l->sockets[i].poll, UV_READABLE, readable_cb));
+    }
+}
+
 static void listener_init(struct listener *l, uv_loop_t *loop, int backlog)
 {
     assert(l->connection != NULL);

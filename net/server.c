@@ -219,6 +219,13 @@ unsigned server_port(const struct server *server)
     return server->port;
 }
 
+void server_hold_ports(struct server *server, bool is_held)
+{
+    for (struct server_port *port = server->ports; port != NULL; port = port->next) {
+        listener_hold(&port->listener, is_held);
+    }
+}
+
 void server_stop_listening(struct server *server)
 {
     while (server->ports != NULL) {

@@ -12,6 +12,7 @@
 #include "consensus/snapshot/load.h"
 
 #define LOG_INTERVAL_US 2000000u
+#define SMALL_SNAPSHOT_BYTES (4u << 20)
 
 static enum replica_status begin(struct replica *r, const char **error);
 
@@ -191,6 +192,13 @@ void replica_restore_fini(struct replica *r)
 bool replica_is_loading(const struct replica *r)
 {
     return r->restore.loading || r->floor.is_copying || r->replay.running;
+}
+
+bool replica_loads_small_snapshot(const struct replica *r)
+{
+    const struct snapshot_info *info = r->restore.load != NULL ? snapshot_dir_newest(r->snapshots.dir) : NULL;
+
+    return info != NULL && info->file_bytes < SMALL_SNAPSHOT_BYTES;
 }
 
 void replica_loading_info(const struct replica *r, struct replica_loading_info *info)

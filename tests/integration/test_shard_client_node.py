@@ -91,7 +91,7 @@ def check_restart(cluster, near, far):
     node, other = cluster.first.nodes
     cluster.first.kill_all()
     node.start()
-    wait_for(lambda: node.status()["role"] != "loading", what="the node to load its snapshot")
+    wait_for(node.status, what="the node to start")
     commands = [("SET", far, 1), ("SET", near, 2), ("INCR", far), ("MGET", near, far), ("SELECT", 1), ("GET", far)]
     with node.client() as client, node.client() as watcher:
         watcher.send("WATCH", far)

@@ -6,7 +6,8 @@ import re
 import threading
 
 from cluster import Cluster, RespError, wait_for
-from harness import expect, expect_equal, expect_same_content, test
+from faults import ONLY_SNAPSHOTS, FaultyDisks
+from harness import expect, expect_equal, expect_error, expect_same_content, test
 from test_disk import flip_byte, wait_repaired
 
 MIB = 1024 * 1024
@@ -238,6 +239,27 @@ def restart_goes_on_from_a_snapshot():
         cluster.start()
         expect_same_content(cluster)
         fill(cluster.nodes[2], 0, 500, "again")
+
+
+@test
+def clients_wait_for_a_small_snapshot_unless_the_disk_is_slow():
+    with Cluster(1) as cluster:
+        node, disks = cluster.nodes[0], FaultyDisks(cluster)
+        node.call("SET", "k", "v")
+        take(node)
+
+        def first_client(read_delay_us):
+            node.kill()
+            disks[node].set("ONLY", ONLY_SNAPSHOTS)
+            disks[node].set("READ_DELAY_US", read_delay_us)
+            disks.start(node)
+            return wait_for(node.client, what="the port to open", check=node.check_alive)
+
+        with first_client(50000) as client:
+            expect_equal(client.once("GET", "k"), b"v", "the first reply")
+        with first_client(3000000) as client:
+            expect_error(client, "LOADING", "GET", "k")
+        disks[node].heal()
 
 
 @test

@@ -35,6 +35,7 @@
 
 /* LATENCY counts in milliseconds. */
 #define LOOP_NOTED_US 1000u
+#define HOLD_CLIENTS_MS 1000u
 
 struct node {
     uv_loop_t *loop;
@@ -59,6 +60,7 @@ struct node {
     char region[CONFIG_REGION_MAX + 1];
     struct node_memory memory;
     uint64_t start_ms;
+    uint64_t hold_until_ms; /* 0: the client ports accept connections */
     struct cluster_options cluster_options;
     struct loop_watch watch;
     struct loop_metrics snapshot_turns;
@@ -226,6 +228,19 @@ static void note_region(struct node *node)
     }
 }
 
+/* A small snapshot loads in milliseconds, so new clients wait for it instead of getting -LOADING. The limit is for a
+ * slow disk. The first call comes after all ports have opened, and before the loop polls them. */
+static void hold_clients(struct node *node)
+{
+    bool is_held = false;
+
+    for (unsigned i = 0; i < node_groups(node) && uv_now(node->loop) < node->hold_until_ms; i++) {
+        is_held = is_held || replica_loads_small_snapshot(group_replica(node_group(node, i)));
+    }
+    server_hold_ports(node->server, is_held);
+    node->hold_until_ms = is_held ? node->hold_until_ms : 0;
+}
+
 static void iteration_end_cb(uv_prepare_t *handle)
 {
     struct node *node = handle->data;
@@ -256,6 +271,9 @@ static void iteration_end_cb(uv_prepare_t *handle)
         check_address(node);
         follow_memory(node); /* the members may have changed */
         node->sessions.leaders_changed(node->sessions.ctx);
+    }
+    if (node->hold_until_ms != 0) {
+        hold_clients(node);
     }
 }
 
@@ -588,6 +606,8 @@ enum start_error node_start(uv_loop_t *loop, struct config *config, const struct
     }
     if (error == START_OK) {
         open_handles(node);
+        uv_update_time(loop);
+        node->hold_until_ms = uv_now(loop) + HOLD_CLIENTS_MS;
         node_log(node, 2, "serving clients on %s:%u%s, data in %s", config->host, config_client_port(config),
                  config->port == 0 ? " with TLS" : "", config->dir);
         warn_if_public(node);
