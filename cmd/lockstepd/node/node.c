@@ -60,7 +60,8 @@ struct node {
     char region[CONFIG_REGION_MAX + 1];
     struct node_memory memory;
     uint64_t start_ms;
-    uint64_t hold_until_ms; /* 0: the client ports accept connections */
+    uint64_t hold_until_ms; /* 0: the loop has not run yet */
+    bool accepts_clients;
     struct cluster_options cluster_options;
     struct loop_watch watch;
     struct loop_metrics snapshot_turns;
@@ -234,11 +235,14 @@ static void hold_clients(struct node *node)
 {
     bool is_held = false;
 
+    if (node->hold_until_ms == 0) {
+        node->hold_until_ms = uv_now(node->loop) + HOLD_CLIENTS_MS;
+    }
     for (unsigned i = 0; i < node_groups(node) && uv_now(node->loop) < node->hold_until_ms; i++) {
         is_held = is_held || replica_loads_small_snapshot(group_replica(node_group(node, i)));
     }
     server_hold_ports(node->server, is_held);
-    node->hold_until_ms = is_held ? node->hold_until_ms : 0;
+    node->accepts_clients = !is_held;
 }
 
 static void iteration_end_cb(uv_prepare_t *handle)
@@ -272,7 +276,7 @@ static void iteration_end_cb(uv_prepare_t *handle)
         follow_memory(node); /* the members may have changed */
         node->sessions.leaders_changed(node->sessions.ctx);
     }
-    if (node->hold_until_ms != 0) {
+    if (!node->accepts_clients) {
         hold_clients(node);
     }
 }
@@ -606,8 +610,6 @@ enum start_error node_start(uv_loop_t *loop, struct config *config, const struct
     }
     if (error == START_OK) {
         open_handles(node);
-        uv_update_time(loop);
-        node->hold_until_ms = uv_now(loop) + HOLD_CLIENTS_MS;
         node_log(node, 2, "serving clients on %s:%u%s, data in %s", config->host, config_client_port(config),
                  config->port == 0 ? " with TLS" : "", config->dir);
         warn_if_public(node);
