@@ -249,7 +249,7 @@ static void identity_check_cb(uv_timer_t *timer)
     if (node_is_twin(program->node)) {
         program->is_twin = true;
         program_stop(program);
-    } else if (program->config.n_members > 0 && spare_is_due(program->node, uv_now(&program->loop))) {
+    } else if (program->config.n_members > 0 && spare_is_due(program->node)) {
         log_write(program->log, LOG_LEVEL_WARNING, 0,
                   "this node has no data, and the cluster refuses its id: starting again as a spare");
         program->becomes_spare = true;

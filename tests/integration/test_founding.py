@@ -266,6 +266,18 @@ def a_single_founder_without_options_stops_as_a_twin():
 
 
 @test
+def a_single_founder_stops_as_a_twin_after_a_restart():
+    with Site(3) as site:
+        first, second, third = site.nodes
+        grow_from_one_founder(site)
+        second.pause(), third.pause()
+        wait_for(first.wipe().start().history)
+        first.kill()
+        second.resume(), third.resume()
+        expect_equal(first.start().process.wait(PATIENCE), EXIT_CONFIG, "the exit code of the twin")
+
+
+@test
 def a_single_founder_that_is_claimed_in_time_stays_empty():
     """Its disk is slow, so the other nodes reach it before its first election. It goes on listening to them."""
     with Site(3) as site:

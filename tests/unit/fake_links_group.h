@@ -184,6 +184,11 @@ unsigned replica_repair_servers(const struct replica *replica, const struct repl
     return 0;
 }
 
+bool replica_was_always_alone(const struct replica *replica, const char *address)
+{
+    (void)replica, (void)address;
+    return n_servers == 1;
+}
 bool replica_is_empty(const struct replica *replica)
 {
     (void)replica;

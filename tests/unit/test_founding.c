@@ -11,12 +11,12 @@
 #include "tests/unit/temp_dir.h"
 
 #define START_MS 1000u
-#define LATE_MS (START_MS + BOOTSTRAP_LISTEN_MS)
 #define OLDER UINT64_C(0x6a00000000000003)
 #define NEWER UINT64_C(0x6b35a73a03a71a01)
 
 static const struct bootstrap_links linked = {0}, silent = {.is_silent = 2, .is_unlinked = 2};
 static const struct config_member claimant = {.id = 4, .host = "host-4"};
+static uint64_t now_ms;
 
 static struct bootstrap_state founder(bool waits_for_init, bool has_spare)
 {
@@ -24,26 +24,50 @@ static struct bootstrap_state founder(bool waits_for_init, bool has_spare)
     const struct config config = {.wait_for_init = waits_for_init, .spare = has_spare ? address : NULL};
     struct bootstrap_state f;
 
-    bootstrap_init(&f, &config, true, START_MS);
+    now_ms = START_MS;
+    bootstrap_init(&f, &config, true, now_ms);
     return f;
+}
+
+static void run_for(struct bootstrap_state *f, unsigned ms)
+{
+    for (unsigned i = 0; i < ms; i++) {
+        bootstrap_tick(f, ++now_ms);
+    }
 }
 
 START_TEST(a_released_configuration_waits_only_for_silent_founders)
 {
-    const struct bootstrap_state f = founder(false, false);
+    struct bootstrap_state f = founder(false, false);
 
-    ck_assert_int_eq(bootstrap_stage(&f, &linked, START_MS), BOOTSTRAP_ELECTING);
-    ck_assert_int_eq(bootstrap_stage(&f, &silent, START_MS + BOOTSTRAP_SILENCE_MS - 1), BOOTSTRAP_LISTENING);
-    ck_assert_int_eq(bootstrap_stage(&f, &silent, START_MS + BOOTSTRAP_SILENCE_MS), BOOTSTRAP_ELECTING);
+    ck_assert_int_eq(bootstrap_stage(&f, &linked), BOOTSTRAP_ELECTING);
+    run_for(&f, BOOTSTRAP_SILENCE_MS - 1);
+    ck_assert_int_eq(bootstrap_stage(&f, &silent), BOOTSTRAP_LISTENING);
+    run_for(&f, 1);
+    ck_assert_int_eq(bootstrap_stage(&f, &silent), BOOTSTRAP_ELECTING);
 }
 END_TEST
 
 START_TEST(a_node_that_could_rejoin_listens_first)
 {
-    const struct bootstrap_state f = founder(false, true);
+    struct bootstrap_state f = founder(false, true);
 
-    ck_assert_int_eq(bootstrap_rule(bootstrap_stage(&f, &linked, LATE_MS - 1)), REPLICA_ABSTAINS);
-    ck_assert_int_eq(bootstrap_rule(bootstrap_stage(&f, &linked, LATE_MS)), REPLICA_FOUNDS);
+    run_for(&f, BOOTSTRAP_LISTEN_MS - 1);
+    ck_assert_int_eq(bootstrap_rule(bootstrap_stage(&f, &linked)), REPLICA_ABSTAINS);
+    run_for(&f, 1);
+    ck_assert_int_eq(bootstrap_rule(bootstrap_stage(&f, &linked)), REPLICA_FOUNDS);
+}
+END_TEST
+
+START_TEST(a_pause_ends_neither_the_listening_nor_a_claim)
+{
+    struct bootstrap_state f = founder(false, true);
+
+    bootstrap_tick(&f, START_MS + 60000);
+    ck_assert_int_eq(bootstrap_stage(&f, &linked), BOOTSTRAP_LISTENING);
+    bootstrap_record_claim(&f, CLAIM_CERTAIN, &claimant);
+    bootstrap_tick(&f, START_MS + 120000);
+    ck_assert_int_eq(bootstrap_stage(&f, &linked), BOOTSTRAP_REFUSED);
 }
 END_TEST
 
@@ -51,12 +75,13 @@ START_TEST(only_a_permit_ends_the_wait_for_init)
 {
     struct bootstrap_state f = founder(true, false);
 
-    ck_assert_int_eq(bootstrap_stage(&f, &silent, UINT64_MAX), BOOTSTRAP_INCOMPLETE);
-    ck_assert_int_eq(bootstrap_stage(&f, &linked, UINT64_MAX), BOOTSTRAP_READY);
+    run_for(&f, 100 * BOOTSTRAP_LISTEN_MS);
+    ck_assert_int_eq(bootstrap_stage(&f, &silent), BOOTSTRAP_INCOMPLETE);
+    ck_assert_int_eq(bootstrap_stage(&f, &linked), BOOTSTRAP_READY);
     ck_assert_int_eq(bootstrap_rule(BOOTSTRAP_READY), REPLICA_FOLLOWS);
     bootstrap_permit(&f);
-    ck_assert_int_eq(bootstrap_stage(&f, &linked, LATE_MS), BOOTSTRAP_ELECTING);
-    ck_assert_int_eq(bootstrap_stage(&f, &(struct bootstrap_links){.objects = 3}, LATE_MS), BOOTSTRAP_REFUSED);
+    ck_assert_int_eq(bootstrap_stage(&f, &linked), BOOTSTRAP_ELECTING);
+    ck_assert_int_eq(bootstrap_stage(&f, &(struct bootstrap_links){.objects = 3}), BOOTSTRAP_REFUSED);
 }
 END_TEST
 
@@ -65,8 +90,8 @@ START_TEST(data_in_one_group_stands_for_the_permit)
     struct bootstrap_state f = founder(true, false);
 
     f.has_data = true;
-    bootstrap_record_claim(&f, CLAIM_CERTAIN, &claimant, START_MS);
-    ck_assert_int_eq(bootstrap_stage(&f, &linked, START_MS), BOOTSTRAP_ELECTING);
+    bootstrap_record_claim(&f, CLAIM_CERTAIN, &claimant);
+    ck_assert_int_eq(bootstrap_stage(&f, &linked), BOOTSTRAP_ELECTING);
 }
 END_TEST
 
@@ -75,11 +100,13 @@ START_TEST(a_claim_holds_for_a_while)
     struct bootstrap_state f = founder(false, false);
     char text[BOOTSTRAP_TEXT_BYTES];
 
-    bootstrap_record_claim(&f, CLAIM_CERTAIN, &claimant, START_MS);
-    ck_assert_int_eq(bootstrap_stage(&f, &linked, START_MS + BOOTSTRAP_CLAIM_MS - 1), BOOTSTRAP_REFUSED);
-    bootstrap_explain(&f, &linked, START_MS, text);
+    bootstrap_record_claim(&f, CLAIM_CERTAIN, &claimant);
+    run_for(&f, BOOTSTRAP_CLAIM_MS - 1);
+    ck_assert_int_eq(bootstrap_stage(&f, &linked), BOOTSTRAP_REFUSED);
+    bootstrap_explain(&f, &linked, text);
     ck_assert_ptr_nonnull(strstr(text, "node 4 at host-4"));
-    ck_assert_int_eq(bootstrap_stage(&f, &linked, START_MS + BOOTSTRAP_CLAIM_MS), BOOTSTRAP_ELECTING);
+    run_for(&f, 1);
+    ck_assert_int_eq(bootstrap_stage(&f, &linked), BOOTSTRAP_ELECTING);
 }
 END_TEST
 
@@ -159,6 +186,7 @@ int main(void)
     suite_add_tcase(suite, cases);
     tcase_add_test(cases, a_released_configuration_waits_only_for_silent_founders);
     tcase_add_test(cases, a_node_that_could_rejoin_listens_first);
+    tcase_add_test(cases, a_pause_ends_neither_the_listening_nor_a_claim);
     tcase_add_test(cases, only_a_permit_ends_the_wait_for_init);
     tcase_add_test(cases, data_in_one_group_stands_for_the_permit);
     tcase_add_test(cases, a_claim_holds_for_a_while);

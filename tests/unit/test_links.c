@@ -481,7 +481,7 @@ START_TEST(a_node_without_its_data_waits_for_the_one_that_has_them)
     ck_assert_uint_eq(node_links_bootstrap(links).is_silent, 3);
     refuse(answer_the_call(), "its data directory is not the one it had: ...");
     ck_assert_uint_eq(node_links_bootstrap(links).objects, 3);
-    ck_assert_int_eq(bootstrap_claim(&founding, uv_now(&loop)), CLAIM_CERTAIN);
+    ck_assert_int_eq(bootstrap_claim(&founding), CLAIM_CERTAIN);
     ck_assert_int_eq(node_links_lost_data(links, 3), LOST_DATA_HERE);
     ck_assert_int_eq(node_links_lost_data(links, 2), LOST_DATA_NONE);
 }
@@ -492,7 +492,7 @@ START_TEST(an_empty_node_heeds_the_successor_of_a_founder)
 {
     refuse(answer_the_call(), HELLO_OTHER_NODE);
     ck_assert_uint_eq(node_links_bootstrap(links).objects, 3);
-    ck_assert_int_eq(bootstrap_claim(&founding, uv_now(&loop)), CLAIM_CERTAIN);
+    ck_assert_int_eq(bootstrap_claim(&founding), CLAIM_CERTAIN);
 }
 END_TEST
 
@@ -502,18 +502,18 @@ START_TEST(a_caller_that_has_met_another_disk_claims_the_address)
 
     grown.group[15]++;
     check_refused(&grown, HELLO_OTHER_CLUSTER);
-    ck_assert_int_eq(bootstrap_claim(&founding, uv_now(&loop)), CLAIM_NONE);
+    ck_assert_int_eq(bootstrap_claim(&founding), CLAIM_NONE);
     grown.peer_copy = 1;
     grown.group[0]++; /* another name */
     check_refused(&grown, HELLO_OTHER_CLUSTER);
-    ck_assert_int_eq(bootstrap_claim(&founding, uv_now(&loop)), CLAIM_NONE);
+    ck_assert_int_eq(bootstrap_claim(&founding), CLAIM_NONE);
     grown.group[0]--;
     grown.peer++; /* its history does not name its founders, and it looks for another id */
     check_refused(&grown, HELLO_OTHER_CLUSTER);
-    ck_assert_int_eq(bootstrap_claim(&founding, uv_now(&loop)), CLAIM_POSSIBLE);
+    ck_assert_int_eq(bootstrap_claim(&founding), CLAIM_POSSIBLE);
     grown.peer--;
     check_refused(&grown, HELLO_OTHER_CLUSTER);
-    ck_assert_int_eq(bootstrap_claim(&founding, uv_now(&loop)), CLAIM_CERTAIN);
+    ck_assert_int_eq(bootstrap_claim(&founding), CLAIM_CERTAIN);
     ck_assert_uint_eq(founding.claimant.peer_port, grown.port);
 }
 END_TEST
@@ -530,10 +530,9 @@ static bool is_port_open(void)
     return is_open;
 }
 
-/* The loop reads the real clock again when it runs. */
 static void update_after(uint64_t ms)
 {
-    loop.time += ms;
+    founding.listened_ms += ms;
     node_links_update(links, false);
 }
 

@@ -165,7 +165,7 @@ static void measure_founding(struct sessions *owner, struct cluster_state *facts
     const enum bootstrap_stage stage = node_bootstrap_stage(owner->node, facts->founding_why);
 
     facts->awaits_init = stage == BOOTSTRAP_INCOMPLETE || stage == BOOTSTRAP_READY;
-    facts->is_claimed = bootstrap_claim(node_bootstrap(owner->node), uv_now(owner->loop)) != CLAIM_NONE;
+    facts->is_claimed = bootstrap_claim(node_bootstrap(owner->node)) != CLAIM_NONE;
 }
 
 static void measure_spares(struct sessions *owner, struct cluster_state *facts)

@@ -8,22 +8,29 @@ void bootstrap_init(struct bootstrap_state *f, const struct config *config, bool
     *f = (struct bootstrap_state){.is_initial_member = is_initial_member,
                                   .listens = is_initial_member && (config->wait_for_init || config->spare != NULL),
                                   .needs_init = is_initial_member && config->wait_for_init,
-                                  .start_ms = now_ms};
+                                  .tick_ms = now_ms};
 }
 
-void bootstrap_record_claim(struct bootstrap_state *f, enum bootstrap_claim claim, const struct config_member *claimant,
-                            uint64_t now_ms)
+void bootstrap_tick(struct bootstrap_state *f, uint64_t now_ms)
 {
-    if (f->is_initial_member && !f->has_data && claim != CLAIM_NONE && claim >= bootstrap_claim(f, now_ms)) {
+    const uint64_t gap_ms = now_ms - f->tick_ms;
+
+    f->listened_ms += gap_ms < BOOTSTRAP_TICK_MS_MAX ? gap_ms : BOOTSTRAP_TICK_MS_MAX;
+    f->tick_ms = now_ms;
+}
+
+void bootstrap_record_claim(struct bootstrap_state *f, enum bootstrap_claim claim, const struct config_member *claimant)
+{
+    if (f->is_initial_member && !f->has_data && claim != CLAIM_NONE && claim >= bootstrap_claim(f)) {
         f->claim = claim;
         f->claimant = *claimant;
-        f->claim_until_ms = now_ms + BOOTSTRAP_CLAIM_MS;
+        f->claim_until_ms = f->listened_ms + BOOTSTRAP_CLAIM_MS;
     }
 }
 
-enum bootstrap_claim bootstrap_claim(const struct bootstrap_state *f, uint64_t now_ms)
+enum bootstrap_claim bootstrap_claim(const struct bootstrap_state *f)
 {
-    return !f->has_data && now_ms < f->claim_until_ms ? f->claim : CLAIM_NONE;
+    return !f->has_data && f->listened_ms < f->claim_until_ms ? f->claim : CLAIM_NONE;
 }
 
 void bootstrap_permit(struct bootstrap_state *f)
@@ -37,14 +44,13 @@ bool bootstrap_needs_init(const struct bootstrap_state *f)
     return f->needs_init && !f->has_data;
 }
 
-enum bootstrap_stage bootstrap_stage(const struct bootstrap_state *f, const struct bootstrap_links *links,
-                                     uint64_t now_ms)
+enum bootstrap_stage bootstrap_stage(const struct bootstrap_state *f, const struct bootstrap_links *links)
 {
-    if (links->objects != 0 || bootstrap_claim(f, now_ms) != CLAIM_NONE) {
+    if (links->objects != 0 || bootstrap_claim(f) != CLAIM_NONE) {
         return BOOTSTRAP_REFUSED;
     }
-    if ((f->listens && !f->has_data && now_ms < f->start_ms + BOOTSTRAP_LISTEN_MS) ||
-        (links->is_silent != 0 && now_ms < f->start_ms + BOOTSTRAP_SILENCE_MS)) {
+    if ((f->listens && !f->has_data && f->listened_ms < BOOTSTRAP_LISTEN_MS) ||
+        (links->is_silent != 0 && f->listened_ms < BOOTSTRAP_SILENCE_MS)) {
         return BOOTSTRAP_LISTENING;
     }
     if (!bootstrap_needs_init(f)) {
@@ -84,7 +90,7 @@ static void explain_claim(const struct bootstrap_state *f, char text[BOOTSTRAP_T
                          "its lost shard. If not, remove this address from that cluster, or stop that cluster");
 }
 
-void bootstrap_explain(const struct bootstrap_state *f, const struct bootstrap_links *links, uint64_t now_ms,
+void bootstrap_explain(const struct bootstrap_state *f, const struct bootstrap_links *links,
                        char text[BOOTSTRAP_TEXT_BYTES])
 {
     static const char *const texts[] = {
@@ -92,9 +98,9 @@ void bootstrap_explain(const struct bootstrap_state *f, const struct bootstrap_l
         [BOOTSTRAP_READY] = ("this node has no data, and waits. If the cluster is new, run `lockstep init`. If it is "
                              "not, start the nodes that have its data, or restore it"),
         [BOOTSTRAP_ELECTING] = "the founders elect their first leader"};
-    const enum bootstrap_stage stage = bootstrap_stage(f, links, now_ms);
+    const enum bootstrap_stage stage = bootstrap_stage(f, links);
 
-    if (bootstrap_claim(f, now_ms) != CLAIM_NONE) {
+    if (bootstrap_claim(f) != CLAIM_NONE) {
         explain_claim(f, text);
     } else if (stage == BOOTSTRAP_REFUSED) {
         (void)snprintf(text, BOOTSTRAP_TEXT_BYTES,

@@ -18,6 +18,9 @@
 #define BOOTSTRAP_LISTEN_MS 3000u
 /* A claim (enum bootstrap_claim) expires after this time unless the other node repeats it. */
 #define BOOTSTRAP_CLAIM_MS 5000u
+/* These times count only while the event loop runs, since the node hears nobody during a slow start or a pause. The
+ * loop wakes every 100 ms, and a longer gap counts as this much. */
+#define BOOTSTRAP_TICK_MS_MAX 250u
 #define BOOTSTRAP_TEXT_BYTES 400u
 
 /* The stages are in order: the later the stage, the closer the first election. */
@@ -50,31 +53,34 @@ struct bootstrap_state {
     /* A node that knows an earlier disk at this address, or this node's id as removed. Its host is "" if that is not
      * known. */
     struct config_member claimant;
+    uint64_t listened_ms; /* for how long the event loop has run */
     /* private */
     bool is_initial_member, listens, needs_init;
     enum bootstrap_claim claim;
-    uint64_t start_ms, claim_until_ms;
+    uint64_t claim_until_ms; /* compare with listened_ms */
+    uint64_t tick_ms;        /* `now_ms` of the last tick */
 };
 
 /* `is_initial_member` is true if this node has not joined a cluster, and so may be an initial member. */
 void bootstrap_init(struct bootstrap_state *founding, const struct config *config, bool is_initial_member,
                     uint64_t now_ms);
+/* Call it in each iteration of the event loop. */
+void bootstrap_tick(struct bootstrap_state *founding, uint64_t now_ms);
 /* Record another node's claim. Ignored unless this node is an initial member without data. */
 void bootstrap_record_claim(struct bootstrap_state *founding, enum bootstrap_claim claim,
-                            const struct config_member *claimant, uint64_t now_ms);
+                            const struct config_member *claimant);
 /* The strongest unexpired claim. Any claim prevents a bootstrap; only a certain one makes the node a spare. */
-enum bootstrap_claim bootstrap_claim(const struct bootstrap_state *founding, uint64_t now_ms);
+enum bootstrap_claim bootstrap_claim(const struct bootstrap_state *founding);
 /* Permit the bootstrap, for `lockstep init`. The permission lasts until this process ends. */
 void bootstrap_permit(struct bootstrap_state *founding);
 bool bootstrap_needs_init(const struct bootstrap_state *founding);
 
 /* The stage of an empty group. */
-enum bootstrap_stage bootstrap_stage(const struct bootstrap_state *founding, const struct bootstrap_links *links,
-                                     uint64_t now_ms);
+enum bootstrap_stage bootstrap_stage(const struct bootstrap_state *founding, const struct bootstrap_links *links);
 enum replica_founding bootstrap_rule(enum bootstrap_stage stage);
 const char *bootstrap_stage_name(enum bootstrap_stage stage);
 /* For operators: what the node waits for, and what to do. */
-void bootstrap_explain(const struct bootstrap_state *founding, const struct bootstrap_links *links, uint64_t now_ms,
+void bootstrap_explain(const struct bootstrap_state *founding, const struct bootstrap_links *links,
                        char text[BOOTSTRAP_TEXT_BYTES]);
 
 #endif

@@ -186,7 +186,7 @@ static void follow_bootstrap(struct groups *groups)
         const struct group_slot *place = &groups->places[i];
         if (is_empty(place)) {
             const struct bootstrap_links seen = node_links_bootstrap(place->links);
-            const enum bootstrap_stage stage = bootstrap_stage(&groups->founding, &seen, uv_now(groups->config.loop));
+            const enum bootstrap_stage stage = bootstrap_stage(&groups->founding, &seen);
             replica_set_founding(group_replica(place->group), bootstrap_rule(stage));
         }
     }
@@ -194,17 +194,16 @@ static void follow_bootstrap(struct groups *groups)
 
 enum bootstrap_stage groups_bootstrap_stage(struct groups *groups, char text[BOOTSTRAP_TEXT_BYTES])
 {
-    const uint64_t now_ms = uv_now(groups->config.loop);
     enum bootstrap_stage earliest = BOOTSTRAP_OVER;
 
     text[0] = '\0';
     for (unsigned i = 0; i < groups->n; i++) {
         if (is_empty(&groups->places[i])) {
             const struct bootstrap_links seen = node_links_bootstrap(groups->places[i].links);
-            const enum bootstrap_stage stage = bootstrap_stage(&groups->founding, &seen, now_ms);
+            const enum bootstrap_stage stage = bootstrap_stage(&groups->founding, &seen);
             if (stage < earliest) {
                 earliest = stage;
-                bootstrap_explain(&groups->founding, &seen, now_ms, text);
+                bootstrap_explain(&groups->founding, &seen, text);
             }
         }
     }
@@ -560,6 +559,7 @@ void groups_iteration_end(struct groups *groups, uint64_t busy_us)
 {
     share_renew(&groups->share, busy_us);
     share_renew(&groups->merge_share, busy_us);
+    bootstrap_tick(&groups->founding, uv_now(groups->config.loop));
     if (!groups->is_founded) {
         follow_bootstrap(groups);
     }

@@ -35,10 +35,11 @@ struct node_links {
     struct node_links_config config;
     struct link_handshake handshake;
     struct peers *peers; /* NULL: closing */
-    /* The only member of a cluster keeps its peer port closed. But after an empty start it listens and refuses all
+    /* The only member of a cluster keeps its peer port closed. But after a start it listens and refuses all
      * connections, to detect a cluster that has grown from an earlier disk. NULL: it is not listening. */
     struct peers *lookout;
-    uint64_t lookout_until_ms; /* 0: the group has no history yet */
+    bool has_opened_lookout;
+    uint64_t lookout_until_ms; /* compare with the bootstrap's listened_ms; 0: the group has no history yet */
     struct linked_nodes nodes;
     bool has_new;      /* some strangers are still to be dialled at the end of the loop iteration */
     uint64_t history;  /* the group's history id when the nodes' `counts` flags were set */
@@ -283,7 +284,7 @@ static void heed_caller(struct node_links *l, const struct hello *hello)
     struct config_member caller = {.id = hello->id, .peer_port = hello->port};
 
     (void)snprintf(caller.host, sizeof caller.host, "%.119s", hello->host);
-    bootstrap_record_claim(l->config.founding, handshake_claim(&l->handshake, hello), &caller, now_ms(l));
+    bootstrap_record_claim(l->config.founding, handshake_claim(&l->handshake, hello), &caller);
     heed_witness(l, handshake_witness(&l->handshake, hello));
 }
 
@@ -297,7 +298,7 @@ static void heed_refusal(struct node_links *l, struct linked *linked, const char
     linked->was_heard = true;
     linked->objects = shows_cluster(l, why) || (l->config.config->spare != NULL && l->config.config->n_members > 0);
     if (shows_cluster(l, why)) {
-        bootstrap_record_claim(l->config.founding, CLAIM_CERTAIN, &claimant, now_ms(l));
+        bootstrap_record_claim(l->config.founding, CLAIM_CERTAIN, &claimant);
     }
 }
 
@@ -595,6 +596,10 @@ static void open_lookout(struct node_links *l)
 {
     const char *error;
 
+    if (l->has_opened_lookout || l->listening || l->config.config->n_members != 1) {
+        return;
+    }
+    l->has_opened_lookout = true;
     l->lookout = open_peers(l, true);
     if (l->lookout != NULL &&
         peers_listen(l->lookout, l->config.config->addresses, l->config.config->peer_port, &error) != 0) {
@@ -609,9 +614,10 @@ static void expire_lookout(struct node_links *l)
     if (l->lookout == NULL || group_history_id(l->config.group)->id == 0) {
         return;
     }
+    const uint64_t listened_ms = l->config.founding->listened_ms;
     if (l->lookout_until_ms == 0) {
-        l->lookout_until_ms = now_ms(l) + BOOTSTRAP_CLAIM_MS;
-    } else if (now_ms(l) >= l->lookout_until_ms) {
+        l->lookout_until_ms = listened_ms + BOOTSTRAP_CLAIM_MS;
+    } else if (listened_ms >= l->lookout_until_ms) {
         close_lookout(l);
     }
 }
@@ -654,7 +660,7 @@ struct node_links *node_links_new(const struct node_links_config *config, const 
     /* Listen even when alone: the cluster may have grown since, and an empty or damaged log would not show that. */
     if (c->wait_for_init || c->spare != NULL || replica_is_repairing(group_replica(config->group))) {
         node_links_listen(l);
-    } else if (!l->listening && c->n_members == 1 && !config->founding->has_data) {
+    } else if (!config->founding->has_data) {
         open_lookout(l);
     }
     return l;
@@ -726,6 +732,15 @@ void node_links_share_port(struct node_links *l, struct peers *(*owner)(void *ct
     l->other_ctx = ctx;
 }
 
+/* A twin's earlier process may have ended before any node reached it. */
+static bool may_be_twin(const struct node_links *l, const struct replica_info *info)
+{
+    const struct replica *replica = group_replica(l->config.group);
+
+    return info->n_servers == 1 && replica_feature_level(replica) >= HISTORY_FEATURE_LEVEL &&
+           replica_was_always_alone(replica, info->servers[0].address);
+}
+
 void node_links_update(struct node_links *l, bool changed)
 {
     struct replica_info info;
@@ -754,6 +769,8 @@ void node_links_update(struct node_links *l, bool changed)
     if (info.n_servers > 1 || group_name(l->config.group)[0] != '\0' ||
         replica_is_repairing(group_replica(l->config.group))) {
         node_links_listen(l);
+    } else if (may_be_twin(l, &info)) {
+        open_lookout(l);
     }
     link_members(l, &info);
     note_roles(l, &info);

@@ -130,8 +130,7 @@ static size_t hello_cb(void *ctx, uint64_t peer_id, void *buf, size_t capacity)
 static void heed_caller(const struct shard_links *l, const struct shard_hello *hello)
 {
     if (hello->shard_name[0] != '\0' && hello->to.id != 0 && node_config(l->node)->wait_for_init) {
-        bootstrap_record_claim(node_bootstrap(l->node), CLAIM_POSSIBLE, &(struct config_member){.id = hello->from.id},
-                               uv_now(l->loop));
+        bootstrap_record_claim(node_bootstrap(l->node), CLAIM_POSSIBLE, &(struct config_member){.id = hello->from.id});
     }
 }
 

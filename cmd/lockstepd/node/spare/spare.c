@@ -362,10 +362,10 @@ static bool has_data(struct group *group)
            replica_leader(replica) != 0 || replica_is_repairing(replica);
 }
 
-bool spare_is_due(struct node *node, uint64_t now_ms)
+bool spare_is_due(struct node *node)
 {
     const bool is_refused = replica_is_removed(group_replica(node_first_group(node))) ||
-                            bootstrap_claim(node_bootstrap(node), now_ms) == CLAIM_CERTAIN;
+                            bootstrap_claim(node_bootstrap(node)) == CLAIM_CERTAIN;
 
     return node_config(node)->spare != NULL && is_refused && node_count_groups(node, has_data) == 0;
 }

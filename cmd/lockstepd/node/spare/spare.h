@@ -18,7 +18,7 @@ bool spare_knows_cluster(const struct config *config, char *error);
  * (CONFIG_ERROR_MAX bytes) says what to do. */
 enum start_error spare_prepare(struct config *config, struct node_dir *dir, char *error);
 /* True if this running node has no data, and the cluster refuses its id. `now_ms` is the loop's time. */
-bool spare_is_due(struct node *node, uint64_t now_ms);
+bool spare_is_due(struct node *node);
 /* After spare_is_due, when the node has stopped: set its folders aside, so that it starts as a spare. It will also
  * offer itself to `claimant`, unless that has no host. False: errno says why. */
 bool spare_become(const struct node_dir *dir, const struct config_member *claimant);
