@@ -54,7 +54,7 @@ struct node_links_config {
 /* Listen on the peer port and dial all members. On failure `*error` says why; what is returned, if it is not NULL, must
  * still be closed and freed. */
 struct node_links *node_links_new(const struct node_links_config *config, const char **error);
-/* A node that is alone does not listen on its peer port, until it gets members or this is called. */
+/* A node that is alone accepts no link on its peer port, until it gets members or this is called. */
 void node_links_listen(struct node_links *links);
 /* Pass connections whose hello is not that of a group to the peers that `owner` returns, as in peers_config. */
 void node_links_share_port(struct node_links *links, struct peers *(*owner)(void *ctx, const void *hello, size_t len),

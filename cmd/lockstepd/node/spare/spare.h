@@ -17,7 +17,7 @@ bool spare_knows_cluster(const struct config *config, char *error);
  * has given this node an id, now or earlier, `config` gets it, and loses its member lines. On failure `error`
  * (CONFIG_ERROR_MAX bytes) says what to do. */
 enum start_error spare_prepare(struct config *config, struct node_dir *dir, char *error);
-/* True if this running node has no data, and the cluster refuses its id. `now_ms` is the loop's time. */
+/* True if this running node has no data, and the cluster refuses its id. */
 bool spare_is_due(struct node *node);
 /* After spare_is_due, when the node has stopped: set its folders aside, so that it starts as a spare. It will also
  * offer itself to `claimant`, unless that has no host. False: errno says why. */
