@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(lockstep VERSION 0.6.0 LANGUAGES C)
+project(lockstep VERSION 0.7.0 LANGUAGES C)
 
 set(LOCKSTEP_SYNC AUTO CACHE STRING "Build the connector lockstep-sync: ON, OFF, or AUTO if its libraries are installed")
 option(LOCKSTEP_WERROR "Treat the compiler's warnings as errors" OFF)

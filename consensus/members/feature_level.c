@@ -16,5 +16,6 @@
  *      that is being removed stops logging messages; ledgers have retention, limits and 128-bit amounts
  *  10  a record first ends what is overdue in its keys; effects have a checksum; a batch across shards has one time;
  *      a group has a history id
- *  11  nodes exchange log entries without a leader, to repair damaged logs */
-const uint32_t feature_level_max = 11;
+ *  11  nodes exchange log entries without a leader, to repair damaged logs
+ *  12  the level of version 0.7.0 */
+const uint32_t feature_level_max = 12;

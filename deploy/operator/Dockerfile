@@ -1,6 +1,6 @@
 # The operator runs `lockstep` and `lockstepd --check-config`, so its image extends Lockstep's of the same version:
 #
-#     docker build --build-arg LOCKSTEP_IMAGE=registry.example.com/lockstep:0.6.0 --tag lockstep-operator deploy/operator
+#     docker build --build-arg LOCKSTEP_IMAGE=registry.example.com/lockstep:0.7.0 --tag lockstep-operator deploy/operator
 ARG LOCKSTEP_IMAGE=lockstep
 
 FROM golang:1.26 AS build

@@ -2,4 +2,4 @@
  * upgrade is rehearsed with. Linked in place of consensus/members/feature_level.c. */
 #include "consensus/members/feature_level.h"
 
-const uint32_t feature_level_max = 12;
+const uint32_t feature_level_max = 13;

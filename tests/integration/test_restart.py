@@ -240,7 +240,7 @@ def restart_refuses_a_program_that_is_too_old_for_the_feature_level():
         expect("is version 0.4.0, but feature level 10 needs 0.5.0" in run(cluster, "restart", code=1), "at level 10")
         install(path, release("0.5.0"))
         run(cluster, "restart", "--dry-run")
-        run(cluster, "upgrade")
+        run(cluster, "upgrade", 11)
         expect("is version 0.5.0, but feature level 11 needs 0.6.0" in run(cluster, "restart", code=1), "at level 11")
         install(path, release("0.10.0"))
         run(cluster, "restart", "--dry-run")

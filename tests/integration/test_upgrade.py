@@ -10,7 +10,7 @@ from test_disk_faults import STOPPED, acknowledged
 
 BUILD = os.path.dirname(lockstepd_path())
 LOCKSTEP = lockstep_path()
-OLD_LEVEL, NEW_LEVEL = 11, 12  # of this version, and of the one that is built for this test (next_level.c)
+OLD_LEVEL, NEW_LEVEL = 12, 13  # of this version, and of the one that is built for this test (next_level.c)
 NEXT = os.path.join(BUILD, "tests", "integration", "lockstepd_next_level")
 
 

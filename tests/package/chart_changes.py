@@ -71,7 +71,7 @@ def chart_applies_options(kube):
     for advice, setting in (("maxmemory-policy", "options.maxmemory-policy=lru"), ("maxclient", "options.maxclient=5"),
                             ("keep lockstep", "options.cluster-name=other"), ("keep /data/node", "options.dir=/data/new"),
                             ("initialNodes", "initialNodes=3"), ("replicas=0", "tls.enabled=true"),
-                            ("together was fixed", "together={a:}"), ("feature level 11", "image.tag=0.4.0"),
+                            ("together was fixed", "together={a:}"), ("feature level 12", "image.tag=0.4.0"),
                             ("CONFIG SET requirepass", "password.secretName=other"),
                             ("CONFIG SET requirepass", "password.secretName=")):
         release.expect_refused(advice, setting, "options.databases=2")

@@ -73,7 +73,7 @@ def chart_backs_up_with_a_login_of_its_own(kube):
     expect_equal(backup_pod_spec(), before, "the backup pod")
     expect("Set tls.clientSecretName" in notes and "backup.createUser" in notes, "a warning is missing: %s", notes)
 
-    pod, notes = new_backup_pod("image.tag=0.6.0", "backup.createUser=true",
+    pod, notes = new_backup_pod("image.tag=0.7.0", "backup.createUser=true",
                                 "tls.clientSecretName=" + put_client_secret(kube, authority))
     expect("WARNING" not in notes, "%s", notes)
     expect_only_backs_up(pod, authority, release.password)

@@ -10,7 +10,7 @@ from harness import expect, expect_equal
 
 SOURCE = Path(ROOT, "deploy/operator")
 RESOURCES = "/apis/lockstep.internal/v1alpha1/namespaces/default/lockstepclusters"
-IMAGE = "lockstep:0.6.0"
+IMAGE = "lockstep:0.7.0"
 
 
 def install_crd(kube):

@@ -47,9 +47,9 @@ def adopt_and_upgrade(c):
     c.settle()
     expect_equal(c.status()["version"], "0.4.0", "the adopted version")
     c.change(["restarting"], image=IMAGE)
-    expect_equal((c.status()["version"], c.status()["featureLevel"]), ("0.6.0", 9), "version and level")
-    c.change(["raising"], featureLevel=11)
-    expect_equal(json.loads(c.call("LOCKSTEP", "STATUS"))["feature_level"], 11, "the level")
+    expect_equal((c.status()["version"], c.status()["featureLevel"]), ("0.7.0", 9), "version and level")
+    c.change(["raising"], featureLevel=12)
+    expect_equal(json.loads(c.call("LOCKSTEP", "STATUS"))["feature_level"], 12, "the level")
     expect_equal(c.call("CONFIG", "GET", "maxclients")[1], b"777", "the release's option")
     expect_equal({name: claim["metadata"]["uid"] for name, claim in c.claims().items()}, volumes, "claims")
 

@@ -85,8 +85,8 @@ def terraform_applies_again_after_a_timeout(kube):
     use_local_providers(kube)
     cache = Example(kube, "cache")
     cache.edit("  spec = {", "  timeout_seconds = 15\n  spec = {")
-    for right, wrong, release in (("lockstep-operator:0.6.0", "missing-operator:1", "operator"),
-                                  ("/lockstep:0.6.0", "/missing:1", "cluster")):
+    for right, wrong, release in (("lockstep-operator:0.7.0", "missing-operator:1", "operator"),
+                                  ("/lockstep:0.7.0", "/missing:1", "cluster")):
         cache.edit(right, wrong)
         printed = cache.tofu("apply", "-auto-approve", check=False)
         expect(f"with module.lockstep.helm_release.{release}," in printed and "re-use" not in printed, "%s", printed)

@@ -5,4 +5,4 @@ resources: [rbac.yaml, operator.yaml]
 images:
   - name: lockstep-operator
     newName: registry.example.com/lockstep-operator # where you have pushed it
-    newTag: 0.6.0
+    newTag: 0.7.0

@@ -28,7 +28,7 @@
 static const struct release {
     const char *version;
     uint32_t level_max;
-} releases[] = {{"0.1.0", 1}, {"0.2.0", 3}, {"0.3.0", 8}, {"0.4.0", 9}, {"0.5.0", 10}, {"0.6.0", 11}};
+} releases[] = {{"0.1.0", 1}, {"0.2.0", 3}, {"0.3.0", 8}, {"0.4.0", 9}, {"0.5.0", 10}, {"0.6.0", 11}, {"0.7.0", 12}};
 
 static char **arguments;
 static bool uses_installed;

@@ -39,6 +39,7 @@ check_image() {
     *' 0.4.'*) level_max=9 ;;
     *' 0.5.'*) level_max=10 ;;
     *' 0.6.'*) level_max=11 ;;
+    *' 0.7.'*) level_max=12 ;;
     *) return ;;
     esac
     if [[ $status =~ \"feature_level\":([0-9]+) ]] && [ "${BASH_REMATCH[1]}" -gt $level_max ]; then
