@@ -13,7 +13,8 @@
 #
 # upgrade builds each recorded release from its commit, starts a cluster of it, and replaces one
 # node after the other with today's program, under writes and with a killed leader after each step.
-# `lockstep restart` runs before and after the feature level rises.
+# `lockstep restart` runs before and after the feature level rises. From 0.6.0 on, it also
+# takes all nodes to today's program and back, before the first step.
 # No acknowledged write may be lost or doubled. It takes some minutes.
 # The topologies are plain, regions, shards (slots move in each step) and merge (regions write merge
 # prefixes, and are cut off in each step). The default is all that a release has. Digests are compared
@@ -62,7 +63,7 @@
 dev_releases() {
     local targets=(lockstepd lockstep lockstep_faults)
     if [ "${1:-}" = behaviour ]; then
-        targets+=(lockstep-sync lockstepd_{planted,next_level,released_level} manual manual_sync)
+        targets+=(lockstep-sync lockstep_hung_disk lockstepd_{planted,next_level,released_level,level_10} manual manual_sync)
         run_command deps
         [[ " $* " = *" --quick "* ]] || run_command deps kafka
     fi

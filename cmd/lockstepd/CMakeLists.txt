@@ -27,8 +27,8 @@ if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/main.c)
             \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/lib/systemd/system/lockstepd.service\" @ONLY)")
 endif()
 if(BUILD_TESTING)
-    # For tests of upgrades: servers that understand one feature level more, and only the level of the last release.
-    foreach(level next_level released_level)
+    # For tests of upgrades: servers that understand one feature level more, only that of the last release, or only 10.
+    foreach(level next_level released_level level_10)
         add_executable(lockstepd_${level} main.c ${PROJECT_SOURCE_DIR}/tests/integration/${level}.c)
         target_link_libraries(lockstepd_${level} PRIVATE lockstep_flags lockstep_server)
         set_target_properties(lockstepd_${level} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests/integration)

@@ -2,4 +2,4 @@
  * `lockstep upgrade`. For tests/releases/behaviour.py. Linked in place of consensus/members/feature_level.c. */
 #include "consensus/members/feature_level.h"
 
-const uint32_t feature_level_max = 10;
+const uint32_t feature_level_max = 11;

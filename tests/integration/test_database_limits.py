@@ -278,10 +278,10 @@ def a_restored_cluster_has_the_database_rules(cluster):
 
 @test
 def database_rules_wait_for_feature_level_11():
-    released = os.path.join(BUILD, "tests", "integration", "lockstepd_released_level")
-    if not os.path.exists(released):
-        raise Skip("no %s" % released)
-    with Cluster(3, binary=released) as cluster:
+    older = os.path.join(BUILD, "tests", "integration", "lockstepd_level_10")
+    if not os.path.exists(older):
+        raise Skip("no %s" % older)
+    with Cluster(3, binary=older) as cluster:
         with cluster.followers()[0].client() as client:
             for pair in (("evict-databases", "0"), ("database-limits", "1=1mb")):
                 expect("level 11" in expect_error(client, "ERR", "CONFIG", "SET", *pair), "the error of %s", pair)

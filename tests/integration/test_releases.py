@@ -12,8 +12,8 @@ import tempfile
 from pathlib import Path
 
 from cleanup import cleaned_up
-from cluster import HOST, ROOT, Cluster, lockstepd_path, wait_for
-from harness import expect, expect_equal, test
+from cluster import HOST, ROOT, Cluster, free_ports, lockstepd_path, wait_for
+from harness import expect, expect_equal, expect_error, expect_same_content, test
 from postgres_server import PostgresServer
 from test_backup import addr, run
 from test_shard_backup import restored
@@ -21,11 +21,14 @@ from test_shard_backup import restored
 RELEASES = Path(ROOT, "tests", "releases")
 sys.path.insert(0, str(RELEASES))
 
+import damage_formats  # noqa: E402
 import offers  # noqa: E402
 import stored  # noqa: E402
 import stored_clusters  # noqa: E402
 import stored_features  # noqa: E402
 import stored_histories  # noqa: E402
+import stored_repairs  # noqa: E402
+import stored_tenants  # noqa: E402
 
 PROGRAMS = os.path.dirname(lockstepd_path())
 LEVEL_OF_HISTORIES = 10
@@ -347,6 +350,115 @@ def releases_ledger_chains_continue() -> None:
                 ledger("find", "books", transfer, "--offline", *archive)
             expect(stored_features.audited_head(PROGRAMS, node, *archive, "--head", answers["head"]) != answers["head"],
                    "the chain has not grown")
+
+
+def each_form(kind, flags=()):
+    """A node for the data directory, the backup and the archive of each release; with the form, and its answers."""
+    for folder, answers in each_stored(kind):
+        for form, moment in (("data", "end"), ("backup", "backup"), ("archive", "end")):
+            cluster = Cluster(1, flags=[*stored.SMALL_FILES, *flags])
+            node = cluster.nodes[0]
+            with cleaned_up(cluster):
+                if form == "data":
+                    shutil.move(folder / form, node.dir)
+                else:
+                    run("restore", folder / form, "--to", node.dir, "--id", 1, "--nodes",
+                        f"1={HOST}:{node.port}:{node.peer_port}")
+                yield cluster.start(), folder / form, answers[moment]
+
+
+@test
+def releases_memcached_items_keep_their_flags() -> None:
+    """And their CAS values."""
+    (port,) = free_ports(1)
+    for node, source, items in each_form("items", ["--memcached-port", port]):
+        for level in ("as it was stored", "after the upgrade"):
+            for key, item in stored_tenants.read_items(port, items).items():
+                expect_equal(item, items[key], f"{key} of {source}, {level}")
+            upgrade(node)
+
+
+@test
+def releases_tenants_keep_their_limits() -> None:
+    """Users stay in their databases, and the settings are in force."""
+    for node, source, answers in each_form("tenants"):
+        expect_answers_at([node], answers, source)
+        for user in ("backup",) if source.name == "backup" else ("backup", "end"):
+            with node.client() as client:
+                client.call("AUTH", user, "secret")
+                expect_error(client, "NOPERM", "GET", "key")
+                expect_error(client, "NOPERM", "SELECT", 3)
+                client.call("SELECT", 5)  # by its selector, which only reads
+                client.call("GET", "key")
+                expect_error(client, "NOPERM", "SET", "key", "v")
+                client.call("SELECT", stored_tenants.DATABASE_OF_USER[user])
+                client.call("SET", "key", "v")
+                if user in (source.name, "end"):  # the newest user's database has the limit
+                    expect("database-limits" in expect_error(client, "OOM", "SETRANGE", "key", 2 << 20, "v"), "the limit")
+
+
+@test
+def releases_archived_refusals_are_replayed() -> None:
+    """The replay fails if it can't read them. The refused transfer does not pay, although the money is there now."""
+    for folder, answers in each_stored("refusals"):
+        with restored(folder / "backup", [1]) as (cluster,), cluster.nodes[0].client() as client:
+            stored_histories.ledger(PROGRAMS, cluster.nodes[0], "replay", "books", folder / "archive")
+            reply = client.pipeline([answers["refused"].split()])[0]
+            expect(str(reply).startswith(("NOFUNDS", "IDEXPIRED")), "%s: the retry gets %r", folder, reply)
+            expect_answers_at(cluster.nodes, answers["end"], folder)
+
+
+@test
+def releases_mirrors_restore_small_files() -> None:
+    """Each file that has a mirror is damaged before today's program first sees it."""
+    for folder, answers in each_stored("mirrors"):
+        cluster = Cluster(1, flags=stored.SMALL_FILES)
+        node = cluster.nodes[0]
+        with cleaned_up(cluster):
+            shutil.move(folder / "data", node.dir)
+            files = [path for path in Path(node.dir).rglob("*") if stored_repairs.mirror_of(path).exists()]
+            expect(len(files) >= len(stored_repairs.MIRRORED), "%s has only the mirrors of %s", folder, files)
+            for path in files:
+                path.write_bytes(b"damaged")
+            cluster.start()
+            expect_equal([path for path in files if path.read_bytes() == b"damaged"], [], "files that are still damaged")
+            expect_equal(int(node.info()["damaged_files"]), len(files), "the damage that the node has found")
+            expect_equal(int(node.info()["rehearsal_time"]), answers["rehearsal_ms"] // 1000, "the node's last rehearsal")
+            expect_answers_at([node], answers["end"], folder)
+        expect_equal(stored_repairs.rehearsal_ms(PROGRAMS, folder / "repository"), answers["rehearsal_ms"],
+                     "the repository's last rehearsal")
+
+
+@test
+def releases_reused_segments_are_no_damage() -> None:
+    """Old records follow the end of the log."""
+    for folder, answers in each_stored("reused"):
+        cluster = Cluster(1, flags=damage_formats.FLAGS)
+        with cleaned_up(cluster):
+            shutil.move(folder / "data", cluster.nodes[0].dir)
+            expect_answers_at([cluster.start()], answers["end"], folder)
+            expect_equal(cluster.nodes[0].info()["damaged_files"], "0", "damaged files")
+
+
+@test
+def releases_vote_floors_hold() -> None:
+    """A majority without the acknowledged writes elects no leader. The third node ends the repair."""
+    for folder, answers in each_stored("floor"):
+        with stored_repairs.floor_cluster(PROGRAMS) as cluster:
+            for node in cluster.nodes:
+                shutil.move(folder / str(node.id), node.dir)
+            damaged, _, lagging = cluster.nodes
+            damaged.start()
+            lagging.start()
+            wait_for(lambda node=damaged: node.info()["repair"] == "waiting", what="the repair to wait for the third node")
+            wait_for(lambda node=lagging: node.status()["role"] != "follower", what="an election")
+            with lagging.client() as client:
+                expect_error(client, "CLUSTERDOWN", "SET", "too early", "v")
+            expect(stored_repairs.has_floor(damaged), "%s: the vote floor is gone", folder)
+            cluster.start()
+            wait_for(lambda node=damaged: not stored_repairs.has_floor(node), what="the repair to end")
+            expect_answers_at(cluster.nodes, answers["end"], folder)
+            expect_same_content(cluster)
 
 
 @test

@@ -58,12 +58,12 @@ def installed_cluster():
 @contextlib.contextmanager
 def cluster_below_level_11(**options):
     """Its nodes run today's program, so `lockstep restart` runs in the command line."""
-    released = os.path.join(BUILD, "tests", "integration", "lockstepd_released_level")
-    if not os.path.exists(released):
-        raise Skip("no %s" % released)
+    older = os.path.join(BUILD, "tests", "integration", "lockstepd_level_10")
+    if not os.path.exists(older):
+        raise Skip("no %s" % older)
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "lockstepd")
-        path.symlink_to(os.path.abspath(released))
+        path.symlink_to(os.path.abspath(older))
         with Cluster(3, binary=str(path), **options) as cluster:
             install(path, None)
             for node in cluster.nodes:

@@ -9,7 +9,7 @@ from test_backup import addr, run
 from test_feed import FEED, begin, fields
 from test_users import is_closed, login, wait_for_user
 
-RELEASED = os.path.join(os.path.dirname(lockstepd_path()), "tests", "integration", "lockstepd_released_level")
+OLDER = os.path.join(os.path.dirname(lockstepd_path()), "tests", "integration", "lockstepd_level_10")
 DENIED = "NOPERM No permissions to access database"
 DENIED_IN_SCRIPT = "ERR ACL failure in script: No permissions to access database"
 OPTIONS = (*FEED, "--notify-keyspace-events", "KEA")
@@ -216,9 +216,9 @@ def a_database_is_revoked_from_waiting_clients_with_shards(cluster):
 
 @test
 def database_rules_need_their_feature_level():
-    if not os.path.exists(RELEASED):
-        raise Skip("no %s" % RELEASED)
-    with Cluster(1, binary=RELEASED) as cluster:
+    if not os.path.exists(OLDER):
+        raise Skip("no %s" % OLDER)
+    with Cluster(1, binary=OLDER) as cluster:
         node = cluster.nodes[0]
         cluster.binary = lockstepd_path()
         node.restart()

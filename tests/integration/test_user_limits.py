@@ -381,9 +381,9 @@ def user_limits_of_the_configuration_hold(cluster):
 @test
 def user_limits_wait_for_feature_level_11():
     """Nodes of the release before would limit nobody."""
-    released = os.path.join(BUILD, "tests", "integration", "lockstepd_released_level")
-    if not os.path.exists(released):
-        raise Skip("no %s" % released)
-    with Cluster(1, binary=released) as cluster, cluster.nodes[0].client() as client:
+    older = os.path.join(BUILD, "tests", "integration", "lockstepd_level_10")
+    if not os.path.exists(older):
+        raise Skip("no %s" % older)
+    with Cluster(1, binary=older) as cluster, cluster.nodes[0].client() as client:
         error = expect_error(client, "ERR", "CONFIG", "SET", "per-user-limits", "batch:connections=1")
         expect("level 11" in error, "the error: %s", error)

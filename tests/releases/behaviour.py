@@ -28,6 +28,7 @@ TODAY = Path(lockstepd_path()).parent
 LEVEL = "consensus/members/feature_level.c"
 RELEASED_LEVEL = "tests/integration/released_level.c"
 NEXT_SERVER = "tests/integration/lockstepd_next_level"
+LEVEL_10_SERVER = "tests/integration/lockstepd_level_10"
 ALL_TESTS = ""
 # The guides install a package, whose server and command line are of one version. The server with planted bugs founds
 # its clusters at today's level.
@@ -61,6 +62,11 @@ def replace_in(file: Path, pattern: str, old: int, new: int) -> None:
     file.write_text(text.replace(before, pattern.format(new, new + 1)), encoding="utf-8")
 
 
+def replace_in_tests(tree: Path, old: str, new: str) -> None:
+    for file in tree.glob("tests/integration/test_*.py"):
+        file.write_text(file.read_text(encoding="utf-8").replace(old, new), encoding="utf-8")
+
+
 def renumber(tree: Path, version: str) -> None:
     """Puts today's version and highest level where the release's tests, and the pages that they run, expect its own."""
     today = offers.run(TODAY, "lockstepd", "--version").stdout.split()[1]
@@ -71,6 +77,7 @@ def renumber(tree: Path, version: str) -> None:
     replace_in(tree / "tests/integration/test_upgrade.py", "OLD_LEVEL, NEW_LEVEL = {0}, {1}", *levels)
     replace_in(tree / "docs/guides/upgrade.md", "feature level {0} already, the highest that the leader knows is {0}",
                *levels)
+    replace_in_tests(tree, f"feature level {levels[0]} needs {version}", f"feature level {levels[1]} needs {today}")
 
 
 def mirror(to: Path) -> Path:
@@ -91,7 +98,9 @@ def gather(to: Path, tree: Path, tools: Path) -> Path:
     (to / NEXT_SERVER).parent.mkdir(parents=True)
     shutil.copy(TODAY / "tests/integration/lockstepd_released_level", to / "lockstepd")
     shutil.copy(TODAY / ("lockstepd" if is_raised else NEXT_SERVER), to / NEXT_SERVER)
-    for program in (tools / "lockstep", tools / "lockstep-sync", TODAY / "lockstep_faults.so", TODAY / "lockstepd_planted"):
+    shutil.copy(TODAY / LEVEL_10_SERVER, to / LEVEL_10_SERVER)
+    for program in (tools / "lockstep", tools / "lockstep-sync", TODAY / "lockstep_faults.so",
+                    TODAY / "lockstep_hung_disk.so", TODAY / "lockstepd_planted"):
         shutil.copy(program, to)
     return to
 
@@ -122,6 +131,7 @@ def run_suite(suite: str, release: Release, work: Path, options: list[str]) -> O
     tree = work / "tree"
     release.extract(tree)
     (tree / "build").mkdir()
+    replace_in_tests(tree, "lockstepd_released_level", Path(LEVEL_10_SERVER).name)  # what that name meant in 0.6.0
     if suite == "server":
         renumber(tree, release.folder.name)
         return run_tests(tree, mirror(work / "programs"), ALL_TESTS, options)

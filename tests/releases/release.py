@@ -25,6 +25,8 @@ import stored  # noqa: E402
 import stored_clusters  # noqa: E402
 import stored_features  # noqa: E402
 import stored_histories  # noqa: E402
+import stored_repairs  # noqa: E402
+import stored_tenants  # noqa: E402
 import topology  # noqa: E402
 import walk  # noqa: E402
 from cluster import ROOT  # noqa: E402
@@ -33,6 +35,7 @@ from cluster import ROOT  # noqa: E402
 HAS_GROUPS, HAS_SHARDS = "flag backup --group", "flag restore --shard"
 HAS_HISTORIES = "flag autobackup --once"  # came with transactions across shards, and archives of ledgers
 HAS_ENCRYPTION = "flag backup --encryption-key-file"  # came with compression, jobs and hash chains
+HAS_TENANTS = "option database-limits settable"  # came with Memcached's port, repairs and `lockstep restart`
 WITHOUT_ADMISSION = "0.4.0"  # the one release whose spares answer no challenge
 NEEDS = {"regions": HAS_GROUPS, "shards": HAS_SHARDS, "merge": HAS_SHARDS}
 
@@ -69,6 +72,9 @@ def store(programs: str, folder: Path) -> set[str]:
             stored_histories.make(programs, made)
         if HAS_ENCRYPTION in lines:
             stored_features.make(programs, made)
+        if HAS_TENANTS in lines:
+            stored_tenants.make(programs, made)
+            stored_repairs.make(programs, made)
         folder.mkdir(parents=True)
         with tarfile.open(folder / "stored.tar.xz", "w:xz") as tar:
             tar.add(made, ".", filter=anonymous)

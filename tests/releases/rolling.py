@@ -4,11 +4,13 @@ import contextlib
 import itertools
 import json
 import os
+import tempfile
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 from typing import Any
+from pathlib import Path
 from unittest import mock
 
 from cluster import HOST, PATIENCE, Cluster, Node, lockstepd_path, wait_for
@@ -21,6 +23,7 @@ from shards import ShardedCluster, key_in_slots
 WRITES_PER_STEP = 300
 JUDGED_ROUNDS = 4  # before the feature level rises, and again afterwards
 REGIONS = ("eu", "us")
+LEVEL_OF_RESTARTS = 11
 LEVEL_OF_TRANSACTIONS = 9
 PAIR = [key_in_slots(slots, "pair") for slots in (range(4096), range(12288, 16384))]  # always in two shards
 
@@ -157,7 +160,9 @@ def upgrade(old: str, name: str, can_go_back: bool) -> str:
     `lockstep restart` runs before and after that."""
     new = os.path.dirname(lockstepd_path())
     with contextlib.ExitStack() as stack:
-        with mock.patch.dict(os.environ, LOCKSTEPD=os.path.join(old, "lockstepd"), LOCKSTEP=os.path.join(old, "lockstep")):
+        installed = Path(stack.enter_context(tempfile.TemporaryDirectory()), "lockstepd")
+        installed.symlink_to(Path(old, "lockstepd"))
+        with mock.patch.dict(os.environ, LOCKSTEPD=str(installed), LOCKSTEP=os.path.join(old, "lockstep")):
             topology = TOPOLOGIES[name]()
             nodes = stack.enter_context(topology.cluster).nodes
         runs = dict.fromkeys(nodes, old)
@@ -188,8 +193,16 @@ def upgrade(old: str, name: str, can_go_back: bool) -> str:
             topology.settle()
 
         wait_writes(loads)
-        refused = run(new, "lockstep", "restart", *addr(nodes[0].cluster), check=False)
-        expect(refused.returncode == 1 and "by hand" in refused.stderr, "a restart of old nodes: %r", refused)
+        if nodes[0].status()["feature_level"] >= LEVEL_OF_RESTARTS:
+            for programs in (new, old):  # one version begins the job, and the other finishes it
+                installed.unlink()
+                installed.symlink_to(Path(programs, "lockstepd"))
+                restart_all()
+                expect_equal({node.status()["version"] for node in nodes},
+                             {run(programs, "lockstepd", "--version").stdout.split()[1]}, "the versions")
+        else:
+            refused = run(new, "lockstep", "restart", *addr(nodes[0].cluster), check=False)
+            expect(refused.returncode == 1 and "by hand" in refused.stderr, "a restart of old nodes: %r", refused)
         for node, programs in [(nodes[0], new), (nodes[0], old)] * can_go_back + [(node, new) for node in nodes]:
             expect_equal(node.stop(), 0, f"the exit code of {node}")
             runs[node] = programs
@@ -204,7 +217,7 @@ def upgrade(old: str, name: str, can_go_back: bool) -> str:
             finish_step("rounds", 1)
         all_are_new.set()
         finish_step("judged", JUDGED_ROUNDS)
-        restart_all()  # the command line does the work
+        restart_all()  # below LEVEL_OF_RESTARTS, the command line does the work
         run(new, "lockstep", "upgrade", *addr(nodes[0].cluster))
         wait_for(lambda: all(map(is_upgraded, nodes)), what="the highest feature level")
         topology.disturb()

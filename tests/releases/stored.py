@@ -70,9 +70,10 @@ LIBRARY = "#!lua name=stored\nredis.register_function('answer', function() retur
 
 
 def ask(node, database, command):
+    """␣ stands for a blank inside an argument."""
     with node.client() as client:
         client.call("SELECT", database)
-        return repr(client.call(*command.split()))
+        return repr(client.call(*(word.replace("␣", " ") for word in command.split())))
 
 
 def write(node, known, prefixes):
