@@ -65,6 +65,7 @@ struct store_tier_limits {
     uint64_t buffer_bytes; /* for prefetched values, and for the read-ahead of each walk */
     bool is_space_short;   /* garbage is collected sooner */
     uint64_t disk_bytes;   /* with segments of this size, only garbage collection takes further ones; 0: no limit */
+    uint64_t fixed_bytes;  /* above this much store_fixed_memory, small values are spilled too; 0: never */
 };
 
 struct store_tier_config {
@@ -114,10 +115,12 @@ void store_tier_set_abort(struct store *store, bool (*aborts)(void *ctx), void *
 
 /* --- Statistics, allowed at any time, also without tiering -------------------------------------------------------- */
 
-/* The part of store_memory that tiering can move out of memory. The same on all replicas. */
+/* The part of store_memory that tiering can move out of memory, without small values. The same on all replicas. */
 uint64_t store_spillable_memory(const struct store *store);
-/* The part of store_spillable_memory that is out of memory. */
+/* The three parts of store_memory: what is out of memory, the store_spillable_memory that is not, and the rest. */
 uint64_t store_cold_memory(const struct store *store);
+uint64_t store_warm_memory(const struct store *store);
+uint64_t store_fixed_memory(const struct store *store);
 
 struct store_tier_stats {
     uint64_t cold_keys, cold_bytes; /* values on the device */

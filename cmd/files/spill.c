@@ -119,15 +119,17 @@ static uint64_t margin_bytes(void)
 
 static struct store_tier_limits limits_of(const struct store *store)
 {
-    const uint64_t space = store_spillable_memory(store) - store_cold_memory(store) + spill.left_bytes;
+    const uint64_t space = store_warm_memory(store) + spill.left_bytes;
     const uint64_t fitting = spill.is_open ? 0 : space - smaller(space, spill.limit_bytes / RESERVE_PART);
     const uint64_t keep = larger(fitting, spill.limit_bytes / WARM_PART);
+    const uint64_t all = store_fixed_memory(store) + space;
 
     return (struct store_tier_limits){
         .keep_bytes = keep,
         .wait_bytes = keep,
         .stop_bytes = keep,
         .cold_bytes = UINT64_MAX,
+        .fixed_bytes = 1 + all - smaller(all, spill.limit_bytes / RESERVE_PART),
         .buffer_bytes = smaller(larger(spill.limit_bytes / BUFFER_PART, BUFFER_BYTES_MIN), BUFFER_BYTES_MAX)};
 }
 

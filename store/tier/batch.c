@@ -56,7 +56,8 @@ bool tier_batch_can_write(const struct tier *tier)
 
 void tier_batches_tick(struct tier *tier)
 {
-    if (tier_batch_can_write(tier) && tier_warm_bytes(tier) <= tier->config.limits.keep_bytes) {
+    if (tier_batch_can_write(tier) && tier_warm_bytes(tier) <= tier->config.limits.keep_bytes &&
+        tier_sweep_excess(tier) <= 0) {
         tier->batches.error = 0;
     }
 }
@@ -111,7 +112,7 @@ bool tier_batch_add(struct tier *tier, const struct key *key, unsigned database,
     memcpy((uint8_t *)batch->io.buf + b->len, value.iov_base, value.iov_len);
     b->len += value.iov_len;
     b->saving += is_move ? 0 : stub_saving(key);
-    b->is_full = b->len >= TIER_BATCH_BYTES;
+    b->is_full = b->len >= TIER_BATCH_BYTES || batch->items.len >= TIER_BATCH_BYTES;
     return true;
 }
 
@@ -178,7 +179,8 @@ static enum store_tier_io_kind write_kind(const struct tier *tier)
 {
     const struct store_tier_limits *limits = &tier->config.limits;
 
-    if (limits->is_space_short || tier_warm_bytes(tier) > limits->keep_bytes / 2 + limits->wait_bytes / 2) {
+    if (limits->is_space_short || tier_sweep_excess(tier) > 0 ||
+        tier_warm_bytes(tier) > limits->keep_bytes / 2 + limits->wait_bytes / 2) {
         return STORE_TIER_WRITE_URGENT;
     }
     return tier->batches.saving > 0 ? STORE_TIER_WRITE : STORE_TIER_WRITE_IDLE;

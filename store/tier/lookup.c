@@ -32,6 +32,9 @@ static bool is_hot(struct tier *tier, const struct key *stub)
     const bool was_read = *ghost == tag;
 
     *ghost = was_read ? 0 : tag;
+    if (stub_saving(stub) == 0 && tier_sweep_excess(tier) > (was_read ? 0 : -2 * (int64_t)TIER_BATCH_BYTES)) {
+        return false;
+    }
     return tier_warm_bytes(tier) + value.len + TIER_BATCH_BYTES < keep_bytes - keep_bytes / 16 ||
            (was_read && tier_sweep_can_spill(tier) && tier_warm_bytes(tier) < tier->config.limits.wait_bytes);
 }

@@ -11,7 +11,8 @@ void tier_count_stub(struct tier *tier, const struct key *key, uint64_t by)
     }
     tier->stats.cold_keys += by;
     tier->stats.cold_bytes += by * stub.len;
-    tier->cold_memory += by * stub_saving(key);
+    tier->cold_memory += by * (stub_saving(key) + stub_small_saving(stub.len));
+    tier->small_memory += by * stub_small_saving(stub.len);
     tier_segments_count(&tier->segments, stub.offset, stub.len, by);
 }
 

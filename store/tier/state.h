@@ -18,8 +18,10 @@ struct tier {
     struct store_tier_stats stats;
     struct store *store; /* NULL: it is freed, and the tier only waits for its requests */
     struct store_tier_config config;
-    uint64_t cold_memory; /* store_cold_memory */
-    uint64_t events;      /* store_tier_events */
+    uint64_t cold_memory;         /* store_cold_memory */
+    uint64_t small_memory;        /* the part of it that small values make up: stub_small_saving */
+    uint64_t load_overhead_bytes; /* real less logical memory, while a snapshot is loaded and no tick allows for it */
+    uint64_t events;              /* store_tier_events */
     uint32_t tick;
     unsigned n_requests; /* at the device */
     /* Tags of cold keys that were read recently. A second read brings the value back into memory. */
@@ -48,7 +50,7 @@ static inline void tier_mark(struct tier *tier, uint64_t hash)
 /* The part of store_spillable_memory that is in memory. */
 static inline uint64_t tier_warm_bytes(const struct tier *tier)
 {
-    return tier->store->spillable_bytes - tier->cold_memory;
+    return tier->store->spillable_bytes + tier->small_memory - tier->cold_memory;
 }
 
 /* As calloc and aligned_alloc, but they end the process if memory is exhausted. */

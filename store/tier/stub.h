@@ -57,4 +57,10 @@ static inline uint64_t stub_saving(const struct key *key)
     return len - STUB_COST_BYTES;
 }
 
+/* The memory that a stub saves for a *small* value, which is one that stub_saving leaves out. */
+static inline uint64_t stub_small_saving(size_t len)
+{
+    return len > STUB_BYTES_MAX && len <= UINT8_MAX ? len - STUB_COST_BYTES : 0;
+}
+
 #endif

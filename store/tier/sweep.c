@@ -15,12 +15,14 @@
 #define LIVE_PERCENT_SHORT 72u
 #define GARBAGE_PART 4u
 #define GARBAGE_PART_SHORT 32u
+/* After a turn that has found few small values, the next waits until the data in memory has grown by this part. */
+#define FUTILE_PART 32u
 
 /* One run of the walk. */
 struct visit {
     struct tier *tier;
     uint64_t keep_bytes;
-    bool collects;
+    bool collects, takes_small;
     unsigned budget; /* keys */
 };
 
@@ -46,13 +48,29 @@ static unsigned live_percent(const struct tier *tier)
     return tier->config.limits.is_space_short ? LIVE_PERCENT_SHORT : LIVE_PERCENT;
 }
 
+static uint64_t fixed_bytes(const struct tier *tier)
+{
+    return store_fixed_memory(tier->store) + tier->load_overhead_bytes;
+}
+
+int64_t tier_sweep_excess(const struct tier *tier)
+{
+    const uint64_t limit = tier->config.limits.fixed_bytes, futile = tier->sweep.futile_bytes;
+
+    return limit == 0 || tier->store->merge != NULL
+               ? INT64_MIN
+               : (int64_t)fixed_bytes(tier) - (int64_t)(limit > futile ? limit : futile);
+}
+
 void tier_sweep_plan(struct tier *tier)
 {
     struct tier_sweep *s = &tier->sweep;
     const uint64_t segment_bytes = tier->config.device->segment_bytes;
     const uint64_t part = tier->config.limits.is_space_short ? GARBAGE_PART_SHORT : GARBAGE_PART;
+    const uint64_t futile_max = fixed_bytes(tier) + fixed_bytes(tier) / FUTILE_PART;
 
     s->progress_turn = s->turns - s->progress_turn >= TURNS_TO_REST ? s->turns : s->progress_turn;
+    s->futile_bytes = s->futile_bytes < futile_max ? s->futile_bytes : futile_max;
     if (!s->collects && tier_segments_garbage(&tier->segments, live_percent(tier)) >
                             2 * segment_bytes + tier->segments.n_owned * segment_bytes / part) {
         s->collects = true;
@@ -95,13 +113,18 @@ static bool wants_spill(const struct visit *v)
     return is_due && has_space(tier) && tier->sweep.turns - tier->sweep.progress_turn < TURNS_TO_REST;
 }
 
+static bool wants_small(const struct tier *tier)
+{
+    return tier_sweep_excess(tier) > 0 && (has_space(tier) || tier->config.is_blocking);
+}
+
 static bool wants_walk(const struct visit *v)
 {
     const struct tier *tier = v->tier;
     const bool collects = v->collects && tier->sweep.collects;
 
     return !tier->batches.is_full && tier_batch_can_write(tier) &&
-           (collects ? !read_ahead_is_full(&tier->sweep.moves, tier->store) : wants_spill(v));
+           (collects ? !read_ahead_is_full(&tier->sweep.moves, tier->store) : v->takes_small || wants_spill(v));
 }
 
 /* --- The walk ----------------------------------------------------------------------------------------------------- */
@@ -139,6 +162,8 @@ static bool visit_cb(void *ctx, struct key *key)
             return v->budget > 0;
         }
         read_ahead_push(&s->moves, tier->store, key, s->database);
+    } else if (v->takes_small && stub_small_saving(key_stored_bytes(key)) > 0 && stub_is_possible(key)) {
+        s->small_bytes += tier_batch_add(tier, key, s->database, false) ? stub_small_saving(key_stored_bytes(key)) : 0;
     } else if (is_spillable(tier, key) && wants_spill(v) && !is_spared(tier, key, s->database) &&
                tier_batch_add(tier, key, s->database, false)) {
         s->progress_turn = s->turns;
@@ -159,7 +184,14 @@ static void walk(struct visit *v)
         s->database++;
     }
     const bool has_ended = s->database >= store->n_databases || s->database >= STORE_DATABASES;
+    s->has_skipped_small |= !v->takes_small;
     if (has_ended) {
+        const uint64_t fixed = fixed_bytes(v->tier), step = fixed / FUTILE_PART;
+        s->futile_bytes = !s->has_skipped_small && s->small_bytes <= step / 2 ? fixed + step : s->futile_bytes;
+        s->progress_turn += v->takes_small && !wants_spill(v); /* this turn was no search for other values */
+        s->has_skipped_small = false;
+        s->small_bytes = 0;
+        v->takes_small = wants_small(v->tier);
         s->database = 0;
         s->turns++;
         s->last_indexed_bytes = s->indexed_bytes;
@@ -197,6 +229,7 @@ static bool advance(struct visit *v, bool blocks)
     if (v->collects) {
         add_moves(tier);
     }
+    v->takes_small = wants_small(tier);
     for (v->budget = STEP_KEYS; v->budget > 0 && wants_walk(v);) {
         walk(v);
     }

@@ -20,6 +20,9 @@ struct tier_sweep {
     bool collects;
     uint64_t collect_turn, collect_position;
     uint64_t indexed_bytes, last_indexed_bytes; /* indexed documents in memory: in this turn, and in the last */
+    uint64_t small_bytes;                       /* what spilling small values has freed in this turn */
+    bool has_skipped_small;                     /* in a part of this turn, small values were not wanted */
+    uint64_t futile_bytes; /* up to this much store_fixed_memory, a turn would find too few small values */
     struct read_ahead moves;
 };
 
@@ -27,11 +30,14 @@ struct tier_sweep {
 void tier_sweep_note_value(struct tier *tier, uint64_t hash);
 /* Decides whether to collect garbage. Visits every segment. */
 void tier_sweep_plan(struct tier *tier);
+/* By how much store_fixed_memory is above its limit, as far as spilling small values may help. Negative: below. */
+int64_t tier_sweep_excess(const struct tier *tier);
 /* False if the device is full, or a write has just failed. */
 bool tier_sweep_can_spill(const struct tier *tier);
 /* Does a bounded amount of work, without waiting for the device. True: there is more to do at once. */
 bool tier_sweep_step(struct tier *tier);
-/* Waits for the device until no more than `bytes` of spillable values are in memory, as far as that is possible. */
+/* Waits for the device until no more than `bytes` of spillable values are in memory, and there is no tier_sweep_excess,
+ * as far as that is possible. */
 void tier_sweep_until(struct tier *tier, uint64_t bytes);
 /* For a store that is being loaded: spills a new key, or keeps it for its index. The caller writes the last batch. */
 void tier_sweep_spill(struct tier *tier, const struct key *key);

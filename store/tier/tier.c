@@ -19,6 +19,8 @@
 #define PLACES_MAX (UINT64_C(1) << 26)
 /* With spills_all, a store with at most so many keys spills after each command. */
 #define SPILL_ALL_KEYS_MAX 256u
+/* A load measures its real memory once in so many keys. */
+#define MEASURE_KEYS 64u
 
 void *tier_calloc(size_t n, size_t size)
 {
@@ -121,6 +123,7 @@ void store_tier_tick(struct store *store, const struct store_tier_limits *limits
     struct tier *tier = store->tier;
 
     tier->config.limits = *limits;
+    tier->load_overhead_bytes = 0;
     tier->tick++;
     tier->events++;
     tier_fetches_tick(tier);
@@ -136,13 +139,20 @@ bool store_tier_step(struct store *store)
     return tier_sweep_step(store->tier);
 }
 
+/* True if memory can take no more while nothing can be spilled. */
+static bool is_overfull(const struct tier *tier)
+{
+    const struct store_tier_limits *limits = &tier->config.limits;
+
+    return tier_warm_bytes(tier) > limits->stop_bytes || tier_sweep_excess(tier) > 4 * (int64_t)limits->buffer_bytes;
+}
+
 bool store_tier_is_congested(const struct store *store)
 {
     const struct tier *tier = store->tier;
-    const struct store_tier_limits *limits = &tier->config.limits;
 
     return store->merge == NULL &&
-           tier_warm_bytes(tier) > (tier_sweep_can_spill(tier) ? limits->wait_bytes : limits->stop_bytes);
+           (tier_sweep_can_spill(tier) ? tier_warm_bytes(tier) > tier->config.limits.wait_bytes : is_overfull(tier));
 }
 
 uint64_t store_tier_events(const struct store *store)
@@ -170,7 +180,7 @@ void tier_key_written(struct store *store, const struct key *key)
 /* Nobody waits for a blocking store to find space again. */
 static void fail_if_overfull(struct tier *tier)
 {
-    if (tier->batches.error != 0 && tier_warm_bytes(tier) > tier->config.limits.stop_bytes) {
+    if (tier->batches.error != 0 && is_overfull(tier)) {
         tier->config.device->fail(tier->config.device, STORE_TIER_UNWRITABLE, tier->batches.error);
     }
 }
@@ -182,7 +192,8 @@ void tier_command_ended(struct store *store)
     const uint64_t warm_bytes = tier_warm_bytes(tier);
 
     tier_fetches_release(tier, NULL);
-    const bool spills_now = tier->config.spills_all && store_keys(store) <= SPILL_ALL_KEYS_MAX;
+    const bool spills_now = (tier->config.spills_all && store_keys(store) <= SPILL_ALL_KEYS_MAX) ||
+                            (tier_sweep_excess(tier) > (int64_t)limits->buffer_bytes && tier_batch_can_write(tier));
     if (tier->config.is_blocking &&
         (spills_now || warm_bytes > limits->keep_bytes + (tier->config.spills_all ? TIER_BATCH_BYTES : 0))) {
         store_tier_tick(store, limits);
@@ -199,8 +210,16 @@ void tier_key_loaded(struct store *store, const struct key *key, uint64_t logica
 
     if (logical_bytes > tier->config.limits.keep_bytes || tier->config.spills_all) {
         tier_sweep_spill(tier, key);
-        fail_if_overfull(tier);
     }
+    if (store->table.n_keys % MEASURE_KEYS == 0) {
+        struct store_footprint footprint;
+        store_footprint(store, &footprint);
+        tier->load_overhead_bytes = footprint.overhead_bytes;
+    }
+    if (tier_sweep_excess(tier) > 0) {
+        tier_sweep_until(tier, tier->config.limits.stop_bytes);
+    }
+    fail_if_overfull(tier);
 }
 
 void tier_load_ended(struct store *store)
@@ -214,7 +233,7 @@ void tier_keys_discarded(struct store *store, bool are_in_snapshot)
 
     read_ahead_clear(&tier->sweep.moves, store);
     tier_segments_flush(&tier->segments, are_in_snapshot && !STORE_PLANT(STORE_PLANT_TIER_REUSED_EARLY));
-    tier->cold_memory = tier->stats.cold_keys = tier->stats.cold_bytes = 0;
+    tier->cold_memory = tier->small_memory = tier->stats.cold_keys = tier->stats.cold_bytes = 0;
 }
 
 void tier_snapshot_ended(struct store *store)
@@ -230,6 +249,7 @@ void tier_keys_taken(struct store *store, struct store *loaded)
     tier_fetches_clear(from);
     tier_segments_take(&tier->segments, &from->segments);
     tier->cold_memory = from->cold_memory;
+    tier->small_memory = from->small_memory;
     tier->stats.cold_keys = from->stats.cold_keys;
     tier->stats.cold_bytes = from->stats.cold_bytes;
     tier->stats.spilled_bytes += from->stats.spilled_bytes;
@@ -245,6 +265,16 @@ uint64_t store_spillable_memory(const struct store *store)
 uint64_t store_cold_memory(const struct store *store)
 {
     return store->tier != NULL ? store->tier->cold_memory : 0;
+}
+
+uint64_t store_warm_memory(const struct store *store)
+{
+    return store_memory(store) - store_fixed_memory(store) - store_cold_memory(store);
+}
+
+uint64_t store_fixed_memory(const struct store *store)
+{
+    return store_memory(store) - store_spillable_memory(store) - (store->tier != NULL ? store->tier->small_memory : 0);
 }
 
 void store_tier_stats(const struct store *store, struct store_tier_stats *stats)

@@ -57,7 +57,7 @@ static struct store_tier_stats stats(void)
 
 static uint64_t warm_bytes(void)
 {
-    return store_spillable_memory(tiered.store) - store_cold_memory(tiered.store);
+    return store_warm_memory(tiered.store);
 }
 
 /* A tick, and then the sweep until it rests. */
@@ -438,6 +438,48 @@ START_TEST(a_large_snapshot_is_spilled_while_it_is_loaded)
 }
 END_TEST
 
+START_TEST(values_that_shrink_are_spilled_once_they_fill_the_memory)
+{
+    limits.fixed_bytes = 2 * MIB;
+    limits.buffer_bytes = 64 * KIB;
+    for (unsigned i = 0; i < 20000; i++) {
+        BOTH("RPUSH k%u #230 #60", i);
+    }
+    settle();
+    for (unsigned i = 0; i < 20000; i++) { /* without the owner's steps, as within one entry */
+        BOTH("RPOP k%u", i);
+        ck_assert_uint_le(store_fixed_memory(tiered.store), limits.fixed_bytes + limits.buffer_bytes);
+        ck_assert(i > 3000 || stats().cold_keys == 19999 - i);
+    }
+    struct bytes stream = snapshot_all(plain.store);
+    struct store *loaded = new_store(true);
+    store_displace(tiered.store, loaded);
+    ck_assert_int_eq(load_into(loaded, &stream, 65536, stream.len, NULL), STORE_OK);
+    store_replace(tiered.store, loaded);
+    ck_assert_uint_le(store_fixed_memory(tiered.store), limits.fixed_bytes);
+    ck_assert_uint_eq(warm_bytes(), 0);
+    for (unsigned i = 0; i < 20000; i++) {
+        BOTH("RPOP k%u", i);
+    }
+    ck_assert_uint_eq(store_cold_memory(tiered.store), 0);
+    bytes_fini(&stream);
+}
+END_TEST
+
+START_TEST(the_sweep_rests_while_small_values_would_free_little)
+{
+    limits.fixed_bytes = 100 * KIB;
+    fill(0, 20000, 8);
+    settle();
+    fill(0, 10, 200);
+    store_tier_tick(tiered.store, &limits);
+    ck_assert(!store_tier_step(tiered.store));
+    ck_assert(!store_tier_is_congested(tiered.store));
+    ck_assert_uint_eq(stats().cold_keys, 0);
+    fill_and_spill(500, 200);
+}
+END_TEST
+
 START_TEST(a_load_that_fits_nowhere_fails)
 {
     fill(0, 1000, 5000);
@@ -507,7 +549,8 @@ START_TEST(random_interleavings_change_no_result)
     struct bytes stream = {0}, expected = {0};
     char name[16];
 
-    limits = (struct store_tier_limits){50 * KIB, 200 * KIB, 400 * KIB, UINT64_MAX, 64 * KIB, _i % 2 == 0, 0};
+    limits = (struct store_tier_limits){50 * KIB, 200 * KIB,   400 * KIB, UINT64_MAX,
+                                        64 * KIB, _i % 2 == 0, 0,         _i < 2 ? 0 : KIB};
     for (unsigned i = 0; i < 30000; i++) {
         const unsigned action = below(&random, 100);
         tiered.time_ms = plain.time_ms += action == 0 ? 10 : 0;
@@ -563,6 +606,8 @@ int main(void)
     tcase_add_test(tests, values_that_a_request_has_not_used_leave_the_buffer);
     tcase_add_test(tests, sort_leaves_its_weights_cold);
     tcase_add_test(tests, a_large_snapshot_is_spilled_while_it_is_loaded);
+    tcase_add_test(tests, values_that_shrink_are_spilled_once_they_fill_the_memory);
+    tcase_add_test(tests, the_sweep_rests_while_small_values_would_free_little);
     tcase_add_test(tests, a_load_that_fits_nowhere_fails);
     tcase_add_test(tests, indexed_documents_stay_and_cold_ones_are_indexed);
     tcase_add_loop_test(tests, random_interleavings_change_no_result, 0, 4);

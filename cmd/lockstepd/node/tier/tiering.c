@@ -113,6 +113,7 @@ void tiering_init(struct tiering *t, struct config *c, const struct memory_budge
     /* These also hold for each load of a snapshot, whose group may have nearly all of the node's data. */
     t->for_stores.limits.cold_bytes = cold_bytes_max(t);
     t->for_stores.limits.stop_bytes = limits_of(budget, data_bytes, 0).keep_bytes;
+    t->for_stores.limits.fixed_bytes = data_bytes / n_groups;
     c->tier = &t->for_stores;
 }
 
@@ -132,7 +133,7 @@ void tiering_tick(struct tiering *t, struct node *node, uint64_t data_bytes, uin
 {
     const struct config *c = node_config(node);
     const unsigned n = node_groups(node);
-    uint64_t warm = 0, cold = 0;
+    uint64_t warm = 0, cold = 0, fixed = 0;
 
     if (c->scratch == NULL) {
         return;
@@ -140,13 +141,15 @@ void tiering_tick(struct tiering *t, struct node *node, uint64_t data_bytes, uin
     for (unsigned i = 0; i < n; i++) {
         const struct store *store = group_store(node_group(node, i));
         cold += store_cold_memory(store);
-        warm += store_spillable_memory(store) - store_cold_memory(store);
+        warm += store_warm_memory(store);
+        fixed += store_fixed_memory(store);
     }
     scratch_tick(c->scratch, &t->disk);
     find_capacity(t, c, data_bytes, cold);
     t->state = state_of(&t->disk, c, cold);
     log_failure(t, node);
     struct store_tier_limits all = limits_of(node_budget(node), data_bytes, less(used_bytes, warm));
+    const uint64_t fixed_max = less(data_bytes, less(used_bytes, warm + fixed)); /* less indexes and overhead */
     all.is_space_short = t->disk.used_bytes > t->disk.usable_bytes / 100 * SHORT_SPACE_PERCENT;
     /* A full disk is no fault of health: all nodes may have one, and the leader refuses what they can't hold. */
     const uint32_t stall_ms = (uint32_t)larger(t->disk.stall_ms, t->disk.error != ENOSPC ? t->disk.failing_ms : 0);
@@ -154,7 +157,8 @@ void tiering_tick(struct tiering *t, struct node *node, uint64_t data_bytes, uin
         struct group *group = node_group(node, i);
         struct store_tier_stats stats;
         const uint64_t own_cold = store_cold_memory(group_store(group));
-        struct store_tier_limits limits = divide(all, store_spillable_memory(group_store(group)) - own_cold, warm, n);
+        struct store_tier_limits limits = divide(all, store_warm_memory(group_store(group)), warm, n);
+        limits.fixed_bytes = 1 + part_of(fixed_max, store_fixed_memory(group_store(group)), fixed, n);
         limits.cold_bytes = part_of(cold_bytes_max(t), own_cold, cold, n);
         store_tier_stats(group_store(group), &stats);
         limits.disk_bytes =
