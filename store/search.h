@@ -50,9 +50,12 @@ void store_search_merge_info(const struct reply_reader *parts, unsigned n, struc
 uint64_t store_charged_memory(const struct store *store);
 /* An upper estimate of what indexes that are being rebuilt, as after a restart, will add to store_charged_memory. */
 uint64_t store_search_unbuilt_bytes(const struct store *store);
-/* Sets the limit for backfills, or none with 0. A backfill that takes store_charged_memory above `bytes` is discarded,
- * and restarts when enough memory is free. */
+/* Sets the limit for backfills, or none with 0. A backfill is discarded if eviction can't bring store_charged_memory
+ * back to `bytes`, and restarts when there is room. */
 void store_search_set_limit(struct store *store, uint64_t bytes);
+/* Call it at each tick. Backfills that wait for evictions, and graphs, may pass that limit up to `bytes`.
+ * `is_tiered`: the limit follows store_spillable_memory, so evicting that makes no room. */
+void store_search_set_peak(struct store *store, uint64_t bytes, bool is_tiered);
 /* True if the postings of an index were discarded for lack of memory, so that its queries fail. Any time. */
 bool store_search_has_discarded(const struct store *store);
 /* Returns true if an aggregation that has `held` bytes may allocate `more`; otherwise it fails. NULL: no limit. */

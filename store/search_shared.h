@@ -21,6 +21,7 @@
 #define STORE_LEVEL_ALIASES 10u
 /* Takes the arguments of FT.ALTER, and changes nothing. Replies with -OOM if the index would no longer fit. */
 #define STORE_ALTER_FITS_COMMAND "lockstep.alterfits"
+#define STORE_LEVEL_ALTER_EVICTS 12u /* from this feature level on, it allows for eviction */
 /* The level that brought that command, and vectors of 16 and 64 bits. */
 #define STORE_LEVEL_VECTOR_TYPES 11u
 /* These take the arguments of FT.SEARCH and FT.INFO. They reply with an array of the SLOTS whose keys were read, a

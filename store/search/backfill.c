@@ -4,6 +4,7 @@
 #include "store/search/pending.h"
 #include "store/search_shared.h"
 #include "store/keyspace/pause.h"
+#include "store/search/estimate.h"
 #include "store/search/hidden.h"
 #include "store/search/hooks.h"
 #include "store/tier/lookup.h"
@@ -17,11 +18,36 @@ void store_search_set_limit(struct store *store, uint64_t bytes)
     search_free_graphs_for(store, 0);
 }
 
+void store_search_set_peak(struct store *store, uint64_t bytes, bool is_tiered)
+{
+    if (store->search != NULL) {
+        store->search->peak_bytes = bytes;
+        store->search->is_tiered = is_tiered;
+    }
+}
+
 /* An index that is rebuilt may exceed the limit a little: writes in flight may have taken it that far before. */
+static bool fits(const struct search_index *index, uint64_t bytes, uint64_t limit)
+{
+    return limit == 0 || bytes <= limit + (index->is_new ? 0 : limit / OVERSHOOT_PART);
+}
+
 static bool has_free_memory(const struct store *store, const struct search_index *index, uint64_t bytes)
 {
-    const uint64_t limit = store->search_limit_bytes;
-    return limit == 0 || store_charged_memory(store) + bytes <= limit + (index->is_new ? 0 : limit / OVERSHOOT_PART);
+    struct search_catalog *catalog = store->search;
+    const uint64_t all = store_charged_memory(store) + bytes, limit = store->search_limit_bytes;
+
+    if (fits(index, all, limit) || !fits(index, all, catalog->peak_bytes)) {
+        return fits(index, all, limit);
+    }
+    if (store->policy >= STORE_ALLKEYS_LRU && !database_is_protected(store, 0)) {
+        return true; /* each document can be evicted, and takes its postings along */
+    }
+    if (catalog->lasting_bytes == 0 ||
+        (index->state != SEARCH_DISCARDED && !fits(index, catalog->lasting_bytes, limit))) {
+        catalog->lasting_bytes = search_estimate_lasting(store);
+    }
+    return fits(index, catalog->lasting_bytes + bytes, limit);
 }
 
 double search_backfill_progress(const struct search_index *index)
@@ -161,7 +187,10 @@ void search_backfill_step(struct store *store, struct search_index *index, uint6
         if (index->state == SEARCH_READY) {
             walk.work += refresh(store, index, first_outdated(store, index));
         } else {
+            const uint64_t before = search_index_charged_bytes(index);
             index->cursor = table_walk(database_table(store, 0), index->cursor, index_key_cb, &walk);
+            store->search->lasting_bytes +=
+                store->search->lasting_bytes != 0 ? search_index_charged_bytes(index) - before : 0;
             index->state = index->cursor == TABLE_CURSOR_END ? SEARCH_READY : SEARCH_BUILDING;
             walk.work += KEYSPACE_WORK_KEY;
             discard_if_full(store, index);

@@ -14,6 +14,9 @@ struct search_catalog {
     unsigned n_begun;        /* long queries, since the last pending_step */
     uint64_t idle_steps;     /* calls that the verification skips after a large document */
     uint64_t graph_bytes;    /* the memory that vector graphs were last allowed */
+    uint64_t peak_bytes;     /* this and the next: store_search_set_peak; 0 until the first tick */
+    bool is_tiered;
+    uint64_t lasting_bytes; /* search_estimate_lasting in this tick, and what was built since; 0: not known */
     struct search_error warning, taken_warning;
 };
 

@@ -1,9 +1,13 @@
 #include "store/search/estimate.h"
 
+#include "store/keyspace/mutation.h"
 #include "store/keyspace/pause.h"
 #include "store/keyspace/state.h"
+#include "store/search/catalog.h"
+#include "store/search/hooks.h"
 #include "store/search/source.h"
 #include "store/tier/lookup.h"
+#include "store/tier/stub.h"
 
 /* Each round doubles the work of the sample. Writes wait meanwhile: for some tens of milliseconds in the first two
  * rounds, and for about half a second in all. */
@@ -15,6 +19,59 @@
 #define MARGIN 1.1
 /* For a whole index, whose old fields may well have fitted. The estimate of their text can be twice too high. */
 #define WHOLE_MARGIN 0.5
+#define VICTIMS_MAX 8192u
+#define STRIDE UINT64_C(2654435761) /* a prime, so its multiples visit each place of a queue once */
+
+static bool is_evictable(const struct store *store, unsigned database, const struct key *key)
+{
+    return store->policy != STORE_NOEVICTION && !database_is_protected(store, database) &&
+           (!store_policy_is_volatile(store->policy) || key_deadline_get(key) != KEYSPACE_NO_DEADLINE) &&
+           key_type(key) != KEYSPACE_LEDGER && !keyspace_is_lock(key);
+}
+
+/* A sample of the candidates for eviction in one database, and what evicting them would free. */
+struct victims {
+    const struct store *store;
+    unsigned database;
+    uint64_t n, key_bytes, posting_bytes;
+};
+
+static bool add_victim_cb(void *ctx, struct key *key)
+{
+    struct victims *v = ctx;
+
+    if (is_evictable(v->store, v->database, key)) {
+        v->key_bytes += mutation_logical_bytes(key) - (v->store->search->is_tiered ? stub_saving(key) : 0);
+        v->posting_bytes += v->database == 0 ? search_key_bytes(v->store, key_name(key)) : 0;
+    }
+    return ++v->n < VICTIMS_MAX;
+}
+
+uint64_t search_estimate_lasting(const struct store *store)
+{
+    const bool is_volatile = store_policy_is_volatile(store->policy);
+    double bytes = (double)store_charged_memory(store), postings = 1;
+
+    for (unsigned i = 0; i < store->search->n; i++) {
+        postings += (double)store->search->indexes[i]->content.charged_bytes;
+    }
+    const double with_dictionaries = (bytes - (double)store_memory(store)) / postings;
+    for (unsigned i = 0; store->policy != STORE_NOEVICTION && i < store->n_databases && i < STORE_DATABASES; i++) {
+        const uint64_t n = is_volatile ? database_deadlines(store, i)->n : database_table(store, i)->n_keys;
+        struct victims v = {.store = store, .database = i};
+        for (uint64_t cursor = 0; v.n < n && v.n < VICTIMS_MAX && cursor != TABLE_CURSOR_END;) {
+            if (is_volatile) {
+                const struct key *key = deadlines_at(database_deadlines(store, i), (uint32_t)(v.n * STRIDE % n));
+                (void)add_victim_cb(&v, (struct key *)(uintptr_t)key);
+            } else {
+                cursor = table_walk(database_table(store, i), cursor, add_victim_cb, &v);
+            }
+        }
+        const double freed = (double)v.key_bytes + with_dictionaries * (double)v.posting_bytes;
+        bytes -= v.n > 0 ? freed * (double)n / (double)v.n : 0;
+    }
+    return bytes > 1 ? (uint64_t)bytes : 1;
+}
 
 /* The first keys in the order of their hashes, in two scratch indexes: one with the added fields, and one with none. */
 struct sample {
@@ -53,7 +110,8 @@ static bool add_key_cb(void *ctx, struct key *key)
     const struct search_definition *definition = &s->with->definition;
 
     s->work += KEYSPACE_WORK_KEY;
-    if (key_type(key) == definition->type && search_definition_covers(definition, key_name(key))) {
+    if (key_type(key) == definition->type && search_definition_covers(definition, key_name(key)) &&
+        !is_evictable(s->store, 0, key)) {
         const struct key *opened = tier_open(s->store, key);
         if (has_added_field(s, opened)) {
             s->work += search_index_update(s->with, key_name(key), opened, s->store->time_ms);

@@ -55,7 +55,8 @@ static void feed_graphs(struct search_index *index)
 /* Graphs are not charged, so they never make a write fail. They share the free memory, until data needs it. */
 static uint64_t memory_for_graphs(const struct store *store, uint64_t block_bytes)
 {
-    const uint64_t charged = store_charged_memory(store) + block_bytes, limit = store->search_limit_bytes;
+    const uint64_t charged = store_charged_memory(store) + block_bytes, peak = store->search->peak_bytes;
+    const uint64_t limit = peak != 0 ? peak : store->search_limit_bytes;
     return limit == 0 ? UINT64_MAX : limit > charged ? limit - charged : 0;
 }
 
@@ -99,6 +100,7 @@ void search_maintenance(struct store *store)
 {
     uint64_t room = memory_for_graphs(store, 0);
 
+    store->search->lasting_bytes = 0;
     pending_tick(store->search);
     for (unsigned i = 0; i < store->search->n; i++) {
         give_back(store, store->search->indexes[i]);

@@ -146,3 +146,52 @@ def status_names_an_index_that_does_not_fit():
             wait_for(warns, what="the warning")
             client.call("FT.DROPINDEX", "i")
             wait_for(lambda: not warns(), what="the end of the warning")
+
+
+def write_documents(client, expire=False):
+    """They take 2 MB, and an index of their field `large` 7 MB."""
+    words = random.Random(1)
+    client.write_all([("HMSET", f"d:{i}", "kind", "order", "large",
+                       " ".join("%07x" % words.getrandbits(28) for _ in range(100))) for i in range(2500)])
+    if expire:
+        client.pipeline([("EXPIRE", f"d:{i}", 10000) for i in range(2500)])
+    client.call("FT.CREATE", "i", "PREFIX", 1, "d:", "SCHEMA", "kind", "TAG")
+
+
+def write_cache(client, count):
+    client.call("SELECT", 1)
+    client.write_all([("SET", i, "x" * 500, "EX", 10000) for i in range(count)])
+    client.call("SELECT", 0)
+
+
+DOCUMENTS_STAY = (["--maxmemory-policy", "volatile-lru"], ["--maxmemory-policy", "allkeys-lru", "--evict-databases", "1"])
+
+
+@test
+def an_index_takes_no_memory_that_eviction_cannot_free():
+    for flags in DOCUMENTS_STAY:
+        with Cluster(1, flags=["--maxmemory", "6mb", *flags]) as cluster, cluster.leader().client() as client:
+            write_documents(client)
+            write_cache(client, 2000)
+            expect_error(client, "OOM", "FT.ALTER", "i", "SCHEMA", "ADD", "large", "TEXT")
+            client.call("FT.CREATE", "j", "SCHEMA", "large", "TEXT")
+            wait_for(lambda: "the index j does not fit" in cluster.nodes[0].log_text(), what="the warning")
+            client.once("SET", "other", 1)
+            expect_equal(client.call("FT.SEARCH", "i", "*", "LIMIT", 0, 0), [2500], "the first index")
+            client.call("CONFIG", "SET", "maxmemory", 0)
+            expect_equal(wait_for(lambda: client.call("FT.SEARCH", "j", "*", "LIMIT", 0, 0)), [2500], "once there is room")
+
+
+@test
+def an_index_takes_the_memory_that_eviction_can_free():
+    volatile, protected = DOCUMENTS_STAY
+    for flags, limit_mb, expire in (volatile, 12, False), (protected, 12, False), (volatile, 4, True):
+        with Cluster(1, flags=["--maxmemory", f"{limit_mb}mb", *flags]) as cluster, cluster.leader().client() as client:
+            node = cluster.nodes[0]
+            write_documents(client, expire)
+            write_cache(client, 1 if expire else 16000)
+            client.call("FT.ALTER", "i", "SCHEMA", "ADD", "large", "TEXT")
+            wait_for(lambda: client.call("FT.SEARCH", "i", "*", "LIMIT", 0, 0))
+            wait_for(lambda: int(node.info()["evicted_keys"]) > 0, what="evictions")
+            client.call("SET", "other", 1)
+            expect_equal(node.log_text().count("does not fit"), 0, "discarded indexes")

@@ -66,6 +66,10 @@ void store_search_set_limit(struct store *store, uint64_t bytes)
 {
     (void)store, (void)bytes;
 }
+void store_search_set_peak(struct store *store, uint64_t bytes, bool is_tiered)
+{
+    (void)store, (void)bytes, (void)is_tiered;
+}
 uint64_t store_mapped_holes(const struct store *store)
 {
     (void)store;

@@ -89,9 +89,9 @@ static void check_memory(struct store_call *call, struct search_error *error)
         const struct search_index *index = search_catalog_find(store, call->argv[1]);
         const struct search_size known = search_backfill_known_size(index);
         const uint64_t built = search_index_charged_bytes(index); /* beyond the known size, the estimate has it */
-        const uint64_t used = store_charged_memory(store) + search_backfill_reserved_bytes(store) -
-                              (built > known.bytes ? built - known.bytes : 0);
-        const uint64_t free_bytes = used < store->search_limit_bytes ? store->search_limit_bytes - used : 0;
+        const uint64_t used = search_estimate_lasting(store) + search_backfill_reserved_bytes(store);
+        const uint64_t limit = store->search_limit_bytes + (built > known.bytes ? built - known.bytes : 0);
+        const uint64_t free_bytes = used < limit ? limit - used : 0;
         const uint64_t growth = estimate(store, old, known.n_fields, buffer_bytes(&stored), free_bytes);
         if (growth > free_bytes) {
             search_fail(error,

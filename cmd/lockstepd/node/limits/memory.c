@@ -257,9 +257,10 @@ static void limit_group(struct node_memory *m, unsigned i, uint64_t share, uint6
     executor_set_maxmemory(group_executor(group), limit, grace, (enum store_policy)c->maxmemory_policy);
     /* Above this, the data that can't be spilled fills the memory by itself. */
     executor_set_tiered_bound(group_executor(group), g->credit_bytes != 0 ? g->limit_bytes + g->spillable_bytes : 0);
-    /* Eviction can free memory for an index. Without eviction, an index above maxmemory would stop all writes. */
     const bool evicts = c->maxmemory_policy != STORE_NOEVICTION;
-    store_search_set_limit(group_store(group), evicts ? larger(limit, share + g->credit_bytes) + grace : limit);
+    store_search_set_peak(group_store(group), evicts ? larger(limit, share + g->credit_bytes) + grace : limit,
+                          g->credit_bytes != 0 && limit < most);
+    store_search_set_limit(group_store(group), limit);
 }
 
 static void limit_groups(struct node_memory *m)

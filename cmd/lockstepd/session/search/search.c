@@ -581,11 +581,13 @@ static void purged(struct search *x)
     }
 }
 
-/* With an eviction policy, a growing index evicts keys. */
+/* The estimate of older nodes ignores eviction, so it would refuse fields for which a cache can make room. */
 static bool needs_estimate(const struct sessions *owner, const struct command_entry *entry)
 {
-    return strcmp(entry->name, "ft.alter") == 0 && owner->config->maxmemory_policy == STORE_NOEVICTION &&
-           feature_level_may_be(owner, STORE_LEVEL_VECTOR_TYPES);
+    const bool evicts = owner->config->maxmemory_policy != STORE_NOEVICTION;
+
+    return strcmp(entry->name, "ft.alter") == 0 &&
+           feature_level_may_be(owner, evicts ? STORE_LEVEL_ALTER_EVICTS : STORE_LEVEL_VECTOR_TYPES);
 }
 
 static void alter(struct search *x)
