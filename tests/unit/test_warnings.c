@@ -7,6 +7,7 @@
 #include "cmd/lockstepd/console/health_report.h"
 #include "cmd/lockstepd/console/protection.h"
 #include "tests/unit/golden.h"
+#include "cmd/lockstepd/errors/error_counts.h"
 #include "tests/unit/suite.h"
 
 #define NOW_S 1700000000u
@@ -206,6 +207,17 @@ START_TEST(memory_near_its_limit)
     ck_assert(expect("memory", WARNING_CRITICAL)->hurts);
     facts.groups[0].evicts = true; /* then it is always full */
     expect_calm();
+}
+END_TEST
+
+START_TEST(refusals_get_one_warning_and_no_unsafe_limit)
+{
+    readings[2][NODE_METRIC_TROUBLES] = (uint64_t)REFUSED_MAXMEMORY << TROUBLE_REFUSALS_SHIFT;
+    ck_assert(!expect("memory", WARNING_NORMAL)->hurts);
+    ck_assert_str_eq(find("memory")->steps[1].command, "");
+    facts.maxmemory = facts.maxmemory_safe = facts.groups[0].memory = 100;
+    ck_assert_ptr_nonnull(strstr(expect("memory", WARNING_CRITICAL)->steps[1].text, "more memory first"));
+    ck_assert_uint_eq(found.n, 1);
 }
 END_TEST
 
@@ -829,6 +841,7 @@ int main(void)
     tcase_add_test(tcase, voters_that_elect_nobody_have_logs);
     tcase_add_test(tcase, two_voters_are_one_too_few);
     tcase_add_test(tcase, memory_near_its_limit);
+    tcase_add_test(tcase, refusals_get_one_warning_and_no_unsafe_limit);
     tcase_add_test(tcase, disks_and_certificates_of_all_nodes);
     tcase_add_test(tcase, what_a_node_tells_of_itself);
     tcase_add_test(tcase, a_node_that_lags);

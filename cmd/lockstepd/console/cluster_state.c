@@ -95,6 +95,10 @@ static void measure_group(struct sessions *owner, unsigned i, struct cluster_sta
     g->is_copy =
         store_is_merge_group(g->name) && (facts->merge.name == NULL || strcmp(g->name, facts->merge.name) != 0);
     facts->database_rules = owner->config->database_rules;
+    facts->maxmemory = owner->config->maxmemory;
+    facts->maxmemory_safe =
+        (owner->config->maxmemory_default + owner->config->maxmemory_cold) / node_groups(owner->node);
+    facts->evicts_all_keys = owner->config->maxmemory_policy >= STORE_ALLKEYS_LRU;
     facts->dormant_option = cluster_options_dormant(owner->config, owner->first_group);
     for (unsigned k = 0; k < STORE_DATABASES; k++) {
         store_database(group_store(group), k, &g->databases[k]);

@@ -27,6 +27,7 @@ struct finder {
     struct warnings *found;
     const struct state_node *seed; /* a node that answers; NULL: none */
     char addresses[200];           /* the command-line flags that address `seed` */
+    unsigned explained;            /* enum refusal_bit: the limits that have a warning */
     struct warning excess;         /* absorbs warnings when the list is full */
 };
 
@@ -232,6 +233,10 @@ bool finder_has_leaders(const struct cluster_state *facts);
 void finder_check_health(struct finder *f, const struct state_node *node);
 void finder_check_indexes(struct finder *f, const struct state_node *node, uint64_t troubles);
 void finder_check_memory(struct finder *f, const struct state_group *group);
+/* Call it after finder_check_memory. */
+void finder_check_refusals(struct finder *f);
+/* Adds the step that raises maxmemory safely, as an alternative to the steps before. */
+void finder_raise_maxmemory(const struct finder *f, struct warning *w);
 void finder_check_repair(struct finder *f, const struct state_group *group);
 /* `node` must have recent metrics. */
 void finder_check_damage(struct finder *f, const struct state_node *node);

@@ -51,6 +51,19 @@ static uint64_t take_failures(struct overview *o, const struct sessions *owner)
     return n >= before ? n - before : n;
 }
 
+static uint64_t take_refusals(struct overview *o, struct error_counts *errors)
+{
+    uint64_t all = errors->refusals;
+
+    for (size_t i = sizeof o->refusals / sizeof *o->refusals - 1; i > 0; i--) {
+        o->refusals[i] = o->refusals[i - 1];
+        all |= o->refusals[i];
+    }
+    o->refusals[0] = errors->refusals;
+    errors->refusals = 0;
+    return all;
+}
+
 /* CPU time since the last call, in thousandths of the elapsed time. */
 static uint64_t take_busy(struct overview *o, uint64_t now_ms)
 {
@@ -138,7 +151,7 @@ static void measure(struct sessions *owner, uint64_t f[NODE_METRICS_N])
     f[NODE_METRIC_FAILED] = take_failures(o, owner);
     take_lookups(o, &s, f);
     f[NODE_METRIC_BACKUP] = o->backup_s;
-    f[NODE_METRIC_TROUBLES] = troubles_of(o, &s);
+    f[NODE_METRIC_TROUBLES] = troubles_of(o, &s) | take_refusals(o, &owner->errors) << TROUBLE_REFUSALS_SHIFT;
     f[NODE_METRIC_PROTECTION] = protection_measure(owner->config, owner->permissions);
     f[NODE_METRIC_LEVEL_MAX] = s.groups->replica.feature_level_max;
 }

@@ -67,6 +67,7 @@ struct overview {
     unsigned protection_of_shard, protection_of_any; /* as in cluster_state.h */
     /* private */
     uint64_t seconds, disk_total, cpu_us, cpu_ms, failures;
+    unsigned refusals[10];          /* error_counts.refusals of each of the last seconds */
     uint64_t lookups, cold_lookups; /* of tiering, at the last measurement */
     struct overview_snapshots {
         uint64_t taken, failed;

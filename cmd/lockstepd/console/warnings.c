@@ -594,8 +594,7 @@ static void ledger_cure_steps(const struct finder *f, struct warning *w, const s
     if (!r->largest_keeps) {
         step(w, START_ARCHIVER " To discard old entries instead, add NOARCHIVE above.", NULL, NULL);
     }
-    step(w, "Or raise the limit if the nodes have the memory.", NULL, "lockstep cli %s CONFIG SET maxmemory BYTES",
-         f->addresses);
+    finder_raise_maxmemory(f, w);
 }
 
 /* A journal that is being trimmed grows and shrinks with the load, so its growth predicts only the near future. A burst
@@ -800,6 +799,7 @@ static void find(const struct cluster_state *facts, struct warnings *found, bool
         finder_check_memory(&f, &facts->groups[i]);
         check_fault_tolerance(&f, &facts->groups[i]);
     }
+    finder_check_refusals(&f);
     check_merge(&f);
     check_joining(&f);
     if (in_all_shards) {

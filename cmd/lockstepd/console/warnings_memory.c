@@ -1,5 +1,6 @@
-/* Warnings of data that nears maxmemory or `database-limits`, and can't be evicted, and of indexes that don't fit. */
+/* Warnings of writes that are refused for memory, of data that nears a limit, and of indexes that don't fit. */
 #include "cmd/lockstepd/console/finder.h"
+#include "cmd/lockstepd/errors/error_counts.h"
 
 static bool has_tiering(const struct cluster_state *facts)
 {
@@ -12,6 +13,56 @@ static bool has_tiering(const struct cluster_state *facts)
     return has;
 }
 
+static unsigned refusals_of(const struct cluster_state *facts)
+{
+    unsigned refusals = 0;
+
+    for (const struct state_node *node = facts->nodes; node < facts->nodes + facts->n_nodes; node++) {
+        const uint64_t troubles = node->has_metrics ? node->readings[NODE_METRIC_TROUBLES] : 0;
+        refusals |= troubles != NODE_METRIC_UNKNOWN ? (unsigned)(troubles >> TROUBLE_REFUSALS_SHIFT) : 0;
+    }
+    return refusals;
+}
+
+void finder_raise_maxmemory(const struct finder *f, struct warning *w)
+{
+    if (f->facts->maxmemory == 0) {
+        step(w, "Or give all nodes more memory: the limit follows the smallest one.", NULL, NULL);
+        return;
+    }
+    step(w,
+         f->facts->maxmemory < f->facts->maxmemory_safe
+             ? "Or raise the limit to what is safe with the nodes' memory."
+             : "Or give all nodes more memory first, and then let the limit follow it.",
+         NULL, "lockstep cli %s CONFIG SET maxmemory 0", f->addresses);
+}
+
+static void advise_on_maxmemory(struct finder *f, struct warning *w)
+{
+    f->explained |= REFUSED_MAXMEMORY;
+    step(w, "Delete keys. See where the data is:", NULL,
+         is_sharded(f->facts) ? "lockstep shard status %s" : "lockstep cli %s INFO databases", f->addresses);
+    finder_raise_maxmemory(f, w);
+    if (has_tiering(f->facts)) {
+        step(w,
+             "If tier_cold_bytes is near tier_capacity_bytes, raise tier-size. Names, values below 256 bytes and large "
+             "collections need memory instead.",
+             NULL, "lockstep cli %s INFO tiering", f->addresses);
+    }
+    if (!f->facts->evicts_all_keys && f->facts->database_rules.protected_databases == 0) {
+        step(w, "Or, if any key may be lost, let the cluster evict the least recently used ones.", NULL,
+             "lockstep cli %s CONFIG SET maxmemory-policy allkeys-lru", f->addresses);
+    }
+}
+
+static void advise_on_database(struct finder *f, struct warning *w, unsigned number)
+{
+    f->explained |= 1u << number;
+    step(w, "Delete keys there, or raise its limit. The option lists the limits of all databases, so read it first.",
+         NULL, "lockstep cli %s CONFIG GET database-limits", f->addresses);
+    step(w, "", NULL, "lockstep cli %s CONFIG SET database-limits LIMITS", f->addresses);
+}
+
 static void check_maxmemory(struct finder *f, const struct state_group *group)
 {
     const unsigned used = percent(group->evicts ? group->protected_bytes : group->memory, group->memory_max);
@@ -21,22 +72,16 @@ static void check_maxmemory(struct finder *f, const struct state_group *group)
     }
     struct warning *w = add(f, used >= 100 ? WARNING_CRITICAL : WARNING_NORMAL, "memory", 0);
     w->hurts = used >= 100;
-    title(w, used >= 100 ? "The memory%s is full: writes that add data fail." : "The memory%s is nearly full.",
+    title(w,
+          used >= 100                                        ? "The memory%s is full: writes that add data fail."
+          : (refusals_of(f->facts) & REFUSED_MAXMEMORY) != 0 ? "The memory%s is nearly full, and writes were refused."
+                                                             : "The memory%s is nearly full.",
           of_group(f->facts, group).text);
     explain(w,
             "The data%s takes %u %% of maxmemory. At 100 %%, clients get -OOM for writes that add data. Reads and "
             "deletions always work.",
             group->evicts ? " outside evict-databases" : "", used);
-    step(w, "Delete keys, or raise the limit if the nodes have the memory.", NULL,
-         "lockstep cli %s CONFIG SET maxmemory BYTES", f->addresses);
-    if (has_tiering(f->facts)) {
-        step(w, "Cold values count, too. If tier_cold_bytes is near tier_capacity_bytes, raise tier-size.", NULL,
-             "lockstep cli %s INFO tiering", f->addresses);
-    }
-    if (!group->evicts) {
-        step(w, "Or let the cluster evict the least recently used keys.", NULL,
-             "lockstep cli %s CONFIG SET maxmemory-policy allkeys-lru", f->addresses);
-    }
+    advise_on_maxmemory(f, w);
 }
 
 /* A cache is always at its limit, and that is no fault. */
@@ -58,9 +103,7 @@ static void check_database(struct finder *f, const struct state_group *group, un
             "It has %u %% of its limit, and none of its keys can be evicted. Above the limit, clients get -OOM for "
             "writes that add to it. Other databases are not affected.",
             used);
-    step(w, "Delete keys there, or raise its limit. The option lists the limits of all databases, so read it first.",
-         NULL, "lockstep cli %s CONFIG GET database-limits", f->addresses);
-    step(w, "", NULL, "lockstep cli %s CONFIG SET database-limits LIMITS", f->addresses);
+    advise_on_database(f, w, number);
 }
 
 void finder_check_indexes(struct finder *f, const struct state_node *node, uint64_t troubles)
@@ -74,14 +117,42 @@ void finder_check_indexes(struct finder *f, const struct state_node *node, uint6
     explain(w, "Its queries get -OOM there. The node builds it again when there is room.");
     service_step(f, w, "Its log names the index.", node->host,
                  "journalctl -u lockstepd | grep 'the index' | tail -n 3");
-    step(w, "Delete keys, drop an index, or raise the limit if the nodes have the memory.", NULL,
-         "lockstep cli %s CONFIG SET maxmemory BYTES", f->addresses);
+    step(w, "Delete keys, or drop an index.", NULL, NULL);
+    finder_raise_maxmemory(f, w);
 }
 
 void finder_check_memory(struct finder *f, const struct state_group *group)
 {
+    f->explained |= group->ledgers.is_full ? REFUSED_MAXMEMORY : 0u;
     check_maxmemory(f, group);
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
         check_database(f, group, i);
+    }
+}
+
+/* One oversized request is enough for these warnings, so they are not critical. The client's node counts a refusal,
+ * and does not know which shard it came from. */
+void finder_check_refusals(struct finder *f)
+{
+    for (unsigned left = refusals_of(f->facts) & ~f->explained; left != 0; left &= left - 1) {
+        const unsigned bit = (unsigned)__builtin_ctz(left);
+        struct warning *w = add(f, WARNING_NORMAL, bit < STORE_DATABASES ? "database-limit" : "memory", 0);
+        explain(w,
+                "Clients%s got -OOM in the last 10 seconds. A request was too large, or too little can be evicted. "
+                "Eviction spares ledgers, locks, databases outside evict-databases, and under a volatile policy the "
+                "keys without a TTL.",
+                of_group(f->facts, NULL).text);
+        if (bit < STORE_DATABASES) {
+            title(w, "Writes were refused at the limit of database %u.", bit);
+            advise_on_database(f, w, bit);
+        } else if (1u << bit == REFUSED_IDMP) {
+            title(w, "Writes with IDMP were refused for lack of memory.");
+            explain(w, "The replies that IDMP keeps may take a quarter of maxmemory, and stay until they expire.");
+            step(w, "Let clients give IDMP a shorter time (EX).", NULL, NULL);
+            finder_raise_maxmemory(f, w);
+        } else {
+            title(w, "Writes were refused for lack of memory.");
+            advise_on_maxmemory(f, w);
+        }
     }
 }

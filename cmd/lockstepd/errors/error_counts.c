@@ -1,6 +1,27 @@
 #include "cmd/lockstepd/errors/error_counts.h"
 
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+
+/* Only the text of a forwarded error is known, and EXEC and scripts put their own words before it. */
+static unsigned refusal_of(const char *text, size_t len)
+{
+    static const char database[] = "OOM command not allowed when database ";
+    const char *oom = memmem(text, len, "OOM ", 4);
+    char why[64];
+
+    if (oom == NULL) {
+        return 0;
+    }
+    (void)snprintf(why, sizeof why, "%.*s", (int)(text + len - oom), oom);
+    if (strstr(why, database) == why) {
+        return 1u << strtoul(why + strlen(database), NULL, 10) % 16;
+    }
+    const bool is_full = strstr(why, "when used memory") != NULL || strstr(why, "the write would exceed") != NULL;
+    return is_full ? REFUSED_MAXMEMORY : strstr(why, "IDMP keeps") != NULL ? REFUSED_IDMP : 0;
+}
 
 void error_counts_add(struct error_counts *counts, const char *text, size_t len)
 {
@@ -10,6 +31,7 @@ void error_counts_add(struct error_counts *counts, const char *text, size_t len)
     unsigned i = 0;
 
     counts->total++;
+    counts->refusals |= refusal_of(text, len);
     while (i < counts->n &&
            (strncmp(counts->rows[i].code, code, code_len) != 0 || counts->rows[i].code[code_len] != 0)) {
         i++;

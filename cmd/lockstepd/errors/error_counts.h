@@ -9,8 +9,12 @@
 #define ERROR_COUNTS_MAX 64u
 #define ERROR_CODE_BYTES_MAX 32u
 
+/* The limits for which a write can be refused. Bits 0 to 15 stand for the limits of the databases. */
+enum refusal_bit { REFUSED_MAXMEMORY = 1u << 16, REFUSED_IDMP = 1u << 17 };
+
 struct error_counts {
     uint64_t total;
+    unsigned refusals; /* enum refusal_bit, since the reader has cleared them */
     unsigned n;
     struct {
         char code[ERROR_CODE_BYTES_MAX]; /* with its NUL */

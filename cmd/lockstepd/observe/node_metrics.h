@@ -99,6 +99,9 @@ enum trouble {
     TROUBLE_MISMATCH = 1u << 8 /* a script's effects gave other replies than in speculation */
 };
 
+/* From this bit on, the troubles say why the node's clients were refused lately: errors/error_counts.h. */
+#define TROUBLE_REFUSALS_SHIFT 32u
+
 #define NODE_METRIC_UNKNOWN UINT64_MAX
 
 /* Stands for a group's name, since nodes may have their groups in different orders. */
