@@ -37,6 +37,8 @@ enum replica_role {
 const char *replica_role_name(enum replica_role role);
 
 struct replica;
+struct apply_mark;
+struct stall_cause;
 
 /* A proposal that replica_propose accepted. It ends in exactly one of two ways: replica_fsm.apply gets it, or
  * `unknown` is called. */
@@ -127,6 +129,11 @@ struct replica_fsm {
     bool (*may_apply)(void *ctx);
     /* False if this command entry, the next one, has to wait. Asked again in each loop iteration. Optional. */
     bool (*is_ready)(void *ctx, const void *data, size_t len);
+    /* Describe the record of an entry at which the replica stalls (integrity/stall.h). Needed if there is a `mark`. */
+    void (*describe)(const void *data, size_t len, uint32_t record, struct stall_cause *cause);
+    /* Optional. The entry that was just applied has lost records to a drop: forget what earlier processes kept of them.
+     */
+    void (*dropped)(void *ctx);
     /* True while the dataset is being read, so that load_displace and load_install must wait. Called again after each
      * event. Optional. */
     bool (*is_read)(void *ctx);
@@ -226,6 +233,7 @@ struct replica_config {
                               * %) */
     uint32_t feature_level_max; /* highest feature level that this node understands, 0: the binary's
                                  * (members/feature_level.h) */
+    struct apply_mark *mark;    /* borrowed (integrity/apply_mark.h). NULL: the replica never stalls */
     const struct replica_fsm *fsm;
     /* The CPU time that the calling thread has used. Optional. */
     uint64_t (*cpu_us)(void);

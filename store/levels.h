@@ -5,7 +5,7 @@
 
 /* The newest feature level whose commands and options the store knows. An entry of a higher level is one of a newer
  * version. Entries that were written before there were levels are of level 1. */
-#define STORE_LEVEL_MAX 11u
+#define STORE_LEVEL_MAX 12u
 /* The level that brought databases other than 0. */
 #define STORE_LEVEL_DATABASES 3u
 /* From this level on

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "consensus/wal/format.h"
+#include "store/cut.h"
 
 #define SEGMENT_BYTES_MAX ((uint64_t)1 << 30)
 
@@ -28,6 +29,7 @@ void entries_open_log(struct entries *entries, struct datadir *datadir, uint64_t
 {
     memset(entries, 0, sizeof *entries);
     entries->datadir = datadir;
+    entries->drops_status = drops_load(&entries->drops, datadir->wal);
     entries->next = from > wal_first(datadir->wal) ? from : wal_first(datadir->wal);
 }
 
@@ -57,8 +59,14 @@ static enum entries_state next_of_log(struct entries *e, struct wal_entry *entry
 
 void entries_open_salvage(struct entries *entries, struct salvage *salvage)
 {
+    struct salvage ahead = *salvage;
+    struct wal_entry entry;
+
     memset(entries, 0, sizeof *entries);
     entries->salvage = salvage;
+    while (entries->drops_status == WAL_OK && salvage_next(&ahead, &entry) && entry.index != 0) {
+        entries->drops_status = drops_append(&entries->drops, &entry) ? WAL_OK : WAL_NO_MEMORY;
+    }
 }
 
 static enum entries_state next_of_salvage(struct entries *e, struct wal_entry *entry)
@@ -327,19 +335,26 @@ static enum entries_state next_of_archive(struct entries *e, struct wal_entry *e
 
 enum entries_state entries_next(struct entries *entries, struct wal_entry *entry)
 {
-    if (entries->datadir != NULL) {
-        return next_of_log(entries, entry);
+    if (entries->datadir == NULL && entries->salvage == NULL) {
+        return entries->segment != NULL ? next_of_segment(entries, entry) : next_of_archive(entries, entry);
     }
-    if (entries->salvage != NULL) {
-        return next_of_salvage(entries, entry);
+    if (entries->drops_status != WAL_OK) {
+        return fail(entries, "a drop can't be read back from the log: check the disk and the free memory");
     }
-    return entries->segment != NULL ? next_of_segment(entries, entry) : next_of_archive(entries, entry);
+    const enum entries_state state =
+        entries->datadir != NULL ? next_of_log(entries, entry) : next_of_salvage(entries, entry);
+    if (state == ENTRIES_MORE && entry->type == WAL_COMMAND) {
+        entry->len =
+            store_entry_cut((void *)(uintptr_t)entry->data, entry->len, drops_kept(&entries->drops, entry->index));
+    }
+    return state;
 }
 
 void entries_close(struct entries *entries)
 {
     archive_reader_close(entries->reader);
     free(entries->firsts);
+    free(entries->drops.list);
     free(entries->data);
     free(entries->segment);
     file_env_free(entries->env);

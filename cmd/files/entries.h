@@ -1,10 +1,11 @@
 /* Reads log entries in order from any of these: the log of a data directory, one file of that log, an archive, or one
- * file of an archive. */
+ * file of an archive. Only a single file of a log still gives the requests that were dropped. */
 #ifndef LOCKSTEP_FILES_ENTRIES_H
 #define LOCKSTEP_FILES_ENTRIES_H
 
 #include "cmd/files/archive_file.h"
 #include "cmd/files/salvage.h"
+#include "consensus/entries/drops.h"
 
 #define ENTRIES_ERROR_MAX 1024
 
@@ -25,6 +26,8 @@ struct entries {
     /* private */
     struct datadir *datadir;
     struct salvage *salvage;
+    struct drops drops;
+    enum wal_status drops_status;
     uint64_t next; /* index of the next entry; 0: any */
     uint64_t term;
     bool cluster_known;

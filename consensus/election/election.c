@@ -268,6 +268,7 @@ static void timer_cb(struct env_timer *timer)
         (void)replica_step(r, &event, CORE_FROM_CALLER);
     }
     replica_quarantine_tick(r);
+    replica_stall_tick(r);
     replica_advance(r);
 }
 

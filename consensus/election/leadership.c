@@ -1,6 +1,7 @@
 #include "consensus/election/leadership.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
@@ -110,16 +111,15 @@ void replica_leadership_appended(struct replica *r, uint64_t index, uint64_t ter
     }
 }
 
-/* False: libraft refuses it, since leadership is being transferred. */
-static bool submit_barrier(struct replica *r)
+bool replica_submit_barrier(struct replica *r, const void *bytes, size_t len)
 {
-    const size_t len = 8;
-    void *data = calloc(1, len);
+    void *data = malloc(len);
 
     if (data == NULL) {
         replica_fail_no_memory(r);
         return true;
     }
+    memcpy(data, bytes, len);
     switch (replica_core_submit(r, WAL_BARRIER, data, len)) {
     case CORE_REFUSED:
         free(data);
@@ -137,15 +137,16 @@ static bool submit_barrier(struct replica *r)
 
 void replica_leadership_advance(struct replica *r)
 {
+    static const uint8_t zeros[8];
     const uint64_t wanted = r->leadership.entry_wanted;
 
     if (r->leadership.term_start == 0) {
-        if (!submit_barrier(r)) {
+        if (!replica_submit_barrier(r, zeros, sizeof zeros)) {
             replica_fail_stop(r, ENV_CAUSE_GROUP, "the consensus core refused a barrier", REPLICA_ADVICE_REPORT);
         }
     } else if (wanted != 0 && !replica_quarantine_applies(r)) {
         const uint64_t last = wal_last(r->log.wal);
-        if (last >= wanted || (last == r->apply.index && submit_barrier(r))) {
+        if (last >= wanted || (last == r->apply.index && replica_submit_barrier(r, zeros, sizeof zeros))) {
             r->leadership.entry_wanted = 0;
         }
     }

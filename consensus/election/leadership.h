@@ -35,5 +35,7 @@ void replica_leadership_notify(struct replica *r);
 uint64_t replica_current_leader(const struct replica *r);
 /* Like replica_is_leader, but also true in quarantine. */
 bool replica_is_ready(const struct replica *r);
+/* Append a barrier with a copy of these bytes. False: libraft refuses it, since leadership is being transferred. */
+bool replica_submit_barrier(struct replica *r, const void *bytes, size_t len);
 
 #endif

@@ -201,7 +201,7 @@ const struct replica_handover *replica_last_handover(const struct replica *r)
 
 static enum replica_status begin(struct replica *r, uint64_t id, bool is_chosen)
 {
-    if (r->dead || !replica_is_ready(r)) {
+    if (r->dead || !(replica_is_ready(r) || (replica_leads(r) && replica_is_stalled(r)))) {
         return REPLICA_NOT_LEADER;
     }
     if (replica_transfer_target(r) != 0) {

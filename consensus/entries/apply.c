@@ -35,6 +35,7 @@ static void move_to(struct replica *r, uint64_t index, uint64_t term)
 static void note_applied(struct replica *r, const struct wal_entry *entry)
 {
     move_to(r, entry->index, entry->term);
+    replica_stall_applied(r);
     replica_digests_applied(r);
     replica_compaction_applied(r, entry->len);
     replica_schedule_applied(r);
@@ -196,10 +197,11 @@ bool replica_apply_is_paused(const struct replica *r)
     return r->apply.is_held != NULL && r->apply.is_held(r->apply.held_ctx);
 }
 
+/* An entry that a drop covers waits until the drop is committed or truncated. */
 bool replica_apply_is_due(const struct replica *r)
 {
     return r->apply.index < r->exposure.index && !r->apply.busy && !r->apply.reading && !replica_awaits_snapshot(r) &&
-           !replica_apply_is_paused(r);
+           !replica_apply_is_paused(r) && r->apply.index + 1 < drops_after(&r->log.drops, r->log.commit).first;
 }
 
 /* Free the in-memory entries that are applied and durable. While applying is stopped, durable is enough, since they can
@@ -221,20 +223,25 @@ bool replica_apply_begins(const struct replica *r)
     return replica_apply_is_due(r) && (fsm->may_apply == NULL || fsm->may_apply(fsm->ctx));
 }
 
-/* An entry that is not in memory yet counts as ready, so that it is read. */
-static bool next_is_ready(struct replica *r)
+/* Nothing is fetched for dropped requests: that alone might exhaust the memory. */
+static bool command_is_ready(struct replica *r, const void *data, size_t len)
 {
     const struct replica_fsm *fsm = r->config.fsm;
 
-    if (fsm->is_ready == NULL) {
-        return true;
-    }
+    return replica_stall_admits(r, data, len) &&
+           (fsm->is_ready == NULL || drops_kept(&r->log.drops, r->apply.index + 1) != ALL_RECORDS ||
+            fsm->is_ready(fsm->ctx, data, len));
+}
+
+/* An entry that is not in memory yet counts as ready, so that it is read. */
+static bool next_is_ready(struct replica *r)
+{
     if (r->apply.n_entries > 0) {
         return r->apply.entries->type != WAL_COMMAND ||
-               fsm->is_ready(fsm->ctx, r->apply.entries->data, r->apply.entries->len);
+               command_is_ready(r, r->apply.entries->data, r->apply.entries->len);
     }
     const struct log_tail_entry *e = log_tail_at(&r->log.tail, r->apply.index + 1);
-    return e == NULL || e->type != WAL_COMMAND || fsm->is_ready(fsm->ctx, e->data, e->len);
+    return e == NULL || e->type != WAL_COMMAND || command_is_ready(r, e->data, e->len);
 }
 
 void replica_apply_advance(struct replica *r)

@@ -167,6 +167,7 @@ void replica_log_close(struct replica *r)
         r->log.wal = NULL;
     }
     checkpoints_close(r->log.checkpoints);
+    free(r->log.drops.list);
     log_tail_fini(&r->log.tail);
 }
 
@@ -224,9 +225,12 @@ bool replica_log_append(struct replica *r, const struct wal_entry *record, bool 
     } else {
         e.data = copy_received(r, record);
     }
-    if ((e.data == NULL && !owned) || !log_tail_push(&r->log.tail, &e)) {
+    if ((e.data == NULL && !owned) || !log_tail_push(&r->log.tail, &e) || !drops_append(&r->log.drops, record)) {
         replica_fail_no_memory(r);
         return false;
+    }
+    if (record->type == WAL_BARRIER && record->len == sizeof(struct drop)) {
+        replica_stall_end(r);
     }
     replica_replicate_copied(r, record->len);
     if (wal_append(r->log.wal, record, 1) != WAL_OK) {
@@ -247,6 +251,7 @@ void replica_log_truncate(struct replica *r, uint64_t index)
                   (unsigned long long)index);
     grant_drop(&r->leases.grant);
     replica_settings_truncate(r, index);
+    drops_truncate(&r->log.drops, index);
     if (index >= log_tail_first(tail)) {
         replica_proposals_unknown(r, index);
         log_tail_truncate(tail, index);
@@ -282,6 +287,7 @@ bool replica_log_reset(struct replica *r, uint64_t index, uint64_t term)
     replica_proposals_unknown(r, 0);
     log_tail_fini(&r->log.tail);
     log_tail_init(&r->log.tail, index + 1);
+    drops_truncate(&r->log.drops, 0);
     r->log.stored = index;
     r->log.unannounced = index;
     return true;

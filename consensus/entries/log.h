@@ -3,6 +3,7 @@
 #ifndef LOCKSTEP_CONSENSUS_ENTRIES_LOG_H
 #define LOCKSTEP_CONSENSUS_ENTRIES_LOG_H
 
+#include "consensus/entries/drops.h"
 #include "consensus/replica.h"
 #include "consensus/wal/tail.h"
 #include "consensus/wal/wal.h"
@@ -18,9 +19,10 @@ struct replica_log {
     struct wal *wal;                 /* NULL: not open yet */
     struct checkpoints *checkpoints; /* NULL: libraft has not started, or they could not be created */
     uint64_t checkpoint_us;          /* when the next checkpoint is due */
-    struct log_tail tail;            /* the newest entries, in memory */
-    uint64_t commit;                 /* commit index at the end of libraft's last step */
-    uint64_t stored;                 /* last durable index reported to libraft */
+    struct drops drops;
+    struct log_tail tail; /* the newest entries, in memory */
+    uint64_t commit;      /* commit index at the end of libraft's last step */
+    uint64_t stored;      /* last durable index reported to libraft */
     uint64_t unannounced; /* newest entry that was not announced to the state machine (fsm->received): recovered, or
                            * proposed here */
     /* Memory available for entries that are not durable yet. 0: no limit was set. */

@@ -43,12 +43,14 @@ static bool send_append(struct replica *r, struct replica_peer *peer, uint64_t p
                         const struct message_entry *entries, unsigned n)
 {
     const uint64_t now_us = replica_now_us(r);
+    /* Until a follower has a drop, it must not learn that the dropped entries are committed: it would apply them. */
+    const uint64_t commit = core_raft(r)->commit_index, dropped = drops_after(&r->log.drops, prev_index + n).first;
     struct message m = {.type = MESSAGE_APPEND, .term = r->core.term};
 
     m.append = (struct message_append){.wants_delays = true,
                                        .prev_index = prev_index,
                                        .prev_term = prev_index == 0 ? 0 : wal_term_of(r->log.wal, prev_index),
-                                       .commit = core_raft(r)->commit_index,
+                                       .commit = commit < dropped ? commit : dropped - 1,
                                        .send_time = replica_heartbeat_ack_request(r, peer, now_us, n > 0),
                                        .exposed = r->exposure.index,
                                        .permit = replica_schedule_permit_of(r, peer->id),

@@ -21,7 +21,8 @@
  * its dataset to nobody. If a replica differs again soon after a rebuild, it has a fault that rebuilding does not cure.
  * Then it stays in quarantine.
  *
- * A node that has dropped its dataset for a snapshot, and then can't load that, gets another one in the same way. */
+ * A node that has dropped its dataset for a snapshot, and then can't load that, gets another one in the same way. So
+ * does a stalled node (stall.h). */
 #include "consensus/integrity/rebuild.h"
 
 #include <assert.h>
@@ -79,7 +80,8 @@ static uint64_t least_index(const struct replica *r)
 {
     const struct snapshot_info *newest = snapshot_dir_at(r->snapshots.dir, 0);
 
-    return newest != NULL && newest->index >= r->apply.index ? newest->index + 1 : r->apply.index;
+    return newest != NULL && newest->index >= r->apply.index ? newest->index + 1
+                                                             : r->apply.index + replica_is_stalled(r);
 }
 
 bool replica_rebuild_wants(const struct replica *r, uint64_t index)

@@ -15,7 +15,7 @@ static inline bool replica_quarantine_applies(const struct replica *r)
 /* True if entries are not applied until a snapshot from another node has replaced the dataset. */
 static inline bool replica_awaits_snapshot(const struct replica *r)
 {
-    return r->rebuild.stopped || (r->install.dropped && !PLANT(PLANT_DROPPED_APPLIES));
+    return r->rebuild.stopped || replica_is_stalled(r) || (r->install.dropped && !PLANT(PLANT_DROPPED_APPLIES));
 }
 
 static inline bool replica_may_campaign(const struct replica *r)

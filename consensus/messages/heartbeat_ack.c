@@ -127,5 +127,6 @@ void replica_heartbeat_ack_send(struct replica *r, const struct replica_peer *pe
                                                      .delays = replica_monitor_delays(r)};
     replica_leases_report(r, &m.heartbeat_ack);
     replica_schedule_report(r, &m.heartbeat_ack);
+    replica_stall_report(r, peer->id);
     (void)replica_send(r, peer->id, &m);
 }

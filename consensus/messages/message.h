@@ -50,7 +50,8 @@ enum message_type {
     MESSAGE_INVENTORY,   /* I can supply these entries */
     MESSAGE_ENTRIES_ASK, /* send the first entries of this range */
     MESSAGE_ENTRIES,     /* the answer. Like an APPEND, of which only prev_index, prev_term and the entries count */
-    MESSAGE_HEALTH       /* any member to any other: my metrics (health/monitor.h) */
+    MESSAGE_HEALTH,      /* any member to any other: my metrics (health/monitor.h) */
+    MESSAGE_STALLED      /* follower: I don't apply this entry (integrity/stall.h) */
 };
 
 struct message_entry {
@@ -223,6 +224,13 @@ struct message_health {
     const void *links; /* struct message_link, not aligned */
 };
 
+/* As on the wire. The fields are those of the sender's apply mark (integrity/apply_mark.h). */
+struct message_stalled {
+    uint64_t index, user;
+    uint64_t reached;
+    uint32_t reached_records, signal;
+};
+
 struct message {
     enum message_type type;
     uint64_t term;
@@ -245,6 +253,7 @@ struct message {
         struct message_snapshot_refused snapshot_refused;
         struct message_inventory inventory;
         struct message_health health;
+        struct message_stalled stalled;
         struct log_range entries_ask; /* `prev_term` may be the range's own */
     };
 };

@@ -354,6 +354,8 @@ bool message_decode(const void *frame, size_t len, struct message *m, struct mes
         return decode_inventory(&c, &h, m) && c.left == 0;
     case MESSAGE_HEALTH:
         return decode_health(&c, &h, m) && c.left == 0;
+    case MESSAGE_STALLED:
+        return take(&c, &m->stalled, sizeof m->stalled) && h.count == 0 && c.left == 0;
     case MESSAGE_ENTRIES_ASK:
         return take(&c, &m->entries_ask, sizeof m->entries_ask) && range_is_valid(&m->entries_ask, m->term) &&
                m->entries_ask.first <= m->entries_ask.last &&

@@ -185,6 +185,8 @@ size_t message_encode(const struct message *m, void *head)
         return put(out, n, &m->inventory.led, sizeof m->inventory.led);
     case MESSAGE_HEALTH:
         return encode_health(&m->health, out, n);
+    case MESSAGE_STALLED:
+        return put(out, n, &m->stalled, sizeof m->stalled);
     case MESSAGE_ENTRIES_ASK:
         return put(out, n, &m->entries_ask, sizeof m->entries_ask);
     case MESSAGE_ENTRIES:

@@ -4,6 +4,7 @@
 #define LOCKSTEP_CONSENSUS_MESSAGES_PEERS_H
 
 #include "consensus/integrity/comparison.h"
+#include "consensus/integrity/stall.h"
 #include "consensus/lease/cluster_time.h"
 #include "consensus/lease/exposure.h"
 #include "consensus/lease/freshness.h"
@@ -36,6 +37,7 @@ struct replica_peer {
     struct peer_exposure exposure;
     struct peer_freshness freshness;
     struct peer_comparison comparison;
+    struct peer_stall stall;
     struct peer_schedule schedule;
     struct peer_terms terms;
     struct peer_space space;

@@ -55,6 +55,9 @@ static void dispatch(struct replica *r, struct replica_peer *peer, struct messag
     case MESSAGE_HEALTH:
         replica_monitor_receive(r, peer, m);
         break;
+    case MESSAGE_STALLED:
+        replica_stall_receive(r, peer, &m->stalled);
+        break;
     case MESSAGE_TIME:
         if (replica_follows(r, peer->id, m->term)) {
             replica_time_receive(r, &m->time);

@@ -63,6 +63,7 @@ static bool needs_durable_state(enum message_type type)
     case MESSAGE_HEARTBEAT_ACK: /* it says that this node has voted in no later term, which a crash can't make false */
     case MESSAGE_PULL:
     case MESSAGE_HEALTH:
+    case MESSAGE_STALLED:
         return false;
     case MESSAGE_APPEND:
     case MESSAGE_APPEND_RESULT:

@@ -7,6 +7,7 @@
 #include "consensus/integrity/digests.h"
 #include "consensus/integrity/quarantine.h"
 #include "consensus/integrity/rebuild.h"
+#include "consensus/integrity/stall.h"
 #include "consensus/integrity/comparison.h"
 #include "consensus/lease/cluster_time.h"
 #include "consensus/lease/exposure.h"
@@ -112,6 +113,7 @@ struct replica {
     struct replica_comparison comparison;
     struct replica_quarantine quarantine;
     struct replica_rebuild rebuild;
+    struct replica_stall stall;
 
     /* consensus/repair/: damaged files */
     struct replica_damage damage;

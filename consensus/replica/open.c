@@ -124,6 +124,7 @@ enum replica_status replica_open(struct env *env, const struct replica_config *c
     replica_timeouts_init(r);
     replica_log_init(r);
     replica_compaction_init(r);
+    replica_stall_init(r);
     if (!open_timers(r)) {
         free(r);
         return replica_open_no_memory(error);

@@ -179,6 +179,7 @@ static void start_with(struct replica *r, const struct log_entries *log)
     replica_space_started(r);
     replica_compaction_started(r);
     replica_replay_started(r);
+    replica_stall_started(r);
     replica_heal_started(r);
     replica_monitor_started(r);
     r->started = true;
@@ -198,7 +199,8 @@ void replica_start(struct replica *r)
     struct log_entries log;
     char text[128];
 
-    const enum wal_status status = entries_load(r, &log);
+    enum wal_status status = drops_load(&r->log.drops, r->log.wal);
+    status = status == WAL_OK ? entries_load(r, &log) : status;
     if (status != WAL_OK) {
         (void)snprintf(text, sizeof text, "the configuration can't be read back from the log: %s",
                        replica_log_reason(status));

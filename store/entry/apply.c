@@ -5,6 +5,7 @@
 
 #include "store/commands/call.h"
 #include "store/commands/table.h"
+#include "store/cut.h"
 #include "store/entry/prefetch.h"
 #include "store/entry/checksum.h"
 #include "store/entry/expansion.h"
@@ -380,7 +381,8 @@ static void note_level(struct store *store, const struct entry_header *entry)
     }
 }
 
-static void apply_whole(struct store *store, const void *data, size_t len, const struct store_apply_hooks *hooks)
+static void apply_whole(struct store *store, const void *data, size_t len, const struct store_apply_hooks *hooks,
+                        volatile uint32_t *applied)
 {
     struct entry_header entry = entry_header_load(data);
     assert(entry.version == ENTRY_VERSION);
@@ -401,6 +403,7 @@ static void apply_whole(struct store *store, const void *data, size_t len, const
             store->changes_large = false;
         }
         apply_with_hooks(store, expanded(store, &entry, at), entry.level, i, hooks);
+        *applied = i + 1;
         at += record_header_load(at).bytes;
     }
     end_expansion(store, NULL);
@@ -451,10 +454,16 @@ static struct iovec whole_of(struct store *store, const void *data, size_t len)
 
 void store_apply(struct store *store, const void *data, size_t len, const struct store_apply_hooks *hooks)
 {
+    store_apply_counted(store, data, len, hooks, &(uint32_t){0});
+}
+
+void store_apply_counted(struct store *store, const void *data, size_t len, const struct store_apply_hooks *hooks,
+                         volatile uint32_t *applied)
+{
     const struct iovec whole = whole_of(store, data, len);
 
     if (whole.iov_base != NULL) {
-        apply_whole(store, whole.iov_base, whole.iov_len, hooks);
+        apply_whole(store, whole.iov_base, whole.iov_len, hooks, applied);
     }
     free(whole.iov_base != data ? whole.iov_base : NULL);
 }

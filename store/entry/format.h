@@ -56,6 +56,8 @@ struct record_header {
 size_t entry_records_end(const uint8_t *entry, size_t len);
 /* True if the request ids after the records are well-formed. */
 bool entry_request_ids_are_valid(const uint8_t *entry, size_t len, size_t records_end);
+/* Moves the request ids of the first `kept` records forward to `to`. Returns the entry's new end. */
+uint8_t *entry_cut_request_ids(uint8_t *entry, size_t len, uint32_t kept, uint8_t *to);
 
 /* Executes the records of a checked entry as a part of the running command: at the store's time, without replies, and
  * whatever the states of their slots are. */

@@ -125,6 +125,21 @@ void store_entry_strip_request_ids(void *data)
     ((uint8_t *)data)[1] &= (uint8_t)~ENTRY_HAS_REQUEST_IDS;
 }
 
+uint8_t *entry_cut_request_ids(uint8_t *entry, size_t len, uint32_t kept, uint8_t *to)
+{
+    struct store_request_id_reader reader;
+    struct store_request_id id;
+    const uint8_t *begin = to;
+
+    store_request_id_reader_init(&reader, entry, len);
+    for (const uint8_t *at = reader.at; store_request_id_next(&reader, &id) && id.record < kept; at = reader.at) {
+        memmove(to, at, (size_t)(reader.at - at));
+        entry_store32(to + 20, id.count < kept - id.record ? id.count : kept - id.record);
+        to += reader.at - at;
+    }
+    return (entry[1] & ENTRY_HAS_REQUEST_IDS) != 0 ? entry_store32(to, (uint32_t)(to - begin)) : to;
+}
+
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
 
 size_t entry_records_end(const uint8_t *entry, size_t len)

@@ -2,11 +2,13 @@
 
 #include <assert.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
 
 #include "cmd/lockstepd/executor/internal.h"
 #include "consensus/replica/internal.h"
+#include "store/cut.h"
 #include "tests/sim/groups/envs.h"
 #include "tests/sim/groups/process.h"
 #include "tests/sim/sim_knobs.h"
@@ -31,6 +33,17 @@ static struct sim_applied content_of(const struct sim_node *node, uint64_t index
                                 .time_ms = store_time_ms(node->store)};
 }
 
+/* The witness gets the entry without the requests that were dropped. */
+static void show_witness(struct sim_node *node, struct sim_applied applied, const void *data)
+{
+    void *cut = malloc(applied.bytes);
+
+    assert(cut != NULL);
+    applied.bytes = store_entry_cut(memcpy(cut, data, applied.bytes), applied.bytes, node->mark.now.kept);
+    sim_witness_apply(node->witness, &applied, cut);
+    free(cut);
+}
+
 static void apply(struct sim_node *node, const struct sim_entry *entry)
 {
     struct proposal *own = entry->proposal != NULL ? sim_taps_applies(entry->proposal, entry->index) : NULL;
@@ -49,7 +62,7 @@ static void apply(struct sim_node *node, const struct sim_entry *entry)
         sim_mismatch_check(node, entry->index);
         sim_check_applied(node->check, node->position, &applied);
         if (node->witness != NULL) {
-            sim_witness_apply(node->witness, &applied, entry->data);
+            show_witness(node, applied, entry->data);
         }
     }
     sim_knobs_set_index(0);
@@ -134,9 +147,17 @@ static bool fsm_may_apply(void *ctx)
 
 static bool fsm_is_ready(void *ctx, const void *data, size_t len)
 {
-    const struct replica_fsm *real = ((struct sim_node *)ctx)->as_written.fsm;
+    struct sim_node *node = ctx;
+    const struct replica_fsm *real = node->as_written.fsm;
+    const uint64_t index = node->mark.now.index;
 
-    return real->is_ready(real->ctx, data, len);
+    while (node->fatal_index != 0 && node->fatal_index < index &&
+           node->fatal_index >= wal_first(node->replica->log.wal) &&
+           wal_type_of(node->replica->log.wal, node->fatal_index) != WAL_COMMAND) {
+        node->fatal_index++;
+    }
+    node->dies = index == node->fatal_index;
+    return !node->dies && (real->is_ready == NULL || real->is_ready(real->ctx, data, len));
 }
 
 static bool fsm_is_read(void *ctx)
@@ -212,7 +233,8 @@ static void watch(struct sim_node *node, const struct replica_config *config)
     node->fsm = (struct replica_fsm){.ctx = node,
                                      .apply = fsm_apply,
                                      .may_apply = fsm_may_apply,
-                                     .is_ready = config->fsm->is_ready != NULL ? fsm_is_ready : NULL,
+                                     .is_ready = fsm_is_ready,
+                                     .describe = config->fsm->describe,
                                      .is_read = fsm_is_read,
                                      .time_ms = fsm_time_ms,
                                      .digest = fsm_digest,
@@ -231,6 +253,10 @@ enum replica_status tap_replica_open(struct env *env, const struct replica_confi
 
     watch(node, config);
     own.fsm = &node->fsm;
+    node->mark.now.is_running = node->dies;
+    node->dies = false;
+    apply_mark_restart(&node->mark);
+    own.mark = &node->mark;
     own.changed = changed_cb;
     own.is_alone = node->net->config.n_nodes == 1; /* simulated links store no known nodes */
     own.inflight_bytes_max = node->config.replica.inflight_bytes_max;

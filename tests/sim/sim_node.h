@@ -3,6 +3,7 @@
 #ifndef LOCKSTEP_TESTS_SIM_SIM_NODE_H
 #define LOCKSTEP_TESTS_SIM_SIM_NODE_H
 
+#include "consensus/integrity/apply_mark.h"
 #include "consensus/replica.h"
 #include "store/store.h"
 #include "tests/sim/sim_check.h"
@@ -90,6 +91,9 @@ struct sim_node {
     bool has_damaged_slot, has_old_checkpoint; /* sim_damage.c */
     uint64_t turn_us_max;                      /* a loop turn ends up to this long after the first event in it */
     uint64_t refused_by;                       /* a member that knows an earlier disk of this node; 0: none */
+    uint64_t fatal_index; /* the first entry with commands from here on ends the process; 0: none does */
+    bool dies;            /* it has reached that entry, so the scenario must crash it */
+    struct apply_mark mark;
     /* set by the cluster and the process */
     struct sim_witness *witness;
     struct process_group *group;

@@ -10,6 +10,7 @@
 #include "consensus/replica.h"
 #include "consensus/replica/write_times.h"
 #include "store/levels.h"
+#include "tests/unit/fake_stall.h"
 
 #define PROPOSALS_MAX 32u
 #define READS_MAX 16u
@@ -46,6 +47,7 @@ bool replica_is_removed(const struct replica *replica)
     (void)replica;
     return fake.removed;
 }
+
 bool replica_lacks_dataset(const struct replica *replica)
 {
     (void)replica;

@@ -32,6 +32,7 @@
 #include "tests/unit/fake_feed.h"
 #include "tests/unit/fake_group.h"
 #include "tests/unit/fake_shards.h"
+#include "tests/unit/fake_stall.h"
 
 /* --- Groups ------------------------------------------------------------------------------------------------------- */
 

@@ -8,7 +8,7 @@
 #define COMMANDS 12u /* each is INCRBY n 2^i, or GET n: so n says which writes were executed */
 #define MESSAGES_MAX 512u
 
-struct message {
+struct queued_frame {
     struct wire_route route;
     uint64_t number;
     uint8_t record[48];
@@ -18,7 +18,7 @@ struct message {
 
 /* One direction of a link: in order, with any delay. */
 struct way {
-    struct message messages[MESSAGES_MAX];
+    struct queued_frame messages[MESSAGES_MAX];
     unsigned first, end;
 };
 
@@ -49,16 +49,16 @@ static void require(bool holds, const char *what)
     }
 }
 
-static struct message *way_add(struct way *way, uint64_t number)
+static struct queued_frame *way_add(struct way *way, uint64_t number)
 {
     require(way->end < MESSAGES_MAX, "requests are sent a bounded number of times");
-    way->messages[way->end] = (struct message){.number = number};
+    way->messages[way->end] = (struct queued_frame){.number = number};
     return &way->messages[way->end++];
 }
 
 /* --- Nodes 2 and 3 ------------------------------------------------------------------------------------------------ */
 
-static void run(const struct message *request, struct message *reply)
+static void run(const struct queued_frame *request, struct queued_frame *reply)
 {
     struct store_request_reader reader = {.iov = NULL};
     char text[64], value[24];
@@ -91,8 +91,8 @@ static void request_arrives(unsigned peer)
     if (to->first == to->end) {
         return;
     }
-    const struct message *request = &to->messages[to->first++];
-    struct message *reply = way_add(&model.from[peer], request->number);
+    const struct queued_frame *request = &to->messages[to->first++];
+    struct queued_frame *reply = way_add(&model.from[peer], request->number);
     if (model.leader == 2 + peer && model.term == request->route.term) {
         run(request, reply);
     } else {
@@ -106,7 +106,7 @@ static void reply_arrives(unsigned peer)
     struct way *from = &model.from[peer];
 
     if (from->first < from->end) {
-        const struct message *reply = &from->messages[from->first++];
+        const struct queued_frame *reply = &from->messages[from->first++];
         answer_number(2 + peer, reply->number, reply->reply, reply->flags);
     }
 }
@@ -126,7 +126,7 @@ static void end_turn(void)
         }
         struct wire_reader reader = frame_reader(frame);
         for (struct wire_request item; wire_next_request(&reader, &item);) {
-            struct message *request = way_add(&model.to[frames[frame].peer - 2], item.number);
+            struct queued_frame *request = way_add(&model.to[frames[frame].peer - 2], item.number);
             require(item.len <= sizeof request->record, "the model has room for the request");
             memcpy(request->record, item.bytes, item.len);
             request->len = item.len;

@@ -10,7 +10,11 @@
 #include "cmd/lockstepd/console/overview.h"
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/node/primary.h"
+#include "cmd/lockstepd/session/groups/keys.h"
 #include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/session/shards/forward/forward.h"
+#include "cmd/lockstepd/session/submit.h"
+#include "store/cut.h"
 
 #define DEBUG_SLEEP_MAX_S 600.0
 
@@ -86,6 +90,22 @@ void run_time(struct call *call)
 
 /* --- DEBUG, SHUTDOWN --- */
 
+static void poison_cb(struct wait *wait)
+{
+    const struct iovec argv[] = {arg_of(STORE_POISON_COMMAND), wait->argv[2]};
+    struct session *s = wait->session;
+    const struct store_request in = {.command = store_command_find(argv[0].iov_base, argv[0].iov_len),
+                                     .argv = argv,
+                                     .argc = 2,
+                                     .database = s->database};
+    struct group *group = node_groups(s->owner->node) > 1 ? keys_locate(s, &in).group : NULL;
+    struct session_part *part = group != NULL ? parts_get(s, group) : NULL;
+
+    s->at = part != NULL ? part : s->at;
+    wait->spans_shards = session_forwards(s) && submit_queue(s) != NULL;
+    wait_ask(wait, &(struct wait_request){.reader = wait_pass_on, .argv = argv, .argc = 2});
+}
+
 void run_debug(struct call *call)
 {
     char text[64];
@@ -93,6 +113,14 @@ void run_debug(struct call *call)
         call_error(call,
                    "ERR DEBUG command not allowed. Set the enable-debug-command option to yes in the configuration "
                    "file or on the command line, and then restart the server.");
+        return;
+    }
+    if (call->argc == 3 && arg_is(call->argv[1], "poison") && !call->in_exec) {
+        struct wait *wait = wait_new_for(call, sizeof *wait);
+        if (wait != NULL) {
+            wait->run = poison_cb;
+            session_wait(call->session, wait);
+        }
         return;
     }
     bool whole = arg_text(call->argv[1], text, sizeof text);

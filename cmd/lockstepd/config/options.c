@@ -326,7 +326,7 @@ static const struct config_option options[] = {
      "with "
      "the default, writes wait for the script instead."},
     {"enable-debug-command", CONFIG_BOOL, FIELD(enable_debug_command), 0, 0, "no", CONFIG_FIXED,
-     "Allow DEBUG SLEEP, which stops the node for a while. Only for tests."},
+     "Allow DEBUG SLEEP, which stops the node for a while, and DEBUG POISON, which ends all nodes. Only for tests."},
     {"loglevel", CONFIG_LEVEL, FIELD(loglevel), 0, 0, "info", CONFIG_NODE,
      "Least important messages to log. Redis's levels notice and verbose stand for info, and nothing for error."},
     {"logfile", CONFIG_TEXT, FIELD(logfile), 0, 4000, "", CONFIG_FIXED,

@@ -18,6 +18,7 @@
 #include "cmd/lockstepd/node/members.h"
 #include "cmd/lockstepd/node/shards/confirmation.h"
 #include "cmd/lockstepd/node/shards/rollback.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "store/recovery.h"
 #include "store/search.h"
@@ -63,6 +64,18 @@ static void measure_node(struct sessions *owner, const struct replica_info *info
     }
 }
 
+/* The log names no users, so only the nodes that had the client's request know who has sent it. */
+static void measure_stall(struct sessions *owner, struct group *group, struct state_group *g)
+{
+    replica_stall_info(group_replica(group), &g->stall);
+    for (unsigned i = 0; i < g->stall.n; i++) {
+        const struct acl_user *user = acl_users_find_id(&owner->permissions->users, g->stall.reports[i].user);
+        if (user != NULL && g->stall.reports[i].index == g->stall.index) {
+            (void)snprintf(g->stall_user, sizeof g->stall_user, "%.63s", user_label_of(user->name).text);
+        }
+    }
+}
+
 static void measure_group(struct sessions *owner, unsigned i, struct cluster_state *facts)
 {
     struct group *group = node_group(owner->node, i);
@@ -92,6 +105,7 @@ static void measure_group(struct sessions *owner, unsigned i, struct cluster_sta
                               .owners = owner->services->overview->groups[i].ownership.faults,
                               .ledgers = owner->services->ledgers[i].report};
     (void)snprintf(g->home, sizeof g->home, "%s", info.placement.home);
+    measure_stall(owner, group, g);
     g->is_copy =
         store_is_merge_group(g->name) && (facts->merge.name == NULL || strcmp(g->name, facts->merge.name) != 0);
     facts->database_rules = owner->config->database_rules;

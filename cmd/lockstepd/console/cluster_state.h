@@ -13,6 +13,7 @@
 #include "cmd/lockstepd/observe/time_series.h"
 #include "cmd/lockstepd/observe/ledgers.h"
 #include "consensus/health/health.h"
+#include "consensus/integrity/stall.h"
 #include "consensus/members/replacement.h"
 #include "consensus/repair/damage.h"
 
@@ -76,6 +77,8 @@ struct state_group {
     unsigned locked_slots;      /* slots locked by a cross-shard transaction */
     uint64_t locked_s;          /* for how long they have been locked */
     struct state_repair repair; /* of this node's copy */
+    struct stall_info stall;
+    char stall_user[64]; /* user_label_of who has sent the fatal request, cut off; "": not known */
     struct ownership_faults owners;
     struct ledgers_report ledgers;
 };

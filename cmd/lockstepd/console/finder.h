@@ -6,6 +6,7 @@
  *   warnings_memory.c       its data and databases near their limits
  *   warnings_users.c        its users that keep others waiting
  *   warnings_damage.c       its damaged files
+ *   warnings_stall.c        its log entries that end nodes
  *   warnings_unfinished.c   its nodes that load, refuse keys, or could not rejoin
  *   warnings_backups.c      its backups and restore points
  *   warnings_shards.c       the other shards, and the cluster as a whole */
@@ -238,6 +239,7 @@ void finder_check_refusals(struct finder *f);
 /* Adds the step that raises maxmemory safely, as an alternative to the steps before. */
 void finder_raise_maxmemory(const struct finder *f, struct warning *w);
 void finder_check_repair(struct finder *f, const struct state_group *group);
+void finder_check_stall(struct finder *f, const struct state_group *group);
 /* `node` must have recent metrics. */
 void finder_check_damage(struct finder *f, const struct state_node *node);
 /* The same. `troubles` has bits of enum trouble. */

@@ -657,7 +657,7 @@ static void check_ledger_consumers(struct finder *f, const struct ledgers_report
     }
 }
 
-/* A warning about ledgers has a code that begins with "ledger-". No other one names a key or a consumer. */
+/* A warning about ledgers has a code that begins with "ledger-". */
 static void hide_ledger(struct warning *w)
 {
     if (strcmp(w->code, "ledger-lag") == 0) {
@@ -676,6 +676,8 @@ void warnings_hide_keys(struct warnings *warnings)
     for (struct warning *w = warnings->at; w < warnings->at + warnings->n; w++) {
         if (strncmp(w->code, "ledger-", strlen("ledger-")) == 0) {
             hide_ledger(w);
+        } else if (strcmp(w->code, "stalled") == 0) {
+            explain(w, "Only a user who may read all keys sees the request.");
         }
     }
 }
@@ -786,6 +788,7 @@ static void find(const struct cluster_state *facts, struct warnings *found, bool
     finder_check_invariants(&f);
     check_self(&f);
     for (unsigned i = 0; i < facts->n_groups; i++) {
+        finder_check_stall(&f, &facts->groups[i]);
         finder_check_repair(&f, &facts->groups[i]);
         check_leader(&f, &facts->groups[i]);
         check_dispute(&f, &facts->groups[i]);

@@ -7,6 +7,7 @@
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/reads/indexes.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
+#include "consensus/integrity/stall.h"
 #include "consensus/plant.h"
 #include "cmd/lockstepd/executor/remote/wire.h"
 
@@ -285,6 +286,7 @@ struct executor *executor_new(const struct executor_config *config)
 void executor_attach(struct executor *ex, struct replica *replica)
 {
     ex->replica = replica;
+    ex->work.point = replica_apply_point(replica);
     exec_update_reads_wait(ex);
     route_leader_changed(ex);
     scheduler_role_changed(ex);

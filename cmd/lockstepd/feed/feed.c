@@ -220,6 +220,16 @@ void feed_follow(struct feed *feed)
     }
 }
 
+void feed_forget_unapplied(struct feed *feed)
+{
+    feed->found = store_revision(feed->store);
+    if (feed_ring_end(feed->ring) > feed->found) {
+        feed_ring_reset(feed->ring, feed->found);
+        begin_anew(feed, feed->found);
+        wake(feed);
+    }
+}
+
 void feed_resize(struct feed *feed, uint64_t bytes_max)
 {
     if (bytes_max == feed->bytes_max) {

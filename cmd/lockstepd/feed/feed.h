@@ -38,6 +38,8 @@ void feed_resize(struct feed *feed, uint64_t bytes_max);
 /* Start or stop recording changes if the cluster's setting has changed. Called before each entry is applied, so that
  * all nodes begin with the same change. */
 void feed_follow(struct feed *feed);
+/* Call after a drop. If the files have events of a request that will never be applied, the feed begins anew. */
+void feed_forget_unapplied(struct feed *feed);
 
 struct feed_status {
     bool is_on;

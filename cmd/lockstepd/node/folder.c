@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 bool folder_make(const char *path)
@@ -66,4 +67,17 @@ bool folder_write_record(const char *path, const char *name, const void *record,
     const bool ok = write(fd, record, bytes) == (ssize_t)bytes;
     (void)close(fd);
     return ok;
+}
+
+void *folder_map_record(const char *path, const char *name, size_t bytes)
+{
+    const int fd = open_in(path, name, O_RDWR);
+
+    if (fd < 0) {
+        return NULL;
+    }
+    void *record =
+        ftruncate(fd, (off_t)bytes) == 0 ? mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0) : MAP_FAILED;
+    (void)close(fd);
+    return record != MAP_FAILED ? record : NULL;
 }

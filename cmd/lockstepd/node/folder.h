@@ -19,5 +19,7 @@ unsigned folder_groups(const char *path, unsigned numbers[DATA_DIR_GROUPS_MAX]);
 void folder_read_record(const char *path, const char *name, void *record, size_t bytes);
 /* Write the first `bytes` of a file in place, without a sync. Creates a missing file. Async-signal-safe. */
 bool folder_write_record(const char *path, const char *name, const void *record, size_t bytes);
+/* Gives (munmap) a shared mapping of the first `bytes` of a file, which is extended with zeros. NULL: that failed. */
+void *folder_map_record(const char *path, const char *name, size_t bytes);
 
 #endif

@@ -179,7 +179,7 @@ static const struct {
     {"client|pause", "clients", NULL},       {"monitor", "clients", NULL},
     {"shutdown", "shutdown", NULL},          {"lockstep|frozen", "cluster", "list"},
     {"lockstep|init", "cluster", NULL},      {"lockstep|job", "cluster", "list"},
-    {"ft.config|set", "config", NULL},
+    {"ft.config|set", "config", NULL},       {"lockstep|drop", "cluster", NULL},
 };
 
 /* True for the reports of a backup service. They come every few seconds, so they are not audited. */

@@ -196,6 +196,13 @@ bool folder_write_record(const char *path, const char *name, const void *record,
     return true;
 }
 
+/* The apply mark is in the sim_node instead (sim_fsm.c). */
+void *folder_map_record(const char *path, const char *name, size_t bytes)
+{
+    (void)path, (void)name, (void)bytes;
+    return NULL;
+}
+
 /* --- cmd/lockstepd/util/disk_work.h ------------------------------------------------------------------------------- */
 
 void disk_work_queue(uv_loop_t *loop, struct disk_work *work, uv_work_cb run, uv_after_work_cb done)

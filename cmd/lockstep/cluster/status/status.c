@@ -52,7 +52,7 @@ static const char usage_text[] =
     "  3  a node is down, loading, refused, rejoining or repairing damaged files, or refuses\n"
     "     the keys of a prefix. Or there is no leader, or the shards don't reach each\n"
     "     other. Or a group has two histories or two leaders, a slot has no owner or two, or\n"
-    "     a node is less protected than others\n";
+    "     a node is less protected than others, or is stalled at a log entry\n";
 
 struct status_options {
     struct seeds seeds;

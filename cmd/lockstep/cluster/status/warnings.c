@@ -47,14 +47,19 @@ struct inquiry {
     json_t **replies; /* of each shard; NULL: none */
 };
 
-/* Adds the warning that only a follower itself knows of: it has an option that the cluster's level does not allow. */
-static void ask_for_dormant_option(const struct cluster_node *node, unsigned timeout_ms, json_t *warnings)
+/* Adds the warnings that only a follower itself knows of: it has an option that the cluster's level does not allow, or
+ * it leads another group, in which nodes are stalled. */
+static void ask_follower(const struct cluster_node *node, unsigned timeout_ms, json_t *warnings)
 {
-    json_t *own =
-        node->up && node->status.feature_level < node->status.feature_level_max ? ask(node, timeout_ms) : NULL;
+    bool may_know = node->up && node->status.feature_level < node->status.feature_level_max;
 
+    for (unsigned i = 0; node->up && i < node->status.n_groups; i++) {
+        may_know = may_know || strcmp(node->status.groups[i].role, "leader") == 0;
+    }
+    json_t *own = may_know ? ask(node, timeout_ms) : NULL;
     for (size_t i = 0; i < json_array_size(own); i++) {
-        if (shard_is(json_array_get(own, i), "code", "dormant-option")) {
+        if (shard_is(json_array_get(own, i), "code", "dormant-option") ||
+            shard_is(json_array_get(own, i), "code", "stalled")) {
             (void)json_array_append(warnings, json_array_get(own, i));
         }
     }
@@ -75,7 +80,7 @@ static void shard_ask_cb(void *ctx, unsigned index)
     }
     for (unsigned i = 0; i < view->n && view->leader != NULL; i++) {
         if (&view->nodes[i] != view->leader) {
-            ask_for_dormant_option(&view->nodes[i], inquiry->timeout_ms, warnings);
+            ask_follower(&view->nodes[i], inquiry->timeout_ms, warnings);
         }
     }
     for (size_t i = 0; i < json_array_size(warnings) && view->shard[0] != '\0'; i++) {

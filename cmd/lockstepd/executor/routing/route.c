@@ -4,6 +4,7 @@
 
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/reads/indexes.h"
+#include "consensus/integrity/stall.h"
 #include "consensus/plant.h"
 #include "store/merge.h"
 #include "store/idmp.h"
@@ -131,6 +132,10 @@ static void park_or_refuse(struct executor *ex, struct exec_request *request, co
 {
     if (reason == EXEC_NO_LEADER && !ex->stopping && replica_is_removed(ex->replica)) {
         queue_refuse(request, ERROR_REMOVED);
+        return;
+    }
+    if (reason == EXEC_NOT_READY && replica_is_stuck(ex->replica)) {
+        queue_refuse(request, ERROR_STALLED);
         return;
     }
     if (request->state == EXEC_NEW && !may_park(ex, request, in)) {

@@ -96,7 +96,9 @@ static bool run(struct executor *ex, enum work_kind kind, void (*function)(void 
     struct work *w = &ex->work;
 
     w->kind = kind;
+    w->point->is_running = kind == WORK_ENTRY;
     const bool done = function != NULL ? coroutine_run(w->coroutine, function, ex) : coroutine_resume(w->coroutine);
+    w->point->is_running = false;
     if (done) {
         w->kind = WORK_NOTHING;
         w->request = NULL;

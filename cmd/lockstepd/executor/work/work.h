@@ -14,6 +14,7 @@
 #include "cmd/lockstepd/executor/request.h"
 #include "cmd/lockstepd/executor/work/shed.h"
 #include "consensus/env.h"
+#include "consensus/integrity/apply_mark.h"
 #include "consensus/replica.h"
 
 struct coroutine;
@@ -33,9 +34,10 @@ struct work {
     enum work_kind kind;
     uint64_t paused_us; /* the sum of all pauses */
     /* public */
-    struct exec_request *request; /* the request whose reply is being written; NULL: none */
-    struct shed shed;             /* sheds the reply of `request` if memory is short */
-    bool gave_up;                 /* the current read was aborted; read_execute clears this */
+    struct exec_request *request;       /* the request whose reply is being written; NULL: none */
+    volatile struct apply_point *point; /* the replica's: notes how far the entry is applied */
+    struct shed shed;                   /* sheds the reply of `request` if memory is short */
+    bool gave_up;                       /* the current read was aborted; read_execute clears this */
     /* private */
     struct coroutine *coroutine;
     uint64_t time_slice_us; /* for how long the store may take in one loop iteration */

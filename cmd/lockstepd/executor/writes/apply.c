@@ -6,6 +6,8 @@
 
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
+#include "consensus/integrity/stall.h"
+#include "store/cut.h"
 #include "store/parts.h"
 
 struct applying {
@@ -60,9 +62,11 @@ static inline struct store_reply *begin_request(struct applying *a, unsigned i)
 
     if (request == NULL) {
         a->is_metered = false;
+        ex->work.point->user = 0;
         return NULL;
     }
     assert(request->state == EXEC_WRITE);
+    ex->work.point->user = request->user.id;
     exec_prefetch_request(LIST_OWNER(request->link.next, struct exec_request, link));
     a->revision = store_revision(ex->config.store);
     /* A script's effects don't count as client commands. A follower counts a request of its own if it applies it before
@@ -221,7 +225,7 @@ static void apply_requests(struct applying *a, const struct work_entry *entry)
                                             .checksum = checksum_cb,
                                             .mismatched = mismatched_cb};
 
-    store_apply(a->executor->config.store, entry->data, entry->len, &hooks);
+    store_apply_counted(a->executor->config.store, entry->data, entry->len, &hooks, &a->executor->work.point->records);
     const struct exec_request *left = run_piggybacked_reads(a);
     assert(left == NULL);
     (void)left;
@@ -254,7 +258,7 @@ static void apply_other(struct executor *ex, const struct work_entry *entry, str
     list_init(&claimed);
     recovery_claim(ex, entry->data, entry->len, &claimed);
     if (list_empty(&claimed) && tags == NULL) {
-        store_apply(ex->config.store, entry->data, entry->len, NULL);
+        store_apply_counted(ex->config.store, entry->data, entry->len, NULL, &ex->work.point->records);
     } else {
         apply_requests(&(struct applying){.executor = ex, .requests = &claimed, .tags = tags}, entry);
     }
@@ -275,13 +279,25 @@ void apply_entry(struct executor *ex, const struct work_entry *logged)
 {
     if (logged->proposal == NULL && !pending_keys_checked(&ex->local_reads.pending, logged->index) &&
         store_entry_check(logged->data, logged->len) != STORE_OK) {
+        ex->work.point->is_running = false; /* this stop has its own advice, and must not lead to a drop */
         ex->config.env->ops->fail_stop(ex->config.env, ENV_CAUSE_GROUP, "a committed entry is not understood",
                                        "run the version that wrote it");
         return;
     }
     struct work_entry entry = *logged;
     struct iovec whole = {.iov_base = NULL};
-    if (store_entry_is_part(entry.data)) {
+    const uint32_t kept = replica_records_kept(ex->replica, entry.index);
+    if (kept != ALL_RECORDS) {
+        assert(entry.proposal == NULL);
+        whole.iov_base = malloc(entry.len);
+        if (whole.iov_base == NULL) {
+            ex->config.env->ops->fail_stop(ex->config.env, ENV_CAUSE_MACHINE, "out of memory",
+                                           "give this node more memory");
+            return;
+        }
+        entry.data = memcpy(whole.iov_base, entry.data, entry.len);
+        entry.len = store_entry_cut(whole.iov_base, entry.len, kept);
+    } else if (store_entry_is_part(entry.data)) {
         whole = store_join(ex->config.store, entry.data, entry.len);
         entry = (struct work_entry){entry.index, whole.iov_base, whole.iov_len, entry.proposal};
     }

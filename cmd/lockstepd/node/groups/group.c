@@ -13,6 +13,7 @@
 #include "cmd/lockstepd/node/groups/cpu_clock.h"
 #include "cmd/lockstepd/node/loop_watch.h"
 #include "cmd/lockstepd/node/groups/lost/failures.h"
+#include "cmd/lockstepd/node/groups/lost/stall_cause.h"
 #include "cmd/lockstepd/node/groups/fsm_snapshot.h"
 #include "cmd/lockstepd/node/groups/history_file.h"
 #include "cmd/lockstepd/node/small_files/damage.h"
@@ -23,8 +24,6 @@
 #include "consensus/messages/message.h"
 #include "store/settings.h"
 #include "store/request_ids.h"
-#include "cmd/files/merge_uuid.h"
-#include "cmd/files/shard_uuid.h"
 #include "store/search.h"
 
 static_assert(CONFIG_REGION_MAX == REGION_NAME_MAX, "the name of a region's group is that of its home");
@@ -47,6 +46,7 @@ struct group {
     struct replica *replica;
     struct known_nodes *known;
     struct failures failures;
+    struct apply_mark *mark;
     bool is_untidy;      /* compaction can free more of the store's memory */
     uint64_t opened_ms;  /* uv_now scale */
     uint64_t settings;   /* digest of the cluster's settings when the node was last notified */
@@ -182,6 +182,11 @@ static void fsm_installed(void *ctx, uint64_t index)
     executor_installed(((struct group *)ctx)->executor, index);
 }
 
+static void fsm_dropped(void *ctx)
+{
+    feed_forget_unapplied(((struct group *)ctx)->feed);
+}
+
 static void fsm_taking(void *ctx)
 {
     feed_sync(((struct group *)ctx)->feed);
@@ -213,6 +218,8 @@ static void fsm_init(struct group *group)
                                       .may_apply = fsm_may_apply,
                                       .is_ready = group->config.settings.tier != NULL ? fsm_is_ready : NULL,
                                       .is_read = fsm_is_read,
+                                      .describe = stall_cause_find,
+                                      .dropped = fsm_dropped,
                                       .time_ms = fsm_time_ms,
                                       .digest = fsm_digest,
                                       .digest_formula = STORE_DIGEST_FORMULA,
@@ -399,6 +406,7 @@ static enum start_error open_failures(struct group *group)
     if (!failures_open(&group->failures, group->config.dir)) {
         small_files_report(group->config.log, group->config.dir, "failures", "was damaged: the count begins anew");
     }
+    group->mark = failures_map_mark(&group->failures, group->config.settings.memory_bytes);
     group->opened_ms = uv_now(group->config.loop);
     if (!group->config.gives_up || failures_count(&group->failures) < FAILURES_MAX) {
         return check_unreadable(group);
@@ -460,23 +468,6 @@ static enum start_error open_executor(struct group *group)
     return START_OK;
 }
 
-/* Find a new group's home region: the one that it is named after. A new shard also starts with the groups that were
- * added to its cluster. If the name of such a group matches no region, its home is the first region. */
-static void first_home(const struct group *group, char home[CONFIG_REGION_MAX + 1])
-{
-    struct config_member members[REPLICA_SERVERS_MAX];
-    const unsigned n = identity_members(&group->config.identity, members);
-    const bool is_region = n == 0 || group->name[0] == '\0' || !group->identity.bootstraps ||
-                           (!shard_uuid_is_further(group->identity.cluster) && !store_is_merge_group(group->name));
-
-    memcpy(home, is_region ? group->name : members[0].region, CONFIG_REGION_MAX + 1);
-    for (unsigned i = 0; i < n && !is_region; i++) {
-        if (strcmp(members[i].region, group->name) == 0 || region_has_merge_group(members[i].region, group->name)) {
-            memcpy(home, members[i].region, CONFIG_REGION_MAX + 1);
-        }
-    }
-}
-
 /* The members that a new group begins with; returns their number. With regions, those at home vote, and the others
  * follow. */
 static unsigned first_servers(const struct group *group, const char *home,
@@ -520,6 +511,7 @@ static struct replica_config replica_config_of(struct group *group)
                                 .space_reserve_bytes = s->space_reserve_bytes,
                                 .snapshots = s->snapshots,
                                 .fsm = &group->fsm,
+                                .mark = group->mark,
                                 .cpu_us = loop_watch_cpu_us,
                                 .changed = changed_cb,
                                 .before_apply = before_apply_cb,
@@ -527,7 +519,7 @@ static struct replica_config replica_config_of(struct group *group)
                                 .ctx = group};
 
     memcpy(rc.cluster, group->identity.cluster, sizeof rc.cluster);
-    first_home(group, rc.home);
+    identity_first_home(&group->config.identity, &group->identity, group->name, rc.home);
     return rc;
 }
 

@@ -135,3 +135,19 @@ bool identity_find(struct env *env, const struct identity_config *c, struct iden
     memcpy(identity->cluster + IDENTITY_NAMED_BYTES, &drawn, sizeof drawn);
     return true;
 }
+
+void identity_first_home(const struct identity_config *config, const struct identity *identity, const char *name,
+                         char home[CONFIG_REGION_MAX + 1])
+{
+    struct config_member members[REPLICA_SERVERS_MAX];
+    const unsigned n = identity_members(config, members);
+    const bool is_region = n == 0 || name[0] == '\0' || !identity->bootstraps ||
+                           (!shard_uuid_is_further(identity->cluster) && !store_is_merge_group(name));
+
+    memcpy(home, is_region ? name : members[0].region, CONFIG_REGION_MAX + 1);
+    for (unsigned i = 0; i < n && !is_region; i++) {
+        if (strcmp(members[i].region, name) == 0 || region_has_merge_group(members[i].region, name)) {
+            memcpy(home, members[i].region, CONFIG_REGION_MAX + 1);
+        }
+    }
+}

@@ -36,5 +36,9 @@ unsigned identity_members(const struct identity_config *config, struct config_me
 /* False: `error` (CONFIG_ERROR_MAX bytes) says what to do. A folder that is damaged, or that belongs to another cluster
  * or node, is no error here: replica_open refuses it. */
 bool identity_find(struct env *env, const struct identity_config *config, struct identity *identity, char *error);
+/* Find a new group's home region: the one that it is named after. A new shard also starts with the groups that were
+ * added to its cluster. If the name of such a group matches no region, its home is the first region. */
+void identity_first_home(const struct identity_config *config, const struct identity *identity, const char *name,
+                         char home[CONFIG_REGION_MAX + 1]);
 
 #endif

@@ -4,15 +4,30 @@
 #include <errno.h>
 #include <signal.h>
 #include <stddef.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
 
 #include "cmd/lockstepd/node/folder.h"
 #include "cmd/lockstepd/util/disk_work.h"
 
-#define STACK_BYTES (64u * 1024) /* the signal handler's own stack, since the crash may be a stack overflow */
+#define STACK_BYTES (64u * 1024)     /* the signal handler's own stack, since the crash may be a stack overflow */
+#define MORE_MEMORY_BYTES (4u << 20) /* the same limit may leave a process a little more at its next start */
 
 static const char file_name[] = "failures";
 static_assert(sizeof(struct failures_record) == 32, "this is on disk");
 
+/* The kernel keeps what a dying process has written to the mapping, but a power cut leaves some earlier state. */
+struct failures_file {
+    struct failures_record record;
+    char boot[16];                  /* the beginning of the kernel's boot id, or `closed` */
+    uint64_t program, memory_bytes; /* of the last process */
+    struct apply_mark mark;
+};
+static_assert(sizeof(struct failures_file) == 168, "this is on disk, within one sector");
+static const char closed[16] = "closed";
+
+static struct list mapped = {&mapped, &mapped};
 /* The group that a crash is attributed to. Global, because the signal handler needs it. */
 static struct failures *volatile blamed;
 
@@ -45,7 +60,7 @@ bool failures_open(struct failures *f, const char *dir)
 {
     struct failures_record *r = &f->record;
 
-    f->dir = dir;
+    *f = (struct failures){.dir = dir};
     folder_read_record(dir, file_name, r, sizeof *r);
     const bool is_intact = (r->check == 0 || r->check == check_of(r)) && (r->unreadable_s == 0 || r->tried_s != 0);
     if (!is_intact) {
@@ -57,8 +72,45 @@ bool failures_open(struct failures *f, const char *dir)
     return is_intact;
 }
 
+struct apply_mark *failures_map_mark(struct failures *f, uint64_t memory_bytes)
+{
+    struct failures_file *file = f->file = folder_map_record(f->dir, file_name, sizeof *file);
+    char boot[sizeof file->boot];
+    struct stat exe;
+
+    if (file == NULL) {
+        return NULL;
+    }
+    list_push(&mapped, &f->link);
+    folder_read_record("/proc/sys/kernel/random", "boot_id", boot, sizeof boot);
+    const bool was_closed = memcmp(file->boot, closed, sizeof closed) == 0;
+    if (!was_closed && (boot[0] == '\0' || memcmp(file->boot, boot, sizeof boot) != 0)) {
+        file->mark = (struct apply_mark){.reached.index = APPLY_INDEX_UNKNOWN};
+    }
+    apply_mark_restart(&file->mark);
+    const uint64_t program =
+        stat("/proc/self/exe", &exe) == 0 ? (uint64_t)exe.st_mtime << 32 ^ (uint64_t)exe.st_size : 0;
+    if (file->mark.deaths >= APPLY_DEATHS_MAX) {
+        const bool may_succeed = program != file->program || memory_bytes > file->memory_bytes + MORE_MEMORY_BYTES;
+        file->mark.deaths = APPLY_DEATHS_MAX - may_succeed;
+        store(f, (struct failures_record){.copies = f->record.copies});
+    }
+    file->program = program;
+    file->memory_bytes = memory_bytes;
+    memcpy(file->boot, boot, sizeof boot);
+    if (was_closed) {
+        (void)msync(file, sizeof *file, MS_SYNC); /* or the mark would pass for current after a power cut */
+    }
+    return &file->mark;
+}
+
 void failures_close(struct failures *f)
 {
+    if (f->file != NULL) {
+        memcpy(f->file->boot, closed, sizeof closed);
+        list_remove(&f->link);
+        (void)munmap(f->file, sizeof *f->file);
+    }
     blamed = blamed == f ? NULL : blamed;
     *f = (struct failures){0};
 }
@@ -128,8 +180,22 @@ void failures_blame(struct failures *f)
 }
 
 /* The signal's default action has been restored. A fault would recur by itself, but not the SIGABRT of a watchdog. */
-static void crashed(int signal)
+static void crashed(int signal, siginfo_t *info, void *context)
 {
+    (void)context;
+    for (struct list *link = mapped.next; link != &mapped; link = link->next) {
+        struct failures_file *file = LIST_OWNER(link, struct failures, link)->file;
+        /* If the file was truncated or can't be written, the node goes on with a mark in ordinary memory. */
+        if (signal == SIGBUS && (uintptr_t)info->si_addr - (uintptr_t)file < sizeof *file &&
+            mmap(file, sizeof *file, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0) == file) {
+            file->mark.reached.index = APPLY_INDEX_UNKNOWN;
+            failures_watch();
+            return;
+        }
+        if (signal != SIGBUS) {
+            file->mark.now.signal = (uint32_t)signal;
+        }
+    }
     if (blamed != NULL) {
         failures_add(blamed);
         blamed = NULL;
@@ -142,7 +208,8 @@ void failures_watch(void)
     static const int signals[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT};
     static char stack[STACK_BYTES];
     const stack_t alternative = {.ss_sp = stack, .ss_size = sizeof stack};
-    const struct sigaction action = {.sa_handler = crashed, .sa_flags = (int)(SA_RESETHAND | SA_ONSTACK)};
+    const struct sigaction action = {.sa_sigaction = crashed,
+                                     .sa_flags = (int)(SA_SIGINFO | SA_RESETHAND | SA_ONSTACK)};
     struct sigaction old;
 
     (void)sigaltstack(&alternative, NULL);

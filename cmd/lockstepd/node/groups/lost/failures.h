@@ -6,12 +6,17 @@
  *   This copy must not be the only one with all that the group has acknowledged.
  *
  * Lack of memory or disk space does not count. The record is the file `failures` of the group's folder. It is written
- * in place, so that a signal handler can change it. */
+ * in place, so that a signal handler can change it.
+ *
+ * The file also holds the group's apply mark. If one entry has caused the crashes, the group is opened, and stalls. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_GROUPS_LOST_FAILURES_H
 #define LOCKSTEP_LOCKSTEPD_NODE_GROUPS_LOST_FAILURES_H
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "consensus/integrity/apply_mark.h"
+#include "net/list.h"
 
 /* The node starts without a group that has ended the process so often. */
 #define FAILURES_MAX 2u
@@ -42,11 +47,16 @@ struct failures {
     /* private */
     const char *dir; /* NULL: not open */
     struct failures_record record;
+    struct failures_file *file; /* mapped; NULL: it is not */
+    struct list link;           /* among those with a mapping */
 };
 
 /* Borrows `dir`, which exists, until failures_close. Without disk space nothing is counted. False: the file was
  * damaged, and counting begins anew. */
 bool failures_open(struct failures *failures, const char *dir);
+/* The apply mark, valid until failures_close; NULL: the file can't be mapped. Earlier deaths count less if the program
+ * has changed since, or if the process may use more than before: `memory_bytes`. */
+struct apply_mark *failures_map_mark(struct failures *failures, uint64_t memory_bytes);
 void failures_close(struct failures *failures);
 uint32_t failures_count(const struct failures *failures);
 /* Count a failure when the group is about to stop the process on purpose. */

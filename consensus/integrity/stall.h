@@ -1,0 +1,77 @@
+/* A replica *stalls* at an entry that has ended its process twice (apply_mark.h): it votes, stores the log and may
+ * lead, but applies nothing. There are three ways on:
+ *
+ * - Another voter has applied the entry. A stalled leader hands over to it, and a stalled follower gets a snapshot from
+ *   the leader, as in a rebuild (rebuild.c).
+ * - The node is restarted. It then tries the entry once more.
+ * - All members are stalled, and an operator has the leader log a drop (entries/drops.h).
+ *
+ * docs/internals/REPAIR.md says why a drop loses no acknowledged write. Loop thread only. */
+#ifndef LOCKSTEP_CONSENSUS_INTEGRITY_STALL_H
+#define LOCKSTEP_CONSENSUS_INTEGRITY_STALL_H
+
+#include "consensus/entries/drops.h"
+#include "consensus/integrity/apply_mark.h"
+#include "consensus/messages/message.h"
+#include "consensus/replica.h"
+
+struct replica_peer;
+
+/* What the state machine says of the entry (replica_fsm.describe). */
+struct stall_cause {
+    char request[160]; /* the fatal one, for the operator */
+    uint32_t kept_min; /* a drop must keep at least so many records, or none */
+};
+
+struct peer_stall {
+    /* private */
+    struct message_stalled report;
+    uint64_t until_us, connection; /* the report counts until then, and only on that connection */
+};
+
+struct replica_stall {
+    /* private */
+    volatile struct apply_mark *mark;
+    struct apply_mark own_mark; /* if the owner has none */
+    bool is_armed;              /* this process must not try the entry of mark->fatal */
+    uint64_t index;             /* of the entry at which the replica has stalled; 0: none */
+    uint64_t stuck_us;          /* since when this stalled leader has found no successor; 0: it has not looked */
+    struct stall_cause cause;
+};
+
+struct stall_info {
+    uint64_t index; /* of the entry at which this node is stalled, or else another member */
+    unsigned n;     /* stalled members. Only a leader knows of others */
+    uint64_t ids[REPLICA_SERVERS_MAX];
+    struct message_stalled reports[REPLICA_SERVERS_MAX];
+    struct stall_cause cause;      /* zeros unless this node is stalled */
+    bool is_stuck;                 /* replica_is_stuck */
+    char refusal[REPLICA_WHY_MAX]; /* why replica_drop would refuse; "": it would not */
+};
+
+/* The point that the state machine updates while it applies an entry. Valid until replica_close. */
+volatile struct apply_point *replica_apply_point(struct replica *r);
+/* drops_kept, for the replica's log. */
+uint32_t replica_records_kept(const struct replica *r, uint64_t index);
+bool replica_is_stalled(const struct replica *r);
+/* True if this node is a stalled leader, and no other voter has applied the entry. Requests would wait in vain. */
+bool replica_is_stuck(const struct replica *r);
+void replica_stall_info(struct replica *r, struct stall_info *info);
+/* Stalled leader: propose a drop of the fatal request in entry `index`, and of all later ones. Unless `accepts_loss`,
+ * all members must confirm that they never applied these. Returns the index of the drop; 0: `why` has the refusal. */
+uint64_t replica_drop(struct replica *r, uint64_t index, bool accepts_loss, char why[REPLICA_WHY_MAX]);
+
+/* Inside consensus/: */
+void replica_stall_init(struct replica *r);
+void replica_stall_started(struct replica *r);
+/* Call before the next entry is given to the state machine. False: it must not be, and the replica has stalled. */
+bool replica_stall_admits(struct replica *r, const void *data, size_t len);
+void replica_stall_applied(struct replica *r);
+/* At each heartbeat: a stalled leader looks for a successor, and a stalled follower reports to its leader. */
+void replica_stall_tick(struct replica *r);
+void replica_stall_report(struct replica *r, uint64_t leader);
+void replica_stall_receive(struct replica *r, struct replica_peer *peer, const struct message_stalled *report);
+/* A drop was appended, so the entry may have become harmless. */
+void replica_stall_end(struct replica *r);
+
+#endif

@@ -1,0 +1,121 @@
+/* An entry that ends the nodes that apply it (consensus/integrity/stall.h). */
+#include "consensus/integrity/stall.h"
+
+#include "tests/sim/scenarios/steps.h"
+
+static bool has_death(struct sim_cluster *cluster, void *unused)
+{
+    bool has = false;
+
+    (void)unused;
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        has = has || cluster->nodes[i].dies;
+    }
+    return has;
+}
+
+static void restart(struct sim_node *node)
+{
+    sim_node_crash(node);
+    sim_node_start(node);
+}
+
+/* Restart the nodes that die, until none has for some seconds. Returns the number of deaths. */
+static unsigned supervise(struct sim_cluster *cluster)
+{
+    unsigned deaths = 0;
+
+    while (deaths < 20 && sim_cluster_run_until(cluster, has_death, NULL, 6 * SECOND)) {
+        for (unsigned i = 0; i < cluster->n_nodes; i++) {
+            if (cluster->nodes[i].dies) {
+                restart(&cluster->nodes[i]);
+                deaths++;
+            }
+        }
+    }
+    return deaths;
+}
+
+/* The nodes from `first` on die of the first entry with commands from `index` on, unless it is dropped. */
+static void poison(struct sim_cluster *cluster, unsigned first, uint64_t index)
+{
+    for (unsigned i = first; i < cluster->n_nodes; i++) {
+        cluster->nodes[i].fatal_index = index;
+    }
+}
+
+static uint64_t next_index(struct sim_cluster *cluster)
+{
+    return step_info(cluster, step_leader(cluster)).last + 1;
+}
+
+static struct sim_node *stuck_leader(struct sim_cluster *cluster)
+{
+    for (struct sim_node *node = cluster->nodes; node < cluster->nodes + cluster->n_nodes; node++) {
+        if (node->state == SIM_NODE_UP && replica_is_stuck(node->replica)) {
+            return node;
+        }
+    }
+    return NULL;
+}
+
+static bool drop(struct sim_cluster *cluster, bool accepts_loss)
+{
+    struct sim_node *leader = stuck_leader(cluster);
+    char why[REPLICA_WHY_MAX];
+
+    step_require(cluster, leader != NULL, "a stalled node leads");
+    return leader != NULL && replica_drop(leader->replica, leader->mark.fatal.index, accepts_loss, why) != 0;
+}
+
+/* One node of three can apply the entry. It gets the leadership, and the others its snapshot. */
+static void stall_peer(struct sim_cluster *cluster)
+{
+    poison(cluster, 1, next_index(cluster));
+    const unsigned deaths = supervise(cluster);
+    step_require(cluster, deaths > 0 && deaths <= 4, "no node dies more than twice");
+    step_expect_write(cluster, 10 * SECOND, "writes go on");
+}
+
+/* The leader crashes at some time after it has proposed the drop, which is then committed or lost. */
+static void stall_drop(struct sim_cluster *cluster)
+{
+    poison(cluster, 0, next_index(cluster));
+    step_require(cluster, supervise(cluster) == 6, "each node dies twice");
+    struct sim_node *leader = stuck_leader(cluster);
+    if (!drop(cluster, false)) {
+        step_require(cluster, false, "the drop is proposed");
+        return;
+    }
+    sim_cluster_run(cluster, sim_random_below(&leader->random, 2 * (uint64_t)cluster->election_timeout_us / 10));
+    restart(leader);
+    (void)supervise(cluster);
+    step_require(cluster, stuck_leader(cluster) == NULL || drop(cluster, false), "a lost drop can be repeated");
+    step_expect_write(cluster, 10 * SECOND, "writes go on");
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        restart(&cluster->nodes[i]);
+    }
+    step_require(cluster, supervise(cluster) == 0, "a replay leaves the dropped requests out");
+}
+
+/* A member is down, and can't confirm the drop. When it returns, it gets the entry long before the drop. */
+static void stall_absent(struct sim_cluster *cluster)
+{
+    struct sim_node *absent = &cluster->nodes[step_follower(cluster)];
+
+    sim_node_crash(absent);
+    poison(cluster, 0, next_index(cluster));
+    (void)supervise(cluster);
+    step_require(cluster, !drop(cluster, false), "a drop needs all members");
+    step_require(cluster, drop(cluster, true), "unless the operator accepts the risk");
+    step_expect_write(cluster, 10 * SECOND, "writes go on");
+    sim_node_start(absent);
+    step_require(cluster, supervise(cluster) == 0, "the late member leaves the dropped requests out");
+}
+
+const struct sim_scenario sim_scenarios_stall[] = {
+    {"stall-peer", "an entry ends two nodes of three, which get past it with a snapshot", 3, 0, stall_peer},
+    {"stall-drop", "an entry ends all nodes and is dropped, while the leader crashes", 3, 0, stall_drop},
+    {"stall-absent", "an entry is dropped while a member is down", 3, 0, stall_absent},
+    {0},
+};
