@@ -577,7 +577,5 @@ uint64_t replica_stored(const struct replica *replica);
 /* The random id of this data directory (wal/slots.h), by which other nodes detect that a node has lost its data. */
 uint64_t replica_incarnation(const struct replica *replica);
 uint32_t replica_copy(const struct replica *replica); /* number of this copy of the group (wal/slots.h) */
-/* True if proposals are in flight. Then it pays to batch more commands into the next entry. */
-bool replica_is_busy(const struct replica *replica);
 
 #endif

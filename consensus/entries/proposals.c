@@ -83,8 +83,3 @@ enum replica_status replica_propose(struct replica *r, void *data, size_t len, s
     replica_advance(r);
     return REPLICA_OK;
 }
-
-bool replica_is_busy(const struct replica *r)
-{
-    return r->proposals.bytes > 0;
-}

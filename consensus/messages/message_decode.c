@@ -196,29 +196,12 @@ static bool decode_chunk(struct cursor *c, uint32_t len, struct message *m)
     return take_data(c, len, &m->snapshot_chunk.data);
 }
 
-static bool decode_time(struct cursor *c, struct message *m)
-{
-    struct wire_time w;
-
-    if (!take(c, &w, sizeof w)) {
-        return false;
-    }
-    m->time = (struct message_time){w.instant, w.ms};
-    return true;
-}
-
 /* Messages that leases, reads and members need. */
 static bool decode_lease(struct cursor *c, uint8_t flags, struct message *m)
 {
     switch (m->type) {
-    case MESSAGE_PING: {
-        struct wire_ping w;
-        if (!take(c, &w, sizeof w)) {
-            return false;
-        }
-        m->ping = (struct message_ping){w.send_time};
-        return w.send_time != 0;
-    }
+    case MESSAGE_PING:
+        return take(c, &m->ping, sizeof m->ping) && m->ping.send_time != 0;
     case MESSAGE_HEARTBEAT_ACK: {
         struct wire_heartbeat_ack w;
         struct wire_delays delays = {0};
@@ -243,23 +226,11 @@ static bool decode_lease(struct cursor *c, uint8_t flags, struct message *m)
         return w.send_time != 0;
     }
     case MESSAGE_TIME:
-        return decode_time(c, m);
-    case MESSAGE_PULL: {
-        struct wire_pull w;
-        if (!take(c, &w, sizeof w)) {
-            return false;
-        }
-        m->pull = (struct message_pull){w.index};
-        return true;
-    }
-    case MESSAGE_REMOVED: {
-        struct wire_removed w;
-        if (!take(c, &w, sizeof w)) {
-            return false;
-        }
-        m->removed = (struct message_removed){w.index};
-        return w.index != 0;
-    }
+        return take(c, &m->time, sizeof m->time);
+    case MESSAGE_PULL:
+        return take(c, &m->pull, sizeof m->pull);
+    case MESSAGE_REMOVED:
+        return take(c, &m->removed, sizeof m->removed) && m->removed.index != 0;
     case MESSAGE_DIGEST_RESULT: {
         struct wire_digest_result w;
         if (!take(c, &w, sizeof w)) {
@@ -304,14 +275,8 @@ static bool decode_rest(struct cursor *c, uint8_t flags, struct message *m)
                                                       w.features, w.capacity};
         return true;
     }
-    case MESSAGE_TIMEOUT_NOW: {
-        struct wire_timeout_now w;
-        if (!take(c, &w, sizeof w)) {
-            return false;
-        }
-        m->timeout_now = (struct message_timeout_now){w.last_index, w.last_term};
-        return true;
-    }
+    case MESSAGE_TIMEOUT_NOW:
+        return take(c, &m->timeout_now, sizeof m->timeout_now);
     default:
         return decode_lease(c, flags, m);
     }

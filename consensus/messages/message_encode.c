@@ -117,10 +117,8 @@ static size_t encode_snapshot(const struct message *m, uint8_t *out, size_t n)
 static size_t encode_lease(const struct message *m, uint8_t *out, size_t n)
 {
     switch (m->type) {
-    case MESSAGE_PING: {
-        const struct wire_ping w = {m->ping.send_time};
-        return put(out, n, &w, sizeof w);
-    }
+    case MESSAGE_PING:
+        return put(out, n, &m->ping, sizeof m->ping);
     case MESSAGE_HEARTBEAT_ACK: {
         const struct wire_delays delays = {m->heartbeat_ack.delays.write_us, m->heartbeat_ack.delays.core_us};
         const struct wire_heartbeat_ack w = {.send_time = m->heartbeat_ack.send_time,
@@ -133,18 +131,12 @@ static size_t encode_lease(const struct message *m, uint8_t *out, size_t n)
         n = put(out, n, &w, sizeof w);
         return m->heartbeat_ack.has_delays ? put(out, n, &delays, sizeof delays) : n;
     }
-    case MESSAGE_TIME: {
-        const struct wire_time w = {m->time.instant, m->time.ms};
-        return put(out, n, &w, sizeof w);
-    }
-    case MESSAGE_PULL: {
-        const struct wire_pull w = {m->pull.index};
-        return put(out, n, &w, sizeof w);
-    }
-    case MESSAGE_REMOVED: {
-        const struct wire_removed w = {m->removed.index};
-        return put(out, n, &w, sizeof w);
-    }
+    case MESSAGE_TIME:
+        return put(out, n, &m->time, sizeof m->time);
+    case MESSAGE_PULL:
+        return put(out, n, &m->pull, sizeof m->pull);
+    case MESSAGE_REMOVED:
+        return put(out, n, &m->removed, sizeof m->removed);
     case MESSAGE_DIGEST_RESULT: {
         const struct wire_digest_result w = {m->digest_result.index, m->digest_result.digest};
         return put(out, n, &w, sizeof w);
@@ -217,10 +209,8 @@ size_t message_encode(const struct message *m, void *head)
         const struct wire_vote_result w = {.features = m->vote_result.features, .capacity = m->vote_result.capacity};
         return put(out, n, &w, sizeof w);
     }
-    case MESSAGE_TIMEOUT_NOW: {
-        const struct wire_timeout_now w = {m->timeout_now.last_index, m->timeout_now.last_term};
-        return put(out, n, &w, sizeof w);
-    }
+    case MESSAGE_TIMEOUT_NOW:
+        return put(out, n, &m->timeout_now, sizeof m->timeout_now);
     default:
         return encode_lease(m, out, n);
     }

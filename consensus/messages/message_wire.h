@@ -45,16 +45,6 @@ struct wire_vote_result {
 };
 static_assert(sizeof(struct wire_vote_result) == 8, "wire format");
 
-struct wire_timeout_now {
-    uint64_t last_index, last_term;
-};
-static_assert(sizeof(struct wire_timeout_now) == 16, "wire format");
-
-struct wire_ping {
-    uint64_t send_time;
-};
-static_assert(sizeof(struct wire_ping) == 8, "wire format");
-
 struct wire_heartbeat_ack {
     uint64_t send_time, instant, received, wall_ms, applied, digest_index, digest;
 };
@@ -75,16 +65,6 @@ static_assert(sizeof(struct wire_delays) == 8, "wire format");
 static_assert(sizeof(struct wire_head) + sizeof(struct wire_heartbeat_ack) + sizeof(struct wire_delays) <=
                   MESSAGE_HEAD_MAX,
               "head bound");
-
-struct wire_time {
-    uint64_t instant, ms;
-};
-static_assert(sizeof(struct wire_time) == 16, "wire format");
-
-struct wire_pull {
-    uint64_t index;
-};
-static_assert(sizeof(struct wire_pull) == 8, "wire format");
 
 struct wire_position {
     uint64_t number, offset, payload, check;
@@ -125,15 +105,18 @@ struct wire_refused {
 };
 static_assert(sizeof(struct wire_refused) == 32, "wire format");
 
-struct wire_removed {
-    uint64_t index;
-};
-static_assert(sizeof(struct wire_removed) == 8, "wire format");
-
 struct wire_digest_result {
     uint64_t index, digest;
 };
 static_assert(sizeof(struct wire_digest_result) == 16, "wire format");
+
+/* These messages are sent as they are. */
+static_assert(sizeof(struct message_ping) == 8, "wire format");
+static_assert(sizeof(struct message_time) == 16, "wire format");
+static_assert(sizeof(struct message_pull) == 8, "wire format");
+static_assert(sizeof(struct message_removed) == 8, "wire format");
+static_assert(sizeof(struct message_timeout_now) == 16, "wire format");
+static_assert(sizeof(struct message_stalled) == 32, "wire format");
 
 /* The head of an INVENTORY is two struct log_position. Its ranges, and that of an ENTRIES_ASK, are struct log_range. */
 static_assert(sizeof(struct log_position) == 16, "wire format");
