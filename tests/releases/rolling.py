@@ -195,6 +195,8 @@ def upgrade(old: str, name: str, can_go_back: bool) -> str:
         wait_writes(loads)
         if nodes[0].status()["feature_level"] >= LEVEL_OF_RESTARTS:
             for programs in (new, old):  # one version begins the job, and the other finishes it
+                topology.disturb()
+                topology.settle()
                 installed.unlink()
                 installed.symlink_to(Path(programs, "lockstepd"))
                 restart_all()
