@@ -85,10 +85,11 @@ enum command_traits {
     TRAIT_SCRIPT_BY_SHA = 1u << 22,  /* it runs a cached script by its SHA-1 */
     TRAIT_FUNCTIONS = 1u << 23,      /* it calls or manages functions */
     /* Commands that set up a connection, or that limits on clients treat specially */
-    TRAIT_LOGIN = 1u << 24,         /* it can log in as a user */
-    TRAIT_HELLO = 1u << 25,         /* it logs in only with the option AUTH, and without arguments it sets nothing */
-    TRAIT_HANDSHAKE = 1u << 26,     /* client libraries send it by themselves when they connect */
-    TRAIT_CLUSTER_STATUS = 1u << 27 /* operators' tools ask it, although it is not flagged admin */
+    TRAIT_LOGIN = 1u << 24,          /* it can log in as a user */
+    TRAIT_HELLO = 1u << 25,          /* it logs in only with the option AUTH, and without arguments it sets nothing */
+    TRAIT_HANDSHAKE = 1u << 26,      /* client libraries send it by themselves when they connect */
+    TRAIT_CLUSTER_STATUS = 1u << 27, /* operators' tools ask it, although it is not flagged admin */
+    TRAIT_BORROWS = 1u << 28 /* it gets its KEY_RO strings from keyspace_borrow, so a speculation need not copy them */
 };
 
 /* Identifies the few commands that code must tell from all others. Unlike `number`, an id is never stored or sent. */
@@ -190,7 +191,6 @@ enum store_reply_size {
     REPLY_SIZE_ANY,     /* unbounded, except that a command without KEY_ACCESS replies only a number or a word */
     REPLY_SIZE_NUMBER,  /* an integer, or the text of a `double` */
     REPLY_SIZE_NUMBERS, /* up to two texts of a `long double` */
-    REPLY_SIZE_VALUE,   /* one string, or one element of the first key */
     REPLY_SIZE_TAKEN    /* one element, which the call removes, perhaps with its key; with a count any length */
 };
 

@@ -55,7 +55,8 @@ struct store_failure {
     enum store_failure_kind kind;
     unsigned request; /* counts calls of store_speculation_run from 0; may be an earlier one than the last */
     unsigned slot, shard;
-    const char *error; /* constant, or one that the host has supplied */
+    const char *error;     /* constant, or one that the host has supplied */
+    uint64_t needed_bytes; /* unless 0, a measured request may pass if the host makes so much room for it */
 };
 /* Why store_speculation_run or store_speculation_finish failed. Borrowed until the next speculation begins. */
 const struct store_failure *store_speculation_failure(const struct store_scripts *scripts);

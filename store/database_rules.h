@@ -20,6 +20,12 @@ struct store_database_rules {
     uint64_t limit_bytes[STORE_DATABASES]; /* of store_database.bytes; 0: none */
 };
 
+/* A request that has begun to write may pass a database's limit by an eighth, or by 1 MiB if that is more. */
+static inline uint64_t store_database_grace(uint64_t limit_bytes)
+{
+    return limit_bytes / 8 > 1u << 20 ? limit_bytes / 8 : 1u << 20;
+}
+
 /* The rules by which this process chooses victims and tracks the use of keys. Not replicated. */
 void store_set_database_rules(struct store *store, const struct store_database_rules *rules);
 const struct store_database_rules *store_database_rules(const struct store *store);

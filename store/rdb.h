@@ -41,6 +41,8 @@ struct rdb_reader {
     bool counts_shared_names;
     /* Called periodically with the number of bytes processed, and may pause. May be NULL. */
     void (*worked)(void *ctx, uint64_t bytes);
+    /* Asked before a text expands to `bytes`, and with 0 for elements. False: the reader gives up. May be NULL. */
+    bool (*admits)(void *ctx, uint64_t bytes);
     void *ctx;
 };
 

@@ -10,6 +10,7 @@
 #ifndef LOCKSTEP_STORE_SCRIPT_H
 #define LOCKSTEP_STORE_SCRIPT_H
 
+#include "store/growth.h"
 #include "store/reply_record.h"
 #include "store/store.h"
 
@@ -88,7 +89,7 @@ enum store_speculation_result {
     STORE_SPECULATION_LOGGED,   /* it goes into the log as it is, and gets its reply when it is applied */
     STORE_SPECULATION_ANSWERED, /* the log gets its effects; `replies` has got its reply */
     STORE_SPECULATION_LATER,    /* neither it nor later requests have run: they need another speculation */
-    STORE_SPECULATION_FAILED    /* drop the speculation (store/cross.h); with STORE_REACH_SLOT only for a backlog */
+    STORE_SPECULATION_FAILED    /* drop the speculation (store/cross.h) */
 };
 
 struct store_speculation {
@@ -104,6 +105,9 @@ struct store_speculation {
      * refused, unless its request has written already. A request that passes `memory_max` ends, and leaves nothing
      * behind. */
     uint64_t memory_left, memory_max;
+    /* Bytes that they may add to store_resident_memory: for good, and while a command runs. 0: no limit. */
+    uint64_t resident_max, peak_max;
+    bool is_tiered;
     unsigned full_databases; /* bit mask: commands that add to them are refused, as for `memory_left` */
     /* Error texts, in this order, for: commands that would exceed the memory limit; requests whose keys are being or
      * were assigned to another group; script commands that use such keys (store/prefixes.h); script commands over all
@@ -111,16 +115,24 @@ struct store_speculation {
     const char *no_memory, *not_here, *other_group, *all_groups;
 };
 void store_speculation_begin(struct store_scripts *scripts, const struct store_speculation *speculation);
-/* What the requests have added to store_memory so far. */
-uint64_t store_speculation_growth(const struct store_scripts *scripts);
+/* What the requests that will be logged have added so far. */
+struct store_added store_speculation_growth(const struct store_scripts *scripts);
 /* Runs the next request, and adds one record to the entry `effects`, unless the result is STORE_SPECULATION_LATER. The
  * first request gets that result only in a pipelined speculation. */
 enum store_speculation_result store_speculation_run(struct store_scripts *scripts, const struct store_request *request,
                                                     struct store_batch *effects, struct reply_record *replies);
-/* As store_speculation_run, for a request without scripts whose memory bound is too rough to reserve (store/growth.h).
- * The request is refused as a whole if it exceeds `memory_left`. Not with STORE_REACH_CLUSTER. */
+
+struct store_measure {
+    bool is_admitted;        /* by its size: it runs only for later requests to see, and is never refused */
+    uint64_t room_bytes;     /* in place of `memory_max` */
+    uint64_t most_bytes;     /* the room that the host could make. The request runs up to there, to show its need */
+    uint64_t reserved_bytes; /* store_failure.needed_bytes of its last run, which the host has reserved since */
+};
+/* As store_speculation_run, for a request without scripts, and not with STORE_REACH_CLUSTER. If it doesn't fit, the
+ * result is STORE_SPECULATION_FAILED for the first request, and STORE_SPECULATION_LATER for another. */
 enum store_speculation_result store_speculation_measure(struct store_scripts *scripts,
                                                         const struct store_request *request,
+                                                        const struct store_measure *measure,
                                                         struct store_batch *effects, struct reply_record *replies);
 /* After STORE_SPECULATION_ANSWERED: the checksum of the replies to the request's effects; 0 if it has none. */
 uint32_t store_speculation_checksum(const struct store_scripts *scripts);

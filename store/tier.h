@@ -98,7 +98,8 @@ enum store_tier_turn {
 enum store_tier_state { STORE_TIER_READY, STORE_TIER_READING, STORE_TIER_BUFFER_FULL };
 
 /* Starts to read the cold values of the declared keys, at most buffer_bytes of them. They stay in memory for a few
- * ticks after the last call. With STORE_TIER_READY, `*cold_bytes` is the most that one of the commands has to load. */
+ * ticks after the last call. With STORE_TIER_READY, `*cold_bytes` is the most that one command has to load,
+ * apart from the writes that store/growth.h covers. */
 enum store_tier_state store_tier_prefetch(struct store *store, const struct store_request *request,
                                           enum store_tier_turn turn, uint64_t *cold_bytes);
 /* As store_tier_prefetch, for the writes of an entry, which need not be checked. */

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/amounts.h"
+
 #define PATH_BYTES 4096u
 
 /* The limit if a file can't be opened. A process that is out of descriptors must not conclude that it has no limit. */
@@ -27,11 +29,6 @@ static uint64_t read_number(const char *directory, const char *name, unsigned wo
     (void)fclose(file);
     return n > (int)word && words[word][0] >= '0' && words[word][0] <= '9' ? strtoull(words[word], NULL, 10)
                                                                            : UINT64_MAX;
-}
-
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
 }
 
 static uint64_t memory_of(const char *directory)

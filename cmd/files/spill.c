@@ -10,6 +10,7 @@
 
 #include "cmd/files/cgroup.h"
 #include "cmd/files/scratch_file.h"
+#include "store/amounts.h"
 
 /* Fractions of the process's memory. */
 #define RESERVE_PART 4u /* values leave so much to keys and buffers */
@@ -38,16 +39,6 @@ static struct {
     uint64_t resident_bytes_max, limit_bytes, left_bytes;
     uint64_t measured_us;
 } spill;
-
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 /* --- Memory ------------------------------------------------------------------------------------------------------- */
 

@@ -27,7 +27,7 @@ static uint64_t repeated_bytes(const struct store_call *call, unsigned first, un
 {
     uint64_t repeated = 0;
     for (unsigned i = first; i < first + n; i++) {
-        const struct key *key = keyspace_find(call->store, call->argv[i]);
+        const struct key *key = keyspace_find_source(call->store, call->argv[i]);
         if (key != NULL && !seen_add(seen, key)) {
             repeated += key_value_bytes(key);
         }

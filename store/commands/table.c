@@ -7,7 +7,6 @@
 #include "store/commands/call.h"
 #include "store/commands/collections/sort_options.h"
 #include "store/commands/growth.h"
-#include "store/commands/json/growth.h"
 
 #define COMMAND(name, function, ...) void function(struct store_call *call);
 #include "store/commands/commands.def"

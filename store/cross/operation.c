@@ -114,7 +114,7 @@ static bool lacks_memory(const struct store_scripts *s, const struct operation *
     const struct store_request *r = &operation->request;
     const uint64_t room = memory_needed(s, operation);
     return room != UINT64_MAX && (store_command_measured(r->command, r->argv, r->argc)->flags & COMMAND_DENYOOM) != 0 &&
-           store_speculation_growth(s) + speculation_argument_bytes(r->argv, r->argc) >= room &&
+           store_speculation_growth(s).bytes + speculation_argument_bytes(r->argv, r->argc) >= room &&
            !ledger_repeats(s->overlay.store, r->database, r->command, r->argv, r->argc) &&
            !ledger_repeats(s->store, r->database, r->command, r->argv, r->argc);
 }
@@ -133,8 +133,8 @@ static bool fits_reserve(const struct store_scripts *s, const struct operation *
 {
     const struct store_request *r = &operation->request;
     return (operation->flags & OPERATION_USES_RESERVE) != 0 && s->cross.admission != NULL &&
-           s->cross.admission->reserve_fits(s->host.ctx,
-                                            store_speculation_growth(s) + speculation_argument_bytes(r->argv, r->argc));
+           s->cross.admission->reserve_fits(s->host.ctx, store_speculation_growth(s).bytes +
+                                                             speculation_argument_bytes(r->argv, r->argc));
 }
 
 static void run(struct store_scripts *s, const struct operation *operation, struct reply_record *reply)

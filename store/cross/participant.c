@@ -50,7 +50,7 @@ static void end_request(struct store_scripts *s, struct store_batch *effects)
         speculation_fail(s, STORE_FAILURE_LATER);
     }
     effects_clear(s);
-    speculation_note_databases(s);
+    budget_begin_request(s);
 }
 
 /* Takes an operation from the front of `rest`. False: it is malformed. */

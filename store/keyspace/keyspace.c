@@ -509,7 +509,7 @@ void keyspace_put_copy(struct store *store, const struct key *key, struct iovec 
     put_key(&m, store, hash, copy, old, deadline_ms, event);
 }
 
-void keyspace_copy(struct store *store, struct key *key, unsigned database, struct iovec to)
+void keyspace_copy(struct store *store, const struct key *key, unsigned database, struct iovec to)
 {
     const unsigned own = store->selected;
     assert(database != own || !key_name_is(key, to.iov_base, to.iov_len));
@@ -582,7 +582,6 @@ struct large *put_take_large(const struct mutation *m, struct key *key)
     if (large != NULL) {
         m->store->changes_large = true;
         m->store->changing = key;
-        m->store->changing_bytes = key_value_bytes(key);
         key_revision_set(key, m->revision); /* so that a running snapshot won't save the emptied block */
         key->info &= (uint8_t)~KEY_LARGE;
         memset(key_value(key).iov_base, 0, sizeof large); /* an empty value, for readers during a pause */

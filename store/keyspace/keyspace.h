@@ -51,7 +51,9 @@ struct keyspace_loan {
     bool is_open; /* the key is valid only until keyspace_return, and not until the command ends */
     const void *mark;
 };
-/* As keyspace_find. Return a loan before it is used again, and several loans in reverse order. */
+/* As keyspace_find_header, for a key that the command may borrow. An overlay also finds the keys beneath it. */
+const struct key *keyspace_find_source(const struct store *store, struct iovec name);
+/* As keyspace_find_source, with the value. Return a loan before it is used again, and several in reverse order. */
 const struct key *keyspace_borrow(const struct store *store, struct iovec name, struct keyspace_loan *loan);
 void keyspace_return(const struct store *store, struct keyspace_loan *loan);
 /* As keyspace_find_in, for a caller that needs no value: never waits for a cold one (store/tier/lookup.h). key_value
@@ -64,8 +66,6 @@ bool keyspace_frequency(const struct store *store, const struct key *key, unsign
 
 /* True if this store has the cluster's whole keyspace; false if other groups own keys (prefixes.h, slots.h). */
 bool keyspace_is_whole(const struct store *store);
-/* True if any string is compressed. */
-bool keyspace_has_compressed(const struct store *store);
 /* The number of the selected database. */
 unsigned keyspace_selected(const struct store *store);
 /* How many databases clients can use: the setting `databases`, from 1 to STORE_DATABASES. */
@@ -87,9 +87,7 @@ struct iovec key_string(const struct key *key);  /* key_value without the flags 
 uint32_t key_flags(const struct key *key);       /* a Memcached client's flags of a string; 0 for all other keys */
 uint64_t key_value_bytes(const struct key *key); /* of any type, as store_memory counts it uncompressed */
 size_t key_stored_bytes(const struct key *key);  /* the length of key_value, also if the value is cold */
-/* As key_value_bytes, but safe while the store is paused in the middle of an entry. For a key that is being changed,
- * the result is at least its size before the change. */
-uint64_t keyspace_value_bytes(const struct store *store, const struct key *key);
+/* True if the store is paused in the middle of a change of this large collection, whose value then seems empty. */
 bool keyspace_is_changing(const struct store *store, const struct key *key);
 uint64_t key_deadline_ms(const struct key *key); /* absolute, KEYSPACE_NO_DEADLINE if none */
 uint64_t key_revision(const struct key *key);
@@ -127,7 +125,7 @@ void keyspace_evict(struct store *store, struct key *key);
 /* Move: `to` (not equal to the source) gets type, value and deadline; an existing one is replaced. */
 void keyspace_rename(struct store *store, struct key *key, struct iovec to);
 /* Copy into a database under a name, which must not be the key itself; an existing one is replaced. */
-void keyspace_copy(struct store *store, struct key *key, unsigned database, struct iovec to);
+void keyspace_copy(struct store *store, const struct key *key, unsigned database, struct iovec to);
 /* As keyspace_copy, from any database into the selected one, and with a new deadline. */
 void keyspace_put_copy(struct store *store, const struct key *key, struct iovec to, uint64_t deadline_ms,
                        enum store_event event);
@@ -170,6 +168,11 @@ bool keyspace_store_nothing(struct store *store, struct iovec name);
 bool keyspace_has_fills(const struct store *store);
 /* Ends the fills of all databases. One mutation, whose change has no name; none without keyspace_has_fills. */
 void keyspace_end_fills(struct store *store);
+
+/* A write calls this before it allocates memory that its arguments don't bound: `bytes` for the dataset, and
+ * `working_bytes` in all beside the dataset. Only in a speculation the result can be false: the request is refused,
+ * and the write must end without that memory, with any reply. */
+bool keyspace_admits(const struct store *store, uint64_t bytes, uint64_t working_bytes);
 
 /* Commands call this in every loop that may be long, and report how much they have done: KEYSPACE_WORK_KEY for a key,
  * or the number of bytes. The owner of the store may pause there (store_pause in store/store.h). False: the command

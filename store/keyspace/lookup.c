@@ -2,6 +2,7 @@
 #include <assert.h>
 
 #include "store/keyspace/keys.h"
+#include "store/keyspace/overlay_base.h"
 #include "store/slots/table.h"
 #include "store/tier/lookup.h"
 #include "store/value/compressed.h"
@@ -66,12 +67,6 @@ uint64_t key_value_bytes(const struct key *key)
     return large != NULL ? large->tree.bytes + 1 : key_string(key).iov_len;
 }
 
-uint64_t keyspace_value_bytes(const struct store *store, const struct key *key)
-{
-    const uint64_t bytes = key_value_bytes(key);
-    return key == store->changing && bytes < store->changing_bytes ? store->changing_bytes : bytes;
-}
-
 bool keyspace_is_changing(const struct store *store, const struct key *key)
 {
     return key == store->changing;
@@ -132,11 +127,20 @@ const struct key *keyspace_find_in(const struct store *store, unsigned database,
     return key_is_cold(found) ? tier_resolve(store, database, found, false) : found;
 }
 
+const struct key *keyspace_find_source(const struct store *store, struct iovec name)
+{
+    const struct key *key = keyspace_find_header(store, store->selected, name);
+    return key == NULL && store->beneath != NULL ? store->beneath->find(store->beneath->ctx, name) : key;
+}
+
 const struct key *keyspace_borrow(const struct store *store, struct iovec name, struct keyspace_loan *loan)
 {
     assert(!loan->is_open);
     if (store->tier == NULL) {
-        return keyspace_find(store, name);
+        const struct key *key = keyspace_find_source(store, name);
+        loan->is_open = key != NULL && key_is_cold(key);
+        loan->mark = loan->is_open ? store->beneath->open(store->beneath->ctx, key) : key;
+        return loan->mark;
     }
     loan->mark = store->tier->fetches.held;
     const struct key *key = keyspace_find_in(store, store->selected, name);
@@ -146,20 +150,23 @@ const struct key *keyspace_borrow(const struct store *store, struct iovec name, 
 
 void keyspace_return(const struct store *store, struct keyspace_loan *loan)
 {
-    if (loan->is_open) {
+    if (loan->is_open && store->tier != NULL) {
         tier_fetches_release(store->tier, loan->mark);
-        loan->is_open = false;
+    } else if (loan->is_open) {
+        tier_close_copy(store->beneath->store, loan->mark);
     }
+    loan->is_open = false;
+}
+
+bool keyspace_admits(const struct store *store, uint64_t bytes, uint64_t working_bytes)
+{
+    const struct overlay_base *base = store->beneath;
+    return base == NULL || base->admits == NULL || base->admits(base->speculation, bytes, working_bytes);
 }
 
 bool keyspace_is_whole(const struct store *store)
 {
     return store->prefixes.n == 0 && store->slots == NULL && !store->is_part;
-}
-
-bool keyspace_has_compressed(const struct store *store)
-{
-    return store->compressed.n_keys > 0;
 }
 
 unsigned keyspace_selected(const struct store *store)

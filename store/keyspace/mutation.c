@@ -41,6 +41,8 @@ void mutation_count(struct store *store, const struct key *key, uint64_t by)
         store->compressed.n_keys += by;
         store->compressed.saved_bytes += by * (key_value_bytes(key) - key_stored_bytes(key));
     } else if (!key_type_is_string(type)) {
+        const struct large *large = type == KEYSPACE_LIST || type == KEYSPACE_SET ? NULL : key_large(key);
+        store->derived_bytes += large != NULL ? by * (large->index.bytes + large->map.count * sizeof(uint64_t)) : 0;
         store->n_collections += by;
     }
     if (type == KEYSPACE_LEDGER && value_is_protected(key)) {

@@ -13,18 +13,14 @@ struct overlay_base {
     const struct deadlines *(*deadlines)(void *ctx); /* the expiry queue of the base table */
     /* True if the overlay shadows this key of the base table. */
     bool (*hides)(void *ctx, const struct key *key);
+    /* `find` gives a live key that is not shadowed, or NULL. `open` loads a cold one, for tier_close_copy. */
+    const struct key *(*find)(void *ctx, struct iovec name);
+    const struct key *(*open)(void *ctx, const struct key *key);
     void *ctx;
     const struct store *store; /* for its prefixes and slots */
-    /* Set while a command runs that the speculation may still refuse: see overlay_base_admits. */
-    bool (*admits)(void *speculation, uint64_t bytes);
+    /* Set while a command runs that the speculation may still refuse: see keyspace_admits. */
+    bool (*admits)(void *speculation, uint64_t bytes, uint64_t working_bytes);
     void *speculation;
 };
-
-/* A write calls this before it allocates far more memory than its arguments have. False: the speculation has refused
- * the request, and the write must end with any error. `beneath` is NULL while an entry is applied. */
-static inline bool overlay_base_admits(const struct overlay_base *beneath, uint64_t bytes)
-{
-    return beneath == NULL || beneath->admits == NULL || beneath->admits(beneath->speculation, bytes);
-}
 
 #endif

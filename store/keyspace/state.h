@@ -66,6 +66,7 @@ struct store {
     struct compaction compaction;
     struct tier *tier;        /* store/tier/state.h; NULL: all values stay in memory */
     uint64_t spillable_bytes; /* see store_spillable_memory */
+    uint64_t derived_bytes;   /* of the second trees and maps of large collections, as if no copy shared them */
     struct settings settings;
     const struct settings *settings_beneath; /* the base store's settings; NULL unless this is an overlay */
     const struct overlay_base *beneath;      /* the base store's keys; NULL unless this is an overlay */
@@ -124,9 +125,8 @@ struct store {
     bool applying;                /* an entry is being applied: nothing else may read or change the dataset */
     struct dataset_totals before; /* the totals before the running entry */
     bool has_mismatch;            /* effects in the running entry did not match their logged checksum */
-    /* The key whose large value is being changed, and its bytes before: see keyspace_value_bytes. */
+    /* The key whose large value is being changed: see keyspace_is_changing. */
     const struct key *changing;
-    uint64_t changing_bytes;
     bool changes_large; /* recent entries changed large collections (store/entry/prefetch.h); not replicated */
     bool given_up;      /* the running read was aborted */
     const bool *enough; /* inside an entry, the running read aborts once this is true; may be NULL */

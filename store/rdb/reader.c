@@ -240,7 +240,7 @@ static bool take_lengths(struct rdb_reader *r, uint64_t *packed, uint64_t *whole
 static bool take_compressed(struct rdb_reader *r, size_t len_max, struct rdb_text *text)
 {
     uint64_t packed, whole;
-    if (!take_lengths(r, &packed, &whole) || whole > len_max) {
+    if (!take_lengths(r, &packed, &whole) || whole > len_max || (r->admits != NULL && !r->admits(r->ctx, whole))) {
         return false;
     }
     text->own = malloc(whole + 1);

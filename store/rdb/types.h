@@ -45,7 +45,8 @@ static inline int64_t rdb_signed(uint64_t value, unsigned n)
 static inline bool rdb_count_elements(struct rdb_reader *reader, uint64_t n)
 {
     reader->elements += n;
-    return reader->elements_max == 0 || reader->elements <= reader->elements_max;
+    return (reader->elements_max == 0 || reader->elements <= reader->elements_max) &&
+           (reader->admits == NULL || reader->admits(reader->ctx, 0));
 }
 /* Reports `bytes` of work to the reader's `worked` callback. */
 static inline void rdb_worked(const struct rdb_reader *reader, uint64_t bytes)

@@ -1,6 +1,8 @@
 /* Inside store/: the parts of the script engine, and what they share.
  *
  *   speculation  runs requests on the overlay
+ *   budget       keeps them within the memory
+ *   measure      runs requests without scripts, to learn what they add
  *   effects      what the log gets of a request
  *   reach        which slots a request may use
  *   eval         the commands of clients: EVAL, EVALSHA, SCRIPT
@@ -39,6 +41,15 @@ struct script_sum {
 };
 #define SCRIPT_SUMS 64u
 
+struct budget {
+    struct store_added before, now;  /* the growth when the running request began, and when its command did */
+    bool is_discarded;               /* the overlay has changes that won't be logged, so `before` counts */
+    bool is_host_full;               /* the host has refused memory */
+    uint64_t reserved;               /* the overlay's memory when the host was last asked for more */
+    uint64_t working, peak_reserved; /* the command's working memory, and its peak when the host was last asked */
+    uint64_t wanted;                 /* what it was about to add when it was refused */
+};
+
 struct store_scripts {
     struct store *store;
     struct store_script_host host;
@@ -55,10 +66,12 @@ struct store_scripts {
     unsigned n_incidental;      /* effects that are expiry ops, lockstep.origin, or overlay.has_only_demanded */
     uint32_t checksum;          /* of the replies to `effects` */
     bool effects_lost;          /* the effects have exceeded their size limit */
-    uint64_t overlay_reserved;  /* overlay_bytes when the host was last asked for memory */
-    unsigned limited;           /* bit mask: the databases that have a limit (store/database_rules.h) */
+    struct budget budget;
+    unsigned limited;                       /* bit mask: the databases that have a limit (store/database_rules.h) */
     uint64_t bytes_before[STORE_DATABASES]; /* of those, when the running request began */
-    uint64_t discarded;                     /* growth of the overlay by requests that such a limit has ended */
+    const struct store_measure *measure;    /* NULL: the running request is not measured */
+    bool has_run;                           /* that request has passed its guards */
+    bool lacks_deletions;                   /* it deletes the documents of an index, which the overlay can't do */
     struct store_script_caller caller;
     unsigned slot;                       /* store_request_slot of the request that runs, in a sharded store */
     bool has_written;                    /* the request that runs has executed a write command */
@@ -100,19 +113,38 @@ struct store_scripts {
 /* Execute a command on the overlay, and note its effects. */
 void speculation_command(struct store_scripts *s, const struct store_command *command, const struct store_queued *words,
                          struct store_reply *reply);
+/* Clears the reason for which the last request was aborted. */
+void speculation_resume(struct store_scripts *s);
+/* The steps of a request, whose reply begins at `begin`. If one gives false, it can't run in this speculation. */
+bool speculation_next(struct store_scripts *s, const struct store_request *request);
+bool speculation_execute(struct store_scripts *s, const struct store_request *request, struct reply_record *replies);
+enum store_speculation_result speculation_answer(struct store_scripts *s, struct store_batch *to,
+                                                 struct reply_record *replies, size_t begin);
+/* True if a command that is logged as it is may change other keys in the store than on the overlay. */
+bool speculation_may_differ(const struct store_scripts *s, const struct store_request *command);
+/* Executes a command of a measured request. */
+void measure_command(struct store_scripts *s, const struct store_command *command, const struct store_queued *words,
+                     bool has_idmp, struct reply_record *reply);
 
+/* --- budget ------------------------------------------------------------------------------------------------------- */
+
+void budget_begin(struct store_scripts *s);
+void budget_begin_request(struct store_scripts *s);
+/* Executes a command, whose row or subcommand is `row`, on the overlay. If it passes a limit, `ended` is set. */
+void budget_run(struct store_scripts *s, const struct store_request *command, const struct store_command *row,
+                struct store_reply *reply);
+/* Asks the host for more memory if the overlay has grown. If there is none, `ended` is set. */
+void budget_check_copies(struct store_scripts *s);
+/* The running request's changes will not be logged, so no later request may use the overlay. */
+void budget_discard(struct store_scripts *s);
 /* True if a command that adds `bytes` must be refused. Never once the request has written: it would stay half done. */
 bool speculation_is_full(struct store_scripts *s, uint64_t bytes);
 /* The error if the command adds to a full database (store/database_rules.h), and is no retry. Otherwise NULL. */
 const char *speculation_database_refusal(const struct store_scripts *s, const struct store_request *request);
-/* Call when a request begins, for speculation_check_database. */
-void speculation_note_databases(struct store_scripts *s);
 /* Call after a command. Ends its request if that has added more to a database than its limit, or has taken a full
  * database beyond the grace. A request that frees as much as it adds always passes. */
 void speculation_check_database(struct store_scripts *s, const struct store_request *request);
 size_t speculation_argument_bytes(const struct iovec *argv, unsigned argc);
-/* Clears the reason for which the last request was aborted. */
-void speculation_resume(struct store_scripts *s);
 extern const char speculation_reads_too_much[];
 
 /* --- effects ------------------------------------------------------------------------------------------------------ */

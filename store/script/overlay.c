@@ -6,6 +6,7 @@
 
 #include "store/commands/call.h"
 #include "store/command_databases.h"
+#include "store/growth.h"
 #include "store/guards/idmp_record.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/keys.h"
@@ -18,6 +19,7 @@
 #include "store/script/ranges.h"
 #include "store/slots/table.h"
 #include "store/tier/lookup.h"
+#include "store/tier/stub.h"
 #include "store/value/tree/node.h"
 #include "store/value/value.h"
 
@@ -112,7 +114,7 @@ static struct overlay_name *name_touch(struct overlay *o, unsigned database, str
 /* Copies a key into the selected database. This is the only way in which data comes from the store beneath. */
 static void copy_in(struct overlay *o, const struct key *key, bool is_blank)
 {
-    const uint64_t before = store_memory(o->store);
+    const uint64_t before = store_memory(o->store), resident = store_resident_memory(o->store, o->is_tiered);
     const struct fill *fill = fill_find(&o->store->tokens, o->store->selected, key_name(key));
     const struct fill kept = fill != NULL ? *fill : (struct fill){.token = 0};
     const uint64_t in_database = o->store->logical_bytes;
@@ -130,6 +132,7 @@ static void copy_in(struct overlay *o, const struct key *key, bool is_blank)
     o->shares = o->shares || key_large(key) != NULL;
     o->copying = false;
     o->copied += store_memory(o->store) - before;
+    o->copied_resident += store_resident_memory(o->store, o->is_tiered) - resident;
     o->shared += is_blank ? key_value(key).iov_len : key_large(key) != NULL ? store_memory(o->store) - before : 0;
 }
 
@@ -253,17 +256,22 @@ static void note_deadlines(struct overlay *o, const struct key *key)
     }
 }
 
-/* Reserves address space for the copy of a long string, which needs all of it even before any page is copied, and
- * memory for cold values, of which one command may use more than fit. */
+static bool is_paged(const struct key *key)
+{
+    return key_type_exact(key) == KEYSPACE_STRING && key_value(key).iov_len >= PAGED_BYTES;
+}
+
+/* Reserves memory for the copy of a key: one command may name more keys than fit. A long string is copied page by page,
+ * so at first it needs only address space. */
 static bool can_map(struct overlay *o, const struct key *key)
 {
-    o->cold_bytes += key_is_cold(key) ? key_stored_bytes(key) : 0;
-    const uint64_t bytes = key_is_cold(key) ? 2 * o->cold_bytes : key_stored_bytes(key);
-    if (o->reserve_mapping == NULL || bytes < SCRIPT_RESERVE_BYTES_MIN) {
+    const bool is_free = !key_is_cold(key) && is_paged(key) && memory_limit(o->store->memory) == 0;
+    o->unreserved += is_free ? 0 : key_stored_bytes(key) * (key_is_cold(key) ? 2 : 1);
+    if (o->reserve_mapping == NULL || o->unreserved < SCRIPT_RESERVE_BYTES_MIN) {
         return true;
     }
-    const bool can = o->reserve_mapping(o->view.speculation, bytes);
-    o->cold_bytes = can ? 0 : o->cold_bytes;
+    const bool can = o->reserve_mapping(o->view.speculation, o->unreserved);
+    o->unreserved = 0;
     o->is_refused = o->is_refused || !can;
     return can;
 }
@@ -298,7 +306,7 @@ static struct overlay_name *take_over(struct overlay *o, struct iovec name)
     }
     if (key != NULL && is_alive(o, key) && can_map(o, key)) {
         const struct key *opened = open_beneath(o, database, touched->hash - database, key);
-        if (opened == key && key_type_exact(key) == KEYSPACE_STRING && key_value(key).iov_len >= PAGED_BYTES) {
+        if (opened == key && is_paged(key)) {
             touched->pages = pages_new(key_value(key));
             o->has_pages = true;
         }
@@ -309,6 +317,28 @@ static struct overlay_name *take_over(struct overlay *o, struct iovec name)
         }
     }
     return touched;
+}
+
+/* The key beneath, also an expired one, unless its name was touched. */
+static const struct key *find_beneath(const struct overlay *o, struct iovec name)
+{
+    const unsigned database = o->origins[o->store->selected];
+    const struct table *table = database_table(o->beneath, database);
+    const uint64_t hash = store_key_hash(o->beneath, name);
+    const bool is_touched = o->n_names > 0 && name_slot(o, hash + database, database, name)->at != 0;
+    return is_touched || o->flushed[database] || table->n_keys == 0
+               ? NULL
+               : table_find(table, hash, name.iov_base, name.iov_len);
+}
+
+/* In place of take_over, for a key beneath that the command will only borrow. */
+static void lend(struct overlay *o, const struct key *key)
+{
+    o->conflicts = o->conflicts ||
+                   (o->is_pending != NULL && o->is_pending(o->pending_ctx, store_key_hash(o->beneath, key_name(key))));
+    if (key_has_deadline(key)) {
+        note_deadlines(o, key);
+    }
 }
 
 /* Copies in the pending fill (GETFILL) of this key, and all others of its bucket. */
@@ -398,8 +428,18 @@ static void touch_key_cb(void *ctx, struct iovec name, unsigned use)
         need_all_entries(o);
         return;
     }
-    touch(t, name);
-    expire_due(o, name, o->reads && !shows_layout(t));
+    const bool borrows = (use & KEY_RO) != 0 && store_command_has(t->command, TRAIT_BORROWS);
+    const struct key *lent = borrows ? find_beneath(o, name) : NULL;
+    if (lent != NULL && key_type(lent) == KEYSPACE_STRING) {
+        lend(o, lent);
+    } else if (!o->is_refused) {
+        touch(t, name);
+        expire_due(o, name, o->reads && !shows_layout(t));
+    }
+    if (o->is_tiered && !borrows && (t->command->flags & (COMMAND_IGNORES_VALUES | COMMAND_READ)) == 0) {
+        const struct key *key = keyspace_find(o->store, name);
+        o->source_bytes += key != NULL ? stub_saving(key) : 0;
+    }
     if ((use & KEY_ACCESS) != 0 && o->beneath->uses != NULL) { /* for LRU and LFU: the log won't have this read */
         const struct key *key = keyspace_find_header(o->beneath, o->origins[o->store->selected], name);
         if (key != NULL) {
@@ -410,7 +450,12 @@ static void touch_key_cb(void *ctx, struct iovec name, unsigned use)
 
 static void touch_reached_cb(void *ctx, struct iovec name)
 {
-    touch(&(struct touching){.overlay = ctx}, name);
+    const struct key *lent = find_beneath(ctx, name);
+    if (lent != NULL) {
+        lend(ctx, lent);
+    } else {
+        touch(&(struct touching){.overlay = ctx}, name);
+    }
 }
 
 static void take_over_cb(void *ctx, struct key *key)
@@ -473,6 +518,18 @@ static bool view_hides_cb(void *ctx, const struct key *key)
            name_slot(o, store_key_hash(o->beneath, name) + database, database, name)->at != 0;
 }
 
+static const struct key *view_find_cb(void *ctx, struct iovec name)
+{
+    const struct key *key = find_beneath(ctx, name);
+    return key != NULL && is_alive(ctx, key) ? key : NULL;
+}
+
+static const struct key *view_open_cb(void *ctx, const struct key *key)
+{
+    struct overlay *o = ctx;
+    return open_beneath(o, o->origins[o->store->selected], store_key_hash(o->beneath, key_name(key)), key);
+}
+
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
 
 static void changed_cb(void *ctx, const struct store_change *change)
@@ -483,6 +540,7 @@ static void changed_cb(void *ctx, const struct store_change *change)
         return;
     }
     o->changes++;
+    o->event = change->event;
     note_lifespan(o, change->key);
     if (change->event == STORE_EVENT_PUBLISH || change->event == STORE_EVENT_SPUBLISH) {
         return; /* an effect without a key */
@@ -614,6 +672,7 @@ void overlay_run(struct overlay *o, const struct store_command *command, const s
     unsigned databases[COMMAND_DATABASES];
     struct store_queued behind = *words;
     o->is_refused = false;
+    o->source_bytes = 0;
     if ((command->flags & COMMAND_GUARD) != 0) {
         command = touch_guards(o, command, &behind);
     }
@@ -640,6 +699,7 @@ void overlay_run(struct overlay *o, const struct store_command *command, const s
     }
     unshare_flushed(o, words);
     const uint64_t changes = o->changes, revision = o->store->revision, token = o->store->tokens.last;
+    o->allocated_before = memory_bytes(o->store->memory);
     call_execute(&call);
     if (o->store->tokens.last != token && !STORE_PLANT(STORE_PLANT_EARLY_TOKENS)) {
         need_all_entries(o);
@@ -716,7 +776,7 @@ void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level)
     o->is_pending = NULL;
     o->store->origin_ms = 0;
     o->changes = 0;
-    o->copied = 0;
+    o->copied = o->copied_resident = o->unreserved = 0;
     o->shared = 0;
     o->postings = 0;
     o->ahead = o->conflicts = o->anticipates = false;
@@ -775,7 +835,7 @@ static void end_sharing(struct overlay *o)
 
 void overlay_end(struct overlay *o)
 {
-    const bool much = store_memory(o->store) > DATASET_BYTES_KEPT;
+    const bool much = memory_bytes(o->store->memory) > DATASET_BYTES_KEPT;
     const bool is_mostly_blank = o->has_pages && store_memory(o->store) < o->shared + STORE_GIVE_BACK_BYTES;
     o->reads = false; /* the cleanup below must not be aborted like a read */
     if (o->shares) {
@@ -829,8 +889,13 @@ bool overlay_init(struct overlay *o, struct store *beneath)
         return false;
     }
     o->store->settings_beneath = &beneath->settings;
-    o->view = (struct overlay_base){
-        .table = view_table_cb, .deadlines = view_deadlines_cb, .hides = view_hides_cb, .ctx = o, .store = beneath};
+    o->view = (struct overlay_base){.table = view_table_cb,
+                                    .deadlines = view_deadlines_cb,
+                                    .hides = view_hides_cb,
+                                    .find = view_find_cb,
+                                    .open = view_open_cb,
+                                    .ctx = o,
+                                    .store = beneath};
     o->store->beneath = &o->view;
     memory_keep_region(o->store->memory);
     o->observer = (struct store_observer){.changed = changed_cb, .ctx = o};

@@ -4,9 +4,9 @@
  *
  * A command costs here what it costs in the store itself:
  *
- * - A large collection shares its tree with the store beneath. - Of a long string only the pages are copied that
- * commands use (ranges.h). - Commands on all keys, such as SCAN, read the store beneath
- * (store/keyspace/overlay_base.h). */
+ * - A large collection shares its tree with the store beneath.
+ * - Of a long string only the pages are copied that commands use (ranges.h).
+ * - Commands on all keys, such as SCAN, and keyspace_borrow read the store beneath (store/keyspace/overlay_base.h). */
 #ifndef LOCKSTEP_STORE_SCRIPT_OVERLAY_H
 #define LOCKSTEP_STORE_SCRIPT_OVERLAY_H
 
@@ -34,17 +34,22 @@ struct guard;
 
 struct overlay {
     /* public, read only */
-    struct store *store;    /* holds the touched keys, with their changes */
-    uint64_t changes;       /* the number of mutations by commands so far */
-    bool has_only_demanded; /* the last command was a decrement that failed, and asked other regions for units */
-    uint64_t copied;        /* bytes of store_memory that were copied from the store beneath */
-    uint64_t shared;        /* the part of `copied` in large collections and blank pages: no memory here */
+    struct store *store;       /* holds the touched keys, with their changes */
+    uint64_t changes;          /* the number of mutations by commands so far */
+    bool has_only_demanded;    /* the last command was a decrement that failed, and asked other regions for units */
+    uint64_t copied;           /* bytes of store_memory that were copied from the store beneath */
+    uint64_t shared;           /* the part of `copied` in large collections and blank pages: no memory here */
+    uint64_t copied_resident;  /* as `copied`, of store_resident_memory */
+    uint64_t allocated_before; /* memory_bytes of `store` when the last command began to execute */
+    uint64_t source_bytes;     /* with `is_tiered`: what that write must load if all its values are cold */
+    enum store_event event;    /* of the last change */
     bool ahead;       /* a guard named a revision that the log has not reached yet (guard_names_future_revision) */
     bool conflicts;   /* a command depends on an unapplied entry; no further command is executed */
     bool anticipates; /* something has expired here that has not yet by the time of the store beneath */
     struct lifespan lifespan; /* of the keys that were looked up beneath, and of those that were written */
     /* public */
-    uint64_t postings; /* bytes that the changes are estimated to add to the indexes beneath */
+    bool is_tiered;    /* see store_resident_memory */
+    uint64_t postings; /* bytes that the changes are estimated to add to the indexes or cells beneath */
     /* Called before a key of the selected database is used that has expiry ops due (store/overdue.h). `key` is borrowed
      * until the first overlay_run_expiry_op. NULL, as after overlay_begin: keys are used as they are. */
     void (*expire_due)(void *ctx, const struct key *key, struct iovec name);
@@ -52,10 +57,10 @@ struct overlay {
     /* Asked, with `view.trial`, before much of a long string is copied in. NULL: the command can't be refused. */
     bool (*reserve)(void *speculation, uint64_t bytes);
     bool is_refused; /* `reserve` has refused, so the last overlay_run has not executed its command */
-    /* Asked before a long string is mapped, and for cold values; NULL after overlay_begin. False: the key is left out,
+    /* Asked before each megabyte or so is copied in or mapped; NULL after overlay_begin. False: the key is left out,
      * so the speculation must not go on. */
     bool (*reserve_mapping)(void *speculation, uint64_t bytes);
-    uint64_t cold_bytes; /* of the cold values that were copied since it last agreed */
+    uint64_t unreserved; /* bytes that were copied since it was last asked */
     /* store_script_host.is_pending. NULL, as after overlay_begin: no entry is missing beneath. */
     bool (*is_pending)(void *ctx, uint64_t hash);
     void *pending_ctx;

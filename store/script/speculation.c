@@ -6,26 +6,16 @@
 
 #include "store/arg.h"
 #include "store/commands/call.h"
-#include "store/commands/growth.h"
-#include "store/commands/ledger/idmp_lookup.h"
 #include "store/entry/checksum.h"
 #include "store/entry/format.h"
-#include "store/growth.h"
 #include "store/guards/guarded.h"
 #include "store/keyspace/state.h"
 #include "store/merge.h"
 #include "store/parts.h"
 #include "store/prefixes.h"
 #include "store/script/engine.h"
-#include "store/script/ranges.h"
-#include "store/search/hooks.h"
 #include "store/slots/table.h"
 
-/* Commands that are allowed when memory is full, such as EXPIRE, may pass store_speculation.memory_max by so much. */
-#define MEMORY_SLACK ((uint64_t)1024 * 1024)
-/* A script that has begun to write may pass a database's limit by this part of it, or by MEMORY_SLACK if that is more.
- */
-#define DATABASE_GRACE_PART 8u
 /* The most memory that a pipelined speculation may add. More could take long, and delay the entries in flight. */
 #define EARLY_GROWTH_MAX ((uint64_t)4 * 1024 * 1024)
 /* The size limit of one request's reply, and of all replies of a speculation, which ends when it has more. */
@@ -52,8 +42,6 @@ bool store_request_has_script(const struct store_request *request)
 
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
 
-const char speculation_reads_too_much[] = "ERR the script reads too much data: not executed";
-
 static void check_early(struct store_scripts *s)
 {
     if (s->speculation.is_early && (s->overlay.conflicts || s->ended == s->speculation.no_memory)) {
@@ -61,131 +49,28 @@ static void check_early(struct store_scripts *s)
     }
 }
 
-/* Asks the host for memory. False: it has none, and the request is aborted. */
-static bool reserve_cb(void *ctx, uint64_t bytes)
-{
-    struct store_scripts *s = ctx;
-    const char *error = s->host.reserve != NULL ? s->host.reserve(s->host.ctx, bytes) : NULL;
-    if (error != NULL && s->ended == NULL && !s->runs_plain) {
-        s->ended = s->serves ? speculation_reads_too_much : error;
-    }
-    return error == NULL;
-}
-
-static bool reserve_mapping_cb(void *ctx, uint64_t bytes)
-{
-    struct store_scripts *s = ctx;
-    const bool fits = reserve_cb(s, bytes / 2); /* the host reserves memory for a copy, which a mapping does not need */
-    s->spoiled = s->spoiled || !fits;
-    return fits;
-}
-
-static void check_overlay(struct store_scripts *s)
-{
-    check_early(s);
-    if (s->ended != NULL || overlay_bytes(&s->overlay) < s->overlay_reserved + SCRIPT_RESERVE_BYTES_MIN) {
-        return;
-    }
-    s->overlay_reserved = overlay_bytes(&s->overlay);
-    (void)reserve_cb(s, SCRIPT_RESERVE_BYTES_MIN);
-}
-
-static void check_growth(struct store_scripts *s, const struct store_command *command, uint64_t before)
-{
-    const uint64_t growth = store_speculation_growth(s);
-    const uint64_t slack =
-        (command->flags & (COMMAND_DENYOOM | COMMAND_INTERNAL)) == COMMAND_DENYOOM ? 0 : MEMORY_SLACK;
-    if (growth > before && growth > slack && growth - slack > s->speculation.memory_max) {
-        s->ended = s->speculation.no_memory;
-    }
-}
-
-static void note_end_cb(void *ctx, uint64_t first, uint64_t last)
-{
-    uint64_t *end = ctx;
-    (void)first;
-    *end = last > *end ? last : *end;
-}
-
-static uint64_t growth_in(const struct store *store, const struct store_request *request)
-{
-    struct store_growth *growth = store_growth_new(store);
-    const uint64_t bytes = growth != NULL ? store_growth_bound(growth, request, 1) : UINT64_MAX;
-    store_growth_free(growth);
-    return bytes;
-}
-
-/* The highest offset that the request writes in a string, if it may pad the string up to there. Else 0. */
-static uint64_t padded_end(const struct store_request *request)
-{
-    const struct store_command *command = request->command;
-    uint64_t end = 0;
-    if (command->growth == growth_setrange || command->growth == growth_setbit || command->growth == growth_bitfield) {
-        (void)ranges_of_command(&(struct ranges){STORE_VALUE_BYTES_MAX, note_end_cb, &end}, command, request->argv,
-                                request->argc);
-    }
-    return end;
-}
-
-/* A few bytes at a high offset make a huge string. check_growth would notice that only after its allocation. */
-static bool pads_too_much(const struct store_scripts *s, const struct store_request *request)
-{
-    const uint64_t room = s->speculation.memory_max > MEMORY_SLACK ? s->speculation.memory_max : MEMORY_SLACK;
-    const uint64_t end = padded_end(request);
-    return end > room && growth_in(s->store, request) > room && growth_in(s->overlay.store, request) > room;
-}
-
-static bool admits_cb(void *ctx, uint64_t bytes)
-{
-    struct store_scripts *s = ctx;
-    const uint64_t all = store_speculation_growth(s) + bytes;
-    if (s->overlay.reads || all <= STORE_GROWTH_WORKING_BYTES ||
-        all - STORE_GROWTH_WORKING_BYTES <= s->speculation.memory_max) {
-        return true;
-    }
-    s->ended = s->speculation.no_memory;
-    return false;
-}
-
 void speculation_command(struct store_scripts *s, const struct store_command *command, const struct store_queued *words,
                          struct store_reply *reply)
 {
     const struct store_request request = {
         .command = command, .argv = words->argv, .argc = words->argc, .database = words->database};
-    const uint64_t changes = s->overlay.changes, growth = store_speculation_growth(s);
+    const uint64_t changes = s->overlay.changes;
     const struct store_command *sub = store_subcommand_find(command, words->argv, words->argc);
     const struct store_command *row = sub != NULL ? sub : command;
-    if (pads_too_much(s, &request)) {
-        s->ended = s->speculation.no_memory;
-        check_early(s);
-        if (reply != NULL) {
-            reply->ops->error(reply, s->ended, strlen(s->ended));
-        }
-        return;
-    }
-    s->overlay.view.admits = admits_cb;
-    s->overlay.reserve = reserve_cb;
     struct reply_hash hash;
     reply_hash_init(&hash, reply);
-    overlay_run(&s->overlay, command, words, s->speculation.level,
-                (row->flags & COMMAND_READ) != 0 ? reply : &hash.reply);
-    s->overlay.view.admits = NULL;
-    s->overlay.reserve = NULL;
+    budget_run(s, &request, row, (row->flags & COMMAND_READ) != 0 || s->measure != NULL ? reply : &hash.reply);
     if (s->overlay.is_refused && reply != NULL) {
         reply->ops->error(reply, s->ended, strlen(s->ended));
     }
-    if (s->overlay.changes != changes) {
+    if (s->overlay.changes != changes && s->measure == NULL) {
         effects_log(s, &request, hash.value);
-        if (store_has_indexes(s->store) && store_speculation_growth(s) > growth) {
-            s->overlay.postings += search_growth(s->store, &request, store_speculation_growth(s) - growth);
-        }
     }
     s->n_incidental += s->overlay.has_only_demanded;
     if ((row->flags & (COMMAND_WRITE | COMMAND_LOGGED)) != 0 && (row->flags & COMMAND_INTERNAL) == 0) {
         s->has_written = true;
     }
-    check_growth(s, row, growth);
-    check_overlay(s);
+    check_early(s);
 }
 
 /* --- Requests ----------------------------------------------------------------------------------------------------- */
@@ -257,6 +142,8 @@ static void run_one(struct store_scripts *s, const struct store_command *command
         forbid_retry(s, reply, begin);
     } else if (s->reach == STORE_REACH_CLUSTER) {
         run_across(s, command, words, has_idmp, reply);
+    } else if (s->measure != NULL) {
+        measure_command(s, command, words, has_idmp, reply);
     } else {
         speculation_command(s, command, words, &reply->reply);
         speculation_check_database(
@@ -382,7 +269,9 @@ static void run_transaction(struct store_scripts *s, const struct store_request 
 
 static void forget_effects(struct store_scripts *s)
 {
-    s->spoiled = s->spoiled || s->effects.count > 0 || s->effects_lost;
+    if (s->effects.count > 0 || s->effects_lost) {
+        budget_discard(s);
+    }
     effects_clear(s);
 }
 
@@ -412,20 +301,13 @@ static bool has_only_pending_key(const struct store_scripts *s, const struct sto
            command->keys[1].use == 0 && s->host.is_pending(s->host.ctx, store_key_hash(s->store, request->argv[1]));
 }
 
-/* Runs a command that is logged as it is on the overlay, for later scripts to see. False: the host has no memory. */
-static bool try_plain(struct store_scripts *s, const struct store_request *request)
+/* The overlay has no indexes. And expiry may release the last hold of a ledger for which it has refused a flush. */
+bool speculation_may_differ(const struct store_scripts *s, const struct store_request *r)
 {
-    const struct store_queued words = {.argv = request->argv, .argc = request->argc, .database = request->database};
-    const uint64_t end = padded_end(request);
-    s->runs_plain = true;
-    const bool fits = end < SCRIPT_RESERVE_BYTES_MIN || reserve_cb(s, end);
-    if (fits) {
-        s->overlay.reserve = reserve_cb;
-        overlay_run(&s->overlay, request->command, &words, s->speculation.level, NULL);
-        s->overlay.reserve = NULL;
-    }
-    s->runs_plain = false;
-    return fits && !s->overlay.is_refused;
+    const struct store_command *row = store_command_measured(r->command, r->argv, r->argc);
+    return (row->flags & COMMAND_READ) == 0 &&
+           ((row->categories & CATEGORY_SEARCH) != 0 ||
+            ((row->flags & COMMAND_ALL_KEYS) != 0 && keyspace_protected(s->store, STORE_DATABASES) > 0));
 }
 
 /* Logs a command without scripts as it is, and runs it on the overlay for later scripts. Internal commands, such as
@@ -441,29 +323,16 @@ static enum store_speculation_result run_plain(struct store_scripts *s, const st
         return STORE_SPECULATION_LOGGED; /* no script will read its result */
     }
     if ((request->command->flags & COMMAND_INTERNAL) == 0 && is_here(s, request)) {
-        const bool has_run = try_plain(s, request);
-        /* Expiry may release the last hold of a ledger for which the overlay has refused a flush. */
-        s->spoiled =
-            s->spoiled || !has_run || s->overlay.ahead ||
-            ((request->command->flags & COMMAND_ALL_KEYS) != 0 && keyspace_protected(s->store, STORE_DATABASES) > 0);
+        s->runs_plain = true;
+        budget_run(s, request, request->command, NULL);
+        s->runs_plain = false;
+        s->spoiled = s->spoiled || s->ended != NULL || s->overlay.ahead || speculation_may_differ(s, request);
     } else {
         s->spoiled = request->command->keys[0].use != 0 ||
                      ((request->command->flags & (COMMAND_ALL_KEYS | COMMAND_WRITE)) != 0 &&
                       !slots_command_is_quiet(request->command, request->argv));
     }
     return STORE_SPECULATION_LOGGED;
-}
-
-/* True for a request without scripts that uses search indexes. The overlay has none, so later scripts must wait. */
-static bool needs_indexes(const struct store_request *request)
-{
-    for (unsigned i = 0; i < store_request_count(request); i++) {
-        const struct store_command *command = store_request_at(request, i).command;
-        if (command != NULL && (command->categories & CATEGORY_SEARCH) != 0) {
-            return !store_request_has_script(request);
-        }
-    }
-    return false;
 }
 
 /* Runs a request with scripts on the overlay. */
@@ -495,7 +364,8 @@ static bool ask_cb(void *ctx)
 {
     struct store_scripts *s = ctx;
     interpreter_poll_host(s);
-    check_overlay(s);
+    budget_check_copies(s);
+    check_early(s);
     return s->ended == NULL || !s->overlay.reads;
 }
 
@@ -546,95 +416,73 @@ static enum store_speculation_result end_across(struct store_scripts *s, struct 
     return is_logged ? STORE_SPECULATION_ANSWERED : STORE_SPECULATION_FAILED;
 }
 
-/* Logs the effects of the request that has run. Its reply begins at `begin`. */
-static enum store_speculation_result end_request(struct store_scripts *s, struct store_batch *to,
+enum store_speculation_result speculation_answer(struct store_scripts *s, struct store_batch *to,
                                                  struct reply_record *replies, size_t begin)
 {
     const char *error = error_of_run(s, replies);
-    enum store_status status = error == NULL ? add_effects(s, to, &error) : STORE_OK;
-    if (error != NULL) {
+    enum store_status status = s->overlay.ahead ? STORE_FULL : error == NULL ? add_effects(s, to, &error) : STORE_OK;
+    if (error != NULL && !s->overlay.ahead) {
         refuse(s, replies, begin, error);
         status = error != store_speculation_postponed ? effects_add_to(s, to, NULL) : STORE_FULL;
     }
     if (status != STORE_OK) {
+        budget_discard(s);
         replies->len = begin;
         return STORE_SPECULATION_LATER;
     }
     return STORE_SPECULATION_ANSWERED;
 }
 
-static enum store_speculation_result run_next(struct store_scripts *s, const struct store_request *request,
-                                              struct store_batch *to, struct reply_record *replies, bool measures)
+bool speculation_next(struct store_scripts *s, const struct store_request *request)
 {
-    const size_t begin = replies->len;
     if (s->speculation.data != NULL && prefetch_is_due(&s->ahead)) {
         prefetch_next(&s->ahead, s->store, false);
     }
     assert(s->failure.kind == STORE_FAILURE_NONE);
     speculation_resume(s);
     s->request = s->n_requests++;
-    if (!cross_accepts_request(s, request)) {
-        return STORE_SPECULATION_LATER;
-    }
-    if (s->reach != STORE_REACH_CLUSTER && needs_indexes(request)) {
-        s->spoiled = s->writes = true;
-        return store_batch_add_request(to, request) == STORE_OK ? STORE_SPECULATION_LOGGED : STORE_SPECULATION_LATER;
-    }
-    if (s->reach != STORE_REACH_CLUSTER && request->command != NULL && !measures &&
-        !store_request_has_script(request)) {
-        return run_plain(s, request, to);
-    }
-    if (s->spoiled || s->overlay.conflicts || begin > REPLIES_BYTES_MAX) {
-        return STORE_SPECULATION_LATER;
+    return cross_accepts_request(s, request);
+}
+
+bool speculation_execute(struct store_scripts *s, const struct store_request *request, struct reply_record *replies)
+{
+    if (s->spoiled || s->overlay.conflicts || replies->len > REPLIES_BYTES_MAX) {
+        return false;
     }
     effects_clear(s);
-    speculation_note_databases(s);
-    const uint64_t growth = s->limited != 0 ? store_speculation_growth(s) : 0;
+    budget_begin_request(s);
     s->has_written = s->has_read_time = false;
-    replies->max = begin + REPLY_BYTES_MAX;
+    replies->max = replies->len + REPLY_BYTES_MAX;
     run_request(s, request, replies);
     replies->max = 0;
-    if (s->failure.kind != STORE_FAILURE_NONE) {
-        return STORE_SPECULATION_FAILED;
-    }
-    if (s->ended != NULL && store_full_database_of(arg_of(s->ended)) < STORE_DATABASES &&
-        store_speculation_growth(s) > growth) {
-        s->discarded += store_speculation_growth(s) - growth; /* no key must be evicted for it */
-    }
     check_early(s);
     if (s->cross.exchange.host.exchange != NULL && !s->writes) {
         s->writes = !is_without_effect(s);
     }
-    if (s->reach == STORE_REACH_CLUSTER && s->ended != store_speculation_postponed &&
-        (s->cross.exchange.is_spread || !store_request_has_script(request))) {
-        return end_across(s, to, replies);
-    }
-    return s->overlay.ahead ? STORE_SPECULATION_LATER : end_request(s, to, replies, begin);
+    return true;
 }
 
 enum store_speculation_result store_speculation_run(struct store_scripts *s, const struct store_request *request,
                                                     struct store_batch *to, struct reply_record *replies)
 {
-    return run_next(s, request, to, replies, false);
-}
-
-enum store_speculation_result store_speculation_measure(struct store_scripts *s, const struct store_request *request,
-                                                        struct store_batch *to, struct reply_record *replies)
-{
-    const uint64_t memory_max = s->speculation.memory_max;
-    const size_t begin = replies->len, len = to->len;
-    const unsigned count = to->count;
-    assert(s->reach != STORE_REACH_CLUSTER);
-    s->speculation.memory_max = s->speculation.memory_left;
-    const enum store_speculation_result result = run_next(s, request, to, replies, true);
-    s->speculation.memory_max = memory_max;
-    if (result != STORE_SPECULATION_ANSWERED || s->ended != s->speculation.no_memory || s->request == 0) {
-        return result;
+    const size_t begin = replies->len;
+    if (!speculation_next(s, request)) {
+        return STORE_SPECULATION_LATER;
     }
-    /* Memory may be free once the earlier requests are applied, and keys are evicted for them. */
-    store_batch_truncate(to, count, len);
-    replies->len = begin;
-    return STORE_SPECULATION_LATER;
+    if (s->reach != STORE_REACH_CLUSTER && request->command != NULL && !store_request_has_script(request)) {
+        return run_plain(s, request, to);
+    }
+    if (!speculation_execute(s, request, replies)) {
+        return STORE_SPECULATION_LATER;
+    }
+    if (s->failure.kind != STORE_FAILURE_NONE) {
+        return STORE_SPECULATION_FAILED;
+    }
+    if (s->reach == STORE_REACH_CLUSTER && s->ended != store_speculation_postponed &&
+        (s->cross.exchange.is_spread || !store_request_has_script(request))) {
+        return end_across(s, to, replies);
+    }
+    return speculation_answer(s, to, replies, begin);
 }
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
@@ -643,16 +491,13 @@ static void begin_overlay(struct store_scripts *s)
 {
     overlay_begin(&s->overlay, s->speculation.time_ms, s->speculation.level);
     s->overlay.view.speculation = s;
-    s->overlay_reserved = s->discarded = 0;
-    s->overlay.reserve_mapping =
-        memory_limit(s->store->memory) != 0 || s->store->tier != NULL ? reserve_mapping_cb : NULL;
     s->overlay.expire_due = effects_expire_due_cb;
     s->overlay.expire_due_ctx = s;
     s->overlay.is_pending = s->speculation.is_early ? s->host.is_pending : NULL;
     s->overlay.pending_ctx = s->host.ctx;
     s->overlay.store->origin_ms =
         s->speculation.origin_ms != store_time_ms(s->overlay.store) ? s->speculation.origin_ms : 0;
-    speculation_note_databases(s);
+    budget_begin(s);
 }
 
 void store_speculation_begin(struct store_scripts *s, const struct store_speculation *speculation)
@@ -670,10 +515,6 @@ void store_speculation_begin(struct store_scripts *s, const struct store_specula
     s->spoiled = false;
     s->texts_flushed = false;
     s->libraries_copied = false;
-    s->limited = 0;
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
-        s->limited |= s->store->rules.limit_bytes[i] != 0 ? 1u << i : 0;
-    }
     if (speculation->data != NULL) {
         prefetch_begin(&s->ahead, (const uint8_t *)speculation->data + ENTRY_HEADER_BYTES,
                        speculation->len - ENTRY_HEADER_BYTES);
@@ -689,72 +530,6 @@ void store_speculation_set_time(struct store_scripts *s, uint64_t time_ms, uint6
     s->speculation.origin_ms = origin_ms;
     overlay_end(&s->overlay);
     begin_overlay(s);
-}
-
-size_t speculation_argument_bytes(const struct iovec *argv, unsigned argc)
-{
-    size_t bytes = 0;
-    for (unsigned i = 1; i < argc; i++) {
-        bytes += argv[i].iov_len;
-    }
-    return bytes;
-}
-
-bool speculation_is_full(struct store_scripts *s, uint64_t bytes)
-{
-    const bool is_full = !s->has_written && store_speculation_growth(s) + bytes >= s->speculation.memory_left;
-    if (is_full && s->speculation.is_early) { /* memory_left assumes the worst for entries in flight */
-        speculation_postpone(s);
-    }
-    return is_full;
-}
-
-/* True if the database has a limit, is more than `grace` bytes above it, and eviction will not change that. */
-static bool exceeds_limit(const struct store_scripts *s, unsigned database, uint64_t grace)
-{
-    return (s->limited >> database & 1) != 0 &&
-           (s->store->policy == STORE_NOEVICTION || database_is_protected(s->store, database) ||
-            (s->speculation.full_databases >> database & 1) != 0) &&
-           overlay_database_bytes(&s->overlay, database) > s->store->rules.limit_bytes[database] + grace;
-}
-
-void speculation_note_databases(struct store_scripts *s)
-{
-    for (unsigned left = s->limited; left != 0; left &= left - 1) {
-        const unsigned database = (unsigned)__builtin_ctz(left);
-        s->bytes_before[database] = overlay_database_bytes(&s->overlay, database);
-    }
-}
-
-void speculation_check_database(struct store_scripts *s, const struct store_request *r)
-{
-    const unsigned database = s->limited != 0 ? store_growing_database(r) : STORE_DATABASES;
-    if ((s->limited >> database & 1) == 0 || s->ended != NULL) {
-        return;
-    }
-    const uint64_t limit = s->store->rules.limit_bytes[database], before = s->bytes_before[database];
-    const uint64_t grace = limit / DATABASE_GRACE_PART > MEMORY_SLACK ? limit / DATABASE_GRACE_PART : MEMORY_SLACK;
-    const uint64_t bytes = overlay_database_bytes(&s->overlay, database);
-    if (bytes > before && (bytes - before > limit || exceeds_limit(s, database, grace))) {
-        s->ended = store_full_database_error(database, false);
-    }
-}
-
-const char *speculation_database_refusal(const struct store_scripts *s, const struct store_request *r)
-{
-    const unsigned database = s->limited != 0 ? store_growing_database(r) : STORE_DATABASES;
-    if (!exceeds_limit(s, database, 0) || ledger_repeats(s->overlay.store, r->database, r->command, r->argv, r->argc) ||
-        ledger_repeats(s->store, s->overlay.origins[r->database], r->command, r->argv, r->argc)) {
-        return NULL;
-    }
-    return store_full_database_error(database, false);
-}
-
-uint64_t store_speculation_growth(const struct store_scripts *s)
-{
-    const uint64_t bytes = store_memory(s->overlay.store) + s->overlay.postings;
-    const uint64_t not_added = s->overlay.copied + s->discarded;
-    return bytes > not_added ? bytes - not_added : 0;
 }
 
 /* A TTL that is over by the participant's time ends 1 ms after it (keyspace_deadline_after), and so is too long. */

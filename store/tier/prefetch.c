@@ -6,23 +6,15 @@
 #include "store/prepared/state.h"
 #include "store/tier/state.h"
 
-/* A command with no more words has so few keys that their values always fit. */
-#define SWAP_WORDS_MIN 4u
-
 struct tier_prefetch {
     struct tier *tier;
     bool may_start, releases;
-    bool is_transaction;
-    bool may_swap;                             /* the current command is a write with many keys, or in a transaction */
-    uint64_t swapped_bytes, all_swapped_bytes; /* what it, and all commands so far, would load after a SWAPDB */
     unsigned database;
     enum store_tier_state state;
     bool is_repeated;       /* an earlier call has started a read that is still in flight */
     uint64_t bytes;         /* of the values so far */
     uint64_t command_bytes; /* of those of the current command */
     uint64_t command_bytes_max;
-    uint64_t largest_bytes; /* of one value so far */
-    uint64_t other_keys;    /* of the current command that are not cold */
 };
 
 static struct tier_prefetch prefetch_of(struct tier *tier, enum store_tier_turn turn)
@@ -32,18 +24,6 @@ static struct tier_prefetch prefetch_of(struct tier *tier, enum store_tier_turn 
     return (struct tier_prefetch){.tier = tier,
                                   .releases = turn == STORE_TIER_DONE,
                                   .may_start = turn == STORE_TIER_NOW || tier->fetches.prefetched_bytes < space};
-}
-
-/* A SWAPDB may come before the write, so it may meet the key of another database. */
-static uint64_t swapped_bytes(const struct store *store, unsigned database, struct iovec name)
-{
-    uint64_t most = 0;
-
-    for (unsigned i = 0; i < store->n_databases && i < STORE_DATABASES; i++) {
-        const struct key *key = i != database ? keyspace_find_header(store, i, name) : NULL;
-        most = key != NULL && key_is_cold(key) && stub_of(key).len > most ? stub_of(key).len : most;
-    }
-    return most;
 }
 
 static void prefetch_key_cb(void *ctx, struct iovec name, unsigned use)
@@ -61,20 +41,14 @@ static void prefetch_key_cb(void *ctx, struct iovec name, unsigned use)
         }
         return;
     }
-    const uint64_t swapped = p->may_swap ? swapped_bytes(tier->store, p->database, name) : 0;
-    p->swapped_bytes += swapped;
-    p->all_swapped_bytes += swapped;
-    p->largest_bytes = swapped > p->largest_bytes ? swapped : p->largest_bytes;
     if (key == NULL || !key_is_cold(key)) {
         tier_mark(tier, keyspace_hash(tier->store, name));
-        p->other_keys++;
         return;
     }
     const uint64_t bytes = sizeof(struct tier_fetch) + stub_of(key).len;
     const bool exists = tier_fetch_find(tier, key) != NULL, fits = p->bytes < tier->config.limits.buffer_bytes;
     p->bytes += bytes;
     p->command_bytes += bytes;
-    p->largest_bytes = bytes > p->largest_bytes ? bytes : p->largest_bytes;
     if (fits && !exists && !p->may_start) {
         p->state = STORE_TIER_BUFFER_FULL;
     } else if (fits) {
@@ -91,21 +65,17 @@ static void prefetch_command(struct tier_prefetch *p, const struct store_request
     const struct iovec *argv = one->argv;
     unsigned argc = one->argc;
     const struct store_command *inner = store_command_guarded(one->command, &argv, &argc);
-    const uint64_t earlier_bytes = p->bytes + p->all_swapped_bytes, earlier_largest = p->largest_bytes;
 
     p->database = one->database;
-    p->command_bytes = p->other_keys = p->swapped_bytes = 0;
-    p->may_swap = (p->is_transaction || argc > SWAP_WORDS_MIN) && inner != NULL && (inner->flags & COMMAND_WRITE) != 0;
+    p->command_bytes = 0;
     if (inner != NULL && !store_command_ignores_values(inner, argv, argc)) {
         (void)store_command_keys(one->command, one->argv, one->argc, prefetch_key_cb, p);
     } else if ((one->command->flags & COMMAND_GUARD) != 0) {
         guard_keys(one->argv, one->argc, prefetch_key_cb, p);
     }
-    /* Earlier commands of a transaction may have renamed or copied their values to the other keys. */
-    p->command_bytes +=
-        p->other_keys * earlier_largest < earlier_bytes ? p->other_keys * earlier_largest : earlier_bytes;
-    p->command_bytes = p->swapped_bytes > p->command_bytes ? p->swapped_bytes : p->command_bytes;
-    p->command_bytes_max = p->command_bytes > p->command_bytes_max ? p->command_bytes : p->command_bytes_max;
+    if (inner != NULL && inner->growth == NULL && p->command_bytes > p->command_bytes_max) {
+        p->command_bytes_max = p->command_bytes;
+    }
 }
 
 bool store_tier_has_prefetched(const struct store *store)
@@ -118,7 +88,6 @@ enum store_tier_state store_tier_prefetch(struct store *store, const struct stor
 {
     struct tier_prefetch p = prefetch_of(store->tier, turn);
 
-    p.is_transaction = store_request_count(request) > 1;
     for (unsigned i = 0; i < store_request_count(request) && p.tier->stats.cold_keys > 0 && !p.is_repeated; i++) {
         const struct store_request one = store_request_at(request, i);
         if (one.command != NULL) {

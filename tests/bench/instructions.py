@@ -28,7 +28,10 @@ WORDS = {"SMALL": "x" * 64, "LARGE": "x" * 16000,
 # @ stands for the tag, and # for the place in the pipeline. Loads read what earlier ones wrote.
 LOADS = ["SET @s# SMALL", "GET @s#", "SET @t# SMALL EX 3600", "INCR @n#", "MGET @s# @t# @n#", "HSET @h# a 1 b 2 c SMALL",
          "HGETALL @h#", "ZINCRBY @z 1 m#", "LPUSH @l SMALL; RPOP @l", "XADD @x MAXLEN 100 * f SMALL",
-         "MULTI; INCR @n#; SET @s# SMALL; EXEC", "EVAL LIMITER 1 @r#", "SET @b# LARGE", "GET @b#"]
+         "MULTI; INCR @n#; SET @s# SMALL; EXEC", "EVAL LIMITER 1 @r#",
+         "XREADGROUP GROUP g c COUNT 1 STREAMS @q >", "XREADGROUP GROUP g c STREAMS @q >", "LMOVE @m @m LEFT RIGHT",
+         "SETBIT @i# 100# 1", "SETBIT @i 800000# 1", "PFADD @p e#",
+         "COPY @s# @c# REPLACE", "ZUNIONSTORE @u 2 @z @z", "SET @b# LARGE", "GET @b#"]
 
 
 def last_release() -> str:
@@ -72,6 +75,8 @@ def measure(server: str, flags: list[str], shards: int, folder: Path) -> list[fl
     with ShardedCluster([1] * shards, flags=options, directory=str(folder / "data")) as cluster:
         node = cluster.first.nodes[0]
         with node.redirect_client() if shards > 1 else node.client() as client:
+            send(client, "XADD @q * f SMALL; RPUSH @m SMALL", ROUNDS + 2)
+            client.call("XGROUP", "CREATE", TAG + "q", "g", 0)
             for load in LOADS:
                 rounds = 2 if "@b" in load else ROUNDS
                 send(client, load, 2)

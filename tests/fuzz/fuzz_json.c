@@ -5,11 +5,11 @@
 #include <stdlib.h>
 
 #include "store/commands/call.h"
-#include "store/growth.h"
 #include "store/reply_record.h"
 #include "store/value/json/element.h"
 #include "store/value/json/text.h"
 #include "store/value/types.h"
+#include "tests/unit/admitted.h"
 
 #define WORDS_MAX 16u
 #define FILL_BYTES 1500u
@@ -51,10 +51,9 @@ static void execute(struct store *store, const struct iovec *argv, unsigned argc
     if (command == NULL || (command->categories & CATEGORY_JSON) == 0 || !store_command_arity_ok(command, argc)) {
         return;
     }
-    struct store_growth *growth = store_growth_new(store);
     const uint64_t most =
         store_memory(store) +
-        store_growth_bound(growth, &(struct store_request){.command = command, .argv = argv, .argc = argc}, 1);
+        admitted_bytes(store, &(struct store_request){.command = command, .argv = argv, .argc = argc});
     const uint64_t revision = store_revision(store);
     struct store_call call = {store, command, argv, argc, STORE_LEVEL_MAX, &reply.reply, false};
     reply_record_init(&reply);
@@ -64,7 +63,6 @@ static void execute(struct store *store, const struct iovec *argv, unsigned argc
     assert(store_memory(store) <= most);
     check_document(keyspace_find(store, arg_of("k")));
     reply_record_fini(&reply);
-    store_growth_free(growth);
 }
 
 static void run_line(struct store *store, const char *line, size_t len)

@@ -7,12 +7,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/growth.h"
 #include "store/levels.h"
 #include "store/rdb.h"
 #include "store/reply.h"
 #include "store/snapshot.h"
 #include "store/store.h"
+#include "tests/unit/admitted.h"
 
 #define INPUT_MAX 65536u
 #define TIME_MS 1700000000000u
@@ -90,13 +90,10 @@ static void restore(struct store *store, struct iovec payload, struct listener *
     const struct iovec argv[] = {{"restore", 7}, {"k", 1}, {"0", 1}, payload, {"replace", 7}};
     const struct store_request request = {.command = store_command_find("restore", 7), .argv = argv, .argc = 5};
     const struct store_apply_hooks hooks = {.ctx = listener, .begin = begin, .end = end};
-    struct store_growth *growth = store_growth_new(store);
     struct store_batch batch;
     void *data;
     size_t len;
-    check(growth != NULL);
-    const uint64_t most = store_memory(store) + store_growth_bound(growth, &request, 1);
-    store_growth_free(growth);
+    const uint64_t most = store_memory(store) + admitted_bytes(store, &request);
     store_batch_init(&batch, 2 * INPUT_MAX + (1u << 20));
     if (store_batch_add_request(&batch, &request) == STORE_OK) {
         check(store_batch_seal(&batch, TIME_MS, STORE_LEVEL_MAX, &data, &len) == STORE_OK);

@@ -430,9 +430,13 @@ class Process:
             log.seek(self.log_start)
             return log.read().decode("utf-8", "replace")
 
+    overrun = None  # after its end: the first line of its log that reports a fault of admission control
+
     def _forget(self):
         if self in _children:
             _children.remove(self)
+            lines = self.log_text().splitlines() if os.path.isfile(self.log_path) else []
+            self.overrun = next((line for line in lines if "more memory than was admitted" in line), None)
 
 
 def start_hiccups(seed):
@@ -583,6 +587,8 @@ class Node:
         """Tests stop nodes, and find out by themselves if one ended that should not. But no test wants a crash."""
         if self.process is not None and self.process.crashed():
             raise AssertionError("%r crashed; its log ends:\n%s" % (self, self.process.log_text()[-3000:]))
+        if self.process is not None and self.process.overrun:
+            raise AssertionError("%r: %s" % (self, self.process.overrun))
 
     def log_text(self):
         return self.process.log_text() if self.process is not None else ""

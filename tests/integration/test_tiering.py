@@ -227,30 +227,38 @@ def a_command_whose_cold_values_do_not_fit_is_refused():
         for n in range(300):
             client.call("SET", "v:%d" % n, value(0, 1000000))
         names = ["v:%d" % n for n in range(300)]
-        expect("cold values" in expect_error(client, "OOM", "BITOP", "OR", "all", *names), "the error")
+        expect_equal(client.call("BITOP", "OR", "all", *names), 1000000, "a command that borrows one at a time")
         expect("cold values" in expect_error(client, "OOM", "MGET", *names), "the error")
         renames = [("RENAME", name, "w" + name) for name in names]
         renamed = [*renames, ("BITOP", "OR", "all", *(name for _, _, name in renames))]
-        swap = [("SWAPDB", 0, 1), ("SELECT", 1)]
-        for commands in (renamed, [*swap, ("BITOP", "OR", "all", *names)], swap + renamed):
-            reply = client.pipeline([("MULTI",), *commands, ("EXEC",), ("SELECT", 0)])[-2]
-            expect("cold values" in str(reply), "the reply to EXEC is %.100r", reply)
+        reply = client.pipeline([("MULTI",), *renamed, ("EXEC",)])[-1]
+        expect("OOM" in str(reply), "the reply to EXEC is %.100r", reply)
         expect_equal(client.call("BITOP", "OR", "all", *names[:3]), 1000000, "a smaller command")
         expect_equal(client.pipeline([("MULTI",), *(("APPEND", name, "x") for name in names), ("EXEC",)])[-1],
                      [1000001] * 300, "a transaction with all values")
 
 
 @test
-def writes_that_keep_values_in_memory_are_refused_in_time():
-    """A value that has shrunk to a few bytes can't be spilled."""
-    with tiered(1, limits=LIMITS) as cluster, cluster.nodes[0].client() as client:
-        for at in range(0, 400000, 1000):
-            replies = client.pipeline([("RPUSH", "l:%d" % n, "x" * 230, "y" * 60) for n in range(at, at + 1000)])
-            expect_equal(set(map(str, replies)), {"2"}, "the lengths of the lists")
-        accepted = fill_until_refused(cluster.nodes[0], lambda n: ("RPOP", "l:%d" % n), 399000)
-        expect(accepted > 50000, "only %d writes were accepted", accepted)
-        expect_equal(client.call("EVAL_RO", "return redis.call('LLEN', KEYS[1])", 1, "l:399999"), 2, "a cold list's length")
-        expect_equal(client.call("DEL", "l:399999"), 1, "deleted keys")
+def values_that_shrink_do_not_fill_the_memory():
+    """The lists fall below 256 bytes, and would then take twice the memory for data."""
+    count = 400000
+    with tiered(2, limits=LIMITS) as cluster:
+        with cluster.leader().client() as client:
+            for at in range(0, count, 1000):
+                replies = client.pipeline([("RPUSH", "l:%d" % n, "x" * 230, "y" * 60) for n in range(at, at + 1000)])
+                expect_equal(set(map(str, replies)), {"2"}, "the lengths of the lists")
+            for at in range(0, count, 1000):
+                replies = client.pipeline([("RPOP", "l:%d" % n) for n in range(at, at + 1000)])
+                expect_equal(set(replies), {b"y" * 60}, "the popped elements")
+            expect_error(client, "OOM", "SET", "more", 1)
+            wait_for(lambda: b'"memory"' in client.call("LOCKSTEP", "WARNINGS"), what="the warning")
+        cluster.nodes[0].call("LOCKSTEP", "SNAPSHOT", "TAKE")
+        cluster.nodes[0].restart()
+        cluster.wait_serving()
+        with cluster.leader().client() as client:
+            replies = client.pipeline([("RPOP", "l:%d" % n) for n in range(0, count, 1000)])
+            expect_equal(set(replies), {b"x" * 230}, "the last elements")
+        expect_same_content(cluster)
 
 
 @test
@@ -284,6 +292,5 @@ def sort_takes_more_cold_weights_than_fit_into_memory():
         order = [b"%d" % n for n in sorted(range(240), key=lambda n: value(n, 16))]
         expect_equal(client.call("SORT", "list", "BY", "v:*", "ALPHA", "STORE", "sorted"), 240, "stored elements")
         script = "return redis.call('SORT', 'list', 'BY', 'v:*', 'ALPHA', 'STORE', 'sorted')"
-        [reply] = client.pipeline([("EVAL", script, 0)])
-        expect(isinstance(reply, RespError) and "memory" in str(reply), "a script, which copies all keys, gets %r", reply)
+        expect_equal(client.call("EVAL", script, 0), 240, "the same in a script")
         expect_equal(client.call("LRANGE", "sorted", 0, -1), order, "the order")

@@ -1,7 +1,7 @@
 /* Compressed strings: no command, observer, snapshot or move may show a difference from plain ones. */
 #include "store/effect.h"
-#include "store/growth.h"
 #include "store/value/compressed.h"
+#include "tests/unit/admitted.h"
 #include "tests/unit/golden.h"
 #include "tests/unit/snapshot_probe.h"
 #include "tests/unit/store_probe.h"
@@ -240,7 +240,7 @@ START_TEST(short_and_random_strings_and_older_levels_stay_plain)
 }
 END_TEST
 
-static uint64_t bound_of(struct store_growth *growth, const char *script)
+static uint64_t bound_of(struct store *store, const char *script)
 {
     struct iovec argv[8];
     struct store_request request = {.argv = argv};
@@ -250,25 +250,21 @@ static uint64_t bound_of(struct store_growth *growth, const char *script)
         at += strcspn(at, " ");
     }
     request.command = store_command_find(argv[0].iov_base, argv[0].iov_len);
-    return store_growth_bound(growth, &request, 1);
+    return admitted_bytes(store, &request);
 }
 
 START_TEST(admission_counts_the_expansion_of_an_edit)
 {
     static const char *const edits[] = {"APPEND b x", "SETRANGE b 0 x", "SETBIT b 0 1", "BITFIELD b SET u8 0 1"};
-    struct store_growth *growth = store_growth_new(packed.probe.store);
 
     make_text(TEXT_MAX, 100);
     run(&packed, "SET a @");
-    ck_assert_uint_lt(bound_of(growth, edits[_i]), 100); /* b is not compressed yet */
-    const uint64_t before = store_memory(packed.probe.store), moved = bound_of(growth, "RENAME a b");
-    const uint64_t edited = bound_of(growth, edits[_i]);
-    ck_assert(store_growth_is_rough(growth));
+    const uint64_t before = store_memory(packed.probe.store), moved = bound_of(packed.probe.store, "RENAME a b");
+    const uint64_t edited = bound_of(packed.probe.store, edits[_i]);
     run(&packed, "RENAME a b");
     run(&packed, edits[_i]);
     ck_assert_uint_gt(store_memory(packed.probe.store), TEXT_MAX);
     ck_assert_uint_le(store_memory(packed.probe.store), before + moved + edited);
-    store_growth_free(growth);
 }
 END_TEST
 

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/growth.h"
 #include "store/rdb.h"
+#include "tests/unit/admitted.h"
 #include "tests/unit/store_probe.h"
 #include "tests/unit/suite.h"
 
@@ -122,15 +122,13 @@ END_TEST
 static uint64_t bound_of(unsigned nodes, unsigned names)
 {
     const char head[] = {1, 1, 0, 1, (char)(0xc0 | names >> 8), (char)names, 2, 7, 1};
-    struct store_growth *growth = store_growth_new(probe.store);
     payload_begin(nodes);
     for (unsigned i = 0; i < nodes; i++) {
         put_node(0, head, sizeof head, 2, names - 1);
     }
     const struct iovec argv[] = {{"RESTORE", 7}, {"s", 1}, {"0", 1}, payload_end()};
     const struct store_request request = {.command = store_command_find("RESTORE", 7), .argv = argv, .argc = 4};
-    const uint64_t bound = store_growth_bound(growth, &request, 1);
-    store_growth_free(growth);
+    const uint64_t bound = admitted_bytes(probe.store, &request);
     free(payload);
     return bound;
 }

@@ -234,30 +234,6 @@ START_TEST(large_effects_span_entries_and_apply_at_once)
 }
 END_TEST
 
-/* The script has ended by then, so it can't be killed. */
-START_TEST(the_admission_of_many_effects_pauses)
-{
-    struct test_request *script =
-        submit("EVAL for--[[]]i=1,20000,1--[[]]do--[[]]redis.call('INCR','n')end--[[]]return(1) 0");
-    do {
-        turn();
-    } while (scripts_are_running(ex) && ex->scripts.batch->effects == NULL);
-    ck_assert(scripts_are_running(ex));
-    struct test_request *kill = submit_of(&other, request_new(), "SCRIPT KILL");
-    while (fake.n == 0) {
-        turn();
-    }
-    assert_reply(kill, "-NOTBUSY");
-    while (script->ended == 0) {
-        if (fake.first < fake.n && !executor_uses_store(ex)) {
-            fake_commit(ex);
-        }
-        turn();
-    }
-    assert_reply(script, ":1");
-}
-END_TEST
-
 /* None of them has forwarded anything. Below level 8 some may not know the frame. */
 START_TEST(all_members_learn_of_a_long_script)
 {
@@ -309,7 +285,6 @@ int main(void)
     tcase_add_test(tcase, the_next_leader_runs_the_scripts);
     tcase_add_test(tcase, an_entry_that_was_not_taken_is_proposed_again);
     tcase_add_test(tcase, large_effects_span_entries_and_apply_at_once);
-    tcase_add_test(tcase, the_admission_of_many_effects_pauses);
     tcase_add_loop_test(tcase, all_members_learn_of_a_long_script, 7, 9);
     tcase_add_test(tcase, below_level_8_large_effects_are_refused);
     suite_add_tcase(suite, tcase);

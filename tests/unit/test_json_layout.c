@@ -1,8 +1,8 @@
 /* How a document lies in elements changes no reply, leaks nothing, and survives snapshots. */
 #include "store/arg.h"
-#include "store/growth.h"
 #include "store/value/json/element.h"
 #include "store/value/json/path.h"
+#include "tests/unit/admitted.h"
 #include "tests/unit/golden.h"
 #include "tests/unit/snapshot_probe.h"
 #include "tests/unit/suite.h"
@@ -116,19 +116,15 @@ static void draw_write(char *line)
     }
 }
 
-/* The leader bounds all writes of a batch before it applies any. */
 static void write_batch(struct store *narrow, struct store *wide, size_t width)
 {
     enum { BATCH = 3 };
-    struct store_growth *growth = store_growth_new(wide);
     char lines[BATCH][256];
     uint64_t bounds[BATCH];
     for (unsigned i = 0; i < BATCH; i++) {
         draw_write(lines[i]);
         const struct store_request request = request_of(lines[i], width);
-        bounds[i] = store_growth_bound(growth, &request, 1);
-    }
-    for (unsigned i = 0; i < BATCH; i++) {
+        bounds[i] = admitted_bytes(wide, &request);
         const uint64_t before = store_memory(wide);
         apply(narrow, lines[i], 1);
         apply(wide, lines[i], width);
@@ -138,7 +134,6 @@ static void write_batch(struct store *narrow, struct store *wide, size_t width)
         free(want);
         free(got);
     }
-    store_growth_free(growth);
 }
 
 START_TEST(split_documents_change_like_inline_ones)
@@ -157,46 +152,6 @@ START_TEST(split_documents_change_like_inline_ones)
     }
     store_free(narrow);
     store_free(wide);
-}
-END_TEST
-
-START_TEST(the_bound_counts_matches_that_pending_writes_add)
-{
-    static char many[LINE_BYTES] = "JSON.SET k $.a [0";
-    const char *const lines[] = {many, "JSON.SET k $.a[*] [0,0,0]", "JSON.SET k $.a[*][*] \"x\""};
-    struct store *store = probe_store(PROBE_SEED);
-    struct store_growth *growth = store_growth_new(store);
-    char *at = many + strlen(many);
-    uint64_t bound = 0;
-    for (unsigned i = 0; i < 2000; i++) {
-        at = stpcpy(at, ",0");
-    }
-    (void)stpcpy(at, "]");
-    apply(store, "JSON.SET k $ {}", 1);
-    for (unsigned i = 0; i < 3; i++) {
-        const struct store_request request = request_of(lines[i], 1000);
-        bound += store_growth_bound(growth, &request, 1);
-    }
-    for (unsigned i = 0; i < 3; i++) {
-        apply(store, lines[i], 1000);
-    }
-    ck_assert_uint_ge(bound, store_memory(store));
-    ck_assert(store_growth_is_rough(growth));
-    store_growth_free(growth);
-    store_free(store);
-}
-END_TEST
-
-START_TEST(the_bound_of_a_small_document_is_close)
-{
-    struct store *store = probe_store(PROBE_SEED);
-    struct store_growth *growth = store_growth_new(store);
-    apply(store, START, 1);
-    const struct store_request request = request_of("JSON.NUMINCRBY k $.a[0] 1", 1);
-    ck_assert_uint_le(store_growth_bound(growth, &request, 1), 100);
-    ck_assert(!store_growth_is_rough(growth));
-    store_growth_free(growth);
-    store_free(store);
 }
 END_TEST
 
@@ -252,8 +207,6 @@ int main(void)
     Suite *suite = suite_create("json_layout");
     TCase *tests = tcase_create("json_layout");
     tcase_add_loop_test(tests, split_documents_change_like_inline_ones, 0, 4);
-    tcase_add_test(tests, the_bound_counts_matches_that_pending_writes_add);
-    tcase_add_test(tests, the_bound_of_a_small_document_is_close);
     tcase_add_loop_test(tests, items_keep_their_order_when_labels_run_out, 0, 5);
     tcase_add_test(tests, documents_have_the_bytes_of_the_golden_file);
     tcase_set_timeout(tests, 120);

@@ -1,6 +1,6 @@
 /* LEDGER.IMPORT of damaged records: either nothing is imported, or the result is a ledger that works. */
 #include "store/arg.h"
-#include "store/growth.h"
+#include "tests/unit/admitted.h"
 #include "tests/unit/store_probe.h"
 
 #define RECORDS_MAX 64u
@@ -56,7 +56,7 @@ static void export_sample(struct file *file)
 }
 
 /* Admission relies on the bound of what each call adds. */
-static const char *add(struct probe *probe, struct store_growth *growth, unsigned sequence, const struct record *record)
+static const char *add(struct probe *probe, unsigned sequence, const struct record *record)
 {
     char numbers[2][16];
     snprintf(numbers[0], sizeof numbers[0], "%u", sequence);
@@ -68,7 +68,7 @@ static const char *add(struct probe *probe, struct store_growth *growth, unsigne
     }
     const struct store_request request = {
         .command = store_command_find(argv[0].iov_base, argv[0].iov_len), .argv = argv, .argc = 5 + record->n};
-    const uint64_t most = store_memory(probe->store) + store_growth_bound(growth, &request, sequence);
+    const uint64_t most = store_memory(probe->store) + admitted_bytes(probe->store, &request);
     const char *reply = probe_execute(probe, argv, request.argc);
     ck_assert_uint_le(store_memory(probe->store), most);
     return reply;
@@ -76,12 +76,10 @@ static const char *add(struct probe *probe, struct store_growth *growth, unsigne
 
 static bool import(struct probe *probe, const struct file *file)
 {
-    struct store_growth *growth = store_growth_new(probe->store);
     const char *reply = probe_script(probe, "LEDGER.DROP b FORCE; LEDGER.IMPORT b BEGIN");
     for (unsigned i = 0; i < file->n && reply[0] == '+'; i++) {
-        reply = add(probe, growth, i + 1, &file->records[i]);
+        reply = add(probe, i + 1, &file->records[i]);
     }
-    store_growth_free(growth);
     reply = reply[0] == '+' ? probe_ask(probe, "LEDGER.IMPORT b COMMIT") : reply;
     if (reply[0] == '+') {
         return true;

@@ -109,10 +109,16 @@ void executor_set_maxmemory(struct executor *executor, uint64_t bytes, uint64_t 
     (void)grace_bytes, (void)policy;
     ((struct group *)executor)->limit = bytes;
 }
-void executor_set_tiered_bound(struct executor *executor, uint64_t bytes)
+void executor_set_capacity(struct executor *executor, const struct executor_capacity *capacity)
 {
-    (void)executor, (void)bytes;
+    (void)executor, (void)capacity;
 }
+
+uint64_t store_resident_memory(const struct store *store, bool is_tiered)
+{
+    return store_charged_memory(store) - (is_tiered ? store_spillable_memory(store) : 0);
+}
+
 const char *group_name(const struct group *group)
 {
     return group->merges ? "eu+" : "eu";

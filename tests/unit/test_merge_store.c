@@ -2,11 +2,11 @@
  * the merger have their tests in test_sim_merge_*.c. */
 #include "store/effect.h"
 #include "store/eviction.h"
-#include "store/growth.h"
 #include "store/merge_alias.h"
 #include "store/reply_record.h"
 #include "store/script.h"
 #include "store/shares.h"
+#include "tests/unit/admitted.h"
 #include "tests/unit/merge_probe.h"
 
 START_TEST(concurrent_writes_converge)
@@ -189,18 +189,16 @@ START_TEST(the_bound_of_growth_counts_cells)
     char *words = strdup(growing[_i]);
     struct iovec argv[32];
     struct store_request request = {.argv = argv};
-    struct store_growth *growth = store_growth_new(regions[0].store);
     add_many(0, "SADD many", NULL, 0, 2000);
     EXPECT(0, "SET number 1e200", "+OK");
     for (char *word = strtok(words, " "); word != NULL; word = strtok(NULL, " ")) {
         argv[request.argc++] = (struct iovec){word, strlen(word)};
     }
     request.command = store_command_find(argv[0].iov_base, argv[0].iov_len);
-    const uint64_t before = store_memory(regions[0].store), bound = store_growth_bound(growth, &request, 1);
+    const uint64_t before = store_memory(regions[0].store), bound = admitted_bytes(regions[0].store, &request);
     ck_assert_int_ne(probe_ask(&regions[0], growing[_i])[0], '-');
     ck_assert_uint_gt(store_memory(regions[0].store), before);
     ck_assert_uint_le(store_memory(regions[0].store), before + bound);
-    store_growth_free(growth);
     free(words);
 }
 END_TEST

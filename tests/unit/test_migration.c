@@ -1,8 +1,8 @@
 /* Moves of slots between two stores: one rule in each test. test_migration_model.c has the random ones. */
-#include "store/growth.h"
 #include "store/keyspace/state.h"
 #include "store/keyspace/watch/watch.h"
 #include "store/search.h"
+#include "tests/unit/admitted.h"
 #include "tests/unit/golden.h"
 #include "tests/unit/migration_probe.h"
 
@@ -465,20 +465,18 @@ START_TEST(a_batch_is_applied_once_and_within_its_bound)
 
     make_batches();
     probe_init(&p);
-    struct store_growth *growth = store_growth_new(p.store);
     probe_script(&p, "lockstep.slots join 1; lockstep.slots expect 0 7 " SLOT_A " 0 0");
     for (unsigned i = 0; i < n_batches; i++) {
         const struct iovec argv[5] = {[4] = {batches[i].data, batches[i].len}};
         const struct store_request request = {
             .command = store_command_find(STORE_ARRIVE_COMMAND, strlen(STORE_ARRIVE_COMMAND)), .argv = argv, .argc = 5};
-        const uint64_t most = store_memory(p.store) + store_growth_bound(growth, &request, i + 1);
+        const uint64_t most = store_memory(p.store) + admitted_bytes(p.store, &request);
         expect_reply(arrive(&p, 0, 7, i + 1, argv[4]), "+OK");
         ck_assert_uint_le(store_memory(p.store), most);
         const uint64_t digest = store_digest(p.store);
         expect_reply(arrive(&p, 0, 7, 1, (struct iovec){batches[0].data, batches[0].len}), "+OK");
         ck_assert_uint_eq(store_digest(p.store), digest);
     }
-    store_growth_free(growth);
     probe_fini(&p);
     forget_batches();
 }

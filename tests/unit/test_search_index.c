@@ -1,13 +1,13 @@
 /* The life of an index in one replica: backfill, memory, budgets, corruption, scripts, moves and formats. */
 #include <math.h>
 
-#include "store/growth.h"
 #include "store/keyspace/state.h"
 #include "store/script.h"
 #include "store/search/catalog.h"
 #include "store/search/distance.h"
 #include "store/search_shared.h"
 #include "store/slots.h"
+#include "tests/unit/admitted.h"
 #include "tests/unit/golden.h"
 #include "tests/unit/search_probe.h"
 
@@ -83,17 +83,15 @@ START_TEST(postings_are_charged_and_given_back)
     ck_assert_uint_gt(after.bytes, before.bytes + charge / 2);
     ck_assert_uint_lt(after.overhead_bytes, before.overhead_bytes + charge / 4);
 
-    struct store_growth *growth = store_growth_new(probe.store);
     const struct iovec argv[] = {arg_of("hset"), arg_of("k0"), arg_of("t"), arg_of("flying cars need long runways")};
     const struct store_request write = {.command = store_command_find("hset", 4), .argv = argv, .argc = 4};
     for (unsigned i = 0; i < 3000; i++) {
         say(&probe, "DEL k%u", i);
     }
     ck_assert_uint_eq(store_charged_memory(probe.store), 0);
-    const uint64_t bound = store_growth_bound(growth, &write, 1);
+    const uint64_t bound = admitted_bytes(probe.store, &write);
     probe_execute(&probe, argv, 4);
     ck_assert_uint_le(store_charged_memory(probe.store), bound);
-    store_growth_free(growth);
 }
 END_TEST
 
@@ -517,13 +515,16 @@ START_TEST(transaction_with_a_query_passes_a_trial_by)
     reply_record_init(&replies);
     store_batch_init(&batch, PROBE_BATCH_BYTES_MAX);
     store_speculation_begin(scripts, &(struct store_speculation){.time_ms = probe.time_ms, .level = probe.level});
-    ck_assert_int_eq(store_speculation_run(scripts, &transaction, &batch, &replies), STORE_SPECULATION_LOGGED);
-    ck_assert_int_eq(store_speculation_run(scripts, &eval, &batch, &replies), STORE_SPECULATION_LATER);
+    ck_assert_int_eq(store_speculation_measure(scripts, &transaction, &(struct store_measure){.is_admitted = true},
+                                               &batch, &replies),
+                     STORE_SPECULATION_LOGGED);
+    ck_assert_int_eq(store_speculation_run(scripts, &eval, &batch, &replies), STORE_SPECULATION_ANSWERED);
     store_speculation_end(scripts);
     store_scripts_free(scripts);
+    reply_record_fini(&replies);
     probe.len = 0;
     probe_seal(&probe, &batch, &probe.base); /* finishes the backfill */
-    ck_assert_str_eq(probe.text, "*1 *2 :1 $k999");
+    ck_assert_str_eq(probe.text, "*1 *2 :1 $k999 *1 +OK");
 }
 END_TEST
 

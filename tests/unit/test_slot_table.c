@@ -3,10 +3,10 @@
 #include "store/arg.h"
 #include "store/eviction.h"
 #include "store/export.h"
-#include "store/growth.h"
 #include "store/keyspace/keyspace.h"
 #include "store/slots.h"
 #include "store/slots/table.h"
+#include "tests/unit/admitted.h"
 #include "tests/unit/snapshot_probe.h"
 #include "tests/unit/store_probe.h"
 #include "store/prefixes.h"
@@ -431,14 +431,12 @@ START_TEST(what_is_known_of_a_request_before_it_is_applied)
     struct iovec argv[16];
     const struct store_request request = request_of(requests[_i].line, argv);
     struct store *store = probe_store(PROBE_SEED);
-    struct store_growth *growth = store_growth_new(store);
     struct bytes entry = entry_of(1, argv, request.argc);
 
     ck_assert_uint_eq(store_request_slot(NULL, &request), requests[_i].slot);
     ck_assert_int_eq(store_entry_keys(store, entry.data, entry.len, ignore_cb, NULL), requests[_i].names_its_keys);
-    ck_assert_uint_eq(store_growth_bound(growth, &request, 1), requests[_i].growth);
+    ck_assert_uint_eq(admitted_bytes(store, &request), requests[_i].growth);
     bytes_fini(&entry);
-    store_growth_free(growth);
     store_free(store);
 }
 END_TEST

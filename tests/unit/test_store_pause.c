@@ -3,29 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/growth.h"
 #include "tests/unit/store_probe.h"
 #include "tests/unit/suite.h"
 
 static struct probe probe;
 static unsigned n_asked, give_up_after; /* 0: never */
 static uint64_t digest_before;
-static struct store_growth *growth;
-
-/* A command of the store as a request of somebody else, who may ask how much it adds at any time. */
-static uint64_t bound_of(const char *text)
-{
-    struct iovec argv[8] = {{NULL, 0}};
-    char line[128];
-    unsigned argc = 0;
-    (void)snprintf(line, sizeof line, "%s", text);
-    for (char *word = strtok(line, " "); word != NULL; word = strtok(NULL, " ")) {
-        argv[argc++] = (struct iovec){word, strlen(word)};
-    }
-    const struct store_request request = {
-        .command = store_command_find(argv[0].iov_base, argv[0].iov_len), .argv = argv, .argc = argc};
-    return store_growth_bound(growth, &request, 1);
-}
 
 static bool ask_cb(void *ctx)
 {
@@ -33,11 +16,6 @@ static bool ask_cb(void *ctx)
     n_asked++;
     if (digest_before != 0) {
         ck_assert_uint_eq(store_digest(probe.store), digest_before);
-        for (unsigned i = 0; i < 4; i++) {
-            char text[64];
-            (void)snprintf(text, sizeof text, "COPY key%u other", i);
-            ck_assert_uint_gt(bound_of(text), 0);
-        }
     }
     return give_up_after == 0 || n_asked < give_up_after;
 }
@@ -47,14 +25,12 @@ static void setup(void)
     const struct store_pause pause = {.ask = ask_cb};
     probe_init(&probe);
     store_set_pause(probe.store, &pause);
-    growth = store_growth_new(probe.store);
     n_asked = give_up_after = 0;
     digest_before = 0;
 }
 
 static void teardown(void)
 {
-    store_growth_free(growth);
     probe_fini(&probe);
 }
 

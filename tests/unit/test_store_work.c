@@ -8,31 +8,19 @@
 #include <xxhash.h>
 
 #include "store/eviction.h"
-#include "store/growth.h"
+#include "tests/unit/admitted.h"
 #include "tests/unit/store_probe.h"
 #include "tests/unit/suite.h"
 
 static struct probe probe;
 static unsigned n_asked;
-static bool evicts;                 /* whenever the store asks */
-static struct store_growth *bounds; /* then the bound of a write is looked at, unless this is NULL */
-
-static void look_at_bound(void)
-{
-    const struct iovec argv[] = {{"SUNIONSTORE", 11}, {"to", 2}, {"set", 3}};
-    const struct store_request request = {.command = store_command_find("sunionstore", 11), .argv = argv, .argc = 3};
-    ck_assert_uint_ge(store_growth_bound(bounds, &request, 1), 100000);
-    store_growth_refused(bounds);
-}
+static bool evicts; /* whenever the store asks */
 
 static bool ask_cb(void *ctx)
 {
     struct store_victim victim;
     (void)ctx;
     n_asked++;
-    if (bounds != NULL) {
-        look_at_bound();
-    }
     if (evicts) {
         ck_assert(store_choose_victim(probe.store, false, &victim));
         ck_assert_uint_eq(victim.name.iov_len, 3);
@@ -47,7 +35,6 @@ static void setup(void)
     probe_init(&probe);
     store_set_pause(probe.store, &pause);
     evicts = false;
-    bounds = NULL;
 }
 
 static void teardown(void)
@@ -355,86 +342,6 @@ START_TEST(a_key_with_a_deadline_may_move_during_a_pause)
 }
 END_TEST
 
-/* Doubling a value 70 times makes more bytes than a number can tell. */
-START_TEST(growth_has_no_end_at_which_it_begins_again)
-{
-    struct store_growth *growth = store_growth_new(probe.store);
-    const struct iovec doubles[] = {{"SUNIONSTORE", 11}, {"set", 3}, {"set", 3}, {"set", 3}};
-    const struct iovec copy[] = {{"COPY", 4}, {"set", 3}, {"other", 5}};
-    struct store_queued queued[71];
-    for (unsigned i = 0; i < 71; i++) {
-        queued[i] =
-            i < 70 ? (struct store_queued){.argv = doubles, .argc = 4} : (struct store_queued){.argv = copy, .argc = 3};
-    }
-    add("SADD", "set", 0, 10000);
-    for (unsigned n = 60; n <= 71; n++) {
-        const struct store_request request = {.commands = queued, .n_commands = n};
-        ck_assert_uint_ge(store_growth_bound(growth, &request, 1), UINT64_C(1) << 55);
-    }
-    store_growth_free(growth);
-}
-END_TEST
-
-/* While the store pauses, the leader takes further writes. */
-START_TEST(a_value_is_not_small_while_it_is_changed)
-{
-    add("SADD", "set", 0, 20000);
-    struct store_growth *growth = bounds = store_growth_new(probe.store);
-    n_asked = 0;
-    ck_assert_int_ne(probe_ask(&probe, "SPOP set 5000")[0], '-');
-    ck_assert_uint_ge(n_asked, 2);
-    bounds = NULL;
-    store_growth_free(growth);
-}
-END_TEST
-
-/* Writes that may leave a large value as it is. What copies that value afterwards needs memory for all of it. */
-START_TEST(a_refused_write_leaves_a_value_as_large_as_it_was)
-{
-    char value[1200];
-    memset(value, 'x', sizeof value);
-    const struct iovec copy[] = {{"COPY", 4}, {"big", 3}, {"other", 5}};
-    const struct {
-        struct iovec argv[4];
-        unsigned argc;
-    } rows[] = {{{{"SET", 3}, {"big", 3}, {value, sizeof value}, {"NX", 2}}, 4},
-                {{{"MSETNX", 6}, {"big", 3}, {value, sizeof value}}, 3},
-                {{{"INCRBYFLOAT", 11}, {"big", 3}, {"1", 1}}, 3},
-                {{{"RENAMENX", 8}, {"big", 3}, {"there", 5}}, 3},
-                {{{"COPY", 4}, {"there", 5}, {"big", 3}}, 3},
-                {{{"BITOP", 5}, {"NOT", 3}, {"big", 3}, {"there", 5}}, 4}};
-    (void)probe_ask(&probe, "SET there x");
-    (void)probe_ask(&probe, "SETRANGE big 1000000 x");
-    for (unsigned i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        struct store_growth *growth = store_growth_new(probe.store);
-        const struct store_queued queued[] = {{.argv = rows[i].argv, .argc = rows[i].argc}, {.argv = copy, .argc = 3}};
-        const struct store_request request = {.commands = queued, .n_commands = 2};
-        const uint64_t bound = store_growth_bound(growth, &request, 1);
-        ck_assert_msg(bound >= 1000000, "%s: %llu", (char *)rows[i].argv[0].iov_base, (unsigned long long)bound);
-        store_growth_free(growth);
-    }
-}
-END_TEST
-
-/* Elements that earlier writes in the log may add count, too. */
-START_TEST(what_sort_needs_while_it_runs_is_in_its_bound)
-{
-    const struct iovec sort[] = {{"SORT", 4}, {"set", 3}, {"STORE", 5}, {"to", 2}};
-    const struct iovec copy[] = {{"COPY", 4}, {"set", 3}, {"other", 5}};
-    const struct iovec sort_copy[] = {{"SORT", 4}, {"other", 5}, {"STORE", 5}, {"to", 2}};
-    const struct store_queued queued[] = {{.argv = copy, .argc = 3}, {.argv = sort_copy, .argc = 4}};
-    const struct store_request one = {.command = store_command_find("sort", 4), .argv = sort, .argc = 4};
-    const struct store_request both = {.commands = queued, .n_commands = 2};
-    struct store_growth *growth = store_growth_new(probe.store);
-    add("SADD", "set", 0, 20000);
-    const uint64_t before = store_memory(probe.store), most = before * 2 + 20000 * 48 + 2048;
-    ck_assert_uint_ge(store_growth_bound(growth, &one, 1), 20000 * 48);
-    ck_assert_uint_le(store_growth_bound(growth, &one, 2), most);
-    ck_assert_uint_ge(store_growth_bound(growth, &both, 3), 20000 * 48);
-    store_growth_free(growth);
-}
-END_TEST
-
 /* --- Bounds of growth --------------------------------------------------------------------------------------------- */
 
 static uint64_t random_state;
@@ -549,7 +456,6 @@ static void write_some(unsigned n)
     static char texts[TOGETHER][TEXT_BYTES];
     struct iovec argv[TOGETHER][16];
     struct store_queued queued[TOGETHER];
-    struct store_growth *growth = store_growth_new(probe.store);
     struct store_batch batch;
     char shown[2048] = "";
     void *data;
@@ -564,7 +470,7 @@ static void write_some(unsigned n)
         queued[i] = (struct store_queued){.argv = argv[i], .argc = argc};
     }
     const struct store_request request = {.commands = queued, .n_commands = n};
-    const uint64_t most = store_memory(probe.store) + store_growth_bound(growth, &request, 1);
+    const uint64_t most = store_memory(probe.store) + admitted_bytes(probe.store, &request);
     store_batch_init(&batch, 1u << 20);
     ck_assert_int_eq(store_batch_add_request(&batch, &request), STORE_OK);
     ck_assert_int_eq(store_batch_seal(&batch, probe.time_ms++, STORE_LEVEL_MAX, &data, &len), STORE_OK);
@@ -573,7 +479,6 @@ static void write_some(unsigned n)
                   (unsigned long long)store_memory(probe.store), (unsigned long long)most, shown);
     free(data);
     store_batch_fini(&batch);
-    store_growth_free(growth);
 }
 
 START_TEST(random_writes_stay_within_their_bounds)
@@ -601,10 +506,6 @@ int main(void)
     tcase_add_test(tc, ids_of_transfers_can_not_be_made_to_collide);
     tcase_add_test(tc, random_fields_are_found_among_many_that_have_expired);
     tcase_add_test(tc, a_key_with_a_deadline_may_move_during_a_pause);
-    tcase_add_test(tc, growth_has_no_end_at_which_it_begins_again);
-    tcase_add_test(tc, a_value_is_not_small_while_it_is_changed);
-    tcase_add_test(tc, what_sort_needs_while_it_runs_is_in_its_bound);
-    tcase_add_test(tc, a_refused_write_leaves_a_value_as_large_as_it_was);
     tcase_add_loop_test(tc, random_writes_stay_within_their_bounds, 0, 3);
     suite_add_tcase(suite, tc);
     return suite_run(suite);

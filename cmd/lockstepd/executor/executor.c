@@ -276,7 +276,8 @@ struct executor *executor_new(const struct executor_config *config)
         free(ex);
         return NULL;
     }
-    if (!writes_init(ex) || !scheduler_init(ex) || !work_init(ex) || !scripts_init(ex)) {
+    writes_init(ex);
+    if (!scheduler_init(ex) || !work_init(ex) || !scripts_init(ex)) {
         executor_free(ex); /* safe on a partly initialised executor */
         return NULL;
     }

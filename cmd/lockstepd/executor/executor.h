@@ -82,6 +82,7 @@ struct executor_stats {
     uint64_t reads_confirmed;               /* confirmed by a round of heartbeats */
     uint64_t reads_riding;                  /* executed together with a log entry */
     uint64_t early_trials, early_conflicts; /* pipelined speculations, and their conflicts (writes/pipelining.h) */
+    uint64_t measured, overruns;            /* runs of measured writes; entries that added more than was admitted */
     uint64_t forwarded_out, forwarded_in;
     uint64_t writes_retried;    /* lost with a leader or a link before they were executed, and routed again */
     uint64_t unknown, tryagain; /* -UNKNOWN and -TRYAGAIN replies to clients */
@@ -226,9 +227,13 @@ void executor_stop(struct executor *executor);
 
 /* `bytes` 0: no limit. admission/admission.h says which writes may exceed the limit by `grace_bytes`. */
 void executor_set_maxmemory(struct executor *executor, uint64_t bytes, uint64_t grace_bytes, enum store_policy policy);
-/* For a group that relies on tiering: above `bytes`, at least its limit, every write that changes a value needs memory.
- * 0: no such bound. */
-void executor_set_tiered_bound(struct executor *executor, uint64_t bytes);
+/* What fits into the memory of all voters, as store_resident_memory counts: for good, and while a command runs. */
+struct executor_capacity {
+    uint64_t resident_bytes, peak_bytes; /* 0: no limit */
+    bool is_tiered;
+    uint64_t cold_bytes; /* by how much further spillable data can raise maxmemory */
+};
+void executor_set_capacity(struct executor *executor, const struct executor_capacity *capacity);
 /* In a merge group with a limit: writes that may add data wait while the data is above `bytes`. 0: they don't. */
 void executor_pause_above(struct executor *executor, uint64_t bytes);
 void executor_configure(struct executor *executor, const struct executor_settings *settings);

@@ -11,6 +11,7 @@
 #include "cmd/lockstepd/executor/reads/read_mode.h"
 #include "cmd/lockstepd/util/fair_queue.h"
 #include "net/list.h"
+#include "store/growth.h"
 #include "store/store.h"
 
 struct executor;
@@ -211,19 +212,21 @@ struct exec_request {
     /* Depends on the state: the request's number in a node session or in frames; the confirmation round or log index
      * that a read waits for; or the index of its record in another leader's entry. */
     uint64_t number;
-    uint64_t deadline_us;     /* of a local read, or a remote request */
-    uint64_t parked_until_us; /* until when it may be parked for prefixes or users; 0: it never was */
-    uint64_t expires_us;      /* with IDMP: not executed after this, as an earlier try may be forgotten. 0: none */
-    uint64_t overdue_ms;      /* a read waits for the holds that are due by this cluster time; 0: it has met none */
-    uint64_t since;           /* a query's argument `since` for store_search_prepare */
-    uint32_t checksum;        /* with is_answered, at the leader: store_speculation_checksum */
-    uint32_t calls_counted;   /* calls of its scripts that are counted already; a rerun skips them */
-    bool has_had_turn;        /* it has left its batch at the end of a coordinator's round, which sets its place */
-    bool is_prefetched;       /* the reads of its cold values have been started (work/cold.h) */
-    bool has_met_backlog;     /* its last speculation met overdue expiry work (writes/reclaim.h) */
-    uint64_t stale_max_us;    /* the session's value at submission */
-    struct exec_user user;    /* the session's user at submission */
-    struct exec_cost cost;    /* at the leader */
+    uint64_t deadline_us;      /* of a local read, or a remote request */
+    uint64_t parked_until_us;  /* until when it may be parked for prefixes or users; 0: it never was */
+    uint64_t expires_us;       /* with IDMP: not executed after this, as an earlier try may be forgotten. 0: none */
+    uint64_t overdue_ms;       /* a read waits for the holds that are due by this cluster time; 0: it has met none */
+    uint64_t since;            /* a query's argument `since` for store_search_prepare */
+    uint64_t needed_bytes;     /* of a measured write: what it would have added when it last lacked memory */
+    uint32_t checksum;         /* with is_answered, at the leader: store_speculation_checksum */
+    uint32_t calls_counted;    /* calls of its scripts that are counted already; a rerun skips them */
+    bool has_had_turn;         /* it has left its batch at the end of a coordinator's round, which sets its place */
+    bool is_prefetched;        /* the reads of its cold values have been started (work/cold.h) */
+    bool has_met_backlog;      /* its last speculation met overdue expiry work (writes/reclaim.h) */
+    uint64_t stale_max_us;     /* the session's value at submission */
+    struct exec_user user;     /* the session's user at submission */
+    struct exec_cost cost;     /* at the leader */
+    struct store_added growth; /* in a batch: the memory that is reserved for the write, beyond its record */
 };
 
 /* `ops` is borrowed. The private part is set when the request is submitted. */

@@ -2,14 +2,11 @@
 
 #include <assert.h>
 
+#include "store/amounts.h"
+
 /* A measurement takes some microseconds, so it is repeated only after so many bytes, or so much work. */
 #define UNMEASURED_BYTES_MAX ((uint64_t)4 * 1024 * 1024)
 #define CLAIM_INTERVAL_US 1000u
-
-static uint64_t less(uint64_t bytes, uint64_t taken)
-{
-    return bytes > taken ? bytes - taken : 0;
-}
 
 static void measure(struct account *a)
 {

@@ -115,7 +115,7 @@ static bool is_admitted(struct store_call *call, struct writing *w)
     const uint32_t n_layers = w->header.n_layers, n = call->argc - w->insertion.first_item;
     const uint64_t bytes = bloom_bytes_bound(&w->header, w->header.items + n, n, value_bytes(&w->change.value));
     w->header.n_layers = n_layers;
-    if (!overlay_base_admits(call->store->beneath, bytes)) {
+    if (!keyspace_admits(call->store, bytes, 0)) {
         reply_error(call, "OOM the write would exceed maxmemory");
         return false;
     }

@@ -99,7 +99,8 @@ static uint64_t walk_run(const struct algebra_walk *walk)
 
 static void add_member(void *ctx, struct iovec member)
 {
-    (void)set_add(ctx, member);
+    struct value_change *result = ctx;
+    (void)(keyspace_admits(result->store, member.iov_len, 0) && set_add(result, member));
 }
 
 static void remove_member(void *ctx, struct iovec member)

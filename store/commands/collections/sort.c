@@ -35,7 +35,6 @@ struct sort_item {
     };
     uint32_t element_len, weight_len;
 };
-static_assert(2 * sizeof(struct sort_item) <= SORT_ELEMENT_BYTES, "two arrays of them");
 static_assert(STORE_VALUE_BYTES_MAX <= UINT32_MAX, "lengths fit");
 
 struct sort {
@@ -53,8 +52,9 @@ struct sort {
 /* Allocates. If memory runs out, SORT with STORE ends the process; a plain SORT replies an error, and gets NULL. */
 static void *take_memory(const struct sort *sort, size_t bytes)
 {
-    void *memory = malloc(bytes);
-    if (memory == NULL && sort->options.stores) {
+    const bool is_admitted = keyspace_admits(sort->call->store, 0, sort->options.in_order ? bytes : 2 * bytes);
+    void *memory = is_admitted ? malloc(bytes) : NULL;
+    if (memory == NULL && is_admitted && sort->options.stores) {
         memory_exhausted(bytes);
     } else if (memory == NULL) {
         reply_error(sort->call, "ERR out of memory: SORT takes %zu bytes", bytes);
@@ -336,6 +336,9 @@ static bool append_cb(void *ctx, struct iovec value)
     struct value_change *list = ctx;
     struct cursor cursor;
     char none[1];
+    if (!keyspace_admits(list->store, value.iov_len, 0)) {
+        return false;
+    }
     value.iov_base = value.iov_base != NULL ? value.iov_base : none; /* a missing value is stored as an empty one */
     (void)value_at(&list->value, list->value.count, &cursor);
     value_insert(list, &cursor, (struct chunks){.at = &value, .n = 1});

@@ -9,8 +9,6 @@
 #define SORT_PATTERN_BYTES_MAX 1024u
 #define SORT_STORED_BYTES_MAX (16u * 1024 * 1024) /* total size of the values that GET finds */
 #define SORT_ELEMENTS_MAX (4u * 1024 * 1024)
-/* Memory that SORT takes for each element while it runs. */
-#define SORT_ELEMENT_BYTES 48u
 
 struct sort_options {
     bool descending;

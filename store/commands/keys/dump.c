@@ -169,12 +169,18 @@ static void worked(void *ctx, uint64_t bytes)
     (void)keyspace_should_continue(ctx, bytes);
 }
 
+static bool admits(void *ctx, uint64_t bytes)
+{
+    return keyspace_admits(ctx, bytes, bytes);
+}
+
 void cmd_restore(struct store_call *call)
 {
     struct restore restore = {.call = call,
                               .reader = {.elements_max = ELEMENTS_FREE + call->argv[3].iov_len / 2,
                                          .counts_shared_names = call->level < STORE_LEVEL_BOUNDS,
                                          .worked = worked,
+                                         .admits = admits,
                                          .ctx = call->store}};
     uint64_t type;
     if (!parse(&restore)) {

@@ -2,6 +2,7 @@
 #include "store/commands/call.h"
 #include "store/database_rules.h"
 #include "store/keyspace/keyspace.h"
+#include "store/keyspace/state.h"
 #include "store/plant.h"
 #include "store/prefixes/conversion/marker.h"
 #include "store/search/hooks.h"
@@ -143,11 +144,14 @@ void cmd_copy(struct store_call *call)
         reply_same_objects(call);
         return;
     }
-    struct key *key = keyspace_find_read(call->store, from);
-    const bool copied = key != NULL && (replace || keyspace_find_in(call->store, database, to) == NULL);
-    if (copied) {
+    struct keyspace_loan loan = {0};
+    const struct key *key =
+        call->store->is_speculative ? keyspace_borrow(call->store, from, &loan) : keyspace_find_read(call->store, from);
+    const bool copied = key != NULL && (replace || keyspace_find_header(call->store, database, to) == NULL);
+    if (copied && keyspace_admits(call->store, key_value_bytes(key), 0)) {
         keyspace_copy(call->store, key, database, to);
     }
+    keyspace_return(call->store, &loan);
     reply_integer(call, copied);
 }
 

@@ -12,7 +12,8 @@ static uint64_t add_to_ledger(struct store_growth *g, const struct iovec *argv, 
     for (unsigned i = 2; i < argc; i++) {
         more += 2 * argv[i].iov_len;
     }
-    return KEYSPACE_DEADLINE_BYTES + growth_add(g, argv[1], more);
+    (void)g;
+    return KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES + argv[1].iov_len + more;
 }
 
 uint64_t growth_ledger(struct store_growth *g, const struct iovec *argv, unsigned argc)

@@ -20,13 +20,19 @@ void found_fini(struct found *found)
     free(found->members);
 }
 
-/* Handles a failed allocation. A read gets an error. A write ends the process, or else replicas would differ. */
-static void refuse(const struct found *found, size_t bytes)
+/* As realloc, for `n` members. Without memory a read or a speculation gets an error. A write ends the process, or else
+ * replicas would differ. */
+static void *allocate(const struct found *found, void *old, size_t n)
 {
-    if (found->call->command->flags & COMMAND_WRITE) {
+    const size_t bytes = n * sizeof *found->members;
+    const bool is_admitted = keyspace_admits(found->call->store, 0, bytes + found->capacity * sizeof *found->members);
+    void *members = is_admitted ? realloc(old, bytes) : NULL;
+    if (members == NULL && is_admitted && (found->call->command->flags & COMMAND_WRITE) != 0) {
         memory_exhausted(bytes);
+    } else if (members == NULL) {
+        reply_error(found->call, "OOM not enough memory for that many members");
     }
-    reply_error(found->call, "OOM not enough memory for that many members");
+    return members;
 }
 
 bool found_add(struct found *found, const struct found_member *member)
@@ -38,9 +44,8 @@ bool found_add(struct found *found, const struct found_member *member)
     }
     if (found->n == found->capacity) {
         const size_t capacity = found->capacity == 0 ? CAPACITY_FIRST : 2 * found->capacity;
-        struct found_member *grown = realloc(found->members, capacity * sizeof *grown);
+        struct found_member *grown = allocate(found, found->members, capacity);
         if (grown == NULL) {
-            refuse(found, capacity * sizeof *grown);
             return false;
         }
         found->members = grown;
@@ -69,9 +74,8 @@ bool found_sort(struct found *found, bool by_name)
 {
     const struct merge_sort by = {.item_bytes = sizeof *found->members,
                                   .compare = by_name ? compare_orders_and_names : compare_orders};
-    void *arrays[2] = {found->members, malloc((found->n + 1) * sizeof *found->members)};
+    void *arrays[2] = {found->members, allocate(found, NULL, found->n + 1)};
     if (arrays[1] == NULL) {
-        refuse(found, (found->n + 1) * sizeof *found->members);
         return false;
     }
     const bool goes_on = merge_sort(found->call->store, arrays, found->n, &by);
@@ -85,7 +89,7 @@ void found_store(struct found *found, struct iovec name, enum store_event event)
 {
     struct value_change zset;
     value_change_begin_new(&zset, found->call->store, name, KEYSPACE_ZSET);
-    for (size_t i = 0; i < found->n; i++) {
+    for (size_t i = 0; i < found->n && keyspace_admits(zset.store, found->members[i].name.iov_len, 0); i++) {
         zset_insert(&zset, found->members[i].name, found->members[i].score);
         (void)keyspace_should_continue(found->call->store, KEYSPACE_WORK_KEY);
     }

@@ -235,6 +235,9 @@ static bool walk(struct algebra *algebra, const struct source *source, member_st
 /* Adds a member to the result. False: the result is long enough. */
 static bool add(struct algebra *algebra, struct iovec name, double score)
 {
+    if (!keyspace_admits(algebra->call->store, name.iov_len, 0)) {
+        return false;
+    }
     algebra->found++;
     if (!algebra->counts) {
         zset_insert(&algebra->result, name, score);

@@ -264,7 +264,7 @@ void cmd_bitfield(struct store_call *call)
         return;
     }
     struct target target = {.call = call, .key = string_find(call, call->argv[1], &found_other)};
-    if (!found_other) {
+    if (!found_other && string_may_extend(call, target.key, end / 8)) {
         target.before = plain_open(call->store, target.key);
         extend_string(&target, end);
         fields_execute(&target, fields, n);

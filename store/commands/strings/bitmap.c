@@ -70,7 +70,7 @@ void cmd_setbit(struct store_call *call)
         return;
     }
     struct key *key = string_find(call, call->argv[1], &found_other);
-    if (found_other) {
+    if (found_other || !string_may_extend(call, key, offset / 8)) {
         return;
     }
     const size_t at = (size_t)(offset / 8);
@@ -339,9 +339,9 @@ static bool find_longest(struct store_call *call, size_t *longest)
 {
     *longest = 0;
     for (unsigned i = 3; i < call->argc; i++) {
-        bool found_other;
-        const struct key *key = string_find(call, call->argv[i], &found_other);
-        if (found_other) {
+        const struct key *key = keyspace_find_source(call->store, call->argv[i]);
+        if (key != NULL && key_type(key) != KEYSPACE_STRING) {
+            reply_wrong_type(call);
             return false;
         }
         const size_t len = key != NULL ? key_value_bytes(key) : 0;
@@ -355,6 +355,9 @@ static bool find_longest(struct store_call *call, size_t *longest)
 static void store_combined(struct store_call *call, enum bit_operation operation, size_t len)
 {
     const size_t bytes = operation == BIT_ONE ? 2 * len : len;
+    if (!keyspace_admits(call->store, len, bytes)) {
+        return;
+    }
     struct combination result = {.bytes = calloc(bytes, 1)};
     size_t kept = len; /* bytes from here on stay zero, so the work is bounded by the strings' lengths */
     if (result.bytes == NULL) {
@@ -363,7 +366,8 @@ static void store_combined(struct store_call *call, enum bit_operation operation
     result.seen = result.bytes + len;
     /* The first string comes last, when the union of the others is known. */
     for (unsigned i = call->argc - 1; i >= 3; i--) {
-        const struct key *key = keyspace_find(call->store, call->argv[i]);
+        struct keyspace_loan loan = {0};
+        const struct key *key = keyspace_borrow(call->store, call->argv[i], &loan);
         const struct plain plain = plain_open(call->store, key);
         struct iovec value = plain.bytes;
         const bool unites = operation >= BIT_DIFF ? i > 3 : operation == BIT_AND && i == call->argc - 1;
@@ -373,6 +377,7 @@ static void store_combined(struct store_call *call, enum bit_operation operation
         }
         combine(call, result, value, unites ? BIT_OR : operation);
         plain_close(&plain);
+        keyspace_return(call->store, &loan);
         (void)keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     memset(result.bytes + kept, 0, len - kept);

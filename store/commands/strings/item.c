@@ -249,6 +249,10 @@ static void store_joined(struct store_call *call, struct key *key, bool prepends
         reply_head(call, &item);
         return;
     }
+    if (!keyspace_admits(call->store, 0, 2 * (key_value_bytes(key) + call->argv[2].iov_len))) {
+        reply_null(call);
+        return;
+    }
     const struct plain old = plain_open(call->store, key);
     const struct iovec first = prepends ? call->argv[2] : old.bytes, second = prepends ? old.bytes : call->argv[2];
     const size_t len = first.iov_len + second.iov_len;
@@ -287,8 +291,14 @@ void cmd_item_append(struct store_call *call)
     }
 }
 
+/* The command may hold two more copies of the item while it runs. */
 uint64_t growth_item_append(struct store_growth *growth, const struct iovec *argv, unsigned argc)
 {
+    uint64_t bytes_max = ITEM_VALUE_BYTES_MAX;
+    for (unsigned i = 4; i < argc; i++) {
+        (void)(arg_is(argv[i - 1], "MAXLEN") && arg_digits(argv[i], &bytes_max));
+    }
+    growth->is_unbounded = growth->is_unbounded || bytes_max > STORE_GROWTH_WORKING_BYTES / 2;
     return growth_append(growth, argv, argc) + KEYSPACE_DEADLINE_BYTES + KEY_FLAGS_BYTES;
 }
 

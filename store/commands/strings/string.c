@@ -4,8 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/amounts.h"
 #include "store/commands/number.h"
 #include "store/keyspace/key.h"
+#include "store/keyspace/state.h"
 
 static struct key *check_type(struct store_call *call, struct key *key, bool *found_other)
 {
@@ -56,6 +58,16 @@ bool string_parse_real(struct store_call *call, const struct key *key, long doub
     const bool is_number = number_parse_real(plain.bytes, call->level, value);
     plain_close(&plain);
     return is_number;
+}
+
+bool string_may_extend(struct store_call *call, const struct key *key, uint64_t end)
+{
+    const bool may = !call->store->is_speculative ||
+                     keyspace_admits(call->store, less(end, key != NULL ? key_value_bytes(key) : 0), 0);
+    if (!may) {
+        reply_error(call, "OOM the write would exceed maxmemory");
+    }
+    return may;
 }
 
 bool string_length_ok(struct store_call *call, uint64_t len, uint64_t more)
@@ -178,7 +190,7 @@ void cmd_setrange(struct store_call *call)
         reply_integer(call, (int64_t)len);
         return;
     }
-    if (!string_length_ok(call, (uint64_t)offset, piece.iov_len)) {
+    if (!string_length_ok(call, (uint64_t)offset, piece.iov_len) || !string_may_extend(call, key, (uint64_t)offset)) {
         return;
     }
     size_t end = (size_t)offset + piece.iov_len;

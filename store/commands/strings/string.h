@@ -15,5 +15,7 @@ void string_reply(struct store_call *call, const struct key *key);
 bool string_parse_real(struct store_call *call, const struct key *key, long double *value);
 /* True if a string of `len` bytes may grow by `more`. Otherwise replies the error. */
 bool string_length_ok(struct store_call *call, uint64_t len, uint64_t more);
+/* keyspace_admits for a string that is padded to `end` bytes. `key` may be NULL. False: an error has been replied. */
+bool string_may_extend(struct store_call *call, const struct key *key, uint64_t end);
 
 #endif

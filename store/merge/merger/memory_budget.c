@@ -1,4 +1,5 @@
 /* Which merges fit into memory, and how much of it clients may fill (docs/internals/MERGE.md, section Memory). */
+#include "store/amounts.h"
 #include "store/merge/merger/state.h"
 #include "store/plant.h"
 
@@ -8,11 +9,6 @@
 #define RETRY_TIMES 4u
 /* Eviction frees 1/MARGIN_PART of the limit more than is needed. */
 #define MARGIN_PART 32u
-
-static uint64_t less(uint64_t bytes, uint64_t taken)
-{
-    return bytes > taken ? bytes - taken : 0;
-}
 
 static uint64_t free_memory_of(const struct store_merger *merger)
 {

@@ -1,15 +1,11 @@
 /* How the regions divide the free memory, so that what they admit fits after merging (docs/internals/MERGE.md, section
  * Memory). */
+#include "store/amounts.h"
 #include "store/merge/merger/state.h"
 #include "store/plant.h"
 
 /* A region is partitioned after this many heartbeats without a merge in one direction, or with a full window. */
 #define LINK_BEATS 2u
-
-static uint64_t less(uint64_t bytes, uint64_t taken)
-{
-    return bytes > taken ? bytes - taken : 0;
-}
 
 /* --- Links -------------------------------------------------------------------------------------------------------- */
 

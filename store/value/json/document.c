@@ -41,9 +41,9 @@ bool json_work(struct json_document *document, uint64_t work)
     return json_goes_on(document->store, SLOWER_THAN_COPYING * work) || json_check(document, JSON_GIVEN_UP);
 }
 
-bool json_needs(struct json_document *document, uint64_t bytes)
+bool json_needs(struct json_document *document, uint64_t bytes, uint64_t working_bytes)
 {
-    const bool is_admitted = document->store == NULL || overlay_base_admits(document->store->beneath, bytes);
+    const bool is_admitted = document->store == NULL || keyspace_admits(document->store, bytes, working_bytes);
     return json_check(document, is_admitted ? JSON_OK : JSON_REFUSED);
 }
 

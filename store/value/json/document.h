@@ -46,8 +46,8 @@ void json_open_value(struct json_document *document, const struct value *value, 
 bool json_goes_on(struct store *store, uint64_t work);
 /* Counts work. False: the document has failed, now or before. */
 bool json_work(struct json_document *document, uint64_t work);
-/* Declares that the command needs about `bytes` of memory; a speculation may refuse. Returns as json_work does. */
-bool json_needs(struct json_document *document, uint64_t bytes);
+/* Declares about how much memory the command needs, as keyspace_admits does. Returns as json_work does. */
+bool json_needs(struct json_document *document, uint64_t bytes, uint64_t working_bytes);
 /* Keeps `status` if it is the first failure. True: there has been none. */
 bool json_check(struct json_document *document, enum json_status status);
 

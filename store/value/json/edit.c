@@ -49,7 +49,7 @@ static void plan_edit(struct json_plan *plan, struct edit edit, struct chunks te
     }
     if (!json_check(document, plan->texts.len + len > JSON_BYTES_MAX ? JSON_TOO_LARGE : JSON_OK) ||
         !json_work(document, KEYSPACE_WORK_KEY + len) ||
-        !json_needs(document, plan->texts.len + len + count_edits(plan) * JSON_MATCH_BYTES)) {
+        !json_needs(document, plan->texts.len + len, plan->texts.len + len + count_edits(plan) * JSON_MATCH_BYTES)) {
         return;
     }
     edit.sequence = (uint32_t)count_edits(plan);

@@ -257,5 +257,5 @@ bool json_needs_memory_for(struct json_document *document, struct iovec texts)
 {
     enum { USUAL_ELEMENT_BYTES = 6 };
     const uint64_t elements = texts.iov_len > JSON_INLINE_BYTES_MAX ? json_values_bound(texts) : 1;
-    return json_needs(document, texts.iov_len + elements * USUAL_ELEMENT_BYTES);
+    return json_needs(document, texts.iov_len + elements * USUAL_ELEMENT_BYTES, 0);
 }

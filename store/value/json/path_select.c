@@ -40,7 +40,7 @@ static struct json_node *node_at(const struct machine *m, size_t i)
 static void add(struct machine *m, struct json_node node)
 {
     if (json_check(m->document, height(m) < m->height_max ? JSON_OK : JSON_TOO_COSTLY) &&
-        (height(m) % 1024 != 1023 || json_needs(m->document, m->nodes->len))) {
+        (height(m) % 1024 != 1023 || json_needs(m->document, 0, m->nodes->len))) {
         json_buffer_add(m->nodes, &node, sizeof node);
         (void)json_check(m->document, m->nodes->status);
     }

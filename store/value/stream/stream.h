@@ -61,9 +61,6 @@ void stream_head_write(struct value_change *stream, const struct stream_head *he
 
 /* --- Entries ------------------------------------------------------------------------------------------------------ */
 
-/* The shortest entry, with its length. */
-#define STREAM_ENTRY_BYTES_MIN 20u
-
 /* Entries in the stream. */
 uint64_t stream_length(const struct value *stream);
 /* Puts `cursor` on the first entry whose id is not below this one. True: it has this id. */

@@ -355,27 +355,6 @@ void stream_extent_read(const struct value *stream, unsigned level, struct strea
     }
 }
 
-uint64_t stream_entries_for(const struct key *key, const struct iovec *name)
-{
-    struct stream_group group = {.last = {0, 0}};
-    struct value stream;
-    struct cursor cursor;
-    value_open(&stream, key, KEYSPACE_STREAM);
-    if (name != NULL && !stream_group_find(&stream, *name, &group)) {
-        return 0;
-    }
-    (void)stream_seek(&stream, group.last, &cursor);
-    return cursor.element.iov_base != NULL ? stream.count - cursor_rank(&cursor) : 0;
-}
-
-uint64_t stream_pending_for(const struct key *key, struct iovec name)
-{
-    struct stream_group group;
-    struct value stream;
-    value_open(&stream, key, KEYSPACE_STREAM);
-    return stream_group_find(&stream, name, &group) ? stream_count(&stream, STREAM_PENDING, group.number) : 0;
-}
-
 static bool is_zero(struct stream_id id)
 {
     return id.ms == 0 && id.seq == 0;

@@ -110,10 +110,6 @@ struct stream_extent {
     bool is_strict; /* from STORE_LEVEL_STREAMS on, more cases count as unknown, in which Redis 7.0 guesses wrong */
 };
 void stream_extent_read(const struct value *stream, unsigned level, struct stream_extent *extent);
-/* Entries that this group has not delivered yet; without a group all of them. `key` is a stream. */
-uint64_t stream_entries_for(const struct key *key, const struct iovec *group);
-/* Entries that are pending in this group. `key` is a stream. */
-uint64_t stream_pending_for(const struct key *key, struct iovec group);
 /* How many entries were ever added up to `id`, or STREAM_READ_UNKNOWN if that does not follow from the stream alone. */
 uint64_t stream_added_up_to(const struct stream_extent *extent, struct stream_id id);
 /* Advances `group` past `id`, the next entry to deliver. Changes only the struct, not the stream. */

@@ -77,6 +77,9 @@ void system_log_write(struct log *log, int level, uint64_t term, const char *tex
     if (p == NULL || !process_is_dead(p)) {
         sim_world_log(world, "node %u %c %s", p != NULL ? p->label : 0, "EWID"[level & 3], text);
     }
+    if (level == 0 && strstr(text, "more memory than was admitted") != NULL) {
+        sim_world_violation(world, "entries stay within what was admitted", "%s", text);
+    }
 }
 
 /* --- Time stands still while a process works ---------------------------------------------------------------------- */

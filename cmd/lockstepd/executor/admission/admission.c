@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/executor/internal.h"
+#include "store/amounts.h"
 #include "store/arg.h"
 #include "store/cross_admission.h"
 #include "store/ledger_search.h"
@@ -17,29 +18,46 @@ static_assert(BATCH_COMMAND_BYTES >= STORE_GROWTH_PLAIN_MORE, "the bytes of a ba
 /* While keys are being evicted, scripts may add 1/EVICTED_LATER_PART of the limit, even if it was just lowered a
  * lot. */
 #define EVICTED_LATER_PART 100u
+/* Worst cases may reserve 1/LOOSE_PART of the free memory together. A write whose worst case is more is measured. */
+#define LOOSE_PART 4u
 /* A script that has begun to write may exceed even the smallest limit by this much. */
 #define HEADROOM_MIN ((uint64_t)1024 * 1024)
 
 /* --- The sum ------------------------------------------------------------------------------------------------------ */
 
-/* An upper bound on the dataset's size after all accepted writes, and any prepared batch, are applied. */
-static uint64_t expected_size(const struct executor *ex)
+static uint64_t prepared_bytes(const struct executor *ex)
+{
+    const struct store_prepared *prepared = ex->ownership.is_sharded ? store_prepared(ex->config.store) : NULL;
+
+    return prepared != NULL ? prepared->growth : 0;
+}
+
+/* An upper bound on what all accepted writes, and any prepared batch, add to the dataset. */
+static uint64_t in_flight(const struct executor *ex)
 {
     const struct admission *a = &ex->writes.admission;
-    const struct store_prepared *prepared = ex->ownership.is_sharded ? store_prepared(ex->config.store) : NULL;
-    const uint64_t reserved = prepared != NULL ? prepared->growth : 0;
 
-    const uint64_t bytes = reserved + store_charged_memory(ex->config.store) + a->proposed_bytes +
-                           ex->writes.queue_bytes + a->expected_bytes + a->freed_bytes + a->freed_before_bytes;
-    return bytes > a->evicting_bytes ? bytes - a->evicting_bytes : 0;
+    return prepared_bytes(ex) + a->proposed_bytes + ex->writes.queue_bytes + a->reserved.bytes;
+}
+
+static uint64_t expected_size(const struct executor *ex)
+{
+    return less(store_charged_memory(ex->config.store) + in_flight(ex), ex->writes.admission.evicting_bytes);
+}
+
+/* What the applied data leaves of one of the limits in executor_capacity. */
+static uint64_t resident_room(const struct executor *ex, uint64_t limit)
+{
+    const bool is_tiered = ex->writes.admission.capacity.is_tiered;
+
+    return limit != 0 ? less(limit, store_resident_memory(ex->config.store, is_tiered) + prepared_bytes(ex))
+                      : INT64_MAX;
 }
 
 /* How far the expected size of the dataset is below `bytes`. */
 static uint64_t free_below(const struct executor *ex, uint64_t bytes)
 {
-    const uint64_t used = expected_size(ex);
-
-    return used < bytes ? bytes - used : 0;
+    return less(bytes, expected_size(ex));
 }
 
 uint64_t admission_excess(const struct executor *ex, uint64_t bytes)
@@ -52,9 +70,9 @@ uint64_t admission_excess(const struct executor *ex, uint64_t bytes)
 /* By how much the data may pass the limit, so that scripts can end, and writes need not wait for evictions. */
 static uint64_t headroom(const struct executor *ex)
 {
-    const uint64_t evicted_later = ex->eviction.policy != STORE_NOEVICTION ? ex->config.entry_bytes_max : 0;
+    const uint64_t entry = ex->eviction.policy != STORE_NOEVICTION ? ex->config.entry_bytes_max : 0;
 
-    return ex->writes.admission.grace_bytes + (evicted_later > HEADROOM_MIN ? evicted_later : HEADROOM_MIN);
+    return ex->writes.admission.grace_bytes + larger(entry, HEADROOM_MIN);
 }
 
 static bool fits_without_pending_writes(const struct executor *ex, uint64_t bytes)
@@ -105,20 +123,18 @@ static bool counts_all_writes(const struct executor *ex)
     return (ex->origin != 0 || store_has_indexes(ex->config.store)) && ex->writes.admission.limit_bytes != 0;
 }
 
-/* Between two calls, applying entries only moves bytes from the batches to the store. */
+/* Plain commands that skip admission_check reserve no resident memory, so they get only a small part of it. */
 void admission_update(struct executor *ex)
 {
     struct admission *a = &ex->writes.admission;
-    const uint64_t queue_max = ex->config.queue_bytes_max + 1;
     const uint64_t next = ex->config.entry_bytes_max + BATCH_COMMAND_BYTES; /* the next command, at most */
-    const uint64_t used = expected_size(ex) - ex->writes.queue_bytes + next;
-    const uint64_t left = a->limit_bytes > used && !counts_all_writes(ex) ? a->limit_bytes - used : 0;
+    const uint64_t left = less(a->limit_bytes + ex->writes.queue_bytes, expected_size(ex) + next);
 
-    if (a->proposed_bytes == 0) {
-        a->memory_bytes = store_charged_memory(ex->config.store);
-    }
-    a->plenty_bytes = a->limit_bytes == 0 || left > queue_max ? queue_max : left;
-    if (ex->eviction.limits.limited != 0) {
+    a->loose_resident_bytes =
+        resident_room(ex, smaller(a->capacity.resident_bytes, a->capacity.peak_bytes)) / LOOSE_PART;
+    a->plenty_bytes = smaller(less(a->loose_resident_bytes / STORE_GROWTH_RESIDENT_TIMES, a->proposed_bytes),
+                              smaller(a->limit_bytes != 0 ? left : UINT64_MAX, ex->config.queue_bytes_max + 1));
+    if (ex->eviction.limits.limited != 0 || counts_all_writes(ex)) {
         a->plenty_bytes = 0;
     }
 }
@@ -160,32 +176,6 @@ static bool needs_memory(const struct store_request *in)
         needs = one.command != NULL && adds_data(one.command, one.argv, one.argc);
     }
     return needs;
-}
-
-static void note_key_cb(void *has_key, struct iovec key, unsigned use)
-{
-    (void)key, (void)use;
-    *(bool *)has_key = true;
-}
-
-/* A write that adds nothing can still make a value unfit to spill, by shrinking it or giving it a long name.
- */
-static bool may_pin_values(const struct executor *ex, const struct store_request *in)
-{
-    const uint64_t bound = ex->writes.admission.tiered_bytes;
-    bool changes_value = false;
-
-    for (unsigned i = 0; bound != 0 && expected_size(ex) > bound && i < store_request_count(in); i++) {
-        struct store_request one = store_request_at(in, i);
-        const struct store_command *command =
-            one.command != NULL ? store_command_guarded(one.command, &one.argv, &one.argc) : NULL;
-        if (command != NULL && (command->flags & (COMMAND_WRITE | COMMAND_SCRIPT)) != 0 &&
-            (command->flags & (COMMAND_READ | COMMAND_INTERNAL | COMMAND_LEDGER)) == 0 &&
-            !store_command_ignores_values(command, one.argv, one.argc)) {
-            (void)store_command_keys(command, one.argv, one.argc, note_key_cb, &changes_value);
-        }
-    }
-    return changes_value;
 }
 
 bool admission_competes(const struct executor *ex, const struct store_request *in, uint64_t bytes)
@@ -294,6 +284,19 @@ static uint64_t argument_bytes(const struct store_request *in)
     return bytes;
 }
 
+static struct store_growth growth_of(const struct executor *ex, const struct store_request *in)
+{
+    struct store_growth g = {.store = ex->config.store,
+                             .is_tiered = ex->writes.admission.capacity.is_tiered,
+                             .compresses = ex->config.settings.compresses};
+
+    store_growth_bound(&g, in);
+    if (in->command != NULL && in->command->id == COMMAND_ID_SLOTS) {
+        g.bytes = less(g.bytes, ex->writes.admission.capacity.cold_bytes); /* the keys are admitted when they arrive */
+    }
+    return g;
+}
+
 bool executor_is_full_for(struct executor *ex, const struct store_command *command, const struct iovec *argv,
                           unsigned argc)
 {
@@ -304,9 +307,7 @@ bool executor_is_full_for(struct executor *ex, const struct store_command *comma
         !needs_memory(&in)) {
         return false;
     }
-    const uint64_t most = store_growth_bound(a->growth, &in, a->batches + 1);
-    const uint64_t bound = store_growth_is_rough(a->growth) ? argument_bytes(&in) : most;
-    store_growth_refused(a->growth);
+    const uint64_t bound = growth_of(ex, &in).bytes;
     return expected_size(ex) + bound > a->limit_bytes && !reserve_admits(ex, &in, bound);
 }
 
@@ -344,15 +345,6 @@ static bool evict_for_script(struct executor *ex, const struct store_request *in
            writes_are_idle(ex);
 }
 
-/* True if a loose bound can be reserved and leave most free memory to other writes. A full cache evicts a little. */
-static bool can_reserve_loose_bound(const struct executor *ex, uint64_t bound)
-{
-    const struct admission *a = &ex->writes.admission;
-    const uint64_t evictable = eviction_finds_keys(ex) ? a->limit_bytes / EVICTED_LATER_PART : 0;
-
-    return a->limit_bytes == 0 || a->expected_bytes + bound <= free_below(ex, a->limit_bytes) / 2 + evictable;
-}
-
 /* True for keys that arrive in a move. Other regions get them from their own source, and need not merge them. */
 static bool is_batch_of_move(const struct store_request *in)
 {
@@ -363,28 +355,60 @@ static bool is_batch_of_move(const struct store_request *in)
  * waits for buffers only while others are in flight. */
 static bool awaits_buffers(const struct executor *ex, const struct store_request *in)
 {
-    const uint64_t in_flight = ex->writes.queue_bytes + ex->writes.admission.proposed_bytes;
-    const uint64_t bytes = in_flight >= ACCOUNT_LARGE_BYTES ? argument_bytes(in) : 0;
+    const uint64_t copied = ex->writes.queue_bytes + ex->writes.admission.proposed_bytes;
+    const uint64_t bytes = copied >= ACCOUNT_LARGE_BYTES ? argument_bytes(in) : 0;
 
-    return bytes >= ACCOUNT_LARGE_BYTES && 2 * in_flight >= bytes && !account_grants(ex->config.account, 0, 2 * bytes);
+    return bytes >= ACCOUNT_LARGE_BYTES && 2 * copied >= bytes && !account_grants(ex->config.account, 0, 2 * bytes);
 }
 
-/* The worst-case growth of the write after the unapplied scripts before it; 0 if they make no difference. */
-static uint64_t worst_bound(struct executor *ex, const struct store_request *in)
+/* What a write may add above the limit without evictions ahead of it, since they follow soon. */
+static uint64_t evicted_later(const struct executor *ex)
 {
-    struct admission *a = &ex->writes.admission;
+    return eviction_finds_keys(ex) ? ex->writes.admission.limit_bytes / EVICTED_LATER_PART : 0;
+}
 
-    if (a->scripted_batches == 0 || a->limit_bytes == 0 || !admission_has_growth_rule(in) ||
-        store_request_has_script(in) || (in->command != NULL && (in->command->flags & COMMAND_INTERNAL) != 0)) {
-        return 0;
+/* True if the write's worst case can be reserved, and leaves most of the free memory to others. */
+static bool fits_worst_case(const struct executor *ex, const struct store_request *in, const struct store_growth *g)
+{
+    const struct admission *a = &ex->writes.admission;
+    const uint64_t resident = g->loose_bytes + g->resident_bytes;
+
+    return !g->is_unbounded && (resident == 0 || a->reserved.resident_bytes + resident <= a->loose_resident_bytes) &&
+           (g->loose_bytes == 0 || a->limit_bytes == 0 ||
+            a->reserved.bytes + g->loose_bytes <= free_below(ex, a->limit_bytes) / LOOSE_PART + evicted_later(ex)) &&
+           (ex->eviction.limits.limited == 0 ||
+            database_limits_admit(ex, in, g->bytes + g->loose_bytes, in_flight(ex)));
+}
+
+/* Admits the write by its size, or to be measured. `needs` is needs_memory. */
+static enum error_code admit(struct executor *ex, const struct store_request *in, bool needs, struct admitted *admitted)
+{
+    const struct store_growth g = growth_of(ex, in);
+    const bool is_of_node = in->command != NULL && (in->command->flags & COMMAND_INTERNAL) != 0;
+    const bool runs_first = !fits_worst_case(ex, in, &g) && !is_of_node && !is_for_reserve(ex, in);
+    const uint64_t bound = runs_first ? larger(g.bytes, admitted->needed_bytes) : g.bytes + g.loose_bytes;
+    const uint64_t above = bound > 0 || needs ? admission_excess(ex, bound) : 0;
+    /* Logging an eviction ends a speculation, so a measured write that adds little evicts after it has run. */
+    const uint64_t allowed = !needs                                      ? ex->writes.admission.grace_bytes
+                             : runs_first && admitted->needed_bytes == 0 ? evicted_later(ex)
+                                                                         : 0;
+    const enum error_code error = above > allowed ? evict_for_write(ex, in, bound, above - allowed) : ERROR_NONE;
+
+    if (error != ERROR_NONE && !reserve_admits(ex, in, bound)) {
+        return error;
     }
-    return store_growth_worst(a->growth, in, a->batches + 1);
+    if (ex->writes.queue_bytes > ex->config.queue_bytes_max) {
+        return ERROR_CODE(ERROR_TRYAGAIN);
+    }
+    admitted->is_measured = runs_first && !store_request_has_script(in);
+    admitted->growth.bytes = admission_has_growth_rule(in) || counts_all_writes(ex) ? bound : 0;
+    admitted->growth.resident_bytes = runs_first ? 0 : g.loose_bytes + g.resident_bytes;
+    return ERROR_NONE;
 }
 
 enum error_code admission_check(struct executor *ex, const struct store_request *in, struct admitted *admitted)
 {
-    struct admission *a = &ex->writes.admission;
-    const bool needs = needs_memory(in) || may_pin_values(ex, in);
+    const bool needs = needs_memory(in);
 
     if (needs && !replica_accepts_growth(ex->replica)) {
         return ERROR_CODE(ERROR_NOSPACE);
@@ -395,7 +419,9 @@ enum error_code admission_check(struct executor *ex, const struct store_request 
     if (admission_is_paused(ex) && (needs || store_request_has_script(in)) && !is_batch_of_move(in)) {
         return ERROR_CODE(ERROR_TRYAGAIN);
     }
-    admitted->refusal = ex->eviction.limits.limited != 0 ? database_limits_check(ex, in, argument_bytes(in)) : NULL;
+    admitted->refusal = ex->eviction.limits.limited != 0
+                            ? database_limits_check(ex, in, larger(argument_bytes(in), admitted->needed_bytes))
+                            : NULL;
     if (admitted->refusal != NULL && !is_for_reserve(ex, in)) {
         return ERROR_CODE(ERROR_DATABASE_OOM);
     }
@@ -405,58 +431,12 @@ enum error_code admission_check(struct executor *ex, const struct store_request 
     if (evicts_later(ex, 0) && store_request_has_script(in) && admission_lags(ex) && !evict_for_script(ex, in)) {
         return ERROR_CODE(ERROR_TRYAGAIN);
     }
-    const bool may_never_fit =
-        ex->eviction.limits.limited != 0 && database_limits_may_never_fit(ex, in) && !is_for_reserve(ex, in);
-    const uint64_t worst = worst_bound(ex, in);
-    uint64_t bound = store_growth_bound(a->growth, in, a->batches + 1); /* it may also join the previous batch */
-    const bool is_measured = may_never_fit || (store_growth_is_rough(a->growth) && !can_reserve_loose_bound(ex, bound));
-    if (is_measured) {
-        bound = needs ? argument_bytes(in) : 0;
-    } else if (worst > bound && !can_reserve_loose_bound(ex, worst)) {
-        store_growth_refused(a->growth);
-        admitted->awaits_scripts = true;
-        return ERROR_CODE(ERROR_TRYAGAIN);
-    } else if (worst > bound) {
-        bound = worst;
-    }
-    const uint64_t above = bound > 0 || needs ? admission_excess(ex, bound) : 0;
-    /* Logging an eviction ends a speculation, so a measured write evicts after it has run, unless eviction lags. */
-    const uint64_t allowed = needs && !(is_measured && eviction_finds_keys(ex)) ? 0 : a->grace_bytes;
-    if (above > allowed) {
-        store_growth_refused(a->growth); /* the evictions below ask for bounds of their own */
-        const enum error_code error = evict_for_write(ex, in, bound, above - allowed);
-        if (error != ERROR_NONE && !reserve_admits(ex, in, bound)) {
-            return error;
-        }
-        bound = store_growth_bound(a->growth, in, a->batches + 1);
-        bound = worst > bound ? worst : bound;
-    }
-    if (ex->writes.queue_bytes > ex->config.queue_bytes_max) {
-        store_growth_refused(a->growth);
-        return ERROR_CODE(ERROR_TRYAGAIN);
-    }
-    const bool exceeds_bytes = admission_has_growth_rule(in) || counts_all_writes(ex); /* of the batch */
-    *admitted = (struct admitted){.growth = exceeds_bytes && !is_measured ? bound : 0, .is_measured = is_measured};
-    return ERROR_NONE;
+    return admit(ex, in, needs, admitted);
 }
 
-void admission_accepted(struct executor *ex, const struct store_request *in, uint64_t growth)
-{
-    struct admission *a = &ex->writes.admission;
+/* --- Speculations ------------------------------------------------------------------------------------------------- */
 
-    if (growth == 0) {
-        (void)store_growth_bound(a->growth, in, a->batches); /* remembers how large the value is */
-    } else {
-        admission_grows(ex, ex->writes.open, growth);
-    }
-}
-
-void admission_not_accepted(struct executor *ex)
-{
-    store_growth_refused(ex->writes.admission.growth);
-}
-
-uint64_t admission_left_max(const struct executor *ex)
+static uint64_t left_max(const struct executor *ex)
 {
     const uint64_t limit = ex->writes.admission.limit_bytes, most = limit + headroom(ex);
 
@@ -467,32 +447,44 @@ uint64_t admission_left_max(const struct executor *ex)
         return UINT64_MAX;
     }
     /* Pending evictions may be queued after these scripts, so the data must also fit without those evictions. */
-    const uint64_t now = store_charged_memory(ex->config.store), left = free_below(ex, most);
-    const uint64_t room = now >= most ? 0 : most - now < left ? most - now : left;
-    const uint64_t least = evicts_later(ex, 0) ? limit / EVICTED_LATER_PART : 0;
-    return room > least ? room : least;
+    const uint64_t room = smaller(less(most, store_charged_memory(ex->config.store)), free_below(ex, most));
+    return larger(room, evicts_later(ex, 0) ? limit / EVICTED_LATER_PART : 0);
 }
 
-uint64_t admission_left(const struct executor *ex)
+static uint64_t left_for_scripts(const struct executor *ex)
 {
-    const uint64_t limit = ex->writes.admission.limit_bytes, most = admission_left_max(ex);
+    const uint64_t limit = ex->writes.admission.limit_bytes, most = left_max(ex);
     const uint64_t room = limit == 0 || evicts_later(ex, 0) ? most : free_below(ex, limit);
 
     return room < most ? room : most;
 }
 
-void admission_effect(struct executor *ex, const struct exec_batch *batch, const struct store_entry_reader *effect)
+void admission_limit_speculation(const struct executor *ex, struct store_speculation *s)
 {
-    if (effect->len > STORE_GROWTH_PLAIN_BYTES || admission_has_growth_rule(&effect->request)) {
-        (void)store_growth_bound(ex->writes.admission.growth, &effect->request, batch->number);
-    }
+    const struct admission *a = &ex->writes.admission;
+
+    s->memory_left = left_for_scripts(ex);
+    s->memory_max = left_max(ex);
+    s->resident_max = larger(less(resident_room(ex, a->capacity.resident_bytes), a->reserved.resident_bytes), 1);
+    s->peak_max = larger(resident_room(ex, a->capacity.peak_bytes), STORE_GROWTH_WORKING_BYTES);
+    s->is_tiered = a->capacity.is_tiered;
+    s->full_databases = database_limits_full(ex);
 }
 
-void admission_grows(struct executor *ex, struct exec_batch *batch, uint64_t growth)
+struct store_measure admission_measure(const struct executor *ex, const struct exec_request *write,
+                                       const struct store_request *in)
 {
-    batch->growth += growth;
-    ex->writes.admission.expected_bytes += growth;
-    admission_update(ex);
+    const struct admission *a = &ex->writes.admission;
+
+    if (!write->is_measured || a->limit_bytes == 0) {
+        return (struct store_measure){!write->is_measured, UINT64_MAX, UINT64_MAX, write->needed_bytes};
+    }
+    const uint64_t limit = a->limit_bytes + (needs_memory(in) ? evicted_later(ex) : a->grace_bytes);
+    const uint64_t own = write->growth.bytes + store_request_bytes(in), now = store_charged_memory(ex->config.store);
+    const uint64_t free_bytes = smaller(free_below(ex, limit + own), less(a->limit_bytes + headroom(ex), now));
+    const uint64_t room = larger(free_bytes, larger(write->growth.bytes, write->needed_bytes));
+    const uint64_t most = ex->eviction.policy != STORE_NOEVICTION ? a->limit_bytes : less(limit, now);
+    return (struct store_measure){false, room, larger(room, most), write->needed_bytes};
 }
 
 /* --- Requests across shards --------------------------------------------------------------------------------------- */
@@ -519,7 +511,7 @@ static const char *refuse_record_cb(void *ctx, bool is_transaction, bool uses_re
     if (idmp_records_are_full(ex)) {
         return is_transaction ? ERROR_EXEC_RECEIPTS : ERROR_RECEIPTS;
     }
-    if (admission_left(ex) > 0 || (uses_reserve && reserve_fits(ex, 0, true))) {
+    if (left_for_scripts(ex) > 0 || (uses_reserve && reserve_fits(ex, 0, true))) {
         return NULL;
     }
     return is_transaction ? ERROR_EXEC_OOM : ERROR_OOM;
@@ -536,62 +528,57 @@ void admission_begin(struct executor *ex, struct exec_batch *batch)
     admission_update(ex);
 }
 
-void admission_scripted(struct executor *ex, struct exec_batch *batch)
-{
-    ex->writes.admission.scripted_batches += !batch->is_scripted;
-    batch->is_scripted = true;
-}
-
 void admission_proposed(struct executor *ex, struct exec_batch *batch)
 {
-    /* admission_effect records no small writes, and many of them can make a large value. */
-    if (batch->is_scripted && !batch->is_shared && batch->effects_len <= STORE_GROWTH_PLAIN_BYTES) {
-        batch->is_scripted = false;
-        ex->writes.admission.scripted_batches--;
-    }
     ex->writes.admission.proposed_bytes += batch->bytes;
     admission_update(ex);
 }
 
-/* Call when a proposed batch has ended. The memory that it freed still counts as used until all writes accepted before
- * now have ended, since one may rely on it. Their batch numbers are at most the next value of `freed_at`. */
-static void note_freed(struct executor *ex, const struct exec_batch *batch)
+void admission_reserve(struct exec_batch *batch, struct store_added growth)
 {
-    struct admission *a = &ex->writes.admission;
-    const uint64_t before = a->memory_bytes + batch->bytes + batch->growth;
+    struct admission *a = &batch->executor->writes.admission;
 
-    a->memory_bytes = store_charged_memory(ex->config.store);
-    if (!store_growth_relies_on_values(a->growth)) {
-        a->freed_bytes = 0;
-        a->freed_before_bytes = 0;
-        return;
-    }
-    a->freed_bytes += before > a->memory_bytes ? before - a->memory_bytes : 0;
-    if (batch->number >= a->freed_at) {
-        a->freed_before_bytes = a->freed_bytes;
-        a->freed_bytes = 0;
-        a->freed_at = a->batches;
-    }
+    batch->growth.bytes += growth.bytes;
+    batch->growth.resident_bytes += growth.resident_bytes;
+    a->reserved.bytes += growth.bytes;
+    a->reserved.resident_bytes += growth.resident_bytes;
+    a->plenty_bytes = less(a->plenty_bytes, growth.bytes);
 }
 
-void admission_end(struct executor *ex, const struct exec_batch *batch)
+void admission_release(struct exec_batch *batch, struct store_added growth)
+{
+    struct admission *a = &batch->executor->writes.admission;
+
+    assert(batch->growth.bytes >= growth.bytes);
+    assert(batch->growth.resident_bytes >= growth.resident_bytes);
+    batch->growth.bytes -= growth.bytes;
+    batch->growth.resident_bytes -= growth.resident_bytes;
+    a->reserved.bytes -= growth.bytes;
+    a->reserved.resident_bytes -= growth.resident_bytes;
+}
+
+uint64_t admission_size_after(const struct exec_batch *batch)
+{
+    const struct executor *ex = batch->executor;
+
+    return ex->origin != 0 ? UINT64_MAX
+                           : store_memory(ex->config.store) + prepared_bytes(ex) + batch->bytes + batch->growth.bytes;
+}
+
+void admission_end(struct executor *ex, struct exec_batch *batch)
 {
     struct admission *a = &ex->writes.admission;
 
-    assert(a->expected_bytes >= batch->growth);
     assert(a->evicting_bytes >= batch->evicting);
-    assert(a->scripted_batches > 0 || !batch->is_scripted);
-    a->expected_bytes -= batch->growth;
+    admission_release(batch, batch->growth);
     a->evicting_bytes -= batch->evicting;
     if (batch->evicting > 0) {
         eviction_end(ex, batch);
     }
-    a->scripted_batches -= batch->is_scripted;
     if (batch->proposed) {
         assert(a->proposed_bytes >= batch->bytes);
         a->proposed_bytes -= batch->bytes;
-        store_growth_applied(a->growth, batch->number); /* proposals end in order */
-        note_freed(ex, batch);
+        admission_update(ex);
     }
 }
 
@@ -608,24 +595,12 @@ void executor_set_maxmemory(struct executor *ex, uint64_t bytes, uint64_t grace_
     eviction_set_policy(ex, policy);
 }
 
-void executor_set_tiered_bound(struct executor *ex, uint64_t bytes)
+void executor_set_capacity(struct executor *ex, const struct executor_capacity *capacity)
 {
-    ex->writes.admission.tiered_bytes = bytes;
+    ex->writes.admission.capacity = *capacity;
 }
 
 void executor_pause_above(struct executor *ex, uint64_t bytes)
 {
     ex->writes.admission.pause_bytes = bytes;
-}
-
-bool admission_init(struct executor *ex)
-{
-    ex->writes.admission.growth = store_growth_new(ex->config.store);
-    database_limits_configure(ex);
-    return ex->writes.admission.growth != NULL;
-}
-
-void admission_fini(struct executor *ex)
-{
-    store_growth_free(ex->writes.admission.growth);
 }

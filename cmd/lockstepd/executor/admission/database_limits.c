@@ -1,6 +1,7 @@
 #include "cmd/lockstepd/executor/admission/database_limits.h"
 
 #include "cmd/lockstepd/executor/internal.h"
+#include "store/amounts.h"
 #include "store/idmp.h"
 
 void database_limits_configure(struct executor *ex)
@@ -54,24 +55,23 @@ static unsigned unwrap(struct store_request *one)
                                                                                  : STORE_DATABASES;
 }
 
-bool database_limits_may_never_fit(struct executor *ex, const struct store_request *in)
+bool database_limits_admit(const struct executor *ex, const struct store_request *in, uint64_t bytes,
+                           uint64_t in_flight)
 {
-    struct admission *a = &ex->writes.admission;
-    bool is_too_large = false;
+    bool admit = true;
 
-    for (unsigned i = 0; i < store_request_count(in); i++) {
+    for (unsigned i = 0; i < store_request_count(in) && admit; i++) {
         struct store_request one = store_request_at(in, i);
         const unsigned database = unwrap(&one);
-        if (one.command != NULL && (one.command->categories & CATEGORY_SEARCH) != 0) {
-            return false; /* a speculation has no indexes */
-        }
+        struct store_database now;
         if ((ex->eviction.limits.limited >> database & 1) != 0) {
-            const uint64_t bound = store_growth_bound(a->growth, &one, a->batches + 1);
-            store_growth_refused(a->growth);
-            is_too_large = is_too_large || bound > ex->config.settings.databases.limit_bytes[database];
+            const uint64_t limit = ex->config.settings.databases.limit_bytes[database];
+            store_database(ex->config.store, database, &now);
+            const uint64_t room = store_database_grace(limit) + less(limit, now.bytes);
+            admit = bytes <= limit && in_flight + (admission_has_growth_rule(in) ? bytes : 0) <= room;
         }
     }
-    return is_too_large;
+    return admit;
 }
 
 const char *database_limits_check(struct executor *ex, const struct store_request *in, uint64_t bytes)

@@ -1,7 +1,7 @@
 /* Inside the executor: enforces `database-limits` (store/database_rules.h). The leader evicts from a database that is
  * above its limit. If it can't, it refuses the writes that add to that database.
  *
- * The limits are soft: only applied writes count, so those in flight can pass a limit. Keys that arrive from another
+ * The limits are soft: writes may pass one by store_database_grace. Keys that arrive from another
  * shard or region are never refused. Only maxmemory protects the node (admission.h). */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_ADMISSION_DATABASE_LIMITS_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_ADMISSION_DATABASE_LIMITS_H
@@ -28,8 +28,9 @@ unsigned database_limits_full(const struct executor *ex);
 /* Evicts for a write of `bytes`, if it adds to a database above its limit. Returns the static text of the error if that
  * database is full, and otherwise NULL. What scripts write is checked while they run (store_speculation). */
 const char *database_limits_check(struct executor *ex, const struct store_request *in, uint64_t bytes);
-/* True if a command of the write may add more to a database than its limit. A bound can be far too high, so such a
- * write is measured in a speculation, which refuses it if it does. */
-bool database_limits_may_never_fit(struct executor *ex, const struct store_request *in);
+/* True if a write that adds at most `bytes` fits into its databases, even if all `in_flight` bytes go there first.
+ * Otherwise it must be measured. A plain command fits if it begins within the grace. */
+bool database_limits_admit(const struct executor *ex, const struct store_request *in, uint64_t bytes,
+                           uint64_t in_flight);
 
 #endif

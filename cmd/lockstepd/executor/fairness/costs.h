@@ -15,6 +15,8 @@
 /* A write that costs the store less than this is *trivial*. Its estimate is COST_TRIVIAL. */
 #define COST_TRIVIAL_NS 2048u
 #define COST_TRIVIAL 1u
+/* What a measured write counts more. So few enough are queued that a refusal, which rebuilds the queue, is quick. */
+#define COST_MEASURED_NS 10000u
 /* Smaller bounds on growth say nothing about the cost. */
 #define COST_GROWTH_BYTES 16384u
 

@@ -140,16 +140,11 @@ static bool take_allowance(const struct executor *ex, struct share *share, uint6
     return fits;
 }
 
-/* True if the write passes a full window. While a write waits for scripts to run, no further script does. */
-static bool overtakes(struct executor *ex, const struct exec_request *write, const struct store_request *in)
+/* True if the write passes a full window. */
+static bool overtakes(struct executor *ex, const struct exec_request *write)
 {
-    const struct scheduler *s = &ex->scheduler;
-    const struct exec_session *session = write->session;
-
-    if (s->next != NULL && batch_needs_speculation(write, in)) {
-        return false;
-    }
-    return write->cost.ns == 0 || (!session->has_hung_up && take_allowance(ex, s->writer, write->cost.ns));
+    return write->cost.ns == 0 ||
+           (!write->session->has_hung_up && take_allowance(ex, ex->scheduler.writer, write->cost.ns));
 }
 
 enum exec_outcome scheduler_admit(struct executor *ex, struct exec_request *write, const struct store_request *in,
@@ -166,11 +161,11 @@ enum exec_outcome scheduler_admit(struct executor *ex, struct exec_request *writ
     if (piggybacked_ns > READS_NS_MAX + s->commit_us * 1000) {
         return EXEC_AFTER_READS;
     }
-    estimate(s, write, in, growth, piggybacked_ns);
+    estimate(s, write, in, growth, piggybacked_ns + (write->is_measured ? COST_MEASURED_NS : 0));
     if (s->flying_ns == 0 && write->cost.ns > 0) {
         update_window(ex); /* scheduler_poll does so only while work is in flight */
     }
-    const bool passes = write->has_had_turn && s->next == NULL && write->session != s->turn;
+    const bool passes = write->has_had_turn && write->session != s->turn;
     write->has_had_turn = false;
     if (passes) {
         write->cost.is_exempt = true;
@@ -180,7 +175,7 @@ enum exec_outcome scheduler_admit(struct executor *ex, struct exec_request *writ
         }
         s->turn_ns += turn_cost(write);
     } else if (scheduler_has_backlog(s) || !has_capacity(s)) {
-        if (!overtakes(ex, write, in)) {
+        if (!overtakes(ex, write)) {
             return EXEC_QUEUED;
         }
         write->cost.is_exempt =
@@ -193,17 +188,6 @@ enum exec_outcome scheduler_admit(struct executor *ex, struct exec_request *writ
     share->batch = next_batch(ex);
     share->usage.work_ns += COST_BASE_NS;
     return EXEC_UNDECIDED;
-}
-
-enum exec_outcome scheduler_await_scripts(struct executor *ex, struct exec_request *write,
-                                          const struct store_request *in)
-{
-    if (is_of_node(write)) {
-        return EXEC_NOT_READY;
-    }
-    (void)writer_of(ex, write);
-    estimate(&ex->scheduler, write, in, 0, 0);
-    return EXEC_QUEUED;
 }
 
 /* --- Waiting ------------------------------------------------------------------------------------------------------ */
@@ -273,7 +257,6 @@ void scheduler_leave(struct exec_session *session)
 
     leave_lane(s, session);
     session->queued = NULL;
-    s->next = s->next == session ? NULL : s->next;
 }
 
 void scheduler_hang_up(struct exec_session *session)
@@ -378,20 +361,15 @@ static void serve_one(struct executor *ex, struct exec_session *session, uint64_
     fair_queue_charge(&lane->flow, weigh(s, lane, s->turn_ns));
     if (session->queued != NULL) {
         enter_lane(s, session);
-        s->next = s->turn_ns == 0 ? session : NULL;
     }
     update_lane(s, lane);
 }
 
-/* The scripts for which `next` waits were admitted before any other waiting write, so its turn is held until they have
- * run. Without that, a stream of scripts would starve it. */
 bool scheduler_is_due(const struct executor *ex)
 {
     const struct scheduler *s = &ex->scheduler;
 
-    return scheduler_has_backlog(s) &&
-           (route_leader(ex) != ex->config.id ||
-            (s->next != NULL ? !admission_awaits_scripts(&ex->writes.admission) : has_capacity(s) && !s->has_replies));
+    return scheduler_has_backlog(s) && (route_leader(ex) != ex->config.id || (has_capacity(s) && !s->has_replies));
 }
 
 void scheduler_serve(struct executor *ex)
@@ -400,7 +378,7 @@ void scheduler_serve(struct executor *ex)
     const uint64_t now_us = exec_now_us(ex);
 
     while (scheduler_is_due(ex)) {
-        serve_one(ex, s->next != NULL ? s->next : first_of(LIST_OWNER(s->users.first, struct lane, flow)), now_us);
+        serve_one(ex, first_of(LIST_OWNER(s->users.first, struct lane, flow)), now_us);
     }
 }
 

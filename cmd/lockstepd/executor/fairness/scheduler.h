@@ -46,7 +46,6 @@ struct scheduler {
     struct lane hung_up;            /* the lane of the sessions whose clients have hung up */
     struct exec_session *turn;      /* the session that is being served */
     uint64_t turn_ns;               /* the work that it has got */
-    struct exec_session *next;      /* its turn has come, but its write waits for earlier scripts to run */
     uint64_t served_us;             /* when a session last had a turn */
     struct shares shares;
 };
@@ -77,9 +76,6 @@ static inline bool scheduler_passes(struct scheduler *scheduler, struct exec_req
 /* Sets the write's cost, given the bound on its growth. Returns why to park it, or EXEC_UNDECIDED. */
 enum exec_outcome scheduler_admit(struct executor *ex, struct exec_request *write, const struct store_request *input,
                                   uint64_t growth);
-/* For a write whose growth can't be bounded until earlier scripts have run (admission.h). Returns why to park it. */
-enum exec_outcome scheduler_await_scripts(struct executor *ex, struct exec_request *write,
-                                          const struct store_request *input);
 /* The estimated work from which on a batch is full. One batch is replicated while another is applied. */
 static inline uint64_t scheduler_batch_ns(const struct scheduler *scheduler)
 {

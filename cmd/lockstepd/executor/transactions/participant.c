@@ -96,7 +96,7 @@ static bool add_prepare(struct executor *ex, struct store_batch *effects, struct
     const struct scripts *s = &ex->scripts;
     struct store_prepared prepared = {.id = ex->transactions->participant.head.id,
                                       .locks = *store_speculation_locks(s->engine),
-                                      .growth = store_speculation_growth(s->engine)};
+                                      .growth = store_speculation_growth(s->engine).bytes};
     struct store_batch_op step;
 
     if (store_batch_seal(effects, s->time_ms, s->level, &prepared.effects.iov_base, &prepared.effects.iov_len) !=

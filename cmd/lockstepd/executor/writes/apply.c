@@ -231,6 +231,26 @@ static void apply_requests(struct applying *a, const struct work_entry *entry)
     (void)left;
 }
 
+static void log_overrun(struct executor *ex, const struct work_entry *entry, uint64_t bytes)
+{
+    struct store_entry_reader reader;
+    char text[400], name[48];
+    int len = snprintf(text, sizeof text,
+                       "log entry %" PRIu64 " took %" PRIu64 " bytes more memory than was admitted. Report this bug "
+                       "with its commands:",
+                       entry->index, bytes);
+
+    store_entry_reader_init(&reader, entry->data, entry->len);
+    while ((size_t)len + sizeof name < sizeof text && store_entry_next_command(&reader)) {
+        const struct store_request *r = &reader.request;
+        (void)snprintf(name, sizeof name, " '%s'", store_command_measured(r->command, r->argv, r->argc)->name);
+        len += strstr(text, name) == NULL ? snprintf(text + len, sizeof name, "%s", name) : 0;
+    }
+    store_entry_reader_fini(&reader);
+    ex->stats.overruns++;
+    ex->config.env->ops->log(ex->config.env, 0, text);
+}
+
 static void apply_own(struct executor *ex, struct exec_batch *batch, const struct work_entry *entry,
                       struct in_doubt_entry *tags)
 {
@@ -242,7 +262,11 @@ static void apply_own(struct executor *ex, struct exec_batch *batch, const struc
     group_commit_applied(&ex->writes.group_commit, batch->clients, open != NULL ? open->clients : 0, exec_now_us(ex));
     reply_reader_init(&a.answers, batch->replies.data, batch->replies.len);
     a.probe.work_ns = store_work_ns(ex->config.store);
+    const uint64_t admitted_bytes = admission_size_after(batch);
     apply_requests(&a, entry);
+    if (store_memory(ex->config.store) > admitted_bytes) {
+        log_overrun(ex, entry, store_memory(ex->config.store) - admitted_bytes);
+    }
     batch->is_applied = true;
     scheduler_applied(&ex->scheduler);
     if (batch->is_shared && batch == ex->transactions->participant.batch) {

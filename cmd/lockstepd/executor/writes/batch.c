@@ -84,13 +84,13 @@ enum store_status batch_add(struct exec_batch *batch, struct exec_request *reque
         batch->work_ns += request->cost.ns;
         batch->executor->scheduler.flying_ns += request->cost.ns;
     }
+    if ((request->growth.bytes | request->growth.resident_bytes) != 0) {
+        admission_reserve(batch, request->growth);
+    }
     if (batch_needs_speculation(request, in)) {
         batch->scripts++;
-        if (!request->is_measured || store_request_has_script(in)) {
-            admission_scripted(batch->executor, batch);
-        }
-        batch->drains = batch->drains || request->reach == EXEC_REACH_CLUSTER || request->is_measured ||
-                        (request->session->wants & WIRE_WANTS_ARGS) != 0;
+        batch->drains =
+            batch->drains || request->reach == EXEC_REACH_CLUSTER || (request->session->wants & WIRE_WANTS_ARGS) != 0;
     }
     batch->changes_users = batch->changes_users || store_changes_users(in->command);
     if (in->command == batch->executor->sharding.command && !batch->changes_slots && sharding_is_changed_by(in)) {
@@ -135,6 +135,7 @@ static void move_command(struct exec_batch *from, struct exec_request *request, 
 {
     from->clients -= is_from_client(from->executor, request) ? 1 : 0;
     from->count--;
+    admission_release(from, request->growth);
     batch_drop_work(from, exec_cost_in_window_ns(request->cost));
     if (batch_add(to, request, in) != STORE_OK) {
         queue_refuse(request, ERROR_NO_MEMORY);

@@ -23,8 +23,8 @@ struct exec_batch {
     void *data;                  /* the sealed entry. Once proposed, it belongs to the replica */
     size_t len;
     size_t bytes;                          /* what the batch adds to writes.queue_bytes */
-    uint64_t number;                       /* ascending sequence number, for admission control */
-    uint64_t growth;                       /* bytes that the commands may add to the dataset beyond `bytes` */
+    uint64_t number;                       /* ascending sequence number */
+    struct store_added growth;             /* what the commands may add to the dataset beyond `bytes` */
     uint64_t work_ns;                      /* what the batch adds to scheduler.flying_ns */
     uint64_t evicting;                     /* size of the keys that the batch evicts */
     uint64_t evicting_in[STORE_DATABASES]; /* the same, by database */
@@ -40,7 +40,6 @@ struct exec_batch {
     bool changes_slots; /* requests of clients wait until the batch is freed (routing/ownership.h) */
     /* For a batch with scripts, the log gets `effects` instead of `data` (scripts.h). */
     unsigned scripts; /* commands that are scripts, have one inside, or span shards */
-    bool is_scripted; /* the batch counts in admission.scripted_batches */
     unsigned run_max; /* commands that the next speculation takes; 0: all */
     bool drains;      /* its speculation must wait until no entry is in flight */
     void *effects;    /* the writes that the scripts made; NULL: they have not run */

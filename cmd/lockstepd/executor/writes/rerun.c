@@ -24,7 +24,12 @@ static enum exec_outcome outcome_of(struct executor *ex, struct exec_request *wr
 {
     switch (failure->kind) {
     case STORE_FAILURE_REFUSED:
-        return EXEC_REFUSED;
+        if (failure->needed_bytes == 0 || write->only_here || queue_is_abandoned(write->session)) {
+            return EXEC_REFUSED;
+        }
+        write->needed_bytes = failure->needed_bytes; /* admission_check evicts keys for that, or refuses it */
+        ex->route.wakes_each_iteration = true;
+        return EXEC_NOT_READY;
     case STORE_FAILURE_FOREIGN:
         if (write->session->is_proxy && !PLANT(PLANT_BATCH_OVERTAKES)) {
             proxy_decline_later(write->session);
@@ -53,7 +58,9 @@ static void refuse(struct exec_batch *to, struct exec_request *write, const stru
 
     error = is_oom && in->command == NULL ? ERROR_EXEC_OOM : error;
     error = full < STORE_DATABASES ? store_full_database_error(full, in->command == NULL) : error;
-    if (!lacks_space || write->reach != EXEC_REACH_CLUSTER || !store_idmp_lookup_init(&recall, in, error)) {
+    const bool looks_up = lacks_space && (write->reach == EXEC_REACH_CLUSTER || write->is_measured);
+    write->is_measured = false;
+    if (!looks_up || !store_idmp_lookup_init(&recall, in, error)) {
         queue_refuse(write, error);
     } else if (batch_add(to, write, &recall.request) != STORE_OK) {
         queue_refuse(write, ERROR_NO_MEMORY);
@@ -129,6 +136,7 @@ static void rebuild_batch(struct exec_batch *batch, const struct store_failure *
     list_take(&requests, &batch->requests);
     batch->data = NULL;
     batch->bytes = 0;
+    admission_release(batch, batch->growth);
     batch_drop_work(batch, batch->work_ns);
     batch->scripts = batch->clients = batch->tags = 0;
     for (unsigned i = 0; (request = exec_first(&requests)) != NULL;) {

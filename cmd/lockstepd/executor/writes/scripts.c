@@ -6,6 +6,7 @@
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "store/address_space.h"
+#include "store/amounts.h"
 #include "store/arg.h"
 #include "store/coroutine.h"
 #include "store/cross_admission.h"
@@ -13,8 +14,6 @@
 
 /* The time slice of scripts in one iteration of the event loop. */
 #define TIME_SLICE_US 5000u
-/* Admission control processes this many effects between two checks of the clock. */
-#define EFFECTS_PER_CLOCK_CHECK 1024u
 /* Even an empty script costs as much as this many commands. */
 #define SCRIPT_COMMANDS 3u
 
@@ -52,6 +51,12 @@ static const char *check_time(const struct executor *ex, uint64_t ran_ms)
     return crosses && cross_ms_max != 0 && ran_ms >= cross_ms_max ? ERROR_CROSS_SCRIPT_TIME : NULL;
 }
 
+/* True for a request that would need no speculation but for memory. The limits of scripts don't apply to it. */
+static bool is_without_scripts(const struct scripts *s)
+{
+    return s->request != NULL && !s->has_script && s->request->reach != EXEC_REACH_CLUSTER;
+}
+
 static const char *ask_cb(void *ctx)
 {
     struct executor *ex = ctx;
@@ -64,7 +69,7 @@ static const char *ask_cb(void *ctx)
     if (s->claim.bytes > 0 && ex->work.kind != WORK_ENTRY) {
         store_give_back(ex->config.store);
     }
-    const bool fits = account_claim_check(ex->config.account, &s->claim, now_us);
+    const bool fits = is_without_scripts(s) || account_claim_check(ex->config.account, &s->claim, now_us);
     pause_if_due(ex, now_us);
     if (s->gives_up) {
         return ERROR_TRYAGAIN;
@@ -79,7 +84,7 @@ static const char *ask_cb(void *ctx)
         return ERROR_NO_MEMORY;
     }
     /* The frames of a participant, and the end of the speculation, belong to no request. */
-    return s->request != NULL ? check_time(ex, (now_us - s->request_us) / 1000) : NULL;
+    return s->request != NULL && !is_without_scripts(s) ? check_time(ex, (now_us - s->request_us) / 1000) : NULL;
 }
 
 static const char *reserve_cb(void *ctx, size_t bytes)
@@ -154,8 +159,9 @@ static bool is_load(const struct store_request *request)
 static enum store_speculation_result run_one(struct scripts *s, const struct store_request *request,
                                              unsigned scripts_left, struct store_batch *effects)
 {
-    if (s->request->is_measured && !s->has_script) {
-        return store_speculation_measure(s->engine, request, effects, &s->batch->replies);
+    if (is_without_scripts(s) && scripts_left > 0 && (s->request->is_measured || request->command == NULL)) {
+        const struct store_measure measure = admission_measure(s->batch->executor, s->request, request);
+        return store_speculation_measure(s->engine, request, &measure, effects, &s->batch->replies);
     }
     if (scripts_left > 0) {
         return store_speculation_run(s->engine, request, effects, &s->batch->replies);
@@ -205,20 +211,6 @@ static enum store_speculation_result run_metered(struct executor *ex, const stru
         meter_undo(meter);
     }
     return result;
-}
-
-static void admit_effects(struct executor *ex, const struct exec_batch *batch)
-{
-    struct store_entry_reader reader;
-
-    store_entry_reader_init(&reader, batch->effects, batch->effects_len);
-    for (unsigned n = 1; !ex->scripts.gives_up && store_entry_next_command(&reader); n++) {
-        admission_effect(ex, batch, &reader);
-        if (n % EFFECTS_PER_CLOCK_CHECK == 0) {
-            pause_if_due(ex, exec_now_us(ex));
-        }
-    }
-    store_entry_reader_fini(&reader);
 }
 
 bool scripts_wait(struct executor *ex)
@@ -304,8 +296,12 @@ static void end_request(struct executor *ex)
                    ns = ran_ns > least_ns ? ran_ns : least_ns;
 
     s->resumed_us = now_us;
-    if (s->request->is_answered || s->has_script) { /* other writes are measured when they are applied */
+    s->reserved_bytes += s->request->is_measured ? s->request->growth.bytes : 0;
+    ex->stats.measured += s->request->is_measured;
+    if (s->request->is_answered || s->has_script) { /* other writes are timed when they are applied */
         scheduler_learn(ex, s->request, least_ns, ran_ns);
+    }
+    if (s->request->is_answered || s->has_script || s->request->is_measured) {
         s->spent_ns += ns;
         s->has_overrun = s->spent_ns > 2 * s->batch->work_ns + scheduler_batch_ns(&ex->scheduler);
     }
@@ -378,20 +374,17 @@ static void run_main(void *ctx)
     const bool takes_part = batch->is_shared; /* a coordinator sets this only with its first frame */
 
     store_batch_init(&effects, s->level >= STORE_LEVEL_PARTS ? STORE_WHOLE_BYTES_MAX : ex->config.entry_bytes_max);
-    const struct store_speculation trial = {.data = takes_part ? NULL : batch->data,
-                                            .len = batch->len,
-                                            .time_ms = s->time_ms,
-                                            .origin_ms = takes_part ? ex->transactions->participant.origin_ms : 0,
-                                            .level = s->level,
-                                            .is_early = s->is_early,
-                                            .memory_left = admission_left(ex),
-                                            .memory_max = admission_left_max(ex),
-                                            .full_databases = database_limits_full(ex),
-                                            .not_here = is_sharded ? ERROR_SLOT_MOVING : ERROR_GIVING,
-                                            .other_group = is_sharded ? ERROR_CROSS_SLOTS : ERROR_CROSSSLOT,
-                                            .all_groups = is_sharded ? ERROR_ALL_SHARDS_ALONE : ERROR_ALL_GROUPS,
-                                            .no_memory =
-                                                replica_accepts_growth(ex->replica) ? ERROR_OOM : ERROR_NOSPACE};
+    struct store_speculation trial = {.data = takes_part ? NULL : batch->data,
+                                      .len = batch->len,
+                                      .time_ms = s->time_ms,
+                                      .origin_ms = takes_part ? ex->transactions->participant.origin_ms : 0,
+                                      .level = s->level,
+                                      .is_early = s->is_early,
+                                      .not_here = is_sharded ? ERROR_SLOT_MOVING : ERROR_GIVING,
+                                      .other_group = is_sharded ? ERROR_CROSS_SLOTS : ERROR_CROSSSLOT,
+                                      .all_groups = is_sharded ? ERROR_ALL_SHARDS_ALONE : ERROR_ALL_GROUPS,
+                                      .no_memory = replica_accepts_growth(ex->replica) ? ERROR_OOM : ERROR_NOSPACE};
+    admission_limit_speculation(ex, &trial);
     store_speculation_begin(s->engine, &trial);
     const bool has_run = takes_part ? participant_run(ex, &effects) : run_requests(ex, &effects);
     if (s->is_early && store_speculation_is_postponed(s->engine)) {
@@ -403,9 +396,7 @@ static void run_main(void *ctx)
     if (!has_run || s->gives_up ||
         store_batch_seal(&effects, s->time_ms, s->level, &batch->effects, &batch->effects_len) != STORE_OK) {
         store_batch_fini(&effects);
-        return;
     }
-    admit_effects(ex, batch);
 }
 
 /* --- On the event loop's stack ------------------------------------------------------------------------------------ */
@@ -541,7 +532,7 @@ static bool begin(struct executor *ex, struct exec_batch *batch)
     s->batch = batch;
     s->term = replica_term(ex->replica);
     s->n_run = 0;
-    s->spent_ns = 0;
+    s->spent_ns = s->reserved_bytes = 0;
     s->has_overrun = false;
     s->session = NULL;
     run(ex, true);
@@ -579,7 +570,8 @@ bool scripts_run(struct executor *ex, struct exec_batch *batch)
         batch_forget_effects(batch);
         return false;
     }
-    admission_grows(ex, batch, s->growth);
+    s->growth.bytes = less(s->growth.bytes, s->reserved_bytes);
+    admission_reserve(batch, s->growth);
     if (s->n_run < batch->count) {
         writes_split(ex, batch, s->n_run);
     }

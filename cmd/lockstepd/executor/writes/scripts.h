@@ -46,7 +46,8 @@ struct scripts {
     bool has_crossed;                   /* that request has needed an answer of another shard */
     unsigned n_calls;                   /* commands called by that request's scripts */
     unsigned n_run;                     /* requests that have run */
-    uint64_t growth;                    /* bytes that those requests add to the dataset */
+    struct store_added growth;          /* what those requests add to the dataset */
+    uint64_t reserved_bytes;            /* the part of that which admission_check has reserved for measured writes */
     uint64_t time_ms;                   /* cluster time of the entry */
     unsigned level;
     struct proposal part; /* proposal for each part but the last; nothing waits for it */

@@ -36,8 +36,7 @@ static bool open_batch(struct executor *ex)
 }
 
 /* Add to the open batch, or to a new one if that is full. */
-static enum store_status add(struct executor *ex, struct exec_request *request, const struct store_request *in,
-                             uint64_t growth)
+static enum store_status add(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
     struct writes *w = &ex->writes;
     enum store_status status = STORE_FULL;
@@ -61,9 +60,7 @@ static enum store_status add(struct executor *ex, struct exec_request *request, 
         }
     }
     w->queue_bytes += bytes;
-    if (status == STORE_OK && (bytes > STORE_GROWTH_PLAIN_BYTES || growth > 0)) {
-        admission_accepted(ex, in, growth);
-    } else if (list_empty(&w->open->requests)) {
+    if (list_empty(&w->open->requests)) {
         batch_free(w->open); /* don't propose an empty entry */
         w->open = NULL;
     }
@@ -110,7 +107,7 @@ static enum error_code admit_across(const struct executor *ex)
 enum exec_outcome write_submit(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
     struct store_idmp_lookup recall;
-    struct admitted admitted = {0};
+    struct admitted admitted = {.needed_bytes = request->needed_bytes};
 
     if (request->tag != NULL && !in_doubt_admit(ex, request->tag)) {
         queue_report(request, EXEC_TUNNEL_CLOSED);
@@ -128,30 +125,24 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
     const enum error_code error =
         is_sharded && request->reach == EXEC_REACH_CLUSTER ? admit_across(ex) : admit(ex, &in, &recall, &admitted);
     if (error == ERROR_CODE(ERROR_TRYAGAIN) && request->session != &ex->own) {
-        /* not the node's own commands: evictions would wait behind them */
-        return admitted.awaits_scripts ? scheduler_await_scripts(ex, request, in) : EXEC_NOT_READY;
+        return EXEC_NOT_READY; /* not the node's own commands: evictions would wait behind them */
     }
     if (error != ERROR_NONE) {
         queue_refuse(request, admission_error_text(error, &admitted));
         return EXEC_UNDECIDED;
     }
     request->is_measured = admitted.is_measured;
-    const enum exec_outcome wait_reason = scheduler_passes(&ex->scheduler, request, admitted.growth)
-                                              ? EXEC_UNDECIDED
-                                              : scheduler_admit(ex, request, in, admitted.growth);
-    if (wait_reason != EXEC_UNDECIDED) {
-        if (admitted.growth > 0 || admitted.is_measured) {
-            admission_not_accepted(ex);
+    request->growth = admitted.growth;
+    if (admitted.is_measured || !scheduler_passes(&ex->scheduler, request, admitted.growth.bytes)) {
+        if (admitted.is_measured) {
+            queue_keep_requests(request->session); /* it may be parked after its client has gone */
         }
-        return wait_reason;
+        const enum exec_outcome wait_reason = scheduler_admit(ex, request, in, admitted.growth.bytes);
+        if (wait_reason != EXEC_UNDECIDED) {
+            return wait_reason;
+        }
     }
-    const enum store_status status = add(ex, request, in, admitted.growth);
-    if (admitted.is_measured) {
-        store_growth_measured(ex->writes.admission.growth);
-    }
-    if (status != STORE_OK && admitted.growth > 0) {
-        admission_not_accepted(ex);
-    }
+    const enum store_status status = add(ex, request, in);
     if (status != STORE_OK) {
         queue_refuse(request, status == STORE_NO_MEMORY ? ERROR_NO_MEMORY
                               : status == STORE_TOO_BIG ? ERROR_TOO_BIG
@@ -340,7 +331,6 @@ struct exec_batch *writes_add_speculation(struct executor *ex)
         close_open(&ex->writes);
     }
     batch->scripts = 1;
-    admission_scripted(ex, batch);
     batch->is_shared = true;
     list_push(&ex->writes.queue, &batch->link);
     return batch;
@@ -473,14 +463,14 @@ bool writes_are_idle(const struct executor *ex)
     return w->group_commit.entries == 0 && w->open == NULL && list_empty(&w->queue);
 }
 
-bool writes_init(struct executor *ex)
+void writes_init(struct executor *ex)
 {
     struct writes *w = &ex->writes;
 
     list_init(&w->queue);
     group_commit_init(&w->group_commit);
     pipelining_init(&ex->pipelining);
-    return admission_init(ex);
+    database_limits_configure(ex);
 }
 
 void writes_fini(struct executor *ex)
@@ -488,5 +478,4 @@ void writes_fini(struct executor *ex)
     assert(ex->writes.open == NULL);
     assert(list_empty(&ex->writes.queue));
     store_request_ids_fini(&ex->writes.stamps);
-    admission_fini(ex);
 }

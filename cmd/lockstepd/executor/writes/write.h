@@ -21,7 +21,7 @@ struct writes {
     unsigned user_changes;            /* proposed batches that change users */
 };
 
-bool writes_init(struct executor *ex);
+void writes_init(struct executor *ex);
 void writes_fini(struct executor *ex);
 
 /* Add a request to the log: a command that writes, or a transaction. Any result but EXEC_UNDECIDED is the reason why

@@ -6,11 +6,7 @@
 #include <unistd.h>
 
 #include "cmd/files/cgroup.h"
-
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
+#include "store/amounts.h"
 
 /* Memory usage, in pages. */
 struct usage {

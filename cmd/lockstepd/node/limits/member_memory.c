@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cmd/lockstepd/node/cluster_options.h"
+#include "store/amounts.h"
 #include "store/settings.h"
 
 #define NAME_MAX_BYTES 48u
@@ -17,6 +18,7 @@
  * weighs as much as data that fills 1/GUESS_PART of its memory. */
 #define GUESS_RATIO 64.0
 #define GUESS_PART 4096.0
+#define SMALL_NODE_SPARE_BYTES ((uint64_t)64 << 20)
 
 static const char memory_prefix[] = "data-bound-of-node-", tier_prefix[] = "tier-bound-of-node-";
 
@@ -66,6 +68,24 @@ static void consider(struct member_least *least, const struct member_bound *b, c
     least->expected_bytes = expected - least->bound.bytes * data->n_groups;
 }
 
+/* A node has about a fifth more than its bound beside its buffers, and a small one up to three quarters more. With
+ * tiering, spillable values may fill the bound, and leave it only between commands. A voter like this node needs no
+ * estimate of the peak: a measured write runs here first. */
+static void consider_room(struct member_least *least, const struct member_bound *b, const struct member_bound *own,
+                          const struct member_data *data)
+{
+    const bool tiers = credit_of(b, data->n_groups, (double)data->spillable_bytes) > 0;
+    const uint64_t bound = larger(b->bytes, b->tier_bytes == 0 ? data->maxmemory : 0) * data->n_groups;
+    const uint64_t most = bound + bound / 5 + smaller(bound / 4 * 3, SMALL_NODE_SPARE_BYTES);
+    const uint64_t all = data->fixed_bytes + data->spillable_bytes;
+
+    least->is_tiered = least->is_tiered || tiers;
+    least->resident_room = smaller(least->resident_room, tiers ? less(bound, data->fixed_bytes) : less(most, all));
+    if (b->bytes < own->bytes - own->bytes / TOLERANCE || (b->tier_bytes == 0 && own->tier_bytes != 0)) {
+        least->peak_room = smaller(least->peak_room, less(most, tiers ? smaller(all, bound) : all));
+    }
+}
+
 void member_memory_least(const struct member_memory *m, struct group *first, struct group *voting,
                          const struct member_data *data, struct member_least *least)
 {
@@ -80,6 +100,7 @@ void member_memory_least(const struct member_memory *m, struct group *first, str
                                                                                   stored(first, tier_prefix, id)};
         if (info.servers[i].voter && bound.bytes != 0) {
             consider(least, &bound, data);
+            consider_room(least, &bound, &m->own, data);
             is_known = true;
         }
     }

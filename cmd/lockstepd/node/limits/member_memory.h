@@ -23,6 +23,7 @@ struct member_bound {
 struct member_data {
     unsigned n_groups;
     uint64_t spillable_bytes, fixed_bytes; /* store_spillable_memory, and the real memory of the rest */
+    uint64_t maxmemory; /* the option: an operator may claim that a group can hold more than the bound */
 };
 
 /* The voter that can hold the least, and what tiering adds to its memory for all groups together. `credit_bytes` is
@@ -30,7 +31,10 @@ struct member_data {
 struct member_least {
     struct member_bound bound;
     uint64_t credit_bytes, expected_bytes;
+    uint64_t resident_room, peak_room; /* what all voters have free: see executor_capacity */
+    bool is_tiered;                    /* some voter relies on its disk */
 };
+#define MEMBER_LEAST_NONE ((struct member_least){.resident_room = INT64_MAX, .peak_room = INT64_MAX})
 
 /* Embedded by the node. */
 struct member_memory {
@@ -44,7 +48,7 @@ struct member_memory {
 /* This node can hold `bytes` of data in each group (memory_budget_data). */
 void member_memory_init(struct member_memory *m, uint64_t id, uint64_t bytes);
 /* `first` is the first group, which has the cluster's settings. Lowers `*least` to the voters of `voting`; it starts
- * as zeros. */
+ * as MEMBER_LEAST_NONE. */
 void member_memory_least(const struct member_memory *m, struct group *first, struct group *voting,
                          const struct member_data *data, struct member_least *least);
 /* Call it every 100 ms or so: stores this node's bound if the cluster has another one. `now_ms` is any clock that only

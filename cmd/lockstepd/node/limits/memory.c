@@ -7,6 +7,7 @@
 #include "cmd/lockstepd/node/node.h"
 #include "net/server.h"
 #include "store/address_space.h"
+#include "store/amounts.h"
 #include "store/search.h"
 #include "store/settings.h"
 
@@ -57,11 +58,6 @@ static void trim_cb(void *ctx)
 {
     (void)ctx;
     machine_memory_trim();
-}
-
-static uint64_t less(uint64_t bytes, uint64_t taken)
-{
-    return bytes > taken ? bytes - taken : 0;
 }
 
 static uint64_t client_bytes(const struct node_memory *m)
@@ -116,16 +112,6 @@ static uint64_t logical_bytes(struct node_memory *m, unsigned i)
         m->groups[i].logical_bytes = less(store_charged_memory(group_store(group)), m->groups[i].credit_bytes);
     }
     return m->groups[i].logical_bytes;
-}
-
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
 }
 
 /* A group that is partitioned from this node may still be written elsewhere, and its leader then has no contact with
@@ -255,8 +241,6 @@ static void limit_group(struct node_memory *m, unsigned i, uint64_t share, uint6
     const uint64_t limit = smaller(g->limit_bytes + g->credit_bytes, most);
     c->maxmemory_of_group[i] = tiers ? smaller(limit + to_come, most) : limit;
     executor_set_maxmemory(group_executor(group), limit, grace, (enum store_policy)c->maxmemory_policy);
-    /* Above this, the data that can't be spilled fills the memory by itself. */
-    executor_set_tiered_bound(group_executor(group), g->credit_bytes != 0 ? g->limit_bytes + g->spillable_bytes : 0);
     const bool evicts = c->maxmemory_policy != STORE_NOEVICTION;
     store_search_set_peak(group_store(group), evicts ? larger(limit, share + g->credit_bytes) + grace : limit,
                           g->credit_bytes != 0 && limit < most);
@@ -412,10 +396,26 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
 
 /* --- Members and the log ------------------------------------------------------------------------------------------ */
 
+/* As with maxmemory, each group gets an equal part of what is free. */
+static void set_capacity(const struct node_memory *m, struct group *group, const struct member_data *data)
+{
+    const struct member_least *least = &m->least;
+    const uint64_t now = larger(store_resident_memory(group_store(group), least->is_tiered), 1);
+    const uint64_t disk = less(least->bound.tier_bytes, data->spillable_bytes) / data->n_groups;
+    const uint64_t limit = least->bound.bytes + least->credit_bytes;
+
+    executor_set_capacity(group_executor(group),
+                          &(struct executor_capacity){
+                              .resident_bytes = now + least->resident_room / data->n_groups,
+                              .peak_bytes = now + least->peak_room,
+                              .is_tiered = least->is_tiered,
+                              .cold_bytes = data->maxmemory != 0 ? smaller(disk, less(data->maxmemory, limit)) : disk});
+}
+
 void node_memory_follow(struct node_memory *m)
 {
-    struct member_data data = {.n_groups = m->budget.n_groups};
     struct config *c = node_config(m->node);
+    struct member_data data = {.n_groups = m->budget.n_groups, .maxmemory = c->maxmemory};
 
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         struct group_memory *g = &m->groups[i];
@@ -423,11 +423,14 @@ void node_memory_follow(struct node_memory *m)
             const struct store *store = group_store(node_group(m->node, i));
             g->spillable_bytes = store_spillable_memory(store);
             g->fixed_bytes = less(store_charged_memory(store), g->spillable_bytes);
+            /* Copies of a collection share their memory only until the next snapshot is loaded. */
+            g->overhead_bytes =
+                larger(g->overhead_bytes, store_resident_memory(store, false) - store_charged_memory(store));
         }
         data.spillable_bytes += g->spillable_bytes;
         data.fixed_bytes += g->fixed_bytes + g->overhead_bytes;
     }
-    m->least = (struct member_least){0};
+    m->least = MEMBER_LEAST_NONE;
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         member_memory_least(&m->members, node_first_group(m->node), node_group(m->node, i), &data, &m->least);
     }
@@ -436,6 +439,7 @@ void node_memory_follow(struct node_memory *m)
         const double part = data.spillable_bytes > 0 ? (double)g->spillable_bytes / (double)data.spillable_bytes : 0;
         g->credit_bytes = (uint64_t)(part * (double)m->least.credit_bytes);
         g->logical_bytes = less(g->fixed_bytes + g->spillable_bytes, g->credit_bytes);
+        set_capacity(m, node_group(m->node, i), &data);
     }
     c->maxmemory_safe = m->least.bound.bytes;
     c->maxmemory_cold = m->least.expected_bytes;

@@ -1,5 +1,7 @@
 #include "cmd/lockstepd/node/limits/memory_budget.h"
 
+#include "store/amounts.h"
+
 #define DATA_PERCENT 70u
 /* The program, its threads, and the buffers of snapshot files. */
 #define BASE_BYTES ((uint64_t)16 * 1024 * 1024)
@@ -11,21 +13,6 @@
 #define ENTRY_COPIES 10u
 /* The stack of an I/O thread, 1 MiB, and its buffers. */
 #define IO_THREAD_BYTES ((uint64_t)1638 * 1024)
-
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
-static uint64_t less(uint64_t bytes, uint64_t taken)
-{
-    return bytes - smaller(bytes, taken);
-}
 
 static uint64_t without_stacks(const struct memory_budget *b)
 {

@@ -6,6 +6,7 @@
 #include "cmd/lockstepd/node/limits/member_memory.h"
 #include "cmd/lockstepd/node/node.h"
 #include "consensus/health/health.h"
+#include "store/amounts.h"
 
 /* Percentages of the memory for data: see struct store_tier_limits. Between the first two, spilling has time to catch
  * up. A leader admits writes up to 100, so only a node that it does not wait for can reach the last. */
@@ -22,21 +23,6 @@
  * second. */
 #define SHORT_SPACE_PERCENT 70u
 #define SPILL_SPACE_PERCENT 85u
-
-static uint64_t less(uint64_t bytes, uint64_t taken)
-{
-    return bytes > taken ? bytes - taken : 0;
-}
-
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 /* The limits of all groups together, if data that can't be spilled takes `fixed_bytes`. */
 static struct store_tier_limits limits_of(const struct memory_budget *budget, uint64_t admitted_bytes,

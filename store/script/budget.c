@@ -1,0 +1,212 @@
+/* Keeps a speculation within its memory: the limits of the dataset and of its databases, what the replicas have free
+ * while a command runs, and what this node has free for the overlay (docs/internals/MEMORY.md). */
+#include "store/amounts.h"
+#include "store/command.h"
+#include "store/commands/ledger/idmp_lookup.h"
+#include "store/growth.h"
+#include "store/keyspace/state.h"
+#include "store/merge/hooks.h"
+#include "store/script/engine.h"
+#include "store/search/hooks.h"
+
+/* A script's commands that are allowed when memory is full, such as EXPIRE, may pass `memory_max` by so much. */
+#define MEMORY_SLACK ((uint64_t)1024 * 1024)
+
+const char speculation_reads_too_much[] = "ERR the script reads too much data: not executed";
+
+/* --- This node's memory ------------------------------------------------------------------------------------------- */
+
+/* The host grants twice what it is asked for, since a script's results are copied. False: the request is aborted. */
+static bool ask_host(struct store_scripts *s, uint64_t bytes)
+{
+    const char *error = s->host.reserve != NULL ? s->host.reserve(s->host.ctx, bytes) : NULL;
+    if (error != NULL && s->ended == NULL) {
+        s->ended = s->serves ? speculation_reads_too_much : s->measure != NULL ? s->speculation.no_memory : error;
+    }
+    s->budget.is_host_full = error != NULL;
+    return error == NULL;
+}
+
+static bool reserve_cb(void *ctx, uint64_t bytes)
+{
+    struct store_scripts *s = ctx;
+    return ask_host(s, s->measure != NULL ? bytes / 2 : bytes);
+}
+
+static bool reserve_mapping_cb(void *ctx, uint64_t bytes)
+{
+    struct store_scripts *s = ctx;
+    const bool fits = ask_host(s, bytes / 2);
+    s->spoiled = s->spoiled || !fits;
+    return fits;
+}
+
+void budget_check_copies(struct store_scripts *s)
+{
+    const uint64_t bytes = memory_bytes(s->overlay.store->memory) + overlay_bytes(&s->overlay);
+    if (s->ended == NULL && bytes >= s->budget.reserved + SCRIPT_RESERVE_BYTES_MIN) {
+        s->budget.reserved = bytes;
+        (void)ask_host(s, SCRIPT_RESERVE_BYTES_MIN);
+    }
+}
+
+/* --- The replicas' memory ----------------------------------------------------------------------------------------- */
+
+struct store_added store_speculation_growth(const struct store_scripts *s)
+{
+    const struct overlay *o = &s->overlay;
+    if (s->budget.is_discarded) {
+        return s->budget.before;
+    }
+    return (struct store_added){less(store_memory(o->store) + o->postings, o->copied),
+                                less(store_resident_memory(o->store, o->is_tiered) + o->postings, o->copied_resident)};
+}
+
+void budget_discard(struct store_scripts *s)
+{
+    s->spoiled = s->budget.is_discarded = true;
+}
+
+static bool exceeds(uint64_t bytes, uint64_t limit)
+{
+    return limit != 0 && bytes > limit;
+}
+
+static void refuse(struct store_scripts *s)
+{
+    s->ended = s->ended != NULL ? s->ended : s->speculation.no_memory;
+}
+
+/* keyspace_admits. The result may replace keys, so its size alone refuses it only if it is far too large. */
+static bool admits_cb(void *ctx, uint64_t bytes, uint64_t working_bytes)
+{
+    struct store_scripts *s = ctx;
+    struct budget *b = &s->budget;
+    const struct overlay *o = &s->overlay;
+    if (o->reads || s->ended != NULL) {
+        return o->reads;
+    }
+    const uint64_t result = less(memory_bytes(o->store->memory), o->allocated_before) + bytes;
+    const uint64_t more = bytes + less(working_bytes, b->working);
+    b->working = larger(b->working, working_bytes);
+    const uint64_t peak = result + b->working + o->source_bytes;
+    if (less(b->now.bytes + bytes, STORE_GROWTH_WORKING_BYTES + o->copied) > s->speculation.memory_max ||
+        exceeds(b->now.resident_bytes + peak, s->speculation.peak_max)) {
+        refuse(s);
+    } else if (peak >= b->peak_reserved + SCRIPT_RESERVE_BYTES_MIN) {
+        b->peak_reserved = peak;
+        (void)ask_host(s, SCRIPT_RESERVE_BYTES_MIN + more / 2);
+    }
+    b->wanted = s->ended != NULL ? bytes : 0;
+    return s->ended == NULL;
+}
+
+static void check_growth(struct store_scripts *s, const struct store_command *row)
+{
+    const struct store_added after = store_speculation_growth(s);
+    const bool adds = (row->flags & (COMMAND_DENYOOM | COMMAND_INTERNAL)) == COMMAND_DENYOOM;
+    const bool may_pin = (row->flags & COMMAND_DENYOOM) != 0 || after.bytes > s->budget.now.bytes;
+    if ((after.bytes > s->budget.now.bytes &&
+         less(after.bytes, adds || s->measure != NULL ? 0 : MEMORY_SLACK) > s->speculation.memory_max) ||
+        (may_pin && after.resident_bytes > s->budget.now.resident_bytes &&
+         exceeds(after.resident_bytes, s->speculation.resident_max)) ||
+        exceeds(s->overlay.source_bytes, s->speculation.peak_max)) {
+        refuse(s);
+    }
+}
+
+void budget_run(struct store_scripts *s, const struct store_request *r, const struct store_command *row,
+                struct store_reply *reply)
+{
+    struct overlay *o = &s->overlay;
+    struct budget *b = &s->budget;
+    const uint64_t changes = o->changes;
+    b->now = store_speculation_growth(s);
+    b->working = b->peak_reserved = 0;
+    o->view.admits = admits_cb;
+    o->reserve = reserve_cb;
+    overlay_run(o, r->command, &(struct store_queued){r->argv, r->argc, r->database}, s->speculation.level, reply);
+    o->view.admits = NULL;
+    o->reserve = NULL;
+    if (!s->runs_plain && (o->changes != changes || o->source_bytes > 0)) {
+        const bool derives = s->store->search != NULL || s->store->merge != NULL;
+        const uint64_t bytes = derives ? less(store_speculation_growth(s).bytes, b->now.bytes) : 0;
+        o->postings += bytes > 0 ? search_growth(s->store, r, bytes) + merge_growth(s->store, r, bytes) : 0;
+        check_growth(s, row);
+    }
+    budget_check_copies(s);
+}
+
+void budget_begin(struct store_scripts *s)
+{
+    s->budget = (struct budget){0};
+    s->overlay.is_tiered = s->speculation.is_tiered;
+    s->overlay.reserve_mapping = reserve_mapping_cb;
+    s->limited = 0;
+    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+        s->limited |= s->store->rules.limit_bytes[i] != 0 ? 1u << i : 0;
+    }
+    budget_begin_request(s);
+}
+
+size_t speculation_argument_bytes(const struct iovec *argv, unsigned argc)
+{
+    size_t bytes = 0;
+    for (unsigned i = 1; i < argc; i++) {
+        bytes += argv[i].iov_len;
+    }
+    return bytes;
+}
+
+bool speculation_is_full(struct store_scripts *s, uint64_t bytes)
+{
+    const bool is_full = !s->has_written && store_speculation_growth(s).bytes + bytes >= s->speculation.memory_left;
+    if (is_full && s->speculation.is_early) { /* memory_left assumes the worst for entries in flight */
+        speculation_postpone(s);
+    }
+    return is_full;
+}
+
+/* --- Databases ---------------------------------------------------------------------------------------------------- */
+
+/* True if the database has a limit, is more than `grace` bytes above it, and eviction will not change that. */
+static bool exceeds_limit(const struct store_scripts *s, unsigned database, uint64_t grace)
+{
+    return (s->limited >> database & 1) != 0 &&
+           (s->store->policy == STORE_NOEVICTION || database_is_protected(s->store, database) ||
+            (s->speculation.full_databases >> database & 1) != 0) &&
+           overlay_database_bytes(&s->overlay, database) > s->store->rules.limit_bytes[database] + grace;
+}
+
+void budget_begin_request(struct store_scripts *s)
+{
+    s->budget.before = store_speculation_growth(s);
+    s->budget.wanted = 0;
+    for (unsigned left = s->limited; left != 0; left &= left - 1) {
+        const unsigned database = (unsigned)__builtin_ctz(left);
+        s->bytes_before[database] = overlay_database_bytes(&s->overlay, database);
+    }
+}
+
+void speculation_check_database(struct store_scripts *s, const struct store_request *r)
+{
+    const unsigned database = s->limited != 0 ? store_growing_database(r) : STORE_DATABASES;
+    if ((s->limited >> database & 1) == 0 || s->ended != NULL) {
+        return;
+    }
+    const uint64_t limit = s->store->rules.limit_bytes[database], before = s->bytes_before[database];
+    const uint64_t bytes = overlay_database_bytes(&s->overlay, database);
+    if (bytes > before && (bytes - before > limit || exceeds_limit(s, database, store_database_grace(limit)))) {
+        s->ended = store_full_database_error(database, false);
+    }
+}
+
+const char *speculation_database_refusal(const struct store_scripts *s, const struct store_request *r)
+{
+    const unsigned database = s->limited != 0 ? store_growing_database(r) : STORE_DATABASES;
+    if (!exceeds_limit(s, database, 0) || ledger_repeats(s->overlay.store, r->database, r->command, r->argv, r->argc) ||
+        ledger_repeats(s->store, s->overlay.origins[r->database], r->command, r->argv, r->argc)) {
+        return NULL;
+    }
+    return store_full_database_error(database, false);
+}

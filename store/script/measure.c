@@ -1,0 +1,180 @@
+/* Runs a request without scripts on the overlay, to learn what it adds. The log gets the request as it is, so its reply
+ * comes from the apply. Only if much work gives a small result, the log gets that result instead. */
+#include <assert.h>
+
+#include "store/amounts.h"
+#include "store/arg.h"
+#include "store/command.h"
+#include "store/cross/value.h"
+#include "store/keyspace/state.h"
+#include "store/script/engine.h"
+
+/* A result is logged if it has at most one byte for so many nanoseconds of work, and the work is not tiny. */
+#define WORK_NS_PER_BYTE 100u
+#define WORK_NS_MIN 100000u
+#define RESULT_BYTES_MAX 16384u
+
+/* True for commands like SINTERSTORE, which replace one key by what they compute from others. */
+static bool stores_result(const struct store_command *command)
+{
+    return command != NULL && command->cross == CROSS_COPY &&
+           (command->categories & (CATEGORY_KEYSPACE | CATEGORY_HYPERLOGLOG)) == 0;
+}
+
+void measure_command(struct store_scripts *s, const struct store_command *command, const struct store_queued *words,
+                     bool has_idmp, struct reply_record *reply)
+{
+    const struct store_request r = {
+        .command = command, .argv = words->argv, .argc = words->argc, .database = words->database};
+    s->has_run = true;
+    if (s->lacks_deletions && command->growth != NULL) {
+        s->ended = "OOM the memory for the writes after FT.DROPINDEX DD is unknown: not executed, send them separately";
+    } else if (has_idmp || (command->flags & COMMAND_READ) == 0) {
+        const bool replies = has_idmp || stores_result(s->caller.request->command);
+        speculation_command(s, command, words, replies ? &reply->reply : NULL);
+        speculation_check_database(s, &r);
+        s->spoiled = s->spoiled || speculation_may_differ(s, &r);
+        s->lacks_deletions |= store_command_has(command, TRAIT_BULK_DELETE) && arg_is(r.argv[r.argc - 1], "DD");
+    }
+}
+
+static void note_target_cb(void *target, struct iovec name, unsigned use)
+{
+    *(struct iovec *)target = (use & KEY_OW) != 0 ? name : *(struct iovec *)target;
+}
+
+/* False: the effects don't have the result of the request, which has taken `work_ns` and made `changes`. */
+static bool log_result(struct store_scripts *s, const struct store_request *r, uint64_t work_ns, uint64_t changes)
+{
+    struct iovec argv[4] = {arg_of(CROSS_PUT_COMMAND)};
+    const struct store_command *put = store_command_find(argv[0].iov_base, argv[0].iov_len);
+    if (!stores_result(r->command) || work_ns < WORK_NS_MIN || put->level > s->speculation.level ||
+        s->store->merge != NULL) {
+        return false;
+    }
+    (void)store_command_keys(r->command, r->argv, r->argc, note_target_cb, &argv[1]);
+    const struct key *key = changes == 1 ? keyspace_find_in(s->overlay.store, r->database, argv[1]) : NULL;
+    if (key == NULL || key_value_bytes(key) > smaller(work_ns / WORK_NS_PER_BYTE, RESULT_BYTES_MAX)) {
+        return changes == 0;
+    }
+    struct reply_element value;
+    reply_record_clear(&s->reply);
+    cross_value_write(s->overlay.store, key, &s->reply.reply);
+    if (!s->reply.failed) {
+        reply_next(&(struct reply_reader){s->reply.data, s->reply.len}, &value);
+        argv[2] = arg_of(store_event_name(s->overlay.event));
+        argv[3] = value.text;
+        effects_log_ok(s, &(struct store_request){.command = put, .argv = argv, .argc = 4, .database = r->database});
+    }
+    s->writes = true;
+    return !s->reply.failed;
+}
+
+static enum store_speculation_result log_request(struct store_scripts *s, const struct store_request *request,
+                                                 struct store_batch *to)
+{
+    s->writes = true;
+    return store_batch_add_request(to, request) == STORE_OK ? STORE_SPECULATION_LOGGED : STORE_SPECULATION_LATER;
+}
+
+/* True if the request has added to a database that now needs evictions. The host logs those before a second run. */
+static bool outruns_eviction(const struct store_scripts *s)
+{
+    bool outruns = false;
+    for (unsigned left = s->limited; left != 0 && !outruns; left &= left - 1) {
+        const unsigned database = (unsigned)__builtin_ctz(left);
+        const uint64_t limit = s->store->rules.limit_bytes[database];
+        outruns = overlay_database_bytes(&s->overlay, database) >
+                  larger(s->bytes_before[database], limit + store_database_grace(limit));
+    }
+    return outruns;
+}
+
+/* The overlay may have no memory for strings that the store edits in place. Their lengths bound the first request. */
+static bool fits_unmeasured(struct store_scripts *s, const struct store_request *request, uint64_t *needed,
+                            uint64_t room)
+{
+    const struct store_speculation *limits = &s->speculation;
+    struct store_growth g = {.store = s->store, .is_tiered = limits->is_tiered, .is_next = true};
+    store_growth_bound(&g, request);
+    const struct store_added added = {g.bytes + g.loose_bytes, g.bytes + g.loose_bytes + g.resident_bytes};
+    if (g.is_unbounded || added.resident_bytes > smaller(limits->resident_max, limits->peak_max) ||
+        (s->limited != 0 && g.loose_bytes > store_database_grace(0))) {
+        return false;
+    }
+    s->budget.before = added;
+    *needed = added.bytes;
+    return added.bytes <= room;
+}
+
+/* Ends the first request, which lacks memory after it has added `needed` bytes, or was aborted. */
+static enum store_speculation_result fail(struct store_scripts *s, const struct store_request *request,
+                                          const struct store_measure *m, uint64_t needed, struct store_batch *to)
+{
+    const char *error = s->ended != NULL ? s->ended : s->speculation.no_memory;
+    if (s->budget.is_host_full && fits_unmeasured(s, request, &needed, m->room_bytes)) {
+        return log_request(s, request, to);
+    }
+    const bool may_pass = s->ended == NULL || (error == s->speculation.no_memory && needed > m->room_bytes);
+    speculation_fail_with(s, &(struct store_failure){STORE_FAILURE_REFUSED, .error = error,
+                                                     .needed_bytes = may_pass ? larger(needed, 1) : 0});
+    return STORE_SPECULATION_FAILED;
+}
+
+static bool execute(struct store_scripts *s, const struct store_request *request, const struct store_measure *m,
+                    struct reply_record *replies)
+{
+    const uint64_t memory_max = s->speculation.memory_max;
+    s->speculation.memory_max = s->speculation.is_early || m->is_admitted ? memory_max
+                                : s->request > 0                          ? m->room_bytes
+                                                                          : m->most_bytes;
+    s->measure = m;
+    s->has_run = s->lacks_deletions = false;
+    const bool has_begun = speculation_execute(s, request, replies);
+    s->measure = NULL;
+    s->speculation.memory_max = memory_max;
+    return has_begun;
+}
+
+enum store_speculation_result store_speculation_measure(struct store_scripts *s, const struct store_request *request,
+                                                        const struct store_measure *m, struct store_batch *to,
+                                                        struct reply_record *replies)
+{
+    const uint64_t work_ns = store_work_ns(s->overlay.store), changes = s->overlay.changes;
+    const size_t begin = replies->len;
+    assert(s->reach != STORE_REACH_CLUSTER);
+    if (!speculation_next(s, request)) {
+        return STORE_SPECULATION_LATER;
+    }
+    if (!execute(s, request, m, replies)) {
+        s->spoiled = true;
+        return m->is_admitted ? log_request(s, request, to) : STORE_SPECULATION_LATER;
+    }
+    if (s->failure.kind != STORE_FAILURE_NONE) {
+        return STORE_SPECULATION_FAILED;
+    }
+    const uint64_t needed = store_speculation_growth(s).bytes + s->budget.wanted;
+    const bool fits = s->ended == NULL && !s->overlay.ahead &&
+                      (m->is_admitted || (needed <= larger(m->room_bytes, s->budget.before.bytes) &&
+                                          (m->reserved_bytes > 0 || !outruns_eviction(s))));
+    if (fits && (!s->has_run || log_result(s, request, less(store_work_ns(s->overlay.store), work_ns),
+                                           s->overlay.changes - changes))) {
+        return speculation_answer(s, to, replies, begin);
+    }
+    replies->len = begin;
+    replies->failed = false;
+    struct store_request unwatched = *request; /* the apply must not judge its watched keys otherwise */
+    unwatched.n_watches = 0;
+    if (fits && log_request(s, &unwatched, to) == STORE_SPECULATION_LOGGED) {
+        s->spoiled = s->spoiled || s->n_incidental > 0; /* the apply expires overdue parts in its own way */
+        return STORE_SPECULATION_LOGGED;
+    }
+    budget_discard(s);
+    if (m->is_admitted) {
+        return log_request(s, request, to);
+    }
+    if (s->speculation.is_early) {
+        s->ended = store_speculation_postponed;
+    }
+    return s->speculation.is_early || s->request > 0 ? STORE_SPECULATION_LATER : fail(s, request, m, needed, to);
+}

@@ -1,0 +1,144 @@
+"""Writes whose growth depends on the data, near the limits: what doesn't fit is refused whole, and what fits is executed."""
+from cluster import Cluster, RespError, wait_for
+from harness import cluster_test, expect, expect_equal, expect_error, test
+from test_memory_account import limited, need_real_sizes
+from test_tiering import LIMITS, tiered, value
+
+MIB = 1 << 20
+
+
+def small(size, *flags):
+    """Each node has about 75 MB for data."""
+    need_real_sizes()
+    return limited(Cluster(size, flags=["--election-timeout-ms", "2000", *flags]), "ulimit -d 256000; exec")
+
+
+def transaction(client, commands):
+    return client.pipeline([("MULTI",), *commands, ("EXEC",)])[-1]
+
+
+def is_oom(reply):
+    return isinstance(reply, RespError) and "OOM " in str(reply)
+
+
+def add_members(client, key, n):
+    client.pipeline([("ZADD", key, *(word for i in range(at, at + 1000) for word in (i % 100, i)))
+                     for at in range(0, n, 1000)])
+
+
+@test
+def small_writes_and_their_copies_are_refused_together():
+    pushes = [("RPUSH", "list", "%0900d" % n) for n in range(5000)]
+    copies = [("SORT", "list", "BY", "nosort", "STORE", n) for n in range(100)]
+    with small(3) as cluster, cluster.followers()[0].client() as client:
+        reply = transaction(client, pushes + copies)
+        expect(is_oom(reply) and reply.code == "EXECABORT", "the reply is %.100r", reply)
+        expect_equal(client.call("DBSIZE"), 0, "the keys after the refusal")
+        expect_equal(transaction(client, pushes + copies[:10])[-10:], [5000] * 10, "fewer copies")
+
+
+@test
+def copies_of_a_sorted_set_still_fit_when_a_snapshot_is_loaded():
+    """Until then they share their memory. Afterwards each takes far more than its logical size."""
+    with small(1) as cluster:
+        node = cluster.nodes[0]
+        with node.client() as client:
+            add_members(client, "z", 200000)
+            replies = client.pipeline([("COPY", "z", n) for n in range(100)])
+            expect(replies[:8] == [1] * 8 and is_oom(replies[-1]), "the replies are %.200r", replies)
+        node.call("LOCKSTEP", "SNAPSHOT", "TAKE")
+        node.restart()
+        expect_equal(cluster.leader().call("DBSIZE"), 1 + replies.count(1), "the keys")
+
+
+@test
+def large_strings_that_fit_are_copied_combined_and_edited():
+    with small(1) as cluster, cluster.nodes[0].client() as client:
+        client.call("SETRANGE", "a", 25 * MIB, "x")
+        expect_equal(client.call("COPY", "a", "b"), 1, "a copy that fills the memory")
+        expect_error(client, "OOM", "COPY", "a", "c")
+        expect_equal(client.pipeline([("SETBIT", "ab"[n % 2], 8 * 24 * MIB + n, 1) for n in range(20)]), [0] * 20, "edits")
+        client.call("DEL", "b")
+        expect_equal(client.call("BITOP", "NOT", "b", "a"), 25 * MIB + 1, "a result that is built aside")
+
+
+@cluster_test(3, flags=["--maxmemory", "40mb", "--maxmemory-policy", "volatile-lru"])
+def a_full_cache_evicts_for_a_copy_only_if_that_can_fit(cluster):
+    with cluster.followers()[0].client() as client:
+        client.call("SETRANGE", "large", 15 * MIB, "x")
+        client.write_all([("SET", n, "v" * 100000, "EX", 3600) for n in range(250)])
+        expect(is_oom(transaction(client, [("COPY", "large", name) for name in "abc"])), "three copies were made")
+        expect_equal(client.call("DBSIZE"), 251, "the keys after the refusal")
+        expect_equal(client.pipeline([("COPY", "large", "a"), ("APPEND", "a", "y")]), [1, 15 * MIB + 2], "one copy")
+        expect(90 < client.call("DBSIZE") < 110, "%d keys are left", client.call("DBSIZE"))
+
+
+@cluster_test(1, flags=["--database-limits", "0=16mb"])
+def a_transaction_or_pipeline_stays_within_the_limit_of_its_database(cluster):
+    bits = [("SETBIT", day, 88000000, 1) for day in range(12)]
+    with cluster.nodes[0].client() as client:
+        reply = transaction(client, bits)
+        expect(is_oom(reply) and "database 0" in str(reply), "the reply is %.100r", reply)
+        expect_equal(client.call("DBSIZE"), 0, "the keys after the transaction")
+        expect_equal([is_oom(reply) for reply in client.pipeline(bits)], [False] + [True] * 11, "the refused commands")
+
+
+@cluster_test(3)
+def a_measured_transaction_replies_as_any_other(cluster):
+    with cluster.followers()[0].client() as client:
+        client.call("FT.CREATE", "i", "SCHEMA", "t", "TAG")
+        client.call("WATCH", "a")
+        replies = transaction(client, [("HSET", "a", "t", "x"), ("COPY", "a", "b"), ("OBJECT", "REVISION", "b"),
+                                       ("FT.SEARCH", "i", "@t:{x}", "LIMIT", 0, 0)])
+        expect_equal(replies, [1, 1, client.call("OBJECT", "REVISION", "b"), [2]], "the replies")
+        client.call("WATCH", "a")
+        cluster.leader().call("HSET", "a", "t", "y")
+        expect_equal([transaction(client, [("COPY", "a", "c")]), client.call("EXISTS", "c")], [None, 0], "a conflict")
+
+
+@cluster_test(3, flags=["--notify-keyspace-events", "Ez"])
+def followers_store_a_small_result_of_much_work(cluster):
+    follower = cluster.followers()[0]
+    with follower.client() as client, follower.client() as listener:
+        add_members(client, "a", 20000)
+        client.pipeline([("COPY", "a", "b"), ("ZADD", "a", 1.5, "only"), ("SET", "to", 1, "EX", 1000)])
+        listener.call("SUBSCRIBE", "__keyevent@0__:zdiffstore")
+        hits = follower.info("stats")["keyspace_hits"]
+        expect_equal(client.call("ZDIFFSTORE", "to", 2, "a", "b"), 1, "the reply")
+        expect_equal(listener.read()[2], b"to", "the event")
+        expect_equal(follower.info("stats")["keyspace_hits"], hits, "the follower's lookups")
+        expect_equal(client.pipeline([("ZRANGE", "to", 0, -1, "WITHSCORES"), ("TTL", "to")]), [[b"only", b"1.5"], -1], "the key")
+
+
+@test
+def a_small_follower_outlives_writes_over_all_its_cold_values():
+    with tiered(3, limits=LIMITS, only=[3]) as cluster:
+        follower = cluster.nodes[2]
+        if cluster.leader() is follower:
+            follower.call("LOCKSTEP", "TRANSFER", 1)
+        wait_for(lambda: cluster.leader() is not follower, what="a large node leads")
+        with cluster.leader().client() as client:
+            for n in range(200):
+                client.call("SETBIT", n, 8000000 - n, 1)
+            expect_equal(client.call("BITOP", "OR", "all", *range(200)), 1000001, "BITOP, which borrows its values")
+            sets = ["s%d" % n for n in range(40000)]
+            for at in range(0, len(sets), 500):
+                client.pipeline([("SADD", name, value(0, 3900)) for name in sets[at:at + 500]])
+            expect_error(client, "OOM", "SUNIONSTORE", "union", *sets)
+            expect_equal(client.call("SUNIONSTORE", "union", *sets[:2000]), 1, "fewer sets")
+        wait_for(lambda: "keys=40202," in follower.info("keyspace").get("db0", ""), what="the follower has all keys")
+
+
+@test
+def a_tiered_node_that_is_full_of_pinned_values_still_removes_data():
+    with tiered(1, limits=LIMITS) as cluster, cluster.nodes[0].client() as client:
+        token = client.call("LOCK", "job", "PX", 600000)
+        client.call("RPUSH", "queue", 1, 2)
+        for at in range(0, 24000, 500):
+            client.pipeline([("HSET", n, "data", value(0, 3500), "token", "t") for n in range(at, at + 500)])
+        replies = [transaction(client, [("HEXPIRE", n, 3600, "FIELDS", 1, "token") for n in range(at, at + 4000)])
+                   for at in range(0, 24000, 4000)]
+        expect(not is_oom(replies[2]) and is_oom(replies[-1]), "the refusals are %s", list(map(is_oom, replies)))
+        removals = [("LPOP", "queue"), ("DELEX", "job", "IFEQ", token), ("HDEL", 23999, "data"),
+                    ("HPERSIST", 1, "FIELDS", 1, "token"), ("EVAL", "return redis.call('LPOP', 'queue')", 0)]
+        expect_equal(client.pipeline(removals), [b"1", 1, 1, [1], b"2"], "the replies")
