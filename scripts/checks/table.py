@@ -41,6 +41,7 @@ CTEST = ("scripts/dev_test.sh", "scripts/steps.sh", "scripts/count_ctest.py")
 FAULT_RUN_S = 60
 WITHOUT_CCACHE = "CCACHE_DISABLE=1"  # the packages are built as users build them
 SPILL_ALL = 'LOCKSTEP_TEST_FLAGS="--tier-dir $PWD/build/tier --tier-size 1gb --tier-spill-all yes"'
+DRAWN_WRITES = "python3 tests/integration/run.py -k drawn_writes_end"
 MEMCACHED_STREAMS = "python3 tests/conformance/memcached.py --requests 30000"
 # With a sanitizer, the gate builds only the server and the command line. These tests need no other program.
 SANITIZED_PART = ("LOCKSTEPD=$PWD/build/asan/lockstepd python3 tests/integration/run.py --quick --jobs 4 -k kill_leader "
@@ -120,6 +121,7 @@ CHECKS = [
     Check("lint/site", "./dev site", ALL, gate=True),
     Check("test", "./dev test", TESTS, gate=True, after="build/release"),
     *clusters("slow", "--slow", "release", parts=6, in_gate=1),
+    Check("memory-limit/short", DRAWN_WRITES, CLUSTERS, gate=True, after="build/release"),
     Check("slow/sim", "./dev test --slow sim", (*SIMULATOR, *CTEST), after="build/release"),
 
     *seeds("random", "", range(1, 301), in_gate=40, per_row=300),
@@ -177,6 +179,8 @@ CHECKS = [
     Check("model/deep", "./dev model --deep", MODELS),
     Check("fuzz", "./dev fuzz 15", FUZZERS, after="build/fuzz"),
     Check("soak", "./dev soak --seed 1", SOAK),
+    *(Check(f"memory-limit/{seed}", f"LOCKSTEP_TEST_SEEDS={seed} {DRAWN_WRITES}", CLUSTERS, after="build/release")
+      for seed in range(2, 8)),
     Check("compressed", "python3 tests/conformance/run.py --compress --seed 2", CLUSTERS, after="build/release"),
     Check("tiering/conformance", f"{SPILL_ALL} python3 tests/conformance/run.py", CLUSTERS, after="build/release"),
     Check("memcached/one-group", f"{MEMCACHED_STREAMS} --seed 3", CLUSTERS, after="build/release"),
