@@ -131,8 +131,7 @@ struct replica_fsm {
     bool (*is_ready)(void *ctx, const void *data, size_t len);
     /* Describe the record of an entry at which the replica stalls (integrity/stall.h). Needed if there is a `mark`. */
     void (*describe)(const void *data, size_t len, uint32_t record, struct stall_cause *cause);
-    /* Optional. The entry that was just applied has lost records to a drop: forget what earlier processes kept of them.
-     */
+    /* Optional. A drop has cut the entry that was just applied: forget what earlier processes kept of the rest. */
     void (*dropped)(void *ctx);
     /* True while the dataset is being read, so that load_displace and load_install must wait. Called again after each
      * event. Optional. */

@@ -35,7 +35,10 @@ static void move_to(struct replica *r, uint64_t index, uint64_t term)
 static void note_applied(struct replica *r, const struct wal_entry *entry)
 {
     move_to(r, entry->index, entry->term);
-    replica_stall_applied(r);
+    r->stall.mark->now.records = ALL_RECORDS;
+    if (r->stall.mark->deaths != 0 || r->log.drops.n != 0) {
+        replica_stall_applied(r);
+    }
     replica_digests_applied(r);
     replica_compaction_applied(r, entry->len);
     replica_schedule_applied(r);
@@ -197,11 +200,18 @@ bool replica_apply_is_paused(const struct replica *r)
     return r->apply.is_held != NULL && r->apply.is_held(r->apply.held_ctx);
 }
 
-/* An entry that a drop covers waits until the drop is committed or truncated. */
+/* An entry also waits while a drop of it may still be committed. If this node has stalled at it, an earlier leader may
+ * have logged one that this log lacks. A commit in the current term rules that out. */
+__attribute__((noinline)) static bool next_waits(const struct replica *r)
+{
+    return r->apply.busy || r->apply.reading || replica_awaits_snapshot(r) || replica_apply_is_paused(r) ||
+           r->apply.index + 1 >= drops_after(&r->log.drops, r->log.commit).first ||
+           (r->apply.index + 1 == r->stall.mark->stalled && wal_term_of(r->log.wal, r->log.commit) != r->core.term);
+}
+
 bool replica_apply_is_due(const struct replica *r)
 {
-    return r->apply.index < r->exposure.index && !r->apply.busy && !r->apply.reading && !replica_awaits_snapshot(r) &&
-           !replica_apply_is_paused(r) && r->apply.index + 1 < drops_after(&r->log.drops, r->log.commit).first;
+    return r->apply.index < r->exposure.index && !next_waits(r);
 }
 
 /* Free the in-memory entries that are applied and durable. While applying is stopped, durable is enough, since they can
@@ -223,25 +233,31 @@ bool replica_apply_begins(const struct replica *r)
     return replica_apply_is_due(r) && (fsm->may_apply == NULL || fsm->may_apply(fsm->ctx));
 }
 
-/* Nothing is fetched for dropped requests: that alone might exhaust the memory. */
-static bool command_is_ready(struct replica *r, const void *data, size_t len)
-{
-    const struct replica_fsm *fsm = r->config.fsm;
-
-    return replica_stall_admits(r, data, len) &&
-           (fsm->is_ready == NULL || drops_kept(&r->log.drops, r->apply.index + 1) != ALL_RECORDS ||
-            fsm->is_ready(fsm->ctx, data, len));
-}
-
-/* An entry that is not in memory yet counts as ready, so that it is read. */
+/* Moves the mark to the next entry. An entry that is not in memory yet counts as ready, so that it is read. */
 static bool next_is_ready(struct replica *r)
 {
-    if (r->apply.n_entries > 0) {
-        return r->apply.entries->type != WAL_COMMAND ||
-               command_is_ready(r, r->apply.entries->data, r->apply.entries->len);
+    volatile struct apply_mark *mark = r->stall.mark;
+    const uint32_t kept = drops_kept(&r->log.drops, r->apply.index + 1);
+    const bool stalls = r->apply.index + 1 == r->stall.barred && kept == mark->fatal.kept;
+
+    mark->now.index = r->apply.index + 1; /* first: a kill between these lines must not understate the progress */
+    mark->now.records = 0;
+    mark->now.kept = kept;
+    mark->now.user = 0;
+    if (!stalls && (r->config.fsm->is_ready == NULL || kept != ALL_RECORDS)) {
+        return true; /* nothing is fetched for dropped requests: that alone might exhaust the memory */
     }
     const struct log_tail_entry *e = log_tail_at(&r->log.tail, r->apply.index + 1);
-    return e == NULL || e->type != WAL_COMMAND || command_is_ready(r, e->data, e->len);
+    const struct wal_entry *read = r->apply.n_entries > 0 ? r->apply.entries : NULL;
+    if (read != NULL ? read->type != WAL_COMMAND : e == NULL || e->type != WAL_COMMAND) {
+        return true;
+    }
+    const void *data = read != NULL ? read->data : e->data;
+    const size_t len = read != NULL ? read->len : e->len;
+    if (stalls) {
+        replica_stall_begin(r, data, len);
+    }
+    return !stalls && r->config.fsm->is_ready(r->config.fsm->ctx, data, len);
 }
 
 void replica_apply_advance(struct replica *r)

@@ -230,7 +230,7 @@ bool replica_log_append(struct replica *r, const struct wal_entry *record, bool 
         return false;
     }
     if (record->type == WAL_BARRIER && record->len == sizeof(struct drop)) {
-        replica_stall_end(r);
+        r->stall.index = 0; /* with this drop, the entry may have become harmless */
     }
     replica_replicate_copied(r, record->len);
     if (wal_append(r->log.wal, record, 1) != WAL_OK) {

@@ -26,6 +26,7 @@ struct apply_mark {
     struct apply_point reached; /* the furthest point of all earlier processes: what precedes it may be acknowledged */
     struct apply_point fatal;   /* the point of the last death */
     uint64_t deaths;            /* in a row, in the entry of `fatal` */
+    uint64_t stalled;           /* the entry of the last stall: a leader may have logged a drop of it */
 };
 
 /* Call at a start, before the replica gets the mark: notes how the last process has ended. */

@@ -162,7 +162,7 @@ bool replica_comparison_may_send_snapshot(struct replica *r, struct replica_peer
                       (unsigned long long)peer->id, (unsigned long long)majority->index,
                       (unsigned long long)majority->digest, (unsigned long long)own);
     }
-    return replica_is_leader(r) && r->comparison.dispute_index == 0 && own == majority->digest;
+    return (replica_is_leader(r) || replica_is_stuck(r)) && r->comparison.dispute_index == 0 && own == majority->digest;
 }
 
 void replica_comparison_snapshot_sent(struct replica_peer *peer, uint64_t index)

@@ -12,6 +12,11 @@ static inline bool replica_quarantine_applies(const struct replica *r)
     return r->quarantine.index != 0 && !PLANT(PLANT_NO_QUARANTINE);
 }
 
+static inline bool replica_is_stalled(const struct replica *r)
+{
+    return r->stall.index > r->apply.index;
+}
+
 /* True if entries are not applied until a snapshot from another node has replaced the dataset. */
 static inline bool replica_awaits_snapshot(const struct replica *r)
 {

@@ -2,8 +2,8 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
+#include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
 /* A stalled leader lets requests wait for so many election timeouts, in case another voter applies the entry. */
@@ -31,7 +31,7 @@ void replica_stall_init(struct replica *r)
 {
     r->stall.own_mark.reached.index = APPLY_INDEX_UNKNOWN;
     r->stall.mark = r->config.mark != NULL ? r->config.mark : &r->stall.own_mark;
-    r->stall.is_armed = r->stall.mark->deaths >= APPLY_DEATHS_MAX;
+    r->stall.barred = r->stall.mark->deaths >= APPLY_DEATHS_MAX ? r->stall.mark->fatal.index : 0;
 }
 
 void replica_stall_started(struct replica *r)
@@ -51,20 +51,11 @@ uint32_t replica_records_kept(const struct replica *r, uint64_t index)
     return drops_kept(&r->log.drops, index);
 }
 
-bool replica_stall_admits(struct replica *r, const void *data, size_t len)
+void replica_stall_begin(struct replica *r, const void *data, size_t len)
 {
     struct replica_stall *s = &r->stall;
-    const uint64_t index = r->apply.index + 1;
-    const uint32_t kept = drops_kept(&r->log.drops, index);
 
-    if (!s->is_armed || index != s->mark->fatal.index || kept != s->mark->fatal.kept) {
-        s->mark->now.index = index; /* first: a kill between these lines must not understate the progress */
-        s->mark->now.records = 0;
-        s->mark->now.kept = kept;
-        s->mark->now.user = 0;
-        return true;
-    }
-    s->index = index;
+    s->mark->stalled = s->index = r->apply.index + 1;
     s->mark->deaths = APPLY_DEATHS_MAX - 1; /* the next start tries once more */
     r->config.fsm->describe(data, len, s->mark->fatal.records, &s->cause);
     replica_apply_stop(r);
@@ -72,8 +63,7 @@ bool replica_stall_admits(struct replica *r, const void *data, size_t len)
     replica_print(r, 0,
                   "STALLED: entry %" PRIu64 " has ended this node twice, so it applies nothing from there on. If "
                   "another node has applied it, this node takes a snapshot from there. Otherwise see lockstep status",
-                  index);
-    return false;
+                  s->index);
 }
 
 void replica_stall_applied(struct replica *r)
@@ -81,7 +71,6 @@ void replica_stall_applied(struct replica *r)
     volatile struct apply_mark *mark = r->stall.mark;
     const struct drop drop = drops_after(&r->log.drops, r->apply.index);
 
-    mark->now.records = ALL_RECORDS;
     if (r->apply.index >= mark->fatal.index) {
         mark->deaths = 0;
     }
@@ -91,16 +80,6 @@ void replica_stall_applied(struct replica *r)
 }
 
 /* --- While the replica is stalled --------------------------------------------------------------------------------- */
-
-bool replica_is_stalled(const struct replica *r)
-{
-    return r->stall.index > r->apply.index;
-}
-
-void replica_stall_end(struct replica *r)
-{
-    r->stall.index = 0;
-}
 
 static struct message_stalled own_report(const struct replica *r)
 {
@@ -175,13 +154,14 @@ static const char *check_member(struct replica *r, uint64_t id, bool accepts_los
     if (is_ahead(r, id)) {
         return "has applied the entry";
     }
+    /* If the records that one drop has kept are fatal too, the next forced one gives them up. */
+    *kept = records > *kept && records < (accepts_loss ? r->stall.mark->fatal.kept : ALL_RECORDS) ? records : *kept;
     if (accepts_loss) {
         return NULL;
     }
-    if (report.index == 0) {
-        return "has not confirmed that it never applied the entry: start it, and wait until it stalls";
+    if (report.index != r->stall.index) { /* from an earlier entry, a snapshot may take it here at any time */
+        return "has not confirmed that it never applied the entry: start it, and wait until it stalls there";
     }
-    *kept = records > *kept ? records : *kept;
     return report.reached > r->stall.index || records == ALL_RECORDS
                ? "may have applied the entry before a restart, so it and later ones may be acknowledged"
                : NULL;

@@ -21,6 +21,7 @@ struct replica_peer;
 struct stall_cause {
     char request[160]; /* the fatal one, for the operator */
     uint32_t kept_min; /* a drop must keep at least so many records, or none */
+    bool is_repeated;  /* the cluster would log the request again after a drop */
 };
 
 struct peer_stall {
@@ -30,10 +31,10 @@ struct peer_stall {
 };
 
 struct replica_stall {
-    /* private */
+    /* public inside consensus/ */
     volatile struct apply_mark *mark;
     struct apply_mark own_mark; /* if the owner has none */
-    bool is_armed;              /* this process must not try the entry of mark->fatal */
+    uint64_t barred;            /* the entry that this process must not try; 0: none */
     uint64_t index;             /* of the entry at which the replica has stalled; 0: none */
     uint64_t stuck_us;          /* since when this stalled leader has found no successor; 0: it has not looked */
     struct stall_cause cause;
@@ -53,7 +54,6 @@ struct stall_info {
 volatile struct apply_point *replica_apply_point(struct replica *r);
 /* drops_kept, for the replica's log. */
 uint32_t replica_records_kept(const struct replica *r, uint64_t index);
-bool replica_is_stalled(const struct replica *r);
 /* True if this node is a stalled leader, and no other voter has applied the entry. Requests would wait in vain. */
 bool replica_is_stuck(const struct replica *r);
 void replica_stall_info(struct replica *r, struct stall_info *info);
@@ -64,14 +64,12 @@ uint64_t replica_drop(struct replica *r, uint64_t index, bool accepts_loss, char
 /* Inside consensus/: */
 void replica_stall_init(struct replica *r);
 void replica_stall_started(struct replica *r);
-/* Call before the next entry is given to the state machine. False: it must not be, and the replica has stalled. */
-bool replica_stall_admits(struct replica *r, const void *data, size_t len);
+/* Stall at the next entry, which has these bytes. */
+void replica_stall_begin(struct replica *r, const void *data, size_t len);
 void replica_stall_applied(struct replica *r);
 /* At each heartbeat: a stalled leader looks for a successor, and a stalled follower reports to its leader. */
 void replica_stall_tick(struct replica *r);
 void replica_stall_report(struct replica *r, uint64_t leader);
 void replica_stall_receive(struct replica *r, struct replica_peer *peer, const struct message_stalled *report);
-/* A drop was appended, so the entry may have become harmless. */
-void replica_stall_end(struct replica *r);
 
 #endif

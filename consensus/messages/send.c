@@ -63,7 +63,6 @@ static bool needs_durable_state(enum message_type type)
     case MESSAGE_HEARTBEAT_ACK: /* it says that this node has voted in no later term, which a crash can't make false */
     case MESSAGE_PULL:
     case MESSAGE_HEALTH:
-    case MESSAGE_STALLED:
         return false;
     case MESSAGE_APPEND:
     case MESSAGE_APPEND_RESULT:
@@ -82,6 +81,7 @@ static bool needs_durable_state(enum message_type type)
     case MESSAGE_INVENTORY:
     case MESSAGE_ENTRIES_ASK:
     case MESSAGE_ENTRIES:
+    case MESSAGE_STALLED:
         break;
     }
     return true;

@@ -257,7 +257,8 @@ bool replica_schedule_may_begin(struct replica *r, uint64_t now_us)
     s->put_off += put_off;
     s->was_put_off = s->was_put_off || put_off;
     s->overdue += overdue;
-    if (step != SNAPSHOT_BEGINS && !overdue) {
+    /* With a snapshot from among dropped entries, a node that lacks the drop would apply the rest of them. */
+    if ((step != SNAPSHOT_BEGINS && !overdue) || replica_records_kept(r, r->apply.index) != ALL_RECORDS) {
         return false;
     }
     s->due = false;

@@ -9,6 +9,8 @@ from harness import Skip
 # What a test wants to do, and a script that does it in the empty directory $0.
 MOUNT = "mount a file system", 'mount -t tmpfs none "$0"; umount "$0"'
 PRIVATE_MOUNT = "mount a file system in a namespace", 'unshare --mount mount -t tmpfs none "$0"'
+MOUNT_IMAGE = 'truncate -s 2G "$0/image"; /sbin/mkfs.ext4 -q "$0/image" || exit 1; mount -o loop "$0/image" "$0"'
+FREEZE = "freeze a file system", MOUNT_IMAGE + '; trap "umount $0" EXIT; fsfreeze -f "$0"; fsfreeze -u "$0"'
 OTHER_USER = "act for another user", 'chown 54321:54322 "$0"; setpriv --reuid=54321 --regid=54321 --clear-groups true'
 MACHINES = "make machines out of namespaces", """
     unshare --net --mount --uts --pid --fork --mount-proc sh -ec '

@@ -7,8 +7,10 @@ import pathlib
 import re
 import shutil
 import subprocess
+import tempfile
 import threading
 
+import privileges
 from cluster import HOST, Cluster, Process, RespError, lockstep_path, lockstepd_path, sanitizer, wait_for
 from harness import Load, Skip, cluster_test, expect, expect_equal, expect_error, expect_same_content, test
 from shards import ShardedCluster
@@ -378,3 +380,40 @@ def stall_mark_may_be_truncated_while_the_node_runs(cluster):
         raise Skip("the sanitizer handles SIGBUS itself")
     os.truncate(os.path.join(cluster.nodes[0].files, "failures"), 0)
     expect_equal(cluster.nodes[0].call("INCR", "n"), 1, "a write")
+
+
+@test
+def stall_drop_is_not_undone_by_another_shard():
+    """The node that has forwarded the request still waits for its outcome, and must not send it again."""
+    with ShardedCluster([1, 1], flags=DEBUG + ["--repeat-writes", "yes", "--election-timeout-ms", "1000"]) as cluster:
+        target, source = cluster.nodes
+        key = cluster.key_in(cluster.first)
+        with poison(source, key) as client:
+            stall([target])
+            drop_as_advised(source)
+            expect_equal(client.read().code, "UNKNOWN", "the reply")
+        target.check_alive()
+        expect_equal(source.call("INCR", key), 1, "a write after the drop")
+
+
+@test
+def stall_mark_holds_up_no_read_on_a_frozen_file_system():
+    privileges.require(privileges.FREEZE)
+    with tempfile.TemporaryDirectory() as mount:
+        def sh(script):
+            subprocess.run(["sh", "-ec", script, mount], check=True)
+
+        sh(privileges.MOUNT_IMAGE)
+        try:
+            cluster = Cluster(1)
+            node = cluster.nodes[0]
+            node.dir = mount + "/node"
+            with cluster, node.client(timeout=30) as client:
+                client.call("RPUSH", "list", *range(300000))
+                sh('fsfreeze --freeze "$0"')
+                try:
+                    expect_equal(client.once("SORT_RO", "list", "LIMIT", 0, 1), [b"0"], "a read that pauses")
+                finally:
+                    sh('fsfreeze --unfreeze "$0"')
+        finally:
+            sh('umount "$0"')

@@ -40,7 +40,7 @@ void finder_check_stall(struct finder *f, const struct state_group *group)
     if (stall->is_stuck && stall->refusal[0] != '\0') {
         (void)snprintf(text, sizeof text, "The request can't be dropped safely: %.160s.", stall->refusal);
         step(w, text, NULL, NULL);
-    } else if (stall->is_stuck) {
+    } else if (stall->is_stuck && !stall->cause.is_repeated) {
         step(w, "Or stop the client that sends it, and drop it with all later requests. None of them was acknowledged.",
              NULL, "lockstep cli %s LOCKSTEP DROP %" PRIu64 "%s%s", f->addresses, stall->index,
              group->name[0] != '\0' ? " GROUP " : "", group->name);

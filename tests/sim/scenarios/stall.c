@@ -107,15 +107,91 @@ static void stall_absent(struct sim_cluster *cluster)
     poison(cluster, 0, next_index(cluster));
     (void)supervise(cluster);
     step_require(cluster, !drop(cluster, false), "a drop needs all members");
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        cluster->nodes[i].mark.reached.records = 1; /* as if the first death had come one request later */
+    }
+    const struct sim_node *leader = stuck_leader(cluster);
     step_require(cluster, drop(cluster, true), "unless the operator accepts the risk");
+    step_require(cluster, leader != NULL && replica_records_kept(leader->replica, leader->mark.fatal.index) == 1,
+                 "also that drop keeps what is known to be applied");
     step_expect_write(cluster, 10 * SECOND, "writes go on");
     sim_node_start(absent);
     step_require(cluster, supervise(cluster) == 0, "the late member leaves the dropped requests out");
+}
+
+static bool other_is_elected(struct sim_cluster *cluster, void *position)
+{
+    unsigned *leader = position;
+
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        if (i != *leader && step_info(cluster, i).role == REPLICA_LEADER) {
+            *leader = i;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Cut the nodes with a bit in `side` off from the others, and open all other links. */
+static void split(struct sim_cluster *cluster, unsigned side)
+{
+    for (unsigned a = 0; a < cluster->n_nodes; a++) {
+        for (unsigned b = 0; b < a; b++) {
+            step_block_pair(cluster, a, b, (side >> a & 1) != (side >> b & 1));
+        }
+    }
+}
+
+/* Only the leader has the drop when a member restarts with a mended program. The next leader reaches only that member,
+ * so the first one may still return and commit the drop. */
+static void stall_retry(struct sim_cluster *cluster)
+{
+    poison(cluster, 0, next_index(cluster));
+    (void)supervise(cluster);
+    const struct sim_node *first = stuck_leader(cluster);
+    unsigned leader = first != NULL ? first->position : 0;
+    struct sim_node *mended = &cluster->nodes[(leader + 1) % cluster->n_nodes];
+
+    split(cluster, 1u << leader);
+    step_require(cluster, drop(cluster, false), "the drop is proposed");
+    mended->fatal_index = 0;
+    restart(mended);
+    step_require(cluster, sim_cluster_run_until(cluster, other_is_elected, &leader, 20 * SECOND), "an election");
+    split(cluster, 1u << leader | 1u << mended->position);
+    (void)supervise(cluster);
+    split(cluster, 0);
+    step_expect_write(cluster, 20 * SECOND, "writes go on");
+}
+
+/* A member that has stalled at an earlier entry confirms no drop: with a snapshot it may get through the later one. */
+static void stall_earlier(struct sim_cluster *cluster)
+{
+    struct sim_node *early = &cluster->nodes[step_follower(cluster)];
+    const uint64_t index = next_index(cluster);
+    char why[REPLICA_WHY_MAX];
+
+    sim_node_crash(early);
+    poison(cluster, 0, index + 10);
+    early->fatal_index = index;
+    (void)supervise(cluster);
+    struct sim_node *leader = stuck_leader(cluster);
+    step_require(cluster, leader != NULL, "a stalled node leads");
+    sim_node_start(early);
+    for (unsigned ms = 0; ms < 3000 && leader != NULL && !cluster->world->violated; ms++) {
+        sim_cluster_run(cluster, MS);
+        if (early->dies) {
+            restart(early);
+        }
+        step_require(cluster, replica_drop(leader->replica, leader->mark.fatal.index, false, why) == 0, "no drop");
+    }
+    step_expect_write(cluster, 10 * SECOND, "writes go on");
 }
 
 const struct sim_scenario sim_scenarios_stall[] = {
     {"stall-peer", "an entry ends two nodes of three, which get past it with a snapshot", 3, 0, stall_peer},
     {"stall-drop", "an entry ends all nodes and is dropped, while the leader crashes", 3, 0, stall_drop},
     {"stall-absent", "an entry is dropped while a member is down", 3, 0, stall_absent},
+    {"stall-retry", "a member could apply the entry while the fate of its drop is open", 5, 0, stall_retry},
+    {"stall-earlier", "a member stalls at an earlier entry than the others", 3, 0, stall_earlier},
     {0},
 };

@@ -39,16 +39,6 @@ static void reply_entries(struct log_wait *w, const struct wal_entry *entries, u
     free(piece);
 }
 
-/* An archive may end before a drop, so it gets the entries as they were applied. They are the read's own copies. */
-static void cut_dropped(const struct replica *replica, struct wal_entry *entries, unsigned n)
-{
-    for (struct wal_entry *e = entries; e < entries + n; e++) {
-        if (e->type == WAL_COMMAND) {
-            e->len = store_entry_cut((void *)(uintptr_t)e->data, e->len, replica_records_kept(replica, e->index));
-        }
-    }
-}
-
 static void begin_cb(struct wait *wait);
 
 static void read_cb(struct replica_log_read *read, enum replica_status status, const struct wal_entry *entries,
@@ -61,7 +51,11 @@ static void read_cb(struct replica_log_read *read, enum replica_status status, c
         return;
     }
     if (status == REPLICA_OK) {
-        cut_dropped(w->replica, (struct wal_entry *)(uintptr_t)entries, n);
+        /* An archive may end before a drop, so it gets the entries as applied. They are the read's own copies. */
+        for (struct wal_entry *e = (struct wal_entry *)(uintptr_t)entries; e < entries + n; e++) {
+            const uint32_t kept = e->type == WAL_COMMAND ? replica_records_kept(w->replica, e->index) : ALL_RECORDS;
+            e->len = store_entry_cut((void *)(uintptr_t)e->data, e->len, kept);
+        }
         reply_entries(w, entries, n);
     } else {
         struct call call = wait_call(&w->wait);

@@ -94,11 +94,13 @@ static bool ask_cb(void *ctx)
 static bool run(struct executor *ex, enum work_kind kind, void (*function)(void *ctx))
 {
     struct work *w = &ex->work;
+    /* A store to the mark waits while its file system is frozen, so a read leaves it alone. */
+    volatile uint32_t *is_running = kind == WORK_ENTRY ? &w->point->is_running : &(uint32_t){0};
 
     w->kind = kind;
-    w->point->is_running = kind == WORK_ENTRY;
+    *is_running = true;
     const bool done = function != NULL ? coroutine_run(w->coroutine, function, ex) : coroutine_resume(w->coroutine);
-    w->point->is_running = false;
+    *is_running = false;
     if (done) {
         w->kind = WORK_NOTHING;
         w->request = NULL;

@@ -24,7 +24,7 @@ struct failures_file {
     uint64_t program, memory_bytes; /* of the last process */
     struct apply_mark mark;
 };
-static_assert(sizeof(struct failures_file) == 168, "this is on disk, within one sector");
+static_assert(sizeof(struct failures_file) == 176, "this is on disk, within one sector");
 static const char closed[16] = "closed";
 
 static struct list mapped = {&mapped, &mapped};
