@@ -80,7 +80,6 @@ struct link {
     char reason[PEER_REASON_MAX]; /* why there is no link, as last logged */
 };
 
-static void link_dial(struct link *link);
 static void link_timer_cb(uv_timer_t *timer);
 
 struct link *link_of(struct list *element)

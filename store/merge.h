@@ -81,8 +81,6 @@ static inline unsigned store_merge_rules_of(struct iovec word)
 #define STORE_SUM_SHORT "NOFUNDS the bounded counter would go below zero: not executed"
 #define STORE_SHARE_SHORT "TRYAGAIN other regions hold the rest of the bounded counter: not executed, retry"
 
-/* The rules of the key's prefix in this store; 0: it is no key of a merge prefix, or is not in this group. */
-unsigned store_merge_rules(const struct store *store, struct iovec key);
 /* Returns the error that applying the request would give whatever its keys contain, or NULL. Commands that a script
  * calls are checked only when it calls them. */
 const char *store_merge_refusal(const struct store *store, const struct store_request *request);

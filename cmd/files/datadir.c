@@ -185,12 +185,8 @@ enum wal_status datadir_open_wal(struct datadir *d, uint64_t index, uint64_t ter
 
 void datadir_close(struct datadir *d)
 {
-    if (d->wal != NULL) {
-        wal_close(d->wal);
-    }
-    if (d->snapshots != NULL) {
-        snapshot_dir_close(d->snapshots);
-    }
+    wal_close(d->wal);
+    snapshot_dir_close(d->snapshots);
     file_env_free(d->env);
     *d = (struct datadir){0};
 }

@@ -173,9 +173,7 @@ bool dataset_read(struct dataset *dataset, struct env *env, const char *name, en
         fail(dataset, SNAPSHOT_IO, "%s: reading it stopped", name);
     }
     snapshot_reader_close(r.reader);
-    if (r.loader != NULL) {
-        store_loader_free(r.loader);
-    }
+    store_loader_free(r.loader);
     return dataset->error[0] == '\0';
 }
 

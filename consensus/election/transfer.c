@@ -21,11 +21,6 @@
 /* A leader whose transfer has failed tries another successor after T, then 2T, 4T and so on, up to 2^6 T. */
 #define PAUSE_SHIFT_MAX 6u
 
-static uint64_t now_of(const struct replica *r)
-{
-    return replica_now_us(r);
-}
-
 bool replica_transfer_is_ready(const struct replica *r)
 {
     return r->transfer.deadline_us != 0 && r->transfer.ready;
@@ -128,7 +123,7 @@ static void try_another(struct replica *r, uint64_t now)
 
 void replica_transfer_advance(struct replica *r)
 {
-    const uint64_t now = now_of(r);
+    const uint64_t now = replica_now_us(r);
 
     if (r->transfer.deadline_us == 0) {
         try_another(r, now);
@@ -160,7 +155,7 @@ uint64_t replica_transfer_next_us(const struct replica *r)
         return UINT64_MAX;
     }
     const uint64_t grants_end = lease_grants_end(&r->leases.lease);
-    return grants_end > now_of(r) ? grants_end : r->transfer.deadline_us;
+    return grants_end > replica_now_us(r) ? grants_end : r->transfer.deadline_us;
 }
 
 void replica_transfer_lead_ends(struct replica *r)
@@ -217,7 +212,7 @@ static enum replica_status begin(struct replica *r, uint64_t id, bool is_chosen)
     r->transfer.to = successor;
     r->transfer.ready = false;
     r->transfer.again_us = 0;
-    r->transfer.deadline_us = now_of(r) + 2 * replica_timeout_us(r);
+    r->transfer.deadline_us = replica_now_us(r) + 2 * replica_timeout_us(r);
     r->transfer.transfers++;
     lease_grants_stop(&r->leases.lease, true);
     replica_print(r, 2, "handing leadership to node %llu", (unsigned long long)successor);

@@ -64,10 +64,8 @@ bool replica_votes_are_new(const struct replica *r)
 
 void replica_votes_close(struct replica *r)
 {
-    if (r->votes.slots != NULL) {
-        slots_close(r->votes.slots);
-        r->votes.slots = NULL;
-    }
+    slots_close(r->votes.slots);
+    r->votes.slots = NULL;
 }
 
 static bool check_write(struct replica *r, enum slots_status status)

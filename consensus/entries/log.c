@@ -162,10 +162,8 @@ void replica_log_started(struct replica *r)
 
 void replica_log_close(struct replica *r)
 {
-    if (r->log.wal != NULL) {
-        wal_close(r->log.wal);
-        r->log.wal = NULL;
-    }
+    wal_close(r->log.wal);
+    r->log.wal = NULL;
     checkpoints_close(r->log.checkpoints);
     free(r->log.drops.list);
     log_tail_fini(&r->log.tail);

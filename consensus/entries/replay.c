@@ -7,11 +7,6 @@
 #define REPLAY_BYTES_MIN (4u << 20)
 #define LOG_INTERVAL_US 2000000u
 
-static uint64_t now_of(const struct replica *r)
-{
-    return replica_now_us(r);
-}
-
 void replica_replay_started(struct replica *r)
 {
     struct replica_replay *p = &r->replay;
@@ -46,7 +41,7 @@ static void begin(struct replica *r)
     struct replica_replay *p = &r->replay;
 
     p->running = true;
-    p->start_us = p->logged_us = now_of(r);
+    p->start_us = p->logged_us = replica_now_us(r);
     p->bytes_total -= p->bytes;
     p->bytes = 0;
     replica_print(r, 2, "replaying the log: entries %llu to %llu, %llu MB", (unsigned long long)r->apply.index + 1,
@@ -56,7 +51,7 @@ static void begin(struct replica *r)
 static void log_progress(struct replica *r)
 {
     struct replica_replay *p = &r->replay;
-    const uint64_t now_us = now_of(r);
+    const uint64_t now_us = replica_now_us(r);
 
     if (now_us < p->logged_us + LOG_INTERVAL_US || p->bytes_total == 0) {
         return;
@@ -76,7 +71,8 @@ static void stop(struct replica *r)
     if (p->running) {
         p->running = false;
         replica_print(r, 2, "replayed the log up to entry %llu: %llu MB in %llu ms", (unsigned long long)r->apply.index,
-                      (unsigned long long)p->bytes >> 20, (unsigned long long)((now_of(r) - p->start_us) / 1000));
+                      (unsigned long long)p->bytes >> 20,
+                      (unsigned long long)((replica_now_us(r) - p->start_us) / 1000));
     }
 }
 
@@ -118,7 +114,9 @@ void replica_replay_info(const struct replica *r, struct replica_loading_info *i
     const struct replica_replay *p = &r->replay;
 
     if (p->running) {
-        *info = (struct replica_loading_info){
-            .replaying = true, .bytes = p->bytes, .bytes_total = p->bytes_total, .elapsed_us = now_of(r) - p->start_us};
+        *info = (struct replica_loading_info){.replaying = true,
+                                              .bytes = p->bytes,
+                                              .bytes_total = p->bytes_total,
+                                              .elapsed_us = replica_now_us(r) - p->start_us};
     }
 }

@@ -81,8 +81,6 @@ uint64_t snapshot_check_allow(struct snapshot_check *check, uint64_t bytes)
 
 void snapshot_check_close(struct snapshot_check *check)
 {
-    if (check->reader != NULL) {
-        snapshot_reader_close(check->reader);
-        check->reader = NULL;
-    }
+    snapshot_reader_close(check->reader);
+    check->reader = NULL;
 }

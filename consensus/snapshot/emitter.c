@@ -110,10 +110,8 @@ void snapshot_emitter_close(struct snapshot_emitter *e)
         e->fsm->view_end(e->cut);
         e->cut = NULL;
     }
-    if (e->writer != NULL) {
-        snapshot_writer_close(e->writer);
-        e->writer = NULL;
-    }
+    snapshot_writer_close(e->writer);
+    e->writer = NULL;
     free(e->rest);
     e->rest = NULL;
     e->rest_at = 0;

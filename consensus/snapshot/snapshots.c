@@ -103,10 +103,8 @@ bool replica_snapshots_are_current(const struct replica *r)
 void replica_snapshots_close(struct replica *r)
 {
     configuration_entry_fini(&r->snapshots.configuration);
-    if (r->snapshots.dir != NULL) {
-        snapshot_dir_close(r->snapshots.dir);
-        r->snapshots.dir = NULL;
-    }
+    snapshot_dir_close(r->snapshots.dir);
+    r->snapshots.dir = NULL;
 }
 
 struct snapshot_dir *replica_snapshots(struct replica *r)

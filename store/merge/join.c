@@ -401,10 +401,3 @@ void join_tidy(struct merge *merge, unsigned database, struct iovec name)
         reconcile(&j);
     }
 }
-
-void join_reconcile(struct merge *merge)
-{
-    struct join j;
-    join_init(&j, merge);
-    reconcile(&j);
-}

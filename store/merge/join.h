@@ -10,8 +10,5 @@
 void join_record(struct merge *merge, const struct record *record, const struct vector *sender);
 /* Drops obsolete versions from all cells of the key, without joining anything. */
 void join_tidy(struct merge *merge, unsigned database, struct iovec name);
-/* Cleans up and stores the head, and updates the body. The caller has opened `merge->key`, changed its head, and called
- * crdt_delta_wrote. */
-void join_reconcile(struct merge *merge);
 
 #endif

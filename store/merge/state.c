@@ -248,11 +248,6 @@ unsigned merge_rules(const struct merge *merge, struct iovec name)
     return rules_in(merge->prefixes, name) | STORE_MERGE_PREFIX;
 }
 
-unsigned store_merge_rules(const struct store *store, struct iovec key)
-{
-    return rules_in(&store->prefixes, key);
-}
-
 struct iovec store_merge_state(const struct store *store)
 {
     const struct key *state = hidden_find(store, state_name);

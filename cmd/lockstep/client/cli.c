@@ -61,7 +61,7 @@ static const char usage_text[] = "Usage: lockstep cli [OPTION]... [COMMAND [ARGU
 struct cli {
     struct address address;
     uint32_t proto, timeout_ms, database;
-    bool raw, interactive;
+    bool raw;
     FILE *out;                     /* for raw values */
     struct connection *connection; /* NULL: not connected */
     bool transaction;              /* between MULTI and EXEC; shown in the prompt */

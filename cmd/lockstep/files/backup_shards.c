@@ -96,9 +96,7 @@ static struct connection *ask_for_shards(const struct seeds *seeds, const char *
                 return c;
             }
         }
-        if (c != NULL) {
-            connection_close(c);
-        }
+        connection_close(c);
     }
     return NULL;
 }
@@ -109,9 +107,7 @@ bool backup_shards_exist(const struct seeds *seeds, unsigned timeout_ms)
     int64_t n = 0;
     struct connection *c = ask_for_shards(seeds, "", timeout_ms, &cursor, &n);
 
-    if (c != NULL) {
-        connection_close(c);
-    }
+    connection_close(c);
     return n > 0;
 }
 
@@ -143,9 +139,7 @@ static bool find_leaders(struct attempt *a, const struct seeds *seeds)
     for (unsigned i = 0; ok && i < a->set->n; i++) {
         ok = leader_read(a, i, &cursor);
     }
-    if (c != NULL) {
-        connection_close(c);
-    }
+    connection_close(c);
     (void)snprintf(a->fetch->error, sizeof a->fetch->error, "no node at --addr names the shards of the cluster");
     for (unsigned i = 0; ok && i < a->set->n; i++) {
         const struct address *leader = &a->cuts[i].leader;

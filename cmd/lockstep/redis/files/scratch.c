@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "cmd/lockstep/redis/files/temporary.h"
 #include "store/arg.h"
@@ -62,9 +61,7 @@ void scratch_free(struct scratch *s)
     if (s->scripts != NULL) {
         store_scripts_free(s->scripts);
     }
-    if (s->store != NULL) {
-        store_free(s->store);
-    }
+    store_free(s->store);
     store_batch_fini(&s->batch);
     reply_record_fini(&s->reply);
     free(s);

@@ -21,7 +21,7 @@ struct move_stats {
     uint64_t given, aborted, bytes_sent; /* since the start */
     uint64_t pause_us;                   /* of the last move: from `freeze` to `open` */
     /* Of the move that this node is sending; else 0 */
-    uint64_t move_bytes, move_bytes_sent, move_us;
+    uint64_t move_bytes, move_bytes_sent;
     /* Of the last move that was aborted */
     uint64_t aborted_epoch;
     char aborted_why[MOVE_REASON_BYTES];

@@ -475,7 +475,7 @@ void move_sender_begin(struct move_sender *sender)
     assert(sender->step == MOVE_IDLE);
     assert(move_of(sender)->stage == STORE_MOVE_SENDING);
     *sender = (struct move_sender){.shards = sender->shards, .stats = sender->stats, .epoch = move_of(sender)->epoch};
-    sender->began_us = sender->peers_us = group_now_us(group_of(sender));
+    sender->peers_us = group_now_us(group_of(sender));
     expect(sender);
 }
 
@@ -483,7 +483,6 @@ void move_sender_advance(struct move_sender *sender)
 {
     struct store_migration_progress progress;
 
-    sender->stats->move_us = group_now_us(group_of(sender)) - sender->began_us;
     if (sender->step == MOVE_CHECKING && PLANT(PLANT_MOVE_GIVE_UNREADY)) {
         const unsigned due = sender->replies_due;
         give(sender);
@@ -526,5 +525,5 @@ void move_sender_end(struct move_sender *sender)
     }
     move_window_confirm(&sender->window, UINT64_MAX);
     sender->step = MOVE_IDLE;
-    sender->stats->move_bytes = sender->stats->move_bytes_sent = sender->stats->move_us = 0;
+    sender->stats->move_bytes = sender->stats->move_bytes_sent = 0;
 }

@@ -45,7 +45,7 @@ struct move_sender {
     uint64_t walk_batches; /* the value of `window.sent` when the scan of the keys ended */
     uint64_t last_batch_bytes, last_batch_us;
     unsigned replies_due; /* before the next step */
-    uint64_t began_us, walked_us;
+    uint64_t walked_us;
     uint64_t peers_us;   /* when all regions were last seen to take part (peers.h) */
     uint64_t batch_us;   /* the round trip of the last batch */
     uint64_t slowest_us; /* the longest round trip of any call to the target */

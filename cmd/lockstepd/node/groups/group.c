@@ -624,9 +624,7 @@ static void env_closed_cb(void *ctx)
     void (*closed)(void *closed_ctx) = group->closed;
     void *closed_ctx = group->closed_ctx;
 
-    if (group->store != NULL) {
-        store_free(group->store);
-    }
+    store_free(group->store);
     known_nodes_free(group->known);
     failures_close(&group->failures);
     free(group);
