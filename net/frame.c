@@ -6,6 +6,8 @@
 #include <xxhash.h>
 #if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
 #include <xxh_x86dispatch.h> /* the same hashes, with the CPU's widest vectors */
+
+#include "base/number.h"
 #endif
 
 #define MAGIC_0 'L'
@@ -30,15 +32,6 @@ static void le_put(unsigned char *to, uint64_t value, unsigned bytes)
     for (unsigned i = 0; i < bytes; i++) {
         to[i] = (unsigned char)(value >> (8 * i));
     }
-}
-
-static uint64_t le_get(const unsigned char *from, unsigned bytes)
-{
-    uint64_t value = 0;
-    for (unsigned i = 0; i < bytes; i++) {
-        value |= (uint64_t)from[i] << (8 * i);
-    }
-    return value;
 }
 
 /* The checksum covers the first half of the header as its seed. */

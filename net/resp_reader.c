@@ -9,6 +9,7 @@
  * twice. `bulk` is the announced length of the argument that is arriving. The buffer grows up to the end of this
  * argument, but never to more than twice the bytes that have arrived. So an announcement alone costs no memory. The
  * buffer moves only in resp_reader_space, _lend and _settle, which move the slices with it. */
+#include "base/text.h"
 #include "net/resp.h"
 
 #include <assert.h>
@@ -479,25 +480,6 @@ static enum resp_status reader_count(struct resp_reader *r)
 
 /* --- Inline commands -------------------------------------------------------------------------------------------- */
 
-static int hex_value(char c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    if (c >= 'a' && c <= 'f') {
-        return c - 'a' + 10;
-    }
-    if (c >= 'A' && c <= 'F') {
-        return c - 'A' + 10;
-    }
-    return -1;
-}
-
-static bool is_space(char c)
-{
-    return c == ' ' || (c >= '\t' && c <= '\r');
-}
-
 static bool ends_arg(char c)
 {
     return c == ' ' || c == '\n' || c == '\r' || c == '\t';
@@ -507,9 +489,9 @@ static bool ends_arg(char c)
 static char escape_take(const char **p, const char *end)
 {
     const char *s = *p;
-    if (end - s >= 4 && s[1] == 'x' && hex_value(s[2]) >= 0 && hex_value(s[3]) >= 0) {
+    if (end - s >= 4 && s[1] == 'x' && hex_digit(s[2]) >= 0 && hex_digit(s[3]) >= 0) {
         *p = s + 4;
-        return (char)(hex_value(s[2]) * 16 + hex_value(s[3]));
+        return (char)(hex_digit(s[2]) * 16 + hex_digit(s[3]));
     }
     *p = s + 2;
     switch (s[1]) {
@@ -552,7 +534,7 @@ static bool quoted_take(const char **p, const char *end, char **to)
         }
     }
     s++;
-    if (s != end && !is_space(*s)) {
+    if (s != end && !char_is_space(*s)) {
         return false;
     }
     *p = s;
@@ -567,7 +549,7 @@ static enum resp_status line_split(struct resp_reader *r, char *line, size_t len
     const char *const end = line + len;
     char *to = line;
     for (;;) {
-        while (p != end && is_space(*p)) {
+        while (p != end && char_is_space(*p)) {
             p++;
         }
         if (p == end) {

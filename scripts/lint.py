@@ -33,6 +33,7 @@ IMPURE = {"time", "sys/time", "sys/random", "sys/socket", "sys/epoll", "sys/time
 
 # directory -> (our directories, libraries, libc headers that are refused)
 LAYERS = {
+    "base": ({"base"}, set(), IMPURE),
     "store": ({"store"}, {"xxhash", "xxh_x86dispatch", "lz4", "immintrin", "yyjson", "utf8proc", "libstemmer", "cbor"},
               IMPURE),
     "consensus": ({"consensus"}, {"xxhash", "xxh_x86dispatch", "lz4frame"}, IMPURE),
@@ -129,7 +130,7 @@ def include_allowed(directory, name, ours):
         if name.startswith(layer + "/"):
             inside = name[len(layer) + 1:]
             private = layer == "store" and "/" in inside or inside.endswith("internal.h")
-            return layer == directory or layer in ours and not private
+            return layer in (directory, "base") or layer in ours and not private
     return False
 
 
@@ -318,7 +319,7 @@ def anchors_of(lines):
     return {re.sub(r"[^\w\- ]", "", head).replace(" ", "-") for head in heads}
 
 
-PATHS = re.compile(r"`((?:cmd|consensus|store|net|tests|scripts|docs|deploy)/[\w./*-]+)`")
+PATHS = re.compile(r"`((?:base|cmd|consensus|store|net|tests|scripts|docs|deploy)/[\w./*-]+)`")
 
 
 def check_links(path, lines):

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator, Mapping
 
-SOURCES = ("cmd/", "consensus/", "net/", "store/")
+SOURCES = ("base/", "cmd/", "consensus/", "net/", "store/")
 INSTEAD = {
     "bell": "wakeup", "books": "ledger_client", "census": "cluster_status, subscriber_counts", "content": "dataset",
     "crowd": "client_memory", "distrust": "auth_error", "figure": "metric", "greet": "handshake", "greeting": "handshake",

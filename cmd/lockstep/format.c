@@ -41,13 +41,6 @@ const char *span_format(char text[SPAN_BYTES], uint64_t s)
     return text;
 }
 
-void hex_format(char *text, const uint8_t *bytes, size_t n)
-{
-    for (size_t i = 0; i < n; i++) {
-        snprintf(text + 2 * i, 3, "%02x", bytes[i]);
-    }
-}
-
 static void json_put(json_t *object, size_t flags)
 {
     (void)json_dump_callback(object, terminal_json_cb, stdout, flags);

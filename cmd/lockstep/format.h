@@ -16,8 +16,6 @@ void bytes_format(char *text, size_t size, uint64_t bytes);
 #define SPAN_BYTES 32u
 /* Seconds as "12s" or "3h05m". Returns `text`. */
 const char *span_format(char text[SPAN_BYTES], uint64_t s);
-/* Two lower-case digits for each byte, and a NUL: 2 * n + 1 bytes. */
-void hex_format(char *text, const uint8_t *bytes, size_t n);
 /* Makes a JSON string. If the bytes are not UTF-8, each byte becomes the character of its number, and *binary is set.
  */
 json_t *json_bytes(const void *data, size_t len, bool *binary);

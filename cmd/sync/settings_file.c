@@ -3,18 +3,15 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "base/text.h"
+
 #define BOM "\xEF\xBB\xBF"
 #define NO_BREAK_SPACE "\xC2\xA0"
-
-static bool begins(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
 
 /* Bytes of the blank at `at`; 0: it is none. Text from a web page may have no-break spaces. */
 static size_t blank_len(const char *at)
 {
-    return *at == ' ' || *at == '\t' || *at == '\x1A' ? 1 : begins(at, NO_BREAK_SPACE) ? 2 : 0;
+    return *at == ' ' || *at == '\t' || *at == '\x1A' ? 1 : text_starts_with(at, NO_BREAK_SPACE) ? 2 : 0;
 }
 
 static char *skip_blanks(char *at)
@@ -45,16 +42,16 @@ static char *line_next(struct settings_file *file)
 {
     char *line = file->rest, *end = line + strcspn(line, "\r\n");
 
-    file->rest = end + (begins(end, "\r\n") ? 2 : *end != '\0');
+    file->rest = end + (text_starts_with(end, "\r\n") ? 2 : *end != '\0');
     file->line++;
     *end = '\0';
-    return skip_blanks(begins(line, BOM) ? line + strlen(BOM) : line);
+    return skip_blanks(text_starts_with(line, BOM) ? line + strlen(BOM) : line);
 }
 
 /* Quotes around the whole value are dropped. Others stay, as in `"Users"=u:{id}` and `password='a #b'`. */
 static char *value_read(struct settings_file *file, char *value)
 {
-    if (begins(value, "\u201C") || begins(value, "\u2018") || begins(value, "\u201E")) {
+    if (text_starts_with(value, "\u201C") || text_starts_with(value, "\u2018") || text_starts_with(value, "\u201E")) {
         file->error = "the value begins with a typographic quote; write \" instead";
         return NULL;
     }
@@ -93,7 +90,7 @@ char *settings_file_next(struct settings_file *file, char **value)
         *value = is_end(after) ? NULL : value_read(file, skip_blanks(after));
         *end = '\0';
         if (file->error == NULL) {
-            return begins(name, "--") ? name + 2 : name;
+            return text_starts_with(name, "--") ? name + 2 : name;
         }
     }
     return NULL;

@@ -22,6 +22,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "consensus/env/data_dir.h"
 #include "consensus/env/internal.h"
 
@@ -39,13 +40,6 @@ enum env_status env_uv_dir_open(struct env_uv *env, const char *dir)
     return env->dir_fd < 0 ? env_status_of_errno(errno) : ENV_OK;
 }
 
-static bool has_suffix(const char *name, const char *suffix)
-{
-    size_t n = strlen(name);
-    size_t m = strlen(suffix);
-    return n >= m && strcmp(name + n - m, suffix) == 0;
-}
-
 /* Remove what an interrupted creation left. */
 void env_uv_dir_tidy(struct env_uv *env)
 {
@@ -58,7 +52,7 @@ void env_uv_dir_tidy(struct env_uv *env)
         return;
     }
     for (struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
-        if (has_suffix(entry->d_name, tmp_suffix)) {
+        if (text_ends_with(entry->d_name, tmp_suffix)) {
             unlinkat(env->dir_fd, entry->d_name, 0);
         }
     }
@@ -407,7 +401,7 @@ enum env_status env_uv_file_list(struct env_uv *env, void (*each)(void *ctx, con
     for (struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
         struct stat stat;
         if (fstatat(env->dir_fd, entry->d_name, &stat, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(stat.st_mode) &&
-            !has_suffix(entry->d_name, tmp_suffix)) {
+            !text_ends_with(entry->d_name, tmp_suffix)) {
             each(ctx, entry->d_name, (uint64_t)stat.st_size);
         }
         errno = 0;

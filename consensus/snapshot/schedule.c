@@ -27,6 +27,7 @@
  * SNAPSHOT_OVERDUE_TIMES bounds that. */
 #include "consensus/snapshot/schedule.h"
 
+#include "base/number.h"
 #include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
@@ -38,11 +39,6 @@
 /* The dataset counts as shrunk if its peak exceeds SHRUNK_TIMES * its present size + SHRUNK_BYTES. */
 #define SHRUNK_TIMES 4u
 #define SHRUNK_BYTES (UINT64_C(16) * 1024 * 1024)
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 static uint64_t smaller_due(uint64_t a, uint64_t b)
 {
@@ -57,7 +53,7 @@ static uint64_t log_bytes_bearable(const struct replica *r)
     const uint64_t file_bytes = r->snapshots.newest.file_bytes;
     const uint64_t space = replica_space_left(r) + snapshot_dir_spare_bytes(r->snapshots.dir);
 
-    return larger(space > file_bytes ? space - file_bytes : 0, larger(r->config.segment_bytes, file_bytes / 4));
+    return max_u64(space > file_bytes ? space - file_bytes : 0, max_u64(r->config.segment_bytes, file_bytes / 4));
 }
 
 static bool has_shrunk(const struct replica_schedule *s, const struct restart_cost *since)
@@ -68,14 +64,14 @@ static bool has_shrunk(const struct replica_schedule *s, const struct restart_co
 /* True if a restart would take much longer than the log's size suggests, and than loading a new snapshot. */
 static bool restart_is_slow(const struct replica_schedule *s, uint64_t log_bytes_max)
 {
-    return has_shrunk(s, &s->newest) || s->replay - s->newest.replay_from > larger(log_bytes_max, s->dataset);
+    return has_shrunk(s, &s->newest) || s->replay - s->newest.replay_from > max_u64(log_bytes_max, s->dataset);
 }
 
 static uint64_t log_bytes_due(const struct replica *r)
 {
     const uint64_t configured = r->config.snapshots.log_bytes;
     const uint64_t due =
-        smaller_due(configured != 0 ? larger(configured, r->snapshots.newest.file_bytes) : 0, log_bytes_bearable(r));
+        smaller_due(configured != 0 ? max_u64(configured, r->snapshots.newest.file_bytes) : 0, log_bytes_bearable(r));
     const struct replica_schedule *s = &r->schedule;
     const bool is_slow = configured != 0 && restart_is_slow(s, configured) && (s->due || !s->is_shrinking);
 
@@ -89,7 +85,7 @@ static uint64_t age_us_due(const struct replica *r)
 
     return replica_space_left(r) > 0
                ? configured
-               : smaller_due(configured, larger(FULL_PAUSE_US, replica_take_took_us(r) * FULL_PAUSE_TIMES));
+               : smaller_due(configured, max_u64(FULL_PAUSE_US, replica_take_took_us(r) * FULL_PAUSE_TIMES));
 }
 
 static struct snapshot_need need_of(const struct replica *r, uint64_t now_us)
@@ -218,8 +214,8 @@ void replica_schedule_applied(struct replica *r)
     s->is_shrinking = dataset < s->dataset && fsm != NULL && fsm->is_shrinking != NULL && fsm->is_shrinking(fsm->ctx);
     s->dataset = dataset;
     s->replay = fsm != NULL && fsm->replay_bytes != NULL ? fsm->replay_bytes(fsm->ctx) : 0;
-    s->newest.dataset_peak = larger(s->newest.dataset_peak, s->dataset);
-    s->next.dataset_peak = larger(s->next.dataset_peak, s->dataset);
+    s->newest.dataset_peak = max_u64(s->newest.dataset_peak, s->dataset);
+    s->next.dataset_peak = max_u64(s->next.dataset_peak, s->dataset);
 }
 
 static void note_view(struct replica *r)

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/number.h"
+
 /* Entries per page: growing never copies more than the table of pages. */
 #define PAGE_SLOTS 4096u
 
@@ -12,10 +14,7 @@ static bool runs_reserve(struct wal_runs *runs, size_t extra)
     if (runs->cap - runs->n >= extra) {
         return true;
     }
-    size_t cap = runs->cap == 0 ? 16 : runs->cap * 2;
-    if (cap < runs->n + extra) {
-        cap = runs->n + extra;
-    }
+    const size_t cap = max_u64(runs->cap == 0 ? 16 : runs->cap * 2, runs->n + extra);
     struct wal_run *items = realloc(runs->items, cap * sizeof *items);
     if (items == NULL) {
         return false;
@@ -84,10 +83,7 @@ void wal_index_fini(struct wal_index *index)
 static bool pages_reserve(struct wal_index *index, size_t n_pages)
 {
     if (n_pages > index->pages_cap) {
-        size_t cap = index->pages_cap == 0 ? 64 : index->pages_cap * 2;
-        if (cap < n_pages) {
-            cap = n_pages;
-        }
+        const size_t cap = max_u64(index->pages_cap == 0 ? 64 : index->pages_cap * 2, n_pages);
         struct wal_slot **pages = realloc(index->pages, cap * sizeof(struct wal_slot *));
         if (pages == NULL) {
             return false;

@@ -1,26 +1,18 @@
 #include "consensus/wal/overlap.h"
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
+#include "base/number.h"
 
 /* Samples are clamped, so that one stall neither makes a fast disk slow nor hides that a disk serializes. */
 static void measure_lone(struct wal_overlap *o, uint64_t took_us)
 {
     if (o->samples < WAL_OVERLAP_SAMPLES_MIN) {
-        o->floor_us = o->samples++ == 0 ? took_us : smaller(o->floor_us, took_us);
+        o->floor_us = o->samples++ == 0 ? took_us : min_u64(o->floor_us, took_us);
         o->typical_us = o->floor_us;
         return;
     }
-    const uint64_t us = smaller(took_us, 2 * larger(o->typical_us, WAL_OVERLAP_SYNC_MIN_US));
+    const uint64_t us = min_u64(took_us, 2 * max_u64(o->typical_us, WAL_OVERLAP_SYNC_MIN_US));
     o->typical_us = (7 * o->typical_us + us) / 8;
-    o->floor_us = smaller(us, (63 * o->floor_us + us) / 64);
+    o->floor_us = min_u64(us, (63 * o->floor_us + us) / 64);
 }
 
 /* On a disk that serializes, an overlapping write takes about 1.5 syncs under light load, and more under heavy load. */
@@ -65,14 +57,14 @@ bool wal_overlap_is_on(const struct wal_overlap *o, size_t bytes, uint64_t now_u
 
 uint64_t wal_overlap_due_us(const struct wal_overlap *o, const struct env_write_budget *budget, uint64_t previous_us)
 {
-    const uint64_t spaced_us = previous_us + larger(o->typical_us / ENV_WRITE_LANES, WAL_OVERLAP_SPACING_MIN_US);
+    const uint64_t spaced_us = previous_us + max_u64(o->typical_us / ENV_WRITE_LANES, WAL_OVERLAP_SPACING_MIN_US);
 
-    return larger(spaced_us + WAL_OVERLAP_BURST_US, budget->spent_until_us) - WAL_OVERLAP_BURST_US;
+    return max_u64(spaced_us + WAL_OVERLAP_BURST_US, budget->spent_until_us) - WAL_OVERLAP_BURST_US;
 }
 
 void wal_overlap_charge(struct env_write_budget *budget, uint64_t now_us)
 {
-    const uint64_t until_us = larger(budget->spent_until_us, now_us) + WAL_OVERLAP_COST_US;
+    const uint64_t until_us = max_u64(budget->spent_until_us, now_us) + WAL_OVERLAP_COST_US;
 
-    budget->spent_until_us = smaller(until_us, now_us + 2 * (uint64_t)WAL_OVERLAP_BURST_US); /* bounds the debt */
+    budget->spent_until_us = min_u64(until_us, now_us + 2 * (uint64_t)WAL_OVERLAP_BURST_US); /* bounds the debt */
 }

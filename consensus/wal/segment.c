@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "consensus/wal/internal.h"
 
 struct wal_segment *wal_segment_of(const struct wal *wal, uint32_t generation)
@@ -25,10 +26,7 @@ bool wal_segments_reserve(struct wal *wal, size_t extra)
     if (wal->segments_cap - wal->n_segments >= extra) {
         return true;
     }
-    size_t cap = wal->segments_cap == 0 ? 16 : wal->segments_cap * 2;
-    if (cap < wal->n_segments + extra) {
-        cap = wal->n_segments + extra;
-    }
+    const size_t cap = max_u64(wal->segments_cap == 0 ? 16 : wal->segments_cap * 2, wal->n_segments + extra);
     struct wal_segment *segments = realloc(wal->segments, cap * sizeof *segments);
     if (segments == NULL) {
         return false;

@@ -10,6 +10,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "net/tls/internal.h"
 
 /* True if the file is UTF-16, as PowerShell writes it. OpenSSL finds nothing in such a file, and does not say why. */
@@ -217,9 +218,7 @@ void tls_key_id_of(const X509 *cert, char id[TLS_KEY_ID_BYTES])
     if (cert == NULL || X509_pubkey_digest(cert, EVP_sha256(), digest, NULL) != 1) {
         return;
     }
-    for (size_t i = 0; i < TLS_KEY_ID_BYTES / 2; i++) {
-        (void)snprintf(id + 2 * i, 3, "%02x", digest[i]);
-    }
+    hex_format(id, digest, TLS_KEY_ID_BYTES / 2);
 }
 
 void tls_keys_id(const struct tls_keys *keys, char id[TLS_KEY_ID_BYTES])

@@ -4,26 +4,20 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <openssl/rand.h>
-#include <stdio.h>
 #include <string.h>
+
+#include "base/text.h"
 
 bool proof_random(uint8_t bytes[PROOF_BYTES])
 {
     return RAND_bytes(bytes, PROOF_BYTES) == 1;
 }
 
-void proof_format(const uint8_t bytes[PROOF_BYTES], char text[PROOF_TEXT_BYTES])
-{
-    for (size_t i = 0; i < PROOF_BYTES; i++) {
-        (void)snprintf(text + 2 * i, 3, "%02x", bytes[i]);
-    }
-}
-
 bool proof_hash(const char *secret, char hash[PROOF_TEXT_BYTES])
 {
     uint8_t digest[PROOF_BYTES] = {0};
     const bool ok = EVP_Digest(secret, strlen(secret), digest, NULL, EVP_sha256(), NULL) == 1;
-    proof_format(digest, hash);
+    hex_format(hash, digest, PROOF_BYTES);
     return ok;
 }
 

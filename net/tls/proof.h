@@ -14,7 +14,6 @@
 #define PROOF_TEXT_BYTES (2 * PROOF_BYTES + 1) /* of one of them in hexadecimal */
 
 bool proof_random(uint8_t bytes[PROOF_BYTES]) __attribute__((warn_unused_result));
-void proof_format(const uint8_t bytes[PROOF_BYTES], char text[PROOF_TEXT_BYTES]);
 bool proof_hash(const char *secret, char hash[PROOF_TEXT_BYTES]);
 
 bool proof_mac(const char *hash, struct iovec message, uint8_t mac[PROOF_BYTES]);

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <sys/socket.h>
 
+#include "base/number.h"
 #include "net/tls/tls.h"
 #include "net/transport/loop.h"
 
@@ -12,11 +13,6 @@
 #define CHUNKS_MAX 64u                 /* buffers per system call */
 #define WRITE_BYTES_MAX (1024u * 1024) /* bytes per system call */
 #define SEAL_BYTES (128u * 1024)       /* bytes encrypted at a time: a few TLS records */
-
-static size_t min(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
 
 /* Count `len` bytes as sent. After the last ones, report TRANSPORT_SENT: `lent` then belongs to the owner again. */
 static void progress(struct transport *transport, size_t len)
@@ -51,7 +47,7 @@ static int write_plain(struct transport *transport)
 {
     struct iovec pieces[CHUNKS_MAX];
     struct outgoing_cursor cursor = transport->cursor;
-    const size_t most = min(transport->left, WRITE_BYTES_MAX);
+    const size_t most = min_u64(transport->left, WRITE_BYTES_MAX);
     size_t len = 0;
     unsigned n = 0;
     if (most == 0) {

@@ -19,7 +19,7 @@ AS_THEY_ARE = {".md", ".png", ".svg"}
 NAMED_LINK = re.compile(r"\[([^]]+)\]\(([^)#:]+\.md)\)")
 FENCE = re.compile(r"(^```.*\n(?:.*\n)*?```$)", re.M)
 FOUND_FIRST = "docs/guides/"
-FOUND_LAST = ("docs/internals/", "jepsen/", "CHANGELOG.md", "cmd/", "consensus/", "net/", "store/", "tests/")
+FOUND_LAST = ("docs/internals/", "jepsen/", "CHANGELOG.md", "base/", "cmd/", "consensus/", "net/", "store/", "tests/")
 NOT_SEARCHED = "---\nsearch: {exclude: true}\n---\n"
 # The marks of tests/integration/pages.py that tell a reader something, and their captions.
 CAPTIONS = {

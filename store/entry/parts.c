@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/number.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/state.h"
 #include "store/parts.h"
@@ -15,17 +16,12 @@
 #define PART_BYTES_MAX ((size_t)1024 * 1024)
 #define JOINED_BYTES_MAX (STORE_WHOLE_BYTES_MAX + (size_t)STORE_REQUEST_IDS_BYTES_MAX)
 
-static size_t smaller(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
-
 struct store_part store_part_new(struct iovec whole, size_t offset, size_t bytes_max)
 {
     assert(offset < whole.iov_len);
     assert(whole.iov_len <= JOINED_BYTES_MAX);
     assert(bytes_max > PART_HEAD_BYTES);
-    const size_t bytes = smaller(whole.iov_len - offset, smaller(bytes_max, PART_BYTES_MAX) - PART_HEAD_BYTES);
+    const size_t bytes = min_u64(whole.iov_len - offset, min_u64(bytes_max, PART_BYTES_MAX) - PART_HEAD_BYTES);
     uint8_t *part = malloc(PART_HEAD_BYTES + bytes);
 
     if (part != NULL) {
@@ -64,7 +60,7 @@ static void append(struct parts *parts, const uint8_t *bytes, size_t len)
 {
     assert(len > 0);
     if (parts->data == NULL || parts->len + len > parts->capacity) {
-        parts->capacity = smaller(2 * (parts->len + len), JOINED_BYTES_MAX);
+        parts->capacity = min_u64(2 * (parts->len + len), JOINED_BYTES_MAX);
         uint8_t *data = realloc(parts->data, parts->capacity);
         if (data == NULL) {
             memory_exhausted(parts->capacity);
@@ -113,7 +109,7 @@ uint8_t *parts_encode(uint8_t *to, const struct parts *parts)
     for (size_t at = 0; at < parts->len; at += SNAPSHOT_WHOLE_MAX) {
         const struct snapshot_record record = {.kind = SNAPSHOT_TOKENS,
                                                .type = SNAPSHOT_PARTS,
-                                               .value_len = (uint32_t)smaller(parts->len - at, SNAPSHOT_WHOLE_MAX)};
+                                               .value_len = (uint32_t)min_u64(parts->len - at, SNAPSHOT_WHOLE_MAX)};
         to = snapshot_record_encode(to, &record);
         memcpy(to, parts->data + at, record.value_len);
         to += record.value_len;

@@ -8,18 +8,10 @@
  * All numbers have their lowest byte first, unless said otherwise. */
 #include <assert.h>
 
+#include "base/number.h"
 #include "store/rdb/types.h"
 
 #define END 255u
-
-static uint64_t load(const uint8_t *from, unsigned n)
-{
-    uint64_t value = 0;
-    for (unsigned i = n; i-- > 0;) {
-        value = value << 8 | from[i];
-    }
-    return value;
-}
 
 /* The highest byte first. */
 static uint64_t load_reverse(const uint8_t *from, unsigned n)
@@ -42,12 +34,12 @@ bool rdb_packed_open(struct rdb_packed *packed, enum rdb_packing packing, struct
     }
     *packed = (struct rdb_packed){.at = from + head, .end = from + len};
     if (packing == RDB_INTSET) {
-        packed->width = (unsigned)load(from, 4);
+        packed->width = (unsigned)le_get(from, 4);
         return (packed->width == 2 || packed->width == 4 || packed->width == 8) &&
-               load(from + 4, 4) * packed->width == len - head;
+               le_get(from + 4, 4) * packed->width == len - head;
     }
     packed->end--;
-    return *packed->end == END && (packing == RDB_ZIPMAP || load(from, 4) == len);
+    return *packed->end == END && (packing == RDB_ZIPMAP || le_get(from, 4) == len);
 }
 
 /* Take `n` bytes. NULL: there are fewer. */
@@ -73,7 +65,7 @@ static bool take_integer(struct rdb_packed *packed, unsigned width, struct rdb_t
     const uint8_t *at = take(packed, width);
     assert(width >= 1 && width <= 8);
     if (at != NULL) {
-        rdb_text_integer(text, rdb_signed(load(at, width), width));
+        rdb_text_integer(text, rdb_signed(le_get(at, width), width));
     }
     return at != NULL;
 }
@@ -87,7 +79,7 @@ static bool take_zipmap(struct rdb_packed *packed, struct rdb_text *text)
     uint64_t len = at != NULL ? *at : END;
     if (len == 254) {
         at = take(packed, 4);
-        len = at != NULL ? load(at, 4) : END;
+        len = at != NULL ? le_get(at, 4) : END;
     } else if (len == END) {
         return false;
     }
@@ -162,7 +154,7 @@ static bool take_listpack_entry(struct rdb_packed *packed, struct rdb_text *text
     }
     if (*at == 0xF0) {
         more = take(packed, 4);
-        return more != NULL && take_bytes(packed, load(more, 4), text);
+        return more != NULL && take_bytes(packed, le_get(more, 4), text);
     }
     return *at <= 0xF4 && take_integer(packed, widths[*at - 0xF1], text);
 }

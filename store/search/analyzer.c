@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <utf8proc.h>
 
+#include "base/text.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/search/term.h"
 
@@ -66,10 +67,10 @@ struct iovec analyzer_trim(struct iovec text)
 {
     const char *at = text.iov_base;
     size_t len = text.iov_len;
-    for (; len > 0 && analyzer_is_space(*at); len--) {
+    for (; len > 0 && char_is_space(*at); len--) {
         at++;
     }
-    while (len > 0 && analyzer_is_space(at[len - 1])) {
+    while (len > 0 && char_is_space(at[len - 1])) {
         len--;
     }
     return term_span(at, len);
@@ -89,7 +90,7 @@ static int32_t next_code_point(struct iovec text, size_t *offset)
 static bool is_escapable(char c, unsigned steps)
 {
     const bool is_alphanumeric = (c >= '0' && c <= '9') || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z');
-    const bool is_mark = analyzer_is_space(c) || (c > ' ' && c <= '~' && !is_alphanumeric);
+    const bool is_mark = char_is_space(c) || (c > ' ' && c <= '~' && !is_alphanumeric);
     return (steps & ANALYZER_UNESCAPE) != 0 || ((steps & ANALYZER_UNESCAPE_MARKS) != 0 && is_mark);
 }
 

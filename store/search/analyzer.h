@@ -16,11 +16,6 @@ struct analyzer {
 void analyzer_init(struct analyzer *analyzer, const struct search_definition *definition);
 void analyzer_fini(struct analyzer *analyzer);
 
-static inline bool analyzer_is_space(char c)
-{
-    return c == ' ' || (c >= '\t' && c <= '\r');
-}
-
 /* The length of the word with which `text` begins: letters, digits, underscores, non-ASCII bytes, and any byte after a
  * backslash. */
 size_t analyzer_word_bytes(struct iovec text);

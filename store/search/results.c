@@ -1,6 +1,7 @@
 /* Merges the partial results of a query into the reply of FT.SEARCH. */
 #include <stdlib.h>
 
+#include "base/number.h"
 #include "store/commands/merge_sort.h"
 #include "store/search/envelope.h"
 #include "store/search/aggregate/aggregate.h"
@@ -77,11 +78,6 @@ static void read_part(struct part_reader *part, struct results *r, bool is_first
     }
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static int by_distance(void *results, const void *first, const void *second)
 {
     const struct row *a = first, *b = second;
@@ -119,8 +115,8 @@ static bool order_rows(struct results *r, unsigned n_parts)
         return n_parts == 1 || sort_rows(r, by_key);
     }
     const bool is_sorted = sort_rows(r, by_distance);
-    r->n = smaller(r->n, r->head[PART_K]);
-    r->head[PART_TOTAL] = smaller(r->head[PART_TOTAL], r->head[PART_K]);
+    r->n = min_u64(r->n, r->head[PART_K]);
+    r->head[PART_TOTAL] = min_u64(r->head[PART_TOTAL], r->head[PART_K]);
     return is_sorted && sort_rows(r, by_key);
 }
 
@@ -155,7 +151,7 @@ static void write_cb(void *ctx, struct store_reply *to, int proto)
 {
     const struct results *r = ctx;
     const uint64_t flags = r->head[PART_FLAGS];
-    const size_t first = smaller(r->head[PART_OFFSET], r->n), n = smaller(r->head[PART_LIMIT], r->n - first);
+    const size_t first = min_u64(r->head[PART_OFFSET], r->n), n = min_u64(r->head[PART_LIMIT], r->n - first);
     const size_t per_row = 1u + ((flags & PART_SCORES) != 0) + ((flags & PART_DOCUMENTS) != 0);
 
     envelope_open(to, proto, r->head[PART_TOTAL], proto > 2 ? n : n * per_row);
@@ -179,7 +175,7 @@ static void merge_rows(const struct reply_reader *parts, unsigned n, struct agg_
         read_part(&part, &r, i == 0);
     }
     const bool is_knn = (r.head[PART_FLAGS] & PART_KNN) != 0;
-    if (!is_knn && smaller(r.n, r.head[PART_OFFSET] + r.head[PART_LIMIT]) > QUERY_ROWS_MAX) {
+    if (!is_knn && min_u64(r.n, r.head[PART_OFFSET] + r.head[PART_LIMIT]) > QUERY_ROWS_MAX) {
         part_fail(&part, QUERY_TOO_MANY_ROWS);
     }
     if (part.error.iov_base == NULL && r.rows != NULL && !order_rows(&r, n)) {

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/number.h"
 #include "store/arg.h"
 #include "store/entry/format.h"
 #include "store/plant.h"
@@ -35,11 +36,6 @@ struct store_recovery_plan {
 };
 static_assert(SLOT_SET_TEXT_MAX <= SLOTS_BYTES_MAX, "both operands fit");
 
-static uint64_t max_of(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static bool is_lost(const struct store_recovery_plan *v, unsigned shard)
 {
     return (v->round.lost >> shard & 1) != 0;
@@ -67,7 +63,7 @@ static uint64_t rank_of(const struct slots *from, unsigned slot)
     if (slot_set_has(&from->move.slots, slot)) {
         return 2 * from->move.epoch - (from->move.stage != STORE_MOVE_READY);
     }
-    return 2 * max_of(from->epochs[slot], from->begun) + 1;
+    return 2 * max_u64(from->epochs[slot], from->begun) + 1;
 }
 
 static void hear_owner(struct store_recovery_plan *v, const struct slots *from, unsigned slot)
@@ -107,12 +103,12 @@ static void hear_table(struct store_recovery_plan *v, const struct slots *from)
         if (offers && from->shard == v->round.shard) {
             slot_set_add(&v->own, slot);
         }
-        v->epoch = max_of(v->epoch, from->epochs[slot]);
+        v->epoch = max_u64(v->epoch, from->epochs[slot]);
     }
     for (unsigned source = 0; source < STORE_SHARDS_MAX; source++) {
-        v->epoch = max_of(v->epoch, from->ended[source]);
+        v->epoch = max_u64(v->epoch, from->ended[source]);
     }
-    v->epoch = max_of(v->epoch, max_of(from->begun, from->move.epoch));
+    v->epoch = max_u64(v->epoch, max_u64(from->begun, from->move.epoch));
 }
 
 static void hear_batches(struct store_recovery_plan *v, unsigned shard, const uint8_t *bytes)
@@ -122,7 +118,7 @@ static void hear_batches(struct store_recovery_plan *v, unsigned shard, const ui
     memcpy(&ids, bytes, sizeof ids);
     v->prepared[shard] = ids.last;
     v->applied[shard] = ids.committed[shard];
-    v->epoch = max_of(v->epoch, max_of(ids.era, ids.last.era)); /* the new epoch is the coordinator's era */
+    v->epoch = max_u64(v->epoch, max_u64(ids.era, ids.last.era)); /* the new epoch is the coordinator's era */
     if (shard == 0) {
         memcpy(v->committed, ids.committed, sizeof v->committed);
     }
@@ -151,11 +147,11 @@ bool store_recovery_plan_add_report(struct store_recovery_plan *v, unsigned shar
 
     if (fits) {
         v->heard |= UINT64_C(1) << shard;
-        v->revision = max_of(v->revision, entry_load64(bytes));
-        v->living_revision = max_of(v->living_revision, from->is_recovering ? 0 : entry_load64(bytes));
-        v->time_ms = max_of(v->time_ms, entry_load64(bytes + 16));
-        v->token = max_of(v->token, entry_load64(bytes + 8));
-        v->epoch = max_of(v->epoch, entry_load64(bytes + 16));
+        v->revision = max_u64(v->revision, entry_load64(bytes));
+        v->living_revision = max_u64(v->living_revision, from->is_recovering ? 0 : entry_load64(bytes));
+        v->time_ms = max_u64(v->time_ms, entry_load64(bytes + 16));
+        v->token = max_u64(v->token, entry_load64(bytes + 8));
+        v->epoch = max_u64(v->epoch, entry_load64(bytes + 16));
         hear_table(v, from);
         hear_batches(v, shard, bytes + SLOTS_REPORT_IDS_AT);
     }
@@ -177,7 +173,7 @@ struct store_recovery_summary store_recovery_plan_decide(struct store_recovery_p
 
     assert(v->heard == v->round.listed);
     v->epoch += EPOCH_MARGIN;
-    v->revision = max_of(v->revision, store_succession_revision(v->living_revision, v->time_ms, v->time_ms));
+    v->revision = max_u64(v->revision, store_succession_revision(v->living_revision, v->time_ms, v->time_ms));
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
         uint8_t *owner = &v->table.owners[slot];
         if (is_orphan(v, slot) || (STORE_PLANT(STORE_PLANT_RECOVERY_TRUSTS_COPY) && slot_set_has(&v->own, slot))) {

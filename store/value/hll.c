@@ -3,6 +3,7 @@
 #include <math.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "store/value/murmur.h"
 #include "store/value/vector.h"
 
@@ -243,15 +244,6 @@ void hll_forget_count(struct hll *hll)
 
 /* --- Elements ----------------------------------------------------------------------------------------------------- */
 
-static uint64_t load(const uint8_t *bytes, size_t len)
-{
-    uint64_t value = 0;
-    for (size_t i = 0; i < len; i++) {
-        value |= (uint64_t)bytes[i] << 8 * i;
-    }
-    return value;
-}
-
 /* MurmurHash64A with the seed of Redis: strings of the two can be merged. */
 static uint64_t hash(struct iovec element)
 {
@@ -281,7 +273,7 @@ bool hll_patch(struct iovec string, struct iovec element, struct hll_patch *patc
     const unsigned bit = h % HLL_REGISTERS * REGISTER_BITS, shift = bit % 8;
     patch->at = HLL_HEAD_BYTES + bit / 8;
     patch->len = shift + REGISTER_BITS > 8 ? 2 : 1;
-    const uint64_t both = (load(bytes + patch->at, patch->len) & ~(REGISTER_MAX << shift)) | value_of(h) << shift;
+    const uint64_t both = (le_get(bytes + patch->at, patch->len) & ~(REGISTER_MAX << shift)) | value_of(h) << shift;
     patch->bytes[0] = (uint8_t)both;
     patch->bytes[1] = (uint8_t)(both >> 8);
     return true;
@@ -355,7 +347,7 @@ uint64_t hll_count(struct iovec string)
 {
     const uint8_t *bytes = string.iov_base;
     if ((bytes[HLL_HEAD_BYTES - 1] & COUNT_STALE) == 0) {
-        return load(bytes + HEAD_COUNT, 8);
+        return le_get(bytes + HEAD_COUNT, 8);
     }
     uint8_t registers[HLL_REGISTERS] = {0};
     hll_unite(string, registers);

@@ -38,7 +38,7 @@ class Table(unittest.TestCase):
 
     def test_inputs_hold_the_headers_that_their_sources_include(self) -> None:
         includes = {str(path.relative_to(table.ROOT)): re.findall(r'^#include "(\w+/.*)"', path.read_text("utf-8"), re.M)
-                    for folder in ("cmd", "consensus", "jepsen", "net", "store", "tests")
+                    for folder in ("base", "cmd", "consensus", "jepsen", "net", "store", "tests")
                     for path in (table.ROOT / folder).rglob("*.[ch]")}
         for patterns in {check.inputs for check in table.CHECKS}:
             sources = set(inputs.select(patterns, includes))

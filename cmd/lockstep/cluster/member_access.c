@@ -4,6 +4,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
+#include "base/text.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/view/leader.h"
 #include "cmd/lockstep/command.h"
@@ -67,12 +68,12 @@ int member_token(const struct access_request *r, const char *seconds)
         return EXIT_USAGE;
     }
     const bool is_drawn = proof_random(bytes);
-    proof_format(bytes, token);
+    hex_format(token, bytes, PROOF_BYTES);
     if (!is_drawn || !proof_hash(token, hash) || !proof_public_key(hash, bytes)) {
         fputs("lockstep member: OpenSSL can't make an Ed25519 key: check its configuration\n", stderr);
         return EXIT_FAILED;
     }
-    proof_format(bytes, key);
+    hex_format(key, bytes, PROOF_BYTES);
     snprintf(number, sizeof number, "%" PRIu32, lasts_s);
     if (!ask(r, 5, (const char *[]){"LOCKSTEP", "MEMBER", "TOKEN", key, number})) {
         return EXIT_FAILED;

@@ -1,6 +1,7 @@
 /* continuity_ask. It reads log entries, so it stands apart from what the connector links. */
 #include <inttypes.h>
 
+#include "base/text.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/continuity/internal.h"
 #include "cmd/lockstep/format.h"

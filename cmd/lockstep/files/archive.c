@@ -10,7 +10,6 @@
  *
  * An archive of one shard must not pass for one of all keys. The entries show a shard that is added while they are
  * copied, and the nodes tell of an earlier one whenever they are connected to. So no answer is needed at the end. */
-#include <errno.h>
 #include <fcntl.h>
 #include <getopt.h>
 #include <inttypes.h>
@@ -21,6 +20,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/text.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "cmd/files/artifact.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "cmd/files/restored_dir.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/options.h"

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/files/shard_uuid.h"
 #include "cmd/files/spill.h"

@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "cmd/files/artifact.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "cmd/files/artifact.h"
 #include "cmd/files/datadir.h"
 #include "cmd/files/restored_dir.h"

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <xxhash.h>
 
+#include "base/text.h"
 #include "cmd/files/merge_uuid.h"
 #include "cmd/lockstep/format.h"
 #include "store/arg.h"

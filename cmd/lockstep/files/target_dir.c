@@ -23,6 +23,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "cmd/files/artifact.h"
 #include "cmd/files/node_file.h"
 #include "cmd/files/restored_dir.h"
@@ -113,16 +114,12 @@ static int each_entry(struct work *w, int dir_fd, const char *folder, entry_visi
 
 /* --- Names -------------------------------------------------------------------------------------------------------- */
 
-static bool begins(const char *name, const char *prefix)
-{
-    return strncmp(name, prefix, strlen(prefix)) == 0;
-}
-
 static bool is_aside_name(const char *name)
 {
     const size_t len = strlen(ASIDE_PREFIX);
 
-    return begins(name, ASIDE_PREFIX) && name[len] != '\0' && name[len + strspn(name + len, "0123456789")] == '\0';
+    return text_starts_with(name, ASIDE_PREFIX) && name[len] != '\0' &&
+           name[len + strspn(name + len, "0123456789")] == '\0';
 }
 
 /* Other files, such as the configuration, certificates and backups, stay where they are. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "cmd/lockstep/client/request.h"
 #include "cmd/lockstep/format.h"
 

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "base/text.h"
 #include "cmd/lockstep/client/request.h"
 #include "cmd/lockstep/format.h"
 

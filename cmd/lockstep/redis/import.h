@@ -98,8 +98,6 @@ bool import_users_put(struct import *import, const struct names *users);
  * -1: a message was printed. */
 int import_aof_replay(struct import *import, const char *path);
 
-bool import_has_suffix(const char *path, const char *suffix);
-
 /* Each gives an exit code. */
 int import_file(struct import *import, const char *path);
 int import_live(struct import *import, const struct topology_query *from);

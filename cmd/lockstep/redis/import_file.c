@@ -1,6 +1,5 @@
 /* The import of a file: copies its keys, and compares them afterwards. An append-only file becomes an RDB file first.
  */
-#include <errno.h>
 #include <inttypes.h>
 #include <libgen.h>
 #include <limits.h>
@@ -10,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "cmd/lockstep/cluster/view/node_status.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/command.h"
@@ -280,7 +280,7 @@ static bool lies_in_cluster_node(const char *path)
     if (real == NULL) {
         return false;
     }
-    snprintf(nodes, sizeof nodes, "%s/%snodes.conf", dirname(real), import_has_suffix(path, ".manifest") ? "../" : "");
+    snprintf(nodes, sizeof nodes, "%s/%snodes.conf", dirname(real), text_ends_with(path, ".manifest") ? "../" : "");
     FILE *in = fopen(nodes, "re");
     while (in != NULL && getline(&line, &capacity, in) > 0) {
         primaries += strstr(line, "master") != NULL;
@@ -313,11 +313,6 @@ static int import_rdb(struct import *import, struct rdb_file *file, const char *
     return code;
 }
 
-bool import_has_suffix(const char *path, const char *suffix)
-{
-    return strlen(path) >= strlen(suffix) && strcmp(path + strlen(path) - strlen(suffix), suffix) == 0;
-}
-
 static bool is_preamble(const char *path)
 {
     struct rdb_file file;
@@ -348,12 +343,12 @@ static enum file_kind kind_of(const char *path)
         len = fread(head, 1, sizeof head - 1, in);
         (void)fclose(in);
     }
-    if (acl_file_begins(head, len) || import_has_suffix(path, ".acl")) {
+    if (acl_file_begins(head, len) || text_ends_with(path, ".acl")) {
         return FILE_ACL;
     }
     const bool has_commands = head[0] == '*' || strncmp(head, "#TS:", 4) == 0;
-    const bool is_empty = st.st_size == 0 && import_has_suffix(path, ".aof");
-    return has_commands || is_empty || import_has_suffix(path, ".manifest") || is_preamble(path) ? FILE_AOF : FILE_RDB;
+    const bool is_empty = st.st_size == 0 && text_ends_with(path, ".aof");
+    return has_commands || is_empty || text_ends_with(path, ".manifest") || is_preamble(path) ? FILE_AOF : FILE_RDB;
 }
 
 static int import_acl(struct import *import, const char *path)

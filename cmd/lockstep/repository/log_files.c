@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "cmd/files/archive_file.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/format.h"

@@ -7,16 +7,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
+
 #define ALGORITHM "AWS4-HMAC-SHA256"
 #define SCOPE "%.8s/%s/s3/aws4_request" /* the day and the region */
 #define NAMES_MAX 256u
-
-static void to_hex(const unsigned char digest[SHA256_DIGEST_LENGTH], char hex[SIGNATURE_HASH_MAX])
-{
-    for (size_t i = 0; i < SHA256_DIGEST_LENGTH; i++) {
-        (void)snprintf(hex + 2 * i, 3, "%02x", digest[i]);
-    }
-}
 
 bool signature_hash(const void *bytes, size_t len, char hash[SIGNATURE_HASH_MAX])
 {
@@ -25,7 +20,7 @@ bool signature_hash(const void *bytes, size_t len, char hash[SIGNATURE_HASH_MAX]
     if (SHA256(bytes, len, digest) == NULL) {
         return false;
     }
-    to_hex(digest, hash);
+    hex_format(hash, digest, SHA256_DIGEST_LENGTH);
     return true;
 }
 
@@ -82,7 +77,7 @@ static bool sign(const struct signature_input *in, const char *text, char signat
     }
     const bool ok = key != NULL;
     if (ok) {
-        to_hex(key, signature);
+        hex_format(signature, key, SHA256_DIGEST_LENGTH);
     }
     free(secret);
     return ok;

@@ -8,6 +8,7 @@
 #include <strings.h>
 #include <xxhash.h>
 
+#include "base/text.h"
 #include "cmd/lockstepd/config/password.h"
 #include "store/arg.h"
 
@@ -218,11 +219,6 @@ static const char *apply_to_part(struct acl_selector *part, const struct command
     return error;
 }
 
-static bool is_blank(char c)
-{
-    return c == ' ' || (c >= '\t' && c <= '\r');
-}
-
 /* Returns the next token, and moves `*text` past it. Empty: there is none. */
 static struct iovec next_token(struct iovec *text, bool (*separates)(char c))
 {
@@ -247,7 +243,7 @@ static const char *apply_parentheses(struct acl_user *user, const struct command
     struct acl_selector *part = calloc(1, sizeof *part);
     const char *error = part != NULL ? NULL : acl_no_memory;
 
-    while (error == NULL && (word = next_token(&inside, is_blank)).iov_len > 0) {
+    while (error == NULL && (word = next_token(&inside, char_is_space)).iov_len > 0) {
         error = apply_to_part(part, table, word, source);
     }
     if (error == NULL && !add_part(user, part)) {

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "cmd/common/spelling.h"
 #include "cmd/files/saved_text.h"
 #include "cmd/lockstepd/config/internal.h"
@@ -14,17 +15,6 @@
 static bool is_blank(char c)
 {
     return c == ' ' || c == '\t';
-}
-
-static int hex_digit(char c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    if (c >= 'a' && c <= 'f') {
-        return c - 'a' + 10;
-    }
-    return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
 }
 
 /* Reads one escape from behind its backslash and moves `*at` behind it. Returns the byte, or -1 if the escape is wrong.

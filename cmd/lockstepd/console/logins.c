@@ -1,8 +1,9 @@
 #include "cmd/lockstepd/console/logins.h"
 
 #include <stdio.h>
-#include <string.h>
 #include <sys/random.h>
+
+#include "base/text.h"
 
 #define RANDOM_BYTES ((LOGIN_TOKEN_BYTES - 1) / 2)
 
@@ -21,9 +22,7 @@ const char *logins_add(struct logins *logins, const struct acl_user *user, struc
                             .serial = user->serial,
                             .mark = acl_password_fingerprint(user, password),
                             .until_ms = now_ms + LOGIN_S * (uint64_t)1000};
-    for (unsigned i = 0; i < RANDOM_BYTES; i++) {
-        (void)snprintf(place->token + 2 * (size_t)i, 3, "%02x", random[i]);
-    }
+    hex_format(place->token, random, RANDOM_BYTES);
     return place->token;
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "cmd/lockstepd/join/protection.h"
 #include "cmd/lockstepd/join/publish.h"
 #include "cmd/lockstepd/join/tokens.h"
@@ -81,7 +82,7 @@ static enum credential proved_credential(const struct gate *gate, struct iovec c
             return CREDENTIAL_PASSWORD;
         }
     }
-    proof_format(profile->token_key, key);
+    hex_format(key, profile->token_key, PROOF_BYTES);
     return tokens_has(gate->first_group, key) && proof_signature_fits(profile->token_key, claim, profile->token_proof)
                ? CREDENTIAL_TOKEN
                : CREDENTIAL_NONE;

@@ -10,6 +10,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "base/number.h"
 #include "cmd/lockstepd/audit/file.h"
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/control/services.h"
@@ -44,11 +45,6 @@ static const char *print(struct sample *s, const char *format, ...)
     (void)vsnprintf(s->text, sizeof s->text, format, arguments);
     va_end(arguments);
     return s->text;
-}
-
-static uint64_t minus(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
 }
 
 static double ratio(uint64_t a, uint64_t b)
@@ -94,7 +90,7 @@ static int64_t ledgers_full_s(const struct group_sample *g, unsigned n)
 
 static int64_t age_s(const struct sample *s, uint64_t time_s)
 {
-    return time_s != 0 ? (int64_t)minus(s->now_us / 1000000, time_s) : -1;
+    return time_s != 0 ? (int64_t)saturating_sub(s->now_us / 1000000, time_s) : -1;
 }
 
 static int64_t or_minus_one(struct metric_value value)
@@ -146,7 +142,7 @@ static uint64_t memory_used(const struct sample *s)
 
 static uint64_t memory_peak(const struct sample *s)
 {
-    s->owner->services->memory_peak += minus(memory_used(s), s->owner->services->memory_peak);
+    s->owner->services->memory_peak += saturating_sub(memory_used(s), s->owner->services->memory_peak);
     return s->owner->services->memory_peak;
 }
 
@@ -197,7 +193,7 @@ static uint64_t loading_eta_s(const struct replica_loading_info *l)
 {
     const uint64_t per_second = l->elapsed_us > 0 ? l->bytes * 1000 / (l->elapsed_us / 1000 + 1) : 0;
 
-    return per_second > 0 ? minus(l->bytes_total, l->bytes) / per_second : 1;
+    return per_second > 0 ? saturating_sub(l->bytes_total, l->bytes) / per_second : 1;
 }
 
 static const struct member *primary(const struct sample *s)
@@ -265,7 +261,7 @@ static struct metric_value copy_age_ms(const struct group_sample *g, unsigned n)
         if (fresh_us == 0) {
             return (struct metric_value){.kind = METRIC_UNKNOWN};
         }
-        oldest_ms += minus(minus(group_now_us(g[i].group), fresh_us) / 1000, oldest_ms);
+        oldest_ms += saturating_sub(saturating_sub(group_now_us(g[i].group), fresh_us) / 1000, oldest_ms);
     }
     return (struct metric_value){.kind = METRIC_NUMBER, .number = oldest_ms};
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "cmd/lockstepd/node/address.h"
 
 /* The address in the replicated configuration; if that is malformed, the one in this node's own configuration. */
@@ -128,7 +129,5 @@ void member_name(struct node *node, uint64_t id, char name[NODE_NAME_LEN + 1])
 void member_name_in(const uint8_t *uuid, uint64_t id, char name[NODE_NAME_LEN + 1])
 {
     (void)snprintf(name, NODE_NAME_LEN + 1, "%016" PRIx64, id);
-    for (size_t i = 0; i < (NODE_NAME_LEN - 16) / 2; i++) {
-        (void)snprintf(name + 16 + 2 * i, 3, "%02x", uuid[i]);
-    }
+    hex_format(name + 16, uuid, (NODE_NAME_LEN - 16) / 2);
 }

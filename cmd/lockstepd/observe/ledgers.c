@@ -1,8 +1,8 @@
 #include "cmd/lockstepd/observe/ledgers.h"
 
 #include <stdio.h>
-#include <string.h>
 
+#include "base/number.h"
 #include "store/database_rules.h"
 #include "store/ledger.h"
 #include "store/ledger_search.h"
@@ -47,11 +47,6 @@ static struct ledger_name name_of(unsigned database, struct iovec key)
     return name;
 }
 
-static uint64_t minus(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
-
 struct tally {
     struct ledgers_report *report;
     const struct store *store;
@@ -79,7 +74,7 @@ static void count_ledger(void *ctx, unsigned database, struct iovec key)
     if (stats.keeps && stats.entries > 0 && stats.consumers == 0 && !stats.no_archive && r->n_unarchived++ == 0) {
         r->unarchived = name_of(database, key);
     }
-    if (stats.lag_since_ms != 0 && minus(tally->wall_ms, stats.lag_since_ms) > r->lag_ms) {
+    if (stats.lag_since_ms != 0 && saturating_sub(tally->wall_ms, stats.lag_since_ms) > r->lag_ms) {
         r->lag_ms = tally->wall_ms - stats.lag_since_ms;
         r->lag_entries = stats.lag_entries;
         r->lagging = name_of(database, key);
@@ -96,20 +91,20 @@ static uint64_t measure_growth(struct ledgers_scan *s, struct ledgers_size now)
         s->older = s->newer;
         s->newer = now;
     }
-    return now.ms > s->older.ms ? minus(now.bytes, s->older.bytes) * 1000 / (now.ms - s->older.ms) : 0;
+    return now.ms > s->older.ms ? saturating_sub(now.bytes, s->older.bytes) * 1000 / (now.ms - s->older.ms) : 0;
 }
 
 /* For the volatile policies an estimate: keys with a deadline are taken to be of average size. Ledgers can have one. */
 static uint64_t evictable_bytes(const struct ledgers_report *r, struct store *store, enum store_policy policy)
 {
-    const uint64_t bytes = minus(store_memory(store), r->bytes + store_idmp_record_bytes(store));
-    const uint64_t keys = minus(store_keys(store), r->count);
+    const uint64_t bytes = saturating_sub(store_memory(store), r->bytes + store_idmp_record_bytes(store));
+    const uint64_t keys = saturating_sub(store_keys(store), r->count);
 
     if (policy == STORE_NOEVICTION || keys == 0) {
         return 0;
     }
     const uint64_t most =
-        policy >= STORE_ALLKEYS_LRU ? bytes : bytes / keys * minus(store_keys_with_deadline(store), r->count);
+        policy >= STORE_ALLKEYS_LRU ? bytes : bytes / keys * saturating_sub(store_keys_with_deadline(store), r->count);
     const uint64_t unprotected =
         store_database_rules(store)->protected_databases != 0 ? store_unprotected_bytes(store) : most;
     return most < unprotected ? most : unprotected;
@@ -119,7 +114,7 @@ static void forecast(struct ledgers_report *r, struct store *store, const struct
 {
     const uint64_t limit = now->limit_bytes;
 
-    r->room_bytes = minus(limit + evictable_bytes(r, store, now->policy), store_memory(store));
+    r->room_bytes = saturating_sub(limit + evictable_bytes(r, store, now->policy), store_memory(store));
     r->is_full = limit != 0 && r->room_bytes <= limit / FULL_PART && r->bytes > store_memory(store) / 4;
     r->full_s = r->is_full ? 0 : limit != 0 && r->growth > 0 ? r->room_bytes / r->growth : LEDGERS_NEVER;
 }

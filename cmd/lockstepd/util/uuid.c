@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "cmd/lockstepd/util/small_file.h"
 
 static const char file_name[] = "uuid";
@@ -10,11 +11,7 @@ static const char digits[] = "0123456789abcdef";
 
 void uuid_format(const uint8_t uuid[16], char text[UUID_TEXT_BYTES])
 {
-    for (unsigned i = 0; i < 16; i++) {
-        text[2 * i] = digits[uuid[i] >> 4];
-        text[2 * i + 1] = digits[uuid[i] & 15];
-    }
-    text[32] = '\0';
+    hex_format(text, uuid, 16);
 }
 
 bool uuid_parse(const char *text, uint8_t uuid[16])

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/sync/text.h"
 

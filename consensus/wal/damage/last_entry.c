@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/number.h"
 #include "consensus/plant.h"
 #include "consensus/wal/damage/files.h"
 #include "consensus/wal/internal.h"
@@ -21,11 +22,6 @@ struct walk {
     bool is_done;
 };
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static void find_salt(struct walk *w, const struct wal_image *image)
 {
     struct wal_header header;
@@ -42,10 +38,10 @@ static void find_mark(struct walk *w, const struct wal_image *image)
     struct wal_hit hit;
 
     if (wal_header_decode(image->bytes, &header) == WAL_HEADER_OK && header.salt == image->salt) {
-        w->mark = larger(w->mark, larger(header.first_seq, 1) - 1);
+        w->mark = max_u64(w->mark, max_u64(header.first_seq, 1) - 1);
     }
     for (uint64_t at = 0; wal_image_find(image, at, &hit); at = wal_hit_next(&hit)) {
-        w->mark = larger(w->mark, hit.record.mark);
+        w->mark = max_u64(w->mark, hit.record.mark);
     }
 }
 

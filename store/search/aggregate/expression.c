@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "base/text.h"
 #include "store/search/aggregate/functions.h"
 
 #define DEPTH_MAX 64u
@@ -44,7 +45,7 @@ static void fail(struct compiler *c, const char *reason)
 /* Skips whitespace. -1: the text has ended, or there is an error. */
 static int peek(struct compiler *c)
 {
-    while (c->at < c->end && analyzer_is_space(*c->at)) {
+    while (c->at < c->end && char_is_space(*c->at)) {
         c->at++;
     }
     return c->at < c->end && search_ok(c->columns->error) ? (uint8_t)*c->at : -1;

@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "base/number.h"
+
 /* Clients send Redis's default of 10, which misses many of the neighbours that an exact search finds. */
 #define EF_MIN 128u
 /* A search of the graph can't pause. */
@@ -12,11 +14,6 @@ const struct graph *nearest_graph(const struct query *q)
 {
     const struct graph *graph = q->knn != NULL ? &q->index->content.graphs[q->knn->field->number] : NULL;
     return graph != NULL && graph->searched.builder != NULL && !q->is_exact ? graph : NULL;
-}
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
 }
 
 struct counts {
@@ -63,10 +60,10 @@ enum nearest nearest_propose(struct query *q, const struct id_set *matches, uint
         return NEAREST_SCAN;
     }
     const uint64_t ef =
-        larger(larger(EF_MIN, 2 * (uint64_t)wanted), q->ef_runtime > 0 ? q->ef_runtime : field->ef_runtime);
+        max_u64(max_u64(EF_MIN, 2 * (uint64_t)wanted), q->ef_runtime > 0 ? q->ef_runtime : field->ef_runtime);
     const uint64_t width = ef * graph->searched.n_nodes / n.inside,
                    visit_ns = graph_links(field) * (VISIT_NS + each_ns);
-    if (width > larger(SEARCH_NS_MAX / visit_ns, UINT64_C(2) * EF_MIN)) {
+    if (width > max_u64(SEARCH_NS_MAX / visit_ns, UINT64_C(2) * EF_MIN)) {
         return NEAREST_SCAN;
     }
     if (!builder_lock(graph->searched.builder, !q->is_sliced)) {

@@ -2,6 +2,7 @@
 
 #include <math.h>
 
+#include "base/text.h"
 #include "store/search/query/clause.h"
 
 #define EDITS_MAX 3u
@@ -128,7 +129,7 @@ static struct iovec take_bare_tag(struct scanner *s)
 {
     const char *begin = s->at, *end = s->at;
     while (s->at < s->end && memchr("|{}*", *s->at, 4) == NULL) {
-        const bool is_space = analyzer_is_space(*s->at);
+        const bool is_space = char_is_space(*s->at);
         s->at += *s->at == '\\' && s->at + 1 < s->end ? 2 : 1;
         end = is_space ? end : s->at;
     }

@@ -2,6 +2,7 @@
 
 #include <xxhash.h>
 
+#include "base/number.h"
 #include "store/search/hidden.h"
 #include "store/search/query/collect.h"
 #include "store/search/query/match.h"
@@ -18,11 +19,6 @@ static struct clause *leftmost(struct clause *clause)
         clause = clause->left;
     }
     return clause;
-}
-
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
 }
 
 /* The number of documents that have a word or stem in any field, also in those that the query leaves out. */
@@ -79,7 +75,7 @@ static void set_rarities(struct query *q, bool of_patterns)
         }
         const uint64_t n = of_patterns ? clause->n_documents : count_once(q, known, leftmost(clause)->low);
         clause->idf = q->scorer->idf != NULL
-                          ? q->scorer->idf((double)q->plan.n_documents, (double)smaller(n, q->plan.n_documents))
+                          ? q->scorer->idf((double)q->plan.n_documents, (double)min_u64(n, q->plan.n_documents))
                           : 1;
     }
 }
@@ -115,10 +111,10 @@ static void estimate_operator(struct clause *clause)
     struct clause *left = clause->left, *right = clause->right;
 
     if (clause->kind == CLAUSE_OR) {
-        clause->estimate = smaller(left->estimate + right->estimate, SCAN);
+        clause->estimate = min_u64(left->estimate + right->estimate, SCAN);
         clause->is_of_pairs = left->is_of_pairs && right->is_of_pairs;
     } else if (clause->kind == CLAUSE_AND) {
-        clause->estimate = smaller(left->estimate, right->estimate);
+        clause->estimate = min_u64(left->estimate, right->estimate);
         if (2 * right->estimate < left->estimate) {
             clause->left = right;
             clause->right = left;
@@ -139,7 +135,7 @@ static void propagate_estimates(struct query *q)
         struct clause *clause = q->plan.clauses[i], *parent = clause->parent;
         clause->reach = parent != NULL ? parent->reach : q->plan.n_documents;
         if (parent != NULL && parent->kind == CLAUSE_AND && clause == parent->right) {
-            clause->reach = smaller(clause->reach, parent->left->estimate);
+            clause->reach = min_u64(clause->reach, parent->left->estimate);
         }
         clause->is_scored = clause->has_score && (parent != NULL ? parent->is_scored : needs_scores);
         clause->is_frequency = clause->is_query_term || (parent != NULL && parent->is_frequency);

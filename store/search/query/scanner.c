@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "base/text.h"
 #include "store/commands/number.h"
 
 #define DIGITS "0123456789"
@@ -23,7 +24,7 @@ void scanner_fail(struct scanner *s, const char *reason)
 
 int scanner_peek(struct scanner *s)
 {
-    while (s->at < s->end && analyzer_is_space(*s->at)) {
+    while (s->at < s->end && char_is_space(*s->at)) {
         s->at++;
     }
     return s->at < s->end && search_ok(&s->query->error) ? (uint8_t)*s->at : -1;
@@ -129,10 +130,10 @@ void scanner_refuse_dash(struct scanner *s, bool is_in_filter)
         return;
     }
     const char *next = s->at + 1;
-    while (next < s->end && analyzer_is_space(*next)) {
+    while (next < s->end && char_is_space(*next)) {
         next++;
     }
-    const bool is_apart = analyzer_is_space(s->at[-1]) || is_one_of(s, s->at - 1, ",}]");
+    const bool is_apart = char_is_space(s->at[-1]) || is_one_of(s, s->at - 1, ",}]");
     const bool is_ambiguous =
         is_in_filter ? !is_apart || next > s->at + 1 : !is_apart && !is_one_of(s, s->at - 1, ")\"");
     if (skip_word(s, next) > next && is_ambiguous) {
@@ -187,7 +188,7 @@ struct iovec scanner_value(struct scanner *s)
         return scanner_parameter(s);
     }
     const char *begin = s->at;
-    while (s->at < s->end && !analyzer_is_space(*s->at) && strchr("()[]{}|;,=@", *s->at) == NULL) {
+    while (s->at < s->end && !char_is_space(*s->at) && strchr("()[]{}|;,=@", *s->at) == NULL) {
         s->at++;
     }
     if (s->at == begin) {

@@ -8,6 +8,7 @@
  * budgets differ. */
 #include "store/value/ledger/ledger_retention.h"
 
+#include "base/number.h"
 #include "store/plant.h"
 #include "store/value/ledger/ledger_chain.h"
 #include "store/value/ledger/ledger_consumer.h"
@@ -23,21 +24,6 @@
 #define STEP_MS UINT64_C(60000)
 /* This many entries or tombstones take as long to remove as one key. */
 #define REMOVALS_PER_KEY 4u
-
-static uint64_t min_of(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t max_of(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
-static uint64_t earlier_by(uint64_t time_ms, uint64_t ms)
-{
-    return time_ms > ms ? time_ms - ms : 0;
-}
 
 /* --- Forgetting ids ----------------------------------------------------------------------------------------------- */
 
@@ -59,14 +45,14 @@ static void forget(const struct value_change *ledger, struct ledger_head *head, 
     struct cursor cursor;
     const bool has_blocks = oldest_block(&ledger->value, &cursor, &block);
     /* A ledger without tombstones takes no steps. The oldest one shows that the cluster was up at its time. */
-    const uint64_t from_ms = max_of(head->cutoff_ms, has_blocks ? earlier_by(block.oldest_ms, dedup_ms) : 0);
-    head->cutoff_ms = min_of(from_ms + by_ms, earlier_by(store_time_ms(ledger->store), dedup_ms));
-    uint64_t until_ms = min_of(head->cutoff_ms, head->journal.deleted.ms);
+    const uint64_t from_ms = max_u64(head->cutoff_ms, has_blocks ? saturating_sub(block.oldest_ms, dedup_ms) : 0);
+    head->cutoff_ms = min_u64(from_ms + by_ms, saturating_sub(store_time_ms(ledger->store), dedup_ms));
+    uint64_t until_ms = min_u64(head->cutoff_ms, head->journal.deleted.ms);
     if (ledger_oldest_entry(&ledger->value, &entry)) {
-        until_ms = min_of(until_ms, earlier_by(entry.at.ms, 1));
+        until_ms = min_u64(until_ms, saturating_sub(entry.at.ms, 1));
     }
     if (has_blocks && block.oldest_ms <= until_ms) {
-        head->forgotten_ms = max_of(head->forgotten_ms, until_ms);
+        head->forgotten_ms = max_u64(head->forgotten_ms, until_ms);
     }
 }
 
@@ -115,7 +101,7 @@ struct trimming {
 static void trimming_begin(struct trimming *t, struct stream_id before, uint64_t limit)
 {
     const uint64_t keep_ms = (t->head.flags & LEDGER_KEEPS) != 0 ? t->head.keep_s * 1000 : DEFAULT_KEEP_MS;
-    const struct stream_id young = {earlier_by(store_time_ms(t->ledger->store) + 1, keep_ms), 0};
+    const struct stream_id young = {saturating_sub(store_time_ms(t->ledger->store) + 1, keep_ms), 0};
     t->before = stream_id_compare(before, young) < 0 ? before : young;
     t->archived = archived(&t->ledger->value, &t->head);
     t->limit = limit;
@@ -199,19 +185,19 @@ static unsigned trim_some(struct trimming *t)
 /* A backlog is due now rather than in the past, so that it does not hold up the expiry of other keys. */
 static uint64_t next_due_ms(const struct value_change *ledger, const struct ledger_head *head, uint64_t archived_n)
 {
-    uint64_t due_ms = min_of(LEDGER_NEVER_MS, refusals_due_ms(&ledger->value, head));
+    uint64_t due_ms = min_u64(LEDGER_NEVER_MS, refusals_due_ms(&ledger->value, head));
     struct tombstone_block block;
     struct ledger_entry entry;
     struct cursor cursor;
     if ((head->flags & LEDGER_KEEPS) != 0 && ledger_oldest_entry(&ledger->value, &entry) &&
         entry.n + entry.left <= archived_n) {
         const uint64_t ripe_ms = entry.at.ms + head->keep_s * 1000;
-        due_ms = min_of(due_ms, (ripe_ms + TRIM_INTERVAL_MS - 1) / TRIM_INTERVAL_MS * TRIM_INTERVAL_MS);
+        due_ms = min_u64(due_ms, (ripe_ms + TRIM_INTERVAL_MS - 1) / TRIM_INTERVAL_MS * TRIM_INTERVAL_MS);
     }
     if (due_ms > store_time_ms(ledger->store) && oldest_block(&ledger->value, &cursor, &block)) {
-        due_ms = min_of(due_ms, block.newest_ms <= head->forgotten_ms ? 0 : head->step_ms);
+        due_ms = min_u64(due_ms, block.newest_ms <= head->forgotten_ms ? 0 : head->step_ms);
     }
-    return max_of(due_ms, max_of(store_time_ms(ledger->store), 1));
+    return max_u64(due_ms, max_u64(store_time_ms(ledger->store), 1));
 }
 
 static void trimming_end(struct trimming *t)
@@ -234,9 +220,9 @@ void ledger_schedule(struct value_change *ledger)
 /* Sets up an extended head. Ids that were stored before may have any spelling. With KEEP, starts the hash chain. */
 static void extend(const struct value_change *ledger, struct ledger_head *head)
 {
-    const uint64_t newest_ms = max_of(store_time_ms(ledger->store), head->journal.last.ms) + LEDGER_ID_AHEAD_MS;
+    const uint64_t newest_ms = max_u64(store_time_ms(ledger->store), head->journal.last.ms) + LEDGER_ID_AHEAD_MS;
     for (unsigned i = 0; i < SPELLINGS && ledger->value.count > 1; i++) {
-        head->spelled_ms[i] = max_of(head->spelled_ms[i], newest_ms);
+        head->spelled_ms[i] = max_u64(head->spelled_ms[i], newest_ms);
     }
     if ((head->flags & (LEDGER_KEEPS | LEDGER_CHAINED)) == LEDGER_KEEPS) {
         ledger_chain_start(ledger, head);

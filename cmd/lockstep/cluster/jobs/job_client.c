@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "cmd/files/new_group.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/jobs/follow.h"

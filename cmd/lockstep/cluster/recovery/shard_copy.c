@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/text.h"
 #include "cmd/files/artifact.h"
 #include "cmd/files/datadir.h"
 #include "cmd/files/shard_uuid.h"

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/text.h"
 #include "cmd/files/merge_uuid.h"
 #include "cmd/files/shard_succession.h"
 #include "cmd/files/shard_uuid.h"

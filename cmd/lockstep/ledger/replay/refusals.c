@@ -1,5 +1,6 @@
 /* Brings back the ids that must not pay: the archived refusals, and the watermark. It does not depend on where the
  * ledger's journal ends, so an interrupted replay can be repeated. */
+#include "base/number.h"
 #include "cmd/lockstep/ledger/archive/refusals.h"
 
 #include <stdlib.h>
@@ -75,11 +76,6 @@ static bool send_refusals(struct refuser *f, const struct replay_ledger *l, uint
     return ok;
 }
 
-static uint64_t max_of(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 bool replay_refusals(struct replay *r, struct replay_ledger *l)
 {
     struct refuser f = {.client = &l->client, .watermark_ms = l->fork.watermark_ms, .argc = FIRST_ARGS};
@@ -90,12 +86,12 @@ bool replay_refusals(struct replay *r, struct replay_ledger *l)
     f.has_timed_ids = info.has_timed_ids;
     const uint64_t expire_ms = r->options->expire_ids ? wall_ms() : 0;
     bool ok = (f.watermark_ms == 0 || require_timed_ids(&f)) &&
-              send_refusals(&f, l,
-                            f.has_timed_ids ? max_of(max_of(f.watermark_ms, info.watermark_ms), expire_ms) : wall_ms());
+              send_refusals(
+                  &f, l, f.has_timed_ids ? max_u64(max_u64(f.watermark_ms, info.watermark_ms), expire_ms) : wall_ms());
     ok = ok || (f.has_timed_ids && expire_ms > 0); /* the watermark stands for refusals that can't be read */
     char error[LEDGER_CLIENT_ERROR_MAX];
     snprintf(error, sizeof error, "%s", l->client.error);
-    const uint64_t watermark_ms = f.has_timed_ids ? max_of(f.watermark_ms, expire_ms) : 0;
+    const uint64_t watermark_ms = f.has_timed_ids ? max_u64(f.watermark_ms, expire_ms) : 0;
     if ((f.argc > FIRST_ARGS || watermark_ms > info.watermark_ms) && !flush(&f, watermark_ms)) {
         snprintf(error, sizeof error, "%s", l->client.error);
         ok = false;

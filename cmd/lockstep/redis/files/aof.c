@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "cmd/lockstep/client/split_args.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/progress.h"
@@ -213,7 +214,7 @@ static bool replay_folder(struct aof *aof, const char *path)
         return false;
     }
     for (const struct dirent *entry; (entry = readdir(folder)) != NULL;) {
-        if (import_has_suffix(entry->d_name, ".manifest") && strncmp(entry->d_name, "temp-", 5) != 0) {
+        if (text_ends_with(entry->d_name, ".manifest") && strncmp(entry->d_name, "temp-", 5) != 0) {
             snprintf(manifest, sizeof manifest, "%s/%s", path, entry->d_name);
             found++;
         }
@@ -235,12 +236,12 @@ static bool replay_path(struct aof *aof, const char *path)
     if (stat(path, &st) == 0 && S_ISDIR(st.st_mode)) {
         return replay_folder(aof, path);
     }
-    if (import_has_suffix(path, ".manifest")) {
+    if (text_ends_with(path, ".manifest")) {
         return replay_manifest(aof, path);
     }
     /* Redis 7 moves the file of an older version into the folder, and keeps its name. */
     snprintf(manifest, sizeof manifest, "%s.manifest", path);
-    if (import_has_suffix(path, ".base.aof") || import_has_suffix(path, ".incr.aof") || access(manifest, F_OK) == 0) {
+    if (text_ends_with(path, ".base.aof") || text_ends_with(path, ".incr.aof") || access(manifest, F_OK) == 0) {
         import_is_part(aof->import, "the file is one of several that form an append-only file: import their folder");
     }
     return replay_file(aof, path);

@@ -9,6 +9,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/number.h"
+
 #define NO_SHARD STORE_SHARDS_MAX
 #define HEAVY_SHARE 8u /* a slot is heavy above this fraction of the mean of the shards */
 #define TOLERANCE_PERCENT 2u
@@ -28,11 +30,6 @@ struct planner {
     /* The most bytes that a shard may hold during the plan. Outgoing slots count: the moves run in any order. */
     uint64_t peak_bytes[STORE_SHARDS_MAX];
 };
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 static uint64_t distance(uint64_t a, uint64_t b)
 {
@@ -102,7 +99,7 @@ static void begin(struct planner *p, const struct balance_input *input, struct p
         p->peak_bytes[input->owner[slot]] += input->bytes[slot];
     }
     for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
-        plan->move_bytes[shard] = larger(p->peak_bytes[shard] / MOVES_PER_SOURCE, PLAN_MOVE_BYTES_MIN);
+        plan->move_bytes[shard] = max_u64(p->peak_bytes[shard] / MOVES_PER_SOURCE, PLAN_MOVE_BYTES_MIN);
     }
 }
 
@@ -186,7 +183,7 @@ static uint64_t find_level(const struct planner *p)
         const uint64_t level = low + (high - low) / 2;
         uint64_t held = 0;
         for (unsigned shard = 0; shard < STORE_SHARDS_MAX && held < p->total; shard++) {
-            held += stays(p, shard) ? larger(level, p->placed_weight[shard]) : 0;
+            held += stays(p, shard) ? max_u64(level, p->placed_weight[shard]) : 0;
         }
         if (held >= p->total) {
             high = level;
@@ -298,7 +295,7 @@ bool plan_balance(const struct balance_input *input, enum plan_measure measure, 
         return false;
     }
     for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
-        change = larger(change, distance(before[shard], p.weight[shard]));
+        change = max_u64(change, distance(before[shard], p.weight[shard]));
     }
     plan->imbalance_percent = (unsigned)((double)change * 100 / (double)p.mean);
     if (plan->imbalance_percent < TOLERANCE_PERCENT && !must_move) {

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "base/text.h"
 #include "cmd/lockstepd/util/disk_work.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "cmd/lockstepd/util/small_file_save.h"
@@ -107,12 +108,10 @@ static bool parse(struct known_nodes *k, const char *text)
 
 static void set_head(struct known_nodes *k, const uint8_t cluster[16])
 {
-    int len = snprintf(k->head, sizeof k->head, "lockstep-nodes 1\ncluster ");
+    char uuid[33];
 
-    for (unsigned i = 0; i < 16; i++) {
-        len += snprintf(k->head + len, sizeof k->head - (size_t)len, "%02x", cluster[i]);
-    }
-    (void)snprintf(k->head + len, sizeof k->head - (size_t)len, "\n");
+    hex_format(uuid, cluster, 16);
+    (void)snprintf(k->head, sizeof k->head, "lockstep-nodes 1\ncluster %s\n", uuid);
 }
 
 enum known_nodes_status known_nodes_open(struct known_nodes **known, const char *dir, const uint8_t cluster[16],

@@ -1,11 +1,11 @@
 #include "cmd/lockstepd/node/links/links.h"
 
 #include <assert.h>
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "cmd/lockstepd/node/backups/repositories.h"
 #include "cmd/lockstepd/node/subscriber_counts.h"
 #include "cmd/lockstepd/node/certificates.h"
@@ -255,20 +255,15 @@ enum lost_data node_links_lost_data(const struct node_links *l, uint64_t member)
     return LOST_DATA_NONE;
 }
 
-static bool begins(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 /* True if this refusal shows that the cluster exists, and had a node here. An empty node starts with the original
  * member lines, whose ids may have been replaced since. If it is a spare (spare/spare.h), the group may have been
  * replaced, too. */
 static bool shows_cluster(const struct node_links *l, const char *why)
 {
-    return begins(why, HANDSHAKE_LOST_DATA) ||
+    return text_starts_with(why, HANDSHAKE_LOST_DATA) ||
            (replica_is_empty(group_replica(l->config.group)) &&
-            (begins(why, HANDSHAKE_REMOVED) || begins(why, HELLO_OTHER_NODE) ||
-             (l->config.config->spare != NULL && begins(why, HELLO_OTHER_CLUSTER))));
+            (text_starts_with(why, HANDSHAKE_REMOVED) || text_starts_with(why, HELLO_OTHER_NODE) ||
+             (l->config.config->spare != NULL && text_starts_with(why, HELLO_OTHER_CLUSTER))));
 }
 
 static void heed_witness(struct node_links *l, struct twin_witness witness)
@@ -294,7 +289,7 @@ static void heed_refusal(struct node_links *l, struct linked *linked, const char
     struct config_member claimant = linked->address;
 
     claimant.id = linked->id;
-    linked->lost_data = begins(why, HANDSHAKE_LOST_DATA) ? LOST_DATA_HERE : LOST_DATA_NONE;
+    linked->lost_data = text_starts_with(why, HANDSHAKE_LOST_DATA) ? LOST_DATA_HERE : LOST_DATA_NONE;
     linked->was_heard = true;
     linked->objects = shows_cluster(l, why) || (l->config.config->spare != NULL && l->config.config->n_members > 0);
     if (shows_cluster(l, why)) {
@@ -343,7 +338,7 @@ static uint64_t check_hello_cb(void *ctx, uint64_t expected_id, const void *byte
     *why = handshake_check_hello(&l->handshake, expected_id, bytes, len, &hello);
     struct linked *linked = linked_find(&l->nodes, hello.id);
     if (*why != NULL) {
-        if (linked != NULL && expected_id != 0 && begins(*why, HANDSHAKE_LOST_DATA)) {
+        if (linked != NULL && expected_id != 0 && text_starts_with(*why, HANDSHAKE_LOST_DATA)) {
             linked->lost_data = LOST_DATA_THERE;
         }
         return 0;
