@@ -3,12 +3,12 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
+#include "base/error.h"
 #include "cmd/files/artifact.h"
 #include "cmd/files/entries.h"
 #include "consensus/members/configuration.h"
@@ -35,15 +35,7 @@ struct search {
     bool is_unreadable;      /* a snapshot is unreadable for another reason; it may hold what seems lost */
 };
 
-static bool fail(struct search *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static bool fail(struct search *s, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(s->error, POINT_ERROR_MAX, format, args);
-    va_end(args);
-    return false;
-}
+#define FAIL_WITH(s, ...) error_format((s)->error, POINT_ERROR_MAX, __VA_ARGS__)
 
 void point_format_time(char text[40], uint64_t ms)
 {
@@ -93,7 +85,7 @@ static bool take_entry(struct search *s, const struct wal_entry *entry)
     }
     const bool ok =
         s->point->by_revision ? dataset_apply_until(dataset, entry, s->point->revision) : dataset_apply(dataset, entry);
-    return ok || fail(s, "%.500s", dataset->error);
+    return ok || FAIL_WITH(s, "%.500s", dataset->error);
 }
 
 static bool take_entries(struct search *s, struct entries *entries)
@@ -102,17 +94,18 @@ static bool take_entries(struct search *s, struct entries *entries)
     enum entries_state state = ENTRIES_END;
     while (!is_reached(s) && (state = entries_next(entries, &entry)) == ENTRIES_MORE) {
         if (entry.index == s->dataset->meta.index && entry.term != s->dataset->meta.term) {
-            return fail(s,
-                        "%s: entry %" PRIu64 " is of term %" PRIu64 ", and the base backup up to it of term %" PRIu64
-                        ": they are not of one history; report this",
-                        s->path, entry.index, entry.term, s->dataset->meta.term);
+            return FAIL_WITH(s,
+                             "%s: entry %" PRIu64 " is of term %" PRIu64
+                             ", and the base backup up to it of term %" PRIu64
+                             ": they are not of one history; report this",
+                             s->path, entry.index, entry.term, s->dataset->meta.term);
         }
         if (entry.index > s->dataset->meta.index && !take_entry(s, &entry)) {
             return false;
         }
     }
     if (!is_reached(s) && (state == ENTRIES_FAILED || state == ENTRIES_GAP)) {
-        return fail(s, "%.1000s", entries->error);
+        return FAIL_WITH(s, "%.1000s", entries->error);
     }
     return true;
 }
@@ -123,16 +116,17 @@ static bool check_point_reached(struct search *s)
     char last[40];
     const struct snapshot_meta *meta = &s->dataset->meta;
     if (s->point->by_revision && store_revision(s->dataset->store) != s->point->revision) {
-        return fail(s, "%s ends with revision %" PRIu64 " (entry %" PRIu64 "): revision %" PRIu64 " is not in it",
-                    s->path, store_revision(s->dataset->store), meta->index, s->point->revision);
+        return FAIL_WITH(s, "%s ends with revision %" PRIu64 " (entry %" PRIu64 "): revision %" PRIu64 " is not in it",
+                         s->path, store_revision(s->dataset->store), meta->index, s->point->revision);
     }
     if (s->point->by_time && s->next_time_ms == 0 && meta->index < s->index_max &&
         meta->cluster_time_ms != s->point->time_ms) {
         point_format_time(last, meta->cluster_time_ms);
-        return fail(s,
-                    "%s ends at %s (%" PRIu64
-                    " ms): it can't tell what happened after that. For everything up to there, leave --to-time out",
-                    s->path, last, meta->cluster_time_ms);
+        return FAIL_WITH(
+            s,
+            "%s ends at %s (%" PRIu64
+            " ms): it can't tell what happened after that. For everything up to there, leave --to-time out",
+            s->path, last, meta->cluster_time_ms);
     }
     return true;
 }
@@ -145,18 +139,18 @@ static bool from_backup(struct search *s)
     char name[SNAPSHOT_NAME_BYTES], why[FILE_ENV_ERROR_MAX];
     struct env *env = file_env_new(&config, why);
     if (env == NULL) {
-        return fail(s, "%s", why);
+        return FAIL_WITH(s, "%s", why);
     }
     snprintf(name, sizeof name, "%s", artifact_basename(s->path));
-    bool ok = dataset_read(s->dataset, env, name, DATASET_LOADED, s->progress) || fail(s, "%s", s->dataset->error);
+    bool ok = dataset_read(s->dataset, env, name, DATASET_LOADED, s->progress) || FAIL_WITH(s, "%s", s->dataset->error);
     file_env_free(env);
     const struct snapshot_meta *meta = &s->dataset->meta;
     if (ok && (is_beyond(s, meta) || (s->point->by_revision && meta->revision != s->point->revision) ||
                (s->point->by_time && meta->cluster_time_ms != s->point->time_ms))) {
-        ok = fail(s,
-                  "%s is a single backup, of revision %" PRIu64 " and cluster time %" PRIu64
-                  " ms: another revision or time takes an archive (lockstep archive)",
-                  s->path, meta->revision, meta->cluster_time_ms);
+        ok = FAIL_WITH(s,
+                       "%s is a single backup, of revision %" PRIu64 " and cluster time %" PRIu64
+                       " ms: another revision or time takes an archive (lockstep archive)",
+                       s->path, meta->revision, meta->cluster_time_ms);
     }
     return ok;
 }
@@ -217,9 +211,9 @@ static bool load_base(struct search *s, struct env *env, uint64_t first)
         dataset_fini(s->dataset);
     }
     if (first == 1) {
-        return dataset_empty(s->dataset) || fail(s, "out of memory");
+        return dataset_empty(s->dataset) || FAIL_WITH(s, "out of memory");
     }
-    return fail(s, "%s has no base backup from before that point%s%s", s->path, oldest, skipped);
+    return FAIL_WITH(s, "%s has no base backup from before that point%s%s", s->path, oldest, skipped);
 }
 
 static bool from_archive(struct search *s)
@@ -238,7 +232,7 @@ static bool from_archive(struct search *s)
         const struct snapshot_meta *base = &s->dataset->meta;
         ok = entries_open_archive_behind(&entries, s->path, base->index + 1, base->cluster, base->term)
                  ? take_entries(s, &entries)
-                 : fail(s, "%s", entries.error);
+                 : FAIL_WITH(s, "%s", entries.error);
         entries_close(&entries);
     }
     file_env_free(env);
@@ -255,14 +249,14 @@ static bool from_log(struct search *s, struct datadir *d)
         datadir_open_wal(d, newest != NULL ? newest->index : 0, newest != NULL ? newest->term : 0, why);
     if (status != WAL_OK) {
         s->is_damaged = status == WAL_CORRUPT;
-        return fail(s, "%s", why);
+        return FAIL_WITH(s, "%s", why);
     }
     if (!load_base(s, d->env, wal_first(d->wal))) {
         return false;
     }
     if (s->dataset->meta.index + 1 < wal_first(d->wal)) {
-        return fail(s, "%s: no good snapshot reaches entry %" PRIu64 ", with which the log begins", s->path,
-                    wal_first(d->wal));
+        return FAIL_WITH(s, "%s: no good snapshot reaches entry %" PRIu64 ", with which the log begins", s->path,
+                         wal_first(d->wal));
     }
     entries_open_log(&entries, d, s->dataset->meta.index + 1);
     const bool ok = take_entries(s, &entries);
@@ -282,7 +276,7 @@ static bool from_salvage(struct search *s, struct datadir *d)
         return false;
     }
     if (s->is_unreadable) {
-        return fail(s, "%s: the log is damaged, and a snapshot can't be read: lockstep verify says why", s->path);
+        return FAIL_WITH(s, "%s: the log is damaged, and a snapshot can't be read: lockstep verify says why", s->path);
     }
     bool ok =
         salvage_open(&salvage, d, (struct log_position){meta->term, meta->index}) == WAL_OK && salvage.last.index > 0;
@@ -301,7 +295,7 @@ static bool from_datadir(struct search *s)
     struct datadir d;
     char why[DATADIR_ERROR_MAX];
     if (!(s->point->locked ? datadir_open_locked : datadir_open)(&d, s->path, why)) {
-        return fail(s, "%s", why);
+        return FAIL_WITH(s, "%s", why);
     }
     for (size_t i = 0; snapshot_dir_at(d.snapshots, i) != NULL && s->n_bases < BASES_MAX; i++) {
         const struct snapshot_info *info = snapshot_dir_at(d.snapshots, i);
@@ -347,10 +341,10 @@ bool point_load(const char *path, const struct point *point, struct dataset *dat
         ok = from_datadir(s);
         break;
     case ARTIFACT_NONE:
-        ok = fail(s, "%s: %s", path, strerror(errno));
+        ok = FAIL_WITH(s, "%s: %s", path, strerror(errno));
         break;
     default:
-        ok = fail(s, "%s is neither a backup, nor an archive, nor a data directory", path);
+        ok = FAIL_WITH(s, "%s is neither a backup, nor an archive, nor a data directory", path);
     }
     free(s);
     return ok;

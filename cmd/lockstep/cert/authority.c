@@ -7,11 +7,12 @@
 #include <openssl/evp.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "base/error.h"
 
 #define HOST_NAME_LEN_MAX 253u /* RFC 1035 */
 #define NAMES_BYTES ((1 + AUTHORITY_HOSTS_MAX) * (sizeof ",DNS:" + HOST_NAME_LEN_MAX))
@@ -21,22 +22,13 @@
 
 static const char ca_name[] = "ca";
 
-static bool fail(char *error, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static bool fail(char *error, const char *format, ...)
-{
-    va_list args;
-
-    va_start(args, format);
-    (void)vsnprintf(error, AUTHORITY_ERROR_MAX, format, args);
-    va_end(args);
-    return false;
-}
+#define FAIL_WITH(error, ...) error_format(error, AUTHORITY_ERROR_MAX, __VA_ARGS__)
 
 static bool openssl_fail(char *error, const char *what)
 {
     const char *reason = ERR_reason_error_string(ERR_peek_last_error());
 
-    return fail(error, "%s: %s", what, reason != NULL ? reason : "out of memory");
+    return FAIL_WITH(error, "%s: %s", what, reason != NULL ? reason : "out of memory");
 }
 
 static void path_of(char path[PATH_BYTES], const char *dir, const char *name, const char *suffix)
@@ -63,14 +55,14 @@ static bool write_pem(const char *path, struct pem pem, char *error)
     const int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, pem.key != NULL ? 0600 : 0644);
     FILE *file = fd >= 0 ? fdopen(fd, "w") : NULL;
     if (file == NULL) {
-        return fail(error, "%.300s: %s", temporary, strerror(errno));
+        return FAIL_WITH(error, "%.300s: %s", temporary, strerror(errno));
     }
     const int written = pem.cert != NULL   ? PEM_write_X509(file, pem.cert)
                         : pem.list != NULL ? PEM_write_X509_CRL(file, pem.list)
                                            : PEM_write_PKCS8PrivateKey(file, pem.key, NULL, NULL, 0, NULL, NULL);
     const bool synced = written == 1 && fflush(file) == 0 && fsync(fd) == 0;
     if (fclose(file) != 0 || !synced || rename(temporary, path) != 0) {
-        (void)fail(error, "%.300s: %s", path, strerror(errno));
+        (void)FAIL_WITH(error, "%.300s: %s", path, strerror(errno));
         (void)unlink(temporary);
         return false;
     }
@@ -170,11 +162,12 @@ static bool revoke_by(const char *dir, const char *path, X509 *issuer, EVP_PKEY 
 
     path_of(list_path, dir, ca_name, ".crl");
     if (cert == NULL) {
-        ok = fail(error, "%.300s is no certificate in PEM format that can be read", path);
+        ok = FAIL_WITH(error, "%.300s is no certificate in PEM format that can be read", path);
     } else if (X509_cmp(cert, issuer) == 0 || X509_verify(cert, X509_get0_pubkey(issuer)) != 1) {
-        ok = fail(error, "%.200s is no certificate that the CA in %.200s has made for a node or a client", path, dir);
+        ok = FAIL_WITH(error, "%.200s is no certificate that the CA in %.200s has made for a node or a client", path,
+                       dir);
     } else if (list == NULL) {
-        ok = fail(error, "%.300s can't be read: copy it back from a node", list_path);
+        ok = FAIL_WITH(error, "%.300s can't be read: copy it back from a node", list_path);
     } else {
         ok = extend_list(list, cert, issuer, issuer_key) ? write_pem(list_path, (struct pem){.list = list}, error)
                                                          : openssl_fail(error, "the list can't be made");
@@ -243,7 +236,7 @@ static bool names_format(const struct certificate_request *request, char *text, 
         const char *host = request->hosts[i];
         const bool is_address = inet_pton(AF_INET, host, address) == 1 || inet_pton(AF_INET6, host, address) == 1;
         if (!is_address && !is_name(host, HOST_NAME_LEN_MAX)) {
-            return fail(error, "\"%.100s\" is neither a host name nor an IP address", host);
+            return FAIL_WITH(error, "\"%.100s\" is neither a host name nor an IP address", host);
         }
         len += snprintf(text + len, capacity - (size_t)len, ",%s:%s", is_address ? "IP" : "DNS", host);
     }
@@ -289,10 +282,10 @@ bool authority_init(const char *dir, char error[AUTHORITY_ERROR_MAX])
     path_of(cert_path, dir, ca_name, ".crt");
     path_of(key_path, dir, ca_name, ".key");
     if (mkdir(dir, 0700) != 0 && errno != EEXIST) {
-        return fail(error, "%.300s: %s", dir, strerror(errno));
+        return FAIL_WITH(error, "%.300s: %s", dir, strerror(errno));
     }
     if (access(cert_path, F_OK) == 0 || access(key_path, F_OK) == 0) {
-        return fail(error, "%.300s has a CA already", dir);
+        return FAIL_WITH(error, "%.300s has a CA already", dir);
     }
     EVP_PKEY *key = EVP_EC_gen("P-256");
     X509 *cert = key != NULL ? make_root(key) : NULL;
@@ -335,9 +328,11 @@ static bool read_authority(const char *dir, X509 **issuer, EVP_PKEY **issuer_key
     *issuer = read_cert(cert_path);
     *issuer_key = read_key(key_path);
     if (*issuer != NULL && *issuer_key == NULL) {
-        return fail(error, "the CA's key %.300s can't be read: run this where that file is, as its owner", key_path);
+        return FAIL_WITH(error, "the CA's key %.300s can't be read: run this where that file is, as its owner",
+                         key_path);
     }
-    return *issuer != NULL || fail(error, "%.300s has no CA that can be read: lockstep cert init %.100s", dir, dir);
+    return *issuer != NULL ||
+           FAIL_WITH(error, "%.300s has no CA that can be read: lockstep cert init %.100s", dir, dir);
 }
 
 bool authority_issue(const char *dir, const struct certificate_request *request, char error[AUTHORITY_ERROR_MAX])
@@ -346,11 +341,11 @@ bool authority_issue(const char *dir, const struct certificate_request *request,
     EVP_PKEY *issuer_key;
 
     if (!is_name(request->name, AUTHORITY_NAME_MAX) || strcmp(request->name, ca_name) == 0) {
-        return fail(error, "\"%.100s\" can't be the name of a certificate: use letters, digits, -, . and _",
-                    request->name);
+        return FAIL_WITH(error, "\"%.100s\" can't be the name of a certificate: use letters, digits, -, . and _",
+                         request->name);
     }
     if (request->n_hosts > AUTHORITY_HOSTS_MAX) {
-        return fail(error, "more than %u hosts", AUTHORITY_HOSTS_MAX);
+        return FAIL_WITH(error, "more than %u hosts", AUTHORITY_HOSTS_MAX);
     }
     const bool ok = read_authority(dir, &issuer, &issuer_key, error) && issue(dir, request, issuer, issuer_key, error);
     EVP_PKEY_free(issuer_key);

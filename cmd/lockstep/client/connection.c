@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/error.h"
 #include "net/scan/resp_scan.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/options.h"
@@ -255,8 +256,7 @@ bool connection_send(struct connection *connection, int argc, const char *const 
     /* hiredis takes pointers to non-const pointers, but doesn't write through them. */
     const long long len = redisFormatCommandArgv(&command, argc, (const char **)(uintptr_t)argv, lens);
     if (len < 0) {
-        snprintf(connection->error, sizeof(connection->error), "not enough memory");
-        return false;
+        return FAIL(connection->error, "not enough memory");
     }
     const bool ok = connection_write(connection, command, (size_t)len);
     redisFreeCommand(command);
@@ -277,9 +277,8 @@ static const char *port_hint(const struct connection *connection)
 static bool connection_failed(struct connection *connection)
 {
     const bool by_tls = connection->tls != NULL && errno == EPROTO;
-    snprintf(connection->error, sizeof(connection->error), "connection lost: %.250s",
-             by_tls ? tls_client_error(connection->tls) : strerror(errno));
-    return false;
+    return FAIL(connection->error, "connection lost: %.250s",
+                by_tls ? tls_client_error(connection->tls) : strerror(errno));
 }
 
 bool connection_write(struct connection *connection, const char *data, size_t len)
@@ -324,13 +323,11 @@ static bool connection_wait(struct connection *connection, uint64_t since_ms)
 {
     const uint64_t ms = connection->answer_ms + connection->received / SLOWEST_BYTES_PER_MS;
     if (connection->answer_ms != 0 && connection->received > connection->bytes_max) {
-        snprintf(connection->error, sizeof(connection->error), "the answer is too long");
-        return false;
+        return FAIL(connection->error, "the answer is too long");
     }
     if (!wait_until(connection, connection->answer_ms != 0 ? since_ms + ms : UINT64_MAX)) {
-        snprintf(connection->error, sizeof(connection->error), "no answer within %llu ms%s", (unsigned long long)ms,
-                 options_has("timeout-ms") ? " (--timeout-ms)" : "");
-        return false;
+        return FAIL(connection->error, "no answer within %llu ms%s", (unsigned long long)ms,
+                    options_has("timeout-ms") ? " (--timeout-ms)" : "");
     }
     return true;
 }
@@ -342,8 +339,7 @@ static bool connection_receive(struct connection *connection, uint64_t since_ms)
         size_t capacity = connection->capacity * 2 + READ_BYTES;
         char *grown = realloc(connection->data, capacity);
         if (grown == NULL) {
-            snprintf(connection->error, sizeof(connection->error), "not enough memory for the reply");
-            return false;
+            return FAIL(connection->error, "not enough memory for the reply");
         }
         connection->data = grown;
         connection->capacity = capacity;
@@ -367,9 +363,8 @@ static bool connection_receive(struct connection *connection, uint64_t since_ms)
         if (n < 0) {
             return connection_failed(connection);
         }
-        snprintf(connection->error, sizeof(connection->error), "connection lost: closed by the server%s%s",
-                 connection->complaint[0] != '\0' ? " after: " : port_hint(connection), connection->complaint);
-        return false;
+        return FAIL(connection->error, "connection lost: closed by the server%s%s",
+                    connection->complaint[0] != '\0' ? " after: " : port_hint(connection), connection->complaint);
     }
 }
 
@@ -403,8 +398,7 @@ bool connection_read(struct connection *connection, const char **data, size_t *l
             enum resp_scan_result event;
             seen += resp_scan_feed(&connection->skip, connection->data + seen, connection->received - seen, &event);
             if (event == RESP_SCAN_BAD) {
-                snprintf(connection->error, sizeof(connection->error), "the server's reply is not RESP");
-                return false;
+                return FAIL(connection->error, "the server's reply is not RESP");
             }
             if (event == RESP_SCAN_DONE) {
                 connection->reply_end = seen;
@@ -429,8 +423,7 @@ bool connection_call(struct connection *connection, int argc, const char *const 
     struct reply_cursor cursor;
     reply_begin(&cursor, data, len);
     if (!reply_read(&cursor, item)) {
-        snprintf(connection->error, sizeof(connection->error), "the server's reply is not RESP");
-        return false;
+        return FAIL(connection->error, "the server's reply is not RESP");
     }
     snprintf(connection->complaint, sizeof(connection->complaint), "%.*s",
              reply_is_error(item) && item->len < INT_MAX ? (int)item->len : 0, item->text != NULL ? item->text : "");

@@ -3,11 +3,11 @@
 #include <errno.h>
 #include <getopt.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/error.h"
 #include "cmd/lockstep/cluster/feed_reader.h"
 #include "cmd/lockstep/command.h"
 
@@ -62,15 +62,6 @@ static void stop_cb(int number)
     stopping = 1;
 }
 
-static void note_error(struct feed *f, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static void note_error(struct feed *f, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(f->error, sizeof f->error, format, args);
-    va_end(args);
-}
-
 /* --- Handing changes over ----------------------------------------------------------------------------------------- */
 
 static bool write_text(FILE *out, const char *text, size_t len)
@@ -85,7 +76,7 @@ static bool run_command(struct feed *f, const char *text, size_t len)
     struct sigaction usual;
     FILE *out = popen(f->command, "w");
     if (out == NULL) {
-        note_error(f, "can't run \"%.200s\": %s", f->command, strerror(errno));
+        (void)FAIL(f->error, "can't run \"%.200s\": %s", f->command, strerror(errno));
         return false;
     }
     (void)sigaction(SIGPIPE, &ignore, &usual);
@@ -93,7 +84,7 @@ static bool run_command(struct feed *f, const char *text, size_t len)
     const bool succeeded = pclose(out) == 0;
     (void)sigaction(SIGPIPE, &usual, NULL);
     if (!succeeded || !written) {
-        note_error(f, "\"%.200s\" %s: the same changes come again at the next start", f->command,
+        (void)FAIL(f->error, "\"%.200s\" %s: the same changes come again at the next start", f->command,
                    succeeded ? "has not read all changes" : "failed");
     }
     return succeeded && written;
@@ -107,7 +98,7 @@ static bool hand_over(struct feed *f, const char *text, size_t len)
     }
     const bool written = write_text(stdout, text, len);
     if (!written) {
-        note_error(f, "can't write: %s", strerror(errno));
+        (void)FAIL(f->error, "can't write: %s", strerror(errno));
     }
     return written;
 }
@@ -116,7 +107,7 @@ static bool save(struct feed *f)
 {
     const bool ok = f->file == NULL || feed_positions_save(&f->reader.positions, f->file);
     if (!ok) {
-        note_error(f, "can't write %.200s: %s", f->file, strerror(errno));
+        (void)FAIL(f->error, "can't write %.200s: %s", f->file, strerror(errno));
     }
     return ok;
 }
@@ -146,13 +137,13 @@ static bool take(struct feed *f)
     size_t text_len = 0;
     FILE *out = open_memstream(&text, &text_len);
     if (out == NULL) {
-        note_error(f, "out of memory");
+        (void)FAIL(f->error, "out of memory");
         return false;
     }
     const bool ok = entries_print(f, out);
     const bool whole = fclose(out) == 0;
     if (!ok || !whole) {
-        note_error(f, whole ? "the node sends something else than changes" : "out of memory");
+        (void)FAIL(f->error, whole ? "the node sends something else than changes" : "out of memory");
     }
     const bool done = ok && whole && (text_len == 0 || hand_over(f, text, text_len)) && save(f);
     free(text);
@@ -166,7 +157,7 @@ static int run(struct feed *f)
     while (!stopping && !(reader->once && feed_reader_is_at_end(reader))) {
         const enum feed_outcome outcome = feed_reader_poll(reader, WAIT_MS);
         if (outcome == FEED_FAILED) {
-            note_error(f, "%s", reader->error);
+            (void)FAIL(f->error, "%s", reader->error);
         }
         if (outcome == FEED_FAILED || (outcome == FEED_SOME && !take(f))) {
             const bool is_gone = reader->failure == FEED_FAILURE_GAP || reader->failure == FEED_FAILURE_FOREIGN;

@@ -1,10 +1,10 @@
 #include "cmd/lockstep/cluster/feed_reader.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/error.h"
 #include "cmd/files/shard_uuid.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
@@ -20,19 +20,10 @@
 #define MEASURE_MS 500u
 #define HISTORY_POLL_MS 10000u /* a position without a history id gets one with the next connection */
 
-static void note_error(struct feed_reader *f, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static void note_error(struct feed_reader *f, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(f->error, sizeof f->error, format, args);
-    va_end(args);
-}
-
 /* The changes of a shard can't be read any more. */
 static enum feed_outcome give_up_shard(struct feed_reader *f, unsigned shard)
 {
-    note_error(f, "shard number %u was removed before all its changes were read", shard);
+    (void)FAIL(f->error, "shard number %u was removed before all its changes were read", shard);
     f->failure = FEED_FAILURE_GAP;
     return FEED_FAILED;
 }
@@ -129,16 +120,16 @@ static bool refresh_shards(struct feed_reader *f, struct cluster_view *view)
     if (!cluster_view_get_for(view, &seeds, merge_group, f->timeout_ms, error) ||
         (cluster_view_shard(view) == NULL && (expects_shards(f) || is_outside(view)) &&
          !cluster_view_confirm_unsharded(view, f->timeout_ms, error))) {
-        note_error(f, "%s", error);
+        (void)FAIL(f->error, "%s", error);
         return false;
     }
     if (is_outside(view)) {
-        note_error(f, "the nodes at --addr are of a shard that is not part of the cluster");
+        (void)FAIL(f->error, "the nodes at --addr are of a shard that is not part of the cluster");
         return false;
     }
     json_t *shards = cluster_view_shard(view) != NULL ? list_get(f, view, error) : NULL;
     if (cluster_view_shard(view) != NULL && shard_of(shards, 0) == NULL) {
-        note_error(f, "%s", shards == NULL ? error : "the shards are changing");
+        (void)FAIL(f->error, "%s", shards == NULL ? error : "the shards are changing");
         json_decref(shards);
         return false;
     }
@@ -181,7 +172,7 @@ static enum feed_outcome fetch_position(struct feed_reader *f, const json_t *sha
         place->history = source.histories[0].id;
         place->since_ms = place->since_ms != 0 ? place->since_ms : wall_ms();
     } else {
-        note_error(f, "%s", source.error);
+        (void)FAIL(f->error, "%s", source.error);
         f->failure = outcome == FEED_GONE ? FEED_FAILURE_OFF : FEED_FAILURE_OTHER;
         outcome = outcome == FEED_GONE || outcome == FEED_FAILED ? FEED_FAILED : FEED_LOST;
     }
@@ -205,8 +196,9 @@ static enum feed_outcome begin_in_shards(struct feed_reader *f)
     struct cluster_view view = {0};
     enum feed_outcome outcome = FEED_SOME;
     if (strcmp(f->positions.at[0].position, FEED_NOW) != 0) {
-        note_error(f, "--from can't be used in a sharded cluster, where each shard has revisions of its own: use "
-                      "--position");
+        (void)FAIL(f->error,
+                   "--from can't be used in a sharded cluster, where each shard has revisions of its own: use "
+                   "--position");
         return FEED_FAILED;
     }
     json_t *before = json_incref(f->shards);
@@ -218,7 +210,7 @@ static enum feed_outcome begin_in_shards(struct feed_reader *f)
         }
     }
     if (outcome == FEED_SOME && !(refresh_shards(f, &view) && have_same_slots(before, f->shards))) {
-        note_error(f, "slots are changing hands, or their owners are not known");
+        (void)FAIL(f->error, "slots are changing hands, or their owners are not known");
         outcome = FEED_LOST;
     }
     cluster_view_free(&view);
@@ -251,7 +243,7 @@ static enum feed_outcome check_history_id(struct feed_reader *f, unsigned number
     }
     if (!fits) {
         feed_source_disconnect(source);
-        note_error(f, "%s", stored.message);
+        (void)FAIL(f->error, "%s", stored.message);
         f->failure = is_unknown ? FEED_FAILURE_OTHER : FEED_FAILURE_FOREIGN;
         return is_unknown ? FEED_LOST : FEED_FAILED;
     }
@@ -275,7 +267,7 @@ static enum feed_outcome connect_shard(struct feed_reader *f, unsigned number, c
     struct feed_shard_position *place = &f->positions.at[number];
     uint64_t joined_ms = 0;
     if (!feed_source_connect_shard(source, shard) || (number > 0 && !feed_source_joined(source, &joined_ms))) {
-        note_error(f, "%s", source->error);
+        (void)FAIL(f->error, "%s", source->error);
         return FEED_LOST;
     }
     if (joined_ms > place->since_ms && place->slots > 0) {
@@ -300,11 +292,11 @@ static enum feed_outcome narrow(struct feed_reader *f, struct cluster_view *view
     }
     if ((has_merge_groups || f->is_connector) &&
         !cluster_view_owner(view, f->timeout_ms, f->stream + strlen(FEED_STREAM), group, error)) {
-        note_error(f, "%s", error);
+        (void)FAIL(f->error, "%s", error);
         return FEED_LOST;
     }
     if (check_region(f, group) != NULL) {
-        note_error(f, "%s", check_region(f, group));
+        (void)FAIL(f->error, "%s", check_region(f, group));
         return FEED_FAILED;
     }
     if (f->is_connector && f->region == NULL) {
@@ -316,7 +308,7 @@ static enum feed_outcome narrow(struct feed_reader *f, struct cluster_view *view
     }
     region_merge_group(f->region, group);
     if (!feed_source_narrow(view, group, error)) {
-        note_error(f, NO_SUCH_REGION);
+        (void)FAIL(f->error, NO_SUCH_REGION);
         return FEED_FAILED;
     }
     memcpy(f->group, group, sizeof f->group);
@@ -330,7 +322,7 @@ static enum feed_outcome connect_only(struct feed_reader *f, struct cluster_view
 
     if (outcome == FEED_SOME) {
         outcome = feed_source_connect(source, view) ? FEED_SOME : FEED_LOST;
-        note_error(f, "%s", source->error);
+        (void)FAIL(f->error, "%s", source->error);
     }
     return outcome == FEED_SOME ? check_history_id(f, 0) : outcome;
 }
@@ -343,7 +335,7 @@ static enum feed_outcome connect_next(struct feed_reader *f, unsigned number)
     const bool is_new = refresh_shards(f, &view);
     const char *misuse = is_new && f->shards != NULL ? check_region(f, f->group) : NULL;
     if (misuse != NULL || (is_new && f->shards != NULL && f->region != NULL && !has_group(&view, f->group))) {
-        note_error(f, "%s", misuse != NULL ? misuse : NO_SUCH_REGION);
+        (void)FAIL(f->error, "%s", misuse != NULL ? misuse : NO_SUCH_REGION);
         outcome = FEED_FAILED;
     } else if (f->shards != NULL && !f->has_begun) {
         outcome = is_new ? begin_in_shards(f) : FEED_LOST;
@@ -354,7 +346,7 @@ static enum feed_outcome connect_next(struct feed_reader *f, unsigned number)
     } else if (is_new && !shard_is(f->shards, "state", "unknown")) {
         outcome = give_up_shard(f, number);
     } else if (is_new) {
-        note_error(f, "shard number %u is not known, and the first shard has no leader", number);
+        (void)FAIL(f->error, "shard number %u is not known, and the first shard has no leader", number);
     }
     cluster_view_free(&view);
     return outcome;
@@ -378,7 +370,7 @@ static enum feed_outcome note_outcome(struct feed_reader *f, unsigned number, en
     if (outcome == FEED_GONE ? feed_source_gone(&at->source) : feed_source_lost(&at->source, f->error, f->once)) {
         return at->source.n_gone > 0 ? FEED_GONE : FEED_LOST;
     }
-    note_error(f, "%s", at->source.error);
+    (void)FAIL(f->error, "%s", at->source.error);
     if (at->source.compacted && (outcome == FEED_GONE || !f->is_connector)) {
         f->failure = FEED_FAILURE_GAP;
     } else {
@@ -415,7 +407,7 @@ static enum feed_outcome measure(struct feed_reader *f, unsigned number)
                                           : FEED_LOST;
 
     if (outcome != FEED_SOME || feed_entries_begin(&cursor, data, len) <= 0 || !feed_entry_read(&cursor, &entry)) {
-        note_error(f, "%s", at->source.error);
+        (void)FAIL(f->error, "%s", at->source.error);
         return outcome == FEED_SOME || outcome == FEED_NONE ? FEED_LOST : outcome;
     }
     at->current_ms = current_ms_of(f, number);
@@ -467,7 +459,7 @@ static enum feed_outcome ask(struct feed_reader *f, unsigned number)
     if (feed_source_ask(&at->source, f->positions.at[number].position, !f->once && !at->is_adopting)) {
         return FEED_NONE;
     }
-    note_error(f, "%s", at->source.error);
+    (void)FAIL(f->error, "%s", at->source.error);
     return note_outcome(f, number, FEED_LOST);
 }
 
@@ -480,7 +472,7 @@ static enum feed_outcome hear(struct feed_reader *f, unsigned number)
 
     f->n_entries = outcome == FEED_SOME ? feed_entries_begin(&f->entries, data, len) : 0;
     f->has_begun = f->has_begun || outcome == FEED_SOME;
-    note_error(f, "%s", f->n_entries < 0 ? "the node sends something else than changes" : source->error);
+    (void)FAIL(f->error, "%s", f->n_entries < 0 ? "the node sends something else than changes" : source->error);
     const enum feed_outcome noted = note_outcome(f, number, f->n_entries < 0 ? FEED_FAILED : outcome);
     if (!f->at[number].is_adopting || (noted != FEED_SOME && noted != FEED_NONE)) {
         return noted;
@@ -538,7 +530,7 @@ static bool note_stuck(struct feed_reader *f, const struct counts *n)
     if (now_ms() - f->stuck_ms < STUCK_MS) {
         return true;
     }
-    note_error(f,
+    (void)FAIL(f->error,
                "a move of slots waits for its other half, which no shard has: the position does not fit this cluster");
     f->stuck_ms = 0;
     if (f->once || f->is_connector) {

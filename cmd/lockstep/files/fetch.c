@@ -6,12 +6,12 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
+#include "base/error.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/progress.h"
@@ -23,16 +23,6 @@
 #define TAKE_MS_MAX 3600000u /* for a snapshot of all data */
 #define CATCH_UP_S 30
 #define LEADER_S 10
-
-static bool fail(struct fetch *f, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static bool fail(struct fetch *f, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(f->error, sizeof f->error, format, args);
-    va_end(args);
-    return false;
-}
 
 /* --- Which snapshot ---------------------------------------------------------------------------------------------- */
 
@@ -52,9 +42,9 @@ static bool catch_up(struct fetch *f, uint64_t commit)
     }
     free(status);
     if (!up) {
-        return fail(f, "%s:%u: %s", f->address.host, f->address.port, error);
+        return FAIL(f->error, "%s:%u: %s", f->address.host, f->address.port, error);
     }
-    return done || fail(f, "%s:%u has not applied entry %" PRIu64 " within %d s: try another node with --addr",
+    return done || FAIL(f->error, "%s:%u has not applied entry %" PRIu64 " within %d s: try another node with --addr",
                         f->address.host, f->address.port, commit, CATCH_UP_S);
 }
 
@@ -79,11 +69,11 @@ static bool view_with_leader(struct fetch *f, const struct seeds *seeds, struct 
             break;
         }
         if (now_ms() >= until_ms) {
-            return fail(f, "there is no leader, so nobody knows which writes were acknowledged: try again");
+            return FAIL(f->error, "there is no leader, so nobody knows which writes were acknowledged: try again");
         }
         pause_ms(100);
     }
-    return fail(f, "%s", error);
+    return FAIL(f->error, "%s", error);
 }
 
 /* False: f->error stays as it is. */
@@ -142,7 +132,7 @@ bool fetch_wait(struct fetch *f, struct connection *c)
         }
     }
     free(status);
-    return up || fail(f, "%s:%u: %s", f->address.host, f->address.port, error);
+    return up || FAIL(f->error, "%s:%u: %s", f->address.host, f->address.port, error);
 }
 
 enum taken { TAKEN, TAKEN_NOT, TAKEN_NOT_YET };
@@ -161,14 +151,14 @@ static enum taken take(struct fetch *f, struct connection *c)
         return TAKEN_NOT;
     }
     if (!sent || !connection_read(c, &data, &len)) {
-        (void)fail(f, "%s:%u: %s", f->address.host, f->address.port, connection_error(c));
+        (void)FAIL(f->error, "%s:%u: %s", f->address.host, f->address.port, connection_error(c));
         return TAKEN_NOT;
     }
     reply_begin(&cursor, data, len);
     if (!reply_read(&cursor, &item) || item.type != '*' || !numbers_read(&cursor, values, 3)) {
         const bool is_error = item.type == '-' && item.len < 400;
-        (void)fail(f, "%s:%u takes no snapshot: %.*s", f->address.host, f->address.port, is_error ? (int)item.len : 0,
-                   item.text);
+        (void)FAIL(f->error, "%s:%u takes no snapshot: %.*s", f->address.host, f->address.port,
+                   is_error ? (int)item.len : 0, item.text);
         return is_error && item.len > 8 && memcmp(item.text, "LOADING ", 8) == 0 ? TAKEN_NOT_YET : TAKEN_NOT;
     }
     f->index = values[0];
@@ -186,7 +176,7 @@ bool fetch_take(struct fetch *f, const struct seeds *seeds, bool exactly)
     }
     struct connection *c = connection_open(&f->address, f->timeout_ms, true, error);
     if (c == NULL) {
-        return fail(f, "%s:%u: %s", f->address.host, f->address.port, error);
+        return FAIL(f->error, "%s:%u: %s", f->address.host, f->address.port, error);
     }
     /* A node that has just joined has the data a moment before it knows the users. */
     enum taken taken = take(f, c);
@@ -288,7 +278,7 @@ static void done_cb(void *ctx, enum snapshot_status status, const char *error, c
     p->done = true;
     p->ok = status == SNAPSHOT_OK;
     if (!p->ok) {
-        (void)fail(p->fetch, "%s", error);
+        (void)FAIL(p->fetch->error, "%s", error);
     }
 }
 
@@ -310,11 +300,11 @@ static bool window_read(struct pull *p, uint64_t offset)
         answered = connection_call(p->connection, group_append_args(argv, 7, f->group), argv, &item);
     }
     if (!answered) {
-        return fail(f, "%s:%u: %s", f->address.host, f->address.port, connection_error(p->connection));
+        return FAIL(f->error, "%s:%u: %s", f->address.host, f->address.port, connection_error(p->connection));
     }
     if (item.type != '$' || item.is_null) {
         p->damaged = strncmp(item.text, "NOSNAPSHOT", 10) == 0;
-        return fail(f, "%s:%u: %.*s", f->address.host, f->address.port, item.len < 400 ? (int)item.len : 400,
+        return FAIL(f->error, "%s:%u: %.*s", f->address.host, f->address.port, item.len < 400 ? (int)item.len : 400,
                     item.text);
     }
     p->window = (const uint8_t *)item.text;
@@ -331,12 +321,13 @@ static bool header_read(struct pull *p)
     p->header_len = p->window_len >= ENV_BLOCK ? snapshot_header_claim(p->window) : 0;
     if (p->header_len == 0 || p->header_len > p->window_len) {
         p->damaged = true;
-        return fail(p->fetch, "%s:%u: it sent no snapshot: stop the node and run lockstep verify on its data directory",
+        return FAIL(p->fetch->error,
+                    "%s:%u: it sent no snapshot: stop the node and run lockstep verify on its data directory",
                     p->fetch->address.host, p->fetch->address.port);
     }
     p->header = malloc(p->header_len);
     if (p->header == NULL) {
-        return fail(p->fetch, "out of memory");
+        return FAIL(p->fetch->error, "out of memory");
     }
     memcpy(p->header, p->window, p->header_len);
     return true;
@@ -384,7 +375,7 @@ static const uint8_t *chunk_read(struct pull *p, struct snapshot_position at, si
     }
     if (len == 0) {
         p->damaged = true;
-        (void)fail(p->fetch,
+        (void)FAIL(p->fetch->error,
                    "%s:%u: block %" PRIu64 " of its snapshot is damaged: back up from another node, and verify "
                    "the files of this one",
                    p->fetch->address.host, p->fetch->address.port, at.number);
@@ -397,7 +388,7 @@ static const uint8_t *chunk_read(struct pull *p, struct snapshot_position at, si
 static bool fail_damaged(struct pull *p, uint64_t number)
 {
     p->damaged = true;
-    return fail(p->fetch, "%s:%u: block %" PRIu64 " of its snapshot is damaged", p->fetch->address.host,
+    return FAIL(p->fetch->error, "%s:%u: block %" PRIu64 " of its snapshot is damaged", p->fetch->address.host,
                 p->fetch->address.port, number);
 }
 
@@ -442,7 +433,7 @@ static bool body_pull(struct pull *p)
 static bool fail_header(struct pull *p, enum snapshot_status status)
 {
     p->damaged = true;
-    return fail(p->fetch, "%s:%u: %s", p->fetch->address.host, p->fetch->address.port,
+    return FAIL(p->fetch->error, "%s:%u: %s", p->fetch->address.host, p->fetch->address.port,
                 status == SNAPSHOT_VERSION ? "its snapshot has the format of a newer version: use that version"
                                            : "the header of its snapshot is damaged");
 }
@@ -463,7 +454,7 @@ static bool pull_to_env(struct pull *p, void *env)
 static bool stream_write(struct pull *p, const struct stream *s, const void *bytes, size_t len)
 {
     p->done = fwrite(bytes, 1, len, s->out) != len;
-    return !p->done || fail(p->fetch, "can't write the backup: %s", strerror(errno));
+    return !p->done || FAIL(p->fetch->error, "can't write the backup: %s", strerror(errno));
 }
 
 static bool stream_begin(struct pull *p, struct stream *s)
@@ -474,7 +465,7 @@ static bool stream_begin(struct pull *p, struct stream *s)
         return fail_header(p, status);
     }
     if (!dataset_set_header(s->head, &meta)) {
-        return fail(p->fetch, "out of memory");
+        return FAIL(p->fetch->error, "out of memory");
     }
     s->next.offset = p->header_len;
     return stream_write(p, s, p->header, p->header_len);
@@ -519,7 +510,7 @@ static bool attempt(struct fetch *f, bool (*pull)(struct pull *p, void *to), voi
     p.connection = connection_open(&f->address, f->timeout_ms, true, error);
     if (p.connection == NULL) {
         *again = true;
-        return fail(f, "%s:%u: %s", f->address.host, f->address.port, error);
+        return FAIL(f->error, "%s:%u: %s", f->address.host, f->address.port, error);
     }
     connection_limit(p.connection, f->timeout_ms, 2 * WINDOW_BYTES);
     const bool ok = header_read(&p) && pull(&p, to);

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/error.h"
 #include "base/text.h"
 #include "cmd/files/artifact.h"
 #include "cmd/files/datadir.h"
@@ -78,8 +79,7 @@ static bool load_empty(struct work *w, unsigned i)
     struct dataset *dataset = &w->groups[i].dataset;
 
     if (!dataset_empty(dataset)) {
-        (void)snprintf(w->error, sizeof w->error, "out of memory");
-        return false;
+        return FAIL(w->error, "out of memory");
     }
     begin_empty(dataset);
     w->loaded.at[i] = data_end_of(dataset);
@@ -97,8 +97,7 @@ static bool load_set(struct work *w, unsigned i, const char *path)
                                                           : NULL;
 
     if (why != NULL) {
-        (void)snprintf(w->error, sizeof w->error, "%.100s: %s", path, why);
-        return false;
+        return FAIL(w->error, "%.100s: %s", path, why);
     }
     return shard_source_load(w->r->shards, &set, &w->groups[i].dataset, &w->loaded.at[i], w->error);
 }
@@ -151,22 +150,18 @@ static bool load(struct work *w, unsigned i)
     char name[REGION_NAME_MAX + 1] = "";
 
     if (!restore_groups_wanted(operand)) {
-        (void)snprintf(w->error, sizeof w->error, "%.200s is not GROUP=FILE", operand);
-        return false;
+        return FAIL(w->error, "%.200s is not GROUP=FILE", operand);
     }
     memcpy(name, operand, (size_t)(path - 1 - operand));
     if (has_group(w, text_of(name))) {
-        (void)snprintf(w->error, sizeof w->error, "the group %s is named twice", name);
-        return false;
+        return FAIL(w->error, "the group %s is named twice", name);
     }
     memcpy(group->name, name, sizeof name);
     if (!is_in_place(w, i)) {
         return false;
     }
     if (w->r->old_dir == NULL && artifact_of(path) == ARTIFACT_DATADIR) {
-        (void)snprintf(w->error, sizeof w->error, "%.200s is the data directory of a node: give backups or archives",
-                       path);
-        return false;
+        return FAIL(w->error, "%.200s is the data directory of a node: give backups or archives", path);
     }
     if (path[0] == '\0' && i > 0) {
         return load_empty(w, i);
@@ -209,11 +204,10 @@ static bool miss(struct work *w, struct iovec name)
     if ((w->r->old_dir != NULL || w->r->instant != NULL) && w->n < NEW_CLUSTER_GROUPS_MAX) {
         return add_empty(w, name);
     }
-    (void)snprintf(w->error, sizeof w->error,
-                   "the old cluster also has the group %.*s: add %.*s=FILE, a backup of it. If it never had keys, add "
-                   "%.*s=",
-                   len, text, len, text, len, text);
-    return false;
+    return FAIL(w->error,
+                "the old cluster also has the group %.*s: add %.*s=FILE, a backup of it. If it never had keys, add "
+                "%.*s=",
+                len, text, len, text, len, text);
 }
 
 /* True if the store records that the merge group of a setting `group-NAME` has ended
@@ -247,9 +241,8 @@ static bool is_complete(struct work *w, unsigned i)
         }
         if (away && row.prefix.iov_len == 0 &&
             (row.group.iov_len != first.iov_len || memcmp(row.group.iov_base, first.iov_base, first.iov_len) != 0)) {
-            (void)snprintf(w->error, sizeof w->error, "the first group of the old cluster was %.*s: name it first",
-                           (int)row.group.iov_len, (const char *)row.group.iov_base);
-            return false;
+            return FAIL(w->error, "the first group of the old cluster was %.*s: name it first", (int)row.group.iov_len,
+                        (const char *)row.group.iov_base);
         }
     }
     /* A group that was recorded when the cluster was full did not exist. */
@@ -320,8 +313,7 @@ static bool share_keys(struct work *w, unsigned i)
         for (unsigned k = 0; g != i && store_prefix_at(other->dataset.store, k, &row); k++) {
             const struct iovec holder = store_merge_rules_of(row.group) != 0 ? row.group : text_of(other->name);
             if (row.state == STORE_PREFIX_OPEN && !store_succession_away(store, row.prefix, holder)) {
-                (void)snprintf(w->error, sizeof w->error, "%s: there are too many prefixes", w->groups[i].name);
-                return false;
+                return FAIL(w->error, "%s: there are too many prefixes", w->groups[i].name);
             }
         }
     }
@@ -432,10 +424,8 @@ static bool make(struct work *w)
 
     for (unsigned i = 0; i < r->cluster->n_nodes; i++) {
         if (region_of(r->cluster->nodes[i].address)[0] == '\0') {
-            (void)snprintf(w->error, sizeof w->error,
-                           "node %" PRIu64 " has no region: write ID=HOST:PORT/REGION in --nodes",
-                           r->cluster->nodes[i].id);
-            return false;
+            return FAIL(w->error, "node %" PRIu64 " has no region: write ID=HOST:PORT/REGION in --nodes",
+                        r->cluster->nodes[i].id);
         }
     }
     for (unsigned i = 0; i < (r->instant != NULL ? r->instant->n_groups : r->n); i++) {

@@ -1,25 +1,16 @@
 /* Checks that the options fit together, and fills in those that follow from others. */
 #include <assert.h>
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/error.h"
 #include "cmd/files/scratch_file.h"
 #include "cmd/lockstepd/config/internal.h"
 #include "net/tls/keys.h"
 
-/* Writes why the configuration is refused. Returns false, for the caller to return. */
-static bool refuse(char *error, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static bool refuse(char *error, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    (void)vsnprintf(error, CONFIG_ERROR_MAX, format, args);
-    va_end(args);
-    return false;
-}
+#define REFUSE(error, ...) error_format(error, CONFIG_ERROR_MAX, __VA_ARGS__)
 
 static bool given(const struct config *config, const char *name)
 {
@@ -36,27 +27,27 @@ static bool finish_members(const struct config *config, const struct config_memb
         const struct config_member *a = &config->members[i];
         *own = a->id == config->id ? a : *own;
         if ((a->region[0] == '\0') != (config->members[0].region[0] == '\0')) {
-            return refuse(error, "members %" PRIu64 " and %" PRIu64 ": give all members a region, or none",
+            return REFUSE(error, "members %" PRIu64 " and %" PRIu64 ": give all members a region, or none",
                           config->members[0].id, a->id);
         }
         if (a->port == a->peer_port) {
-            return refuse(error, "member %" PRIu64 " has the same port for clients and nodes", a->id);
+            return REFUSE(error, "member %" PRIu64 " has the same port for clients and nodes", a->id);
         }
         for (unsigned j = 0; j < i; j++) {
             const struct config_member *b = &config->members[j];
             if (a->id == b->id) {
-                return refuse(error, "member id %" PRIu64 " is given twice", a->id);
+                return REFUSE(error, "member id %" PRIu64 " is given twice", a->id);
             }
             if (config_members_clash(a, b)) {
-                return refuse(error, "members %" PRIu64 " and %" PRIu64 " share an address and a port", b->id, a->id);
+                return REFUSE(error, "members %" PRIu64 " and %" PRIu64 " share an address and a port", b->id, a->id);
             }
         }
     }
     if (config->n_members > 0 && *own == NULL) {
-        return refuse(error, "id %" PRIu64 " is not the ID of any member", config->id);
+        return REFUSE(error, "id %" PRIu64 " is not the ID of any member", config->id);
     }
     if (config->n_members > 1 && !given(config, "id")) {
-        return refuse(error, "id is missing: say which of the members this node is");
+        return REFUSE(error, "id is missing: say which of the members this node is");
     }
     return true;
 }
@@ -64,10 +55,10 @@ static bool finish_members(const struct config *config, const struct config_memb
 static bool finish_join(const struct config *config, char *error)
 {
     if (config->join != NULL && config->n_members > 0) {
-        return refuse(error, "join and member exclude each other: a joining node learns the members from the cluster");
+        return REFUSE(error, "join and member exclude each other: a joining node learns the members from the cluster");
     }
     if (config->join != NULL && config->spare == NULL && !given(config, "id")) {
-        return refuse(error, "id is missing: a joining node needs an id that no node has ever had");
+        return REFUSE(error, "id is missing: a joining node needs an id that no node has ever had");
     }
     return true;
 }
@@ -83,7 +74,7 @@ static bool finish_spare(struct config *config, const struct config_member **own
     }
     (void)snprintf(line, sizeof line, "1 %s", config->spare);
     if (!config_parse_member(line, m, error) || strcmp(m->host, "0.0.0.0") == 0 || strcmp(m->host, "::") == 0) {
-        return refuse(error,
+        return REFUSE(error,
                       "bad spare \"%s\": write the address at which the others reach this node, as "
                       "HOST:PORT[:PEERPORT] [REGION], for example 10.0.0.4:7379. HOST may have %zu bytes",
                       config->spare, sizeof m->host - 1);
@@ -94,14 +85,14 @@ static bool finish_spare(struct config *config, const struct config_member **own
     }
     return (strcmp(m->host, (*own)->host) == 0 && m->port == (*own)->port && m->peer_port == (*own)->peer_port &&
             strcmp(m->region, (*own)->region) == 0) ||
-           refuse(error, "spare differs from the line of member %" PRIu64 ": give the same address and region",
+           REFUSE(error, "spare differs from the line of member %" PRIu64 ": give the same address and region",
                   config->id);
 }
 
 static bool finish_shard_of(const struct config *config, char *error)
 {
     if (config->shard_of != NULL && config->join != NULL) {
-        return refuse(error, "join and shard-of exclude each other: to add a node to a shard, join one of its members");
+        return REFUSE(error, "join and shard-of exclude each other: to add a node to a shard, join one of its members");
     }
     return true;
 }
@@ -113,7 +104,7 @@ static bool finish_redirect_port(const struct config *config, char *error)
     return port == 0 ||
            (port != config->port && port != config->tls_port && port != config->peer_port &&
             port != config->health_port && port != config->sentinel_port) ||
-           refuse(error, "redirect-port %u is another port of this node, too: choose another", port);
+           REFUSE(error, "redirect-port %u is another port of this node, too: choose another", port);
 }
 
 static bool finish_memcached(const struct config *config, char *error)
@@ -121,16 +112,16 @@ static bool finish_memcached(const struct config *config, char *error)
     const unsigned port = config->memcached_port;
 
     if (port != 0 && config->memcached_database >= config->databases) {
-        return refuse(error, "memcached-database %u is not below databases: choose another, or raise that option",
+        return REFUSE(error, "memcached-database %u is not below databases: choose another, or raise that option",
                       config->memcached_database);
     }
     if (port != 0 && port == config_redirect_port(config)) {
-        return refuse(error, "memcached-port %u is this node's redirect-port, too: change one of them", port);
+        return REFUSE(error, "memcached-port %u is this node's redirect-port, too: change one of them", port);
     }
     return port == 0 ||
            (port != config->port && port != config->tls_port && port != config->peer_port &&
             port != config->health_port && port != config->sentinel_port) ||
-           refuse(error, "memcached-port %u is another port of this node, too: choose another", port);
+           REFUSE(error, "memcached-port %u is another port of this node, too: choose another", port);
 }
 
 static bool finish_ports(struct config *config, const struct config_member *own, char *error)
@@ -140,24 +131,24 @@ static bool finish_ports(struct config *config, const struct config_member *own,
         config->port = port != config->tls_port ? port : 0;
     }
     if (config_client_port(config) == 0) {
-        return refuse(error, "port is 0 and there is no tls-port: clients need one of them");
+        return REFUSE(error, "port is 0 and there is no tls-port: clients need one of them");
     }
     if (config->peer_port == 0) {
         config->peer_port = own != NULL ? own->peer_port : config_client_port(config) + CONFIG_PEER_PORT_DISTANCE;
     }
     if (config->peer_port > CONFIG_PORT_MAX) {
-        return refuse(error, "port + %u is above %u: give peer-port", CONFIG_PEER_PORT_DISTANCE, CONFIG_PORT_MAX);
+        return REFUSE(error, "port + %u is above %u: give peer-port", CONFIG_PEER_PORT_DISTANCE, CONFIG_PORT_MAX);
     }
     if (config->port == config->peer_port) {
-        return refuse(error, "port and peer-port are both %u: they must differ", config->port);
+        return REFUSE(error, "port and peer-port are both %u: they must differ", config->port);
     }
     if (config->tls_port != 0 && (config->tls_port == config->port || config->tls_port == config->peer_port)) {
-        return refuse(error, "tls-port %u is port or peer-port, too: choose another", config->tls_port);
+        return REFUSE(error, "tls-port %u is port or peer-port, too: choose another", config->tls_port);
     }
     return config->health_port == 0 ||
            (config->health_port != config->port && config->health_port != config->peer_port &&
             config->health_port != config->tls_port) ||
-           refuse(error, "health-port %u is the port for clients or other nodes: choose another", config->health_port);
+           REFUSE(error, "health-port %u is the port for clients or other nodes: choose another", config->health_port);
 }
 
 static bool finish_sentinel(struct config *config, const struct config_member *own, char *error)
@@ -169,42 +160,42 @@ static bool finish_sentinel(struct config *config, const struct config_member *o
     }
     for (const char *c = config->sentinel_name; *c != '\0'; c++) {
         if (*c <= ' ' || *c > '~' || *c == ',') {
-            return refuse(error, "sentinel-master-name may hold only printable ASCII, without blanks and commas");
+            return REFUSE(error, "sentinel-master-name may hold only printable ASCII, without blanks and commas");
         }
     }
     if (port != 0 && config->sentinel_tls && config->tls_port == 0) {
-        return refuse(error,
+        return REFUSE(error,
                       "sentinel-tls yes needs tls-port: clients use TLS for both Sentinel and data, or for none");
     }
     return port == 0 ||
            (port != config->port && port != config->tls_port && port != config->peer_port &&
             port != config->health_port) ||
-           refuse(error, "sentinel-port %u is another port of this node, too: choose another, such as 26379", port);
+           REFUSE(error, "sentinel-port %u is another port of this node, too: choose another, such as 26379", port);
 }
 
 bool config_check_tls(const struct config *config, char *error)
 {
     if ((config->tls_cert_file == NULL) != (config->tls_key_file == NULL)) {
-        return refuse(error, "give both tls-cert-file and tls-key-file, or neither");
+        return REFUSE(error, "give both tls-cert-file and tls-key-file, or neither");
     }
     if (config->tls_port != 0 && config->tls_cert_file == NULL) {
-        return refuse(error, "tls-port needs a certificate: give tls-cert-file and tls-key-file");
+        return REFUSE(error, "tls-port needs a certificate: give tls-cert-file and tls-key-file");
     }
     if (config->tls_crl_file != NULL && (config->tls_cert_file == NULL || config->tls_ca_file == NULL)) {
-        return refuse(error, "tls-crl-file needs certificates: give tls-cert-file, tls-key-file and tls-ca-cert-file");
+        return REFUSE(error, "tls-crl-file needs certificates: give tls-cert-file, tls-key-file and tls-ca-cert-file");
     }
     if (!tls_protocols_are_good(config->tls_protocols)) {
-        return refuse(error, "bad tls-protocols \"%.100s\": allowed are TLSv1.2 and TLSv1.3", config->tls_protocols);
+        return REFUSE(error, "bad tls-protocols \"%.100s\": allowed are TLSv1.2 and TLSv1.3", config->tls_protocols);
     }
     if (config->tls_cert_file == NULL || config->tls_ca_file != NULL) {
         return true;
     }
     if (config->tls_port != 0 && config->tls_auth_clients != TLS_AUTH_NO) {
-        return refuse(error, "clients must have certificates, but tls-ca-cert-file is missing: give it, or "
+        return REFUSE(error, "clients must have certificates, but tls-ca-cert-file is missing: give it, or "
                              "tls-auth-clients no");
     }
     return config->peer_auth == TLS_AUTH_NO ||
-           refuse(error, "nodes check each other's certificates, but tls-ca-cert-file is missing: give it, or "
+           REFUSE(error, "nodes check each other's certificates, but tls-ca-cert-file is missing: give it, or "
                          "peer-auth no");
 }
 
@@ -212,7 +203,7 @@ static bool finish_heartbeat(struct config *config, char *error)
 {
     const uint32_t max = config->election_timeout_ms / 3;
     if (config->heartbeat_ms > max) {
-        return refuse(error,
+        return REFUSE(error,
                       "heartbeat-ms %" PRIu32 " is above a third of election-timeout-ms %" PRIu32
                       ": allowed is up to %" PRIu32 ", or 0 for a tenth",
                       config->heartbeat_ms, config->election_timeout_ms, max);
@@ -226,14 +217,14 @@ static bool finish_heartbeat(struct config *config, char *error)
 static bool finish_reads(struct config *config, char *error)
 {
     if (!prefix_modes_parse(config->prefix_read_modes, &config->prefix_modes)) {
-        return refuse(
+        return REFUSE(
             error,
             "bad prefix-read-modes \"%.200s\": write PREFIX=MODE, separated by commas, at most %u, for example "
             "us:=session,feed:=stale 100",
             config->prefix_read_modes, PREFIX_MODES_MAX);
     }
     return read_mode_parse_text(config->read_mode, &config->read_mode_parsed) ||
-           refuse(error,
+           REFUSE(error,
                   "read-mode is \"%s\": allowed are linearizable, session, stale, and \"stale MAX-MS\" with 1 to %u "
                   "milliseconds",
                   config->read_mode, READ_MODE_STALE_MS_MAX);
@@ -243,12 +234,12 @@ static bool finish_reads(struct config *config, char *error)
 static bool finish_redirect(const struct config *config, char *error)
 {
     if (config->redirect && config->standalone) {
-        return refuse(error,
+        return REFUSE(error,
                       "redirect yes is for clients in cluster mode, which standalone yes turns away: choose one");
     }
     for (unsigned i = 1; i < config->n_members && config->redirect; i++) {
         if (strcmp(config->members[i].region, config->members[0].region) != 0) {
-            return refuse(error, "redirect yes is not possible with several regions, since each has a leader of its "
+            return REFUSE(error, "redirect yes is not possible with several regions, since each has a leader of its "
                                  "own: leave it out, every node takes every command");
         }
     }
@@ -258,7 +249,7 @@ static bool finish_redirect(const struct config *config, char *error)
 static bool finish_via(const struct config *config, char *error)
 {
     return config_via_is_good(config) ||
-           refuse(error,
+           REFUSE(error,
                   "bad peer-via \"%.200s\": write ID=HOST:PORT, separated by commas, for example "
                   "2=127.0.0.1:9000,3=127.0.0.1:9001",
                   config->peer_via);
@@ -269,22 +260,22 @@ static bool finish_unixsocket(const struct config *config, char *error)
     const char *mode = config->unixsocketperm;
 
     if (mode[strspn(mode, "01234567")] != '\0' || strtoul(mode, NULL, 8) > 0777) {
-        return refuse(error, "bad unixsocketperm \"%s\": allowed is an octal number from 0 to 777", mode);
+        return REFUSE(error, "bad unixsocketperm \"%s\": allowed is an octal number from 0 to 777", mode);
     }
     return config->unixsocket == NULL || config->unixsocket[0] == '/' ||
-           refuse(error, "bad unixsocket \"%s\": give an absolute path", config->unixsocket);
+           REFUSE(error, "bad unixsocket \"%s\": give an absolute path", config->unixsocket);
 }
 
 static bool finish_audit(const struct config *config, char *error)
 {
     return config->audit_users == NULL || config->audit_log != NULL ||
-           refuse(error, "audit-users needs an audit log: give audit-log");
+           REFUSE(error, "audit-users needs an audit log: give audit-log");
 }
 
 static bool finish_batches(const struct config *config, char *error)
 {
     return config->batch_bytes_max <= config->entry_bytes_max ||
-           refuse(error, "batch-size %" PRIu32 " is above max-entry-size %" PRIu32 ": lower the one or raise the other",
+           REFUSE(error, "batch-size %" PRIu32 " is above max-entry-size %" PRIu32 ": lower the one or raise the other",
                   config->batch_bytes_max, config->entry_bytes_max);
 }
 

@@ -1,23 +1,15 @@
 #include "cmd/lockstepd/join/rules.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+
+#include "base/error.h"
 
 /* Hosts of the same size may differ by 1/MEMORY_TOLERANCE of their memory. */
 #define MEMORY_TOLERANCE 64u
 
-static bool refuse(char *why, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static bool refuse(char *why, const char *format, ...)
-{
-    va_list args;
-
-    va_start(args, format);
-    (void)vsnprintf(why, PROFILE_REFUSAL_BYTES, format, args);
-    va_end(args);
-    return false;
-}
+#define REFUSE(why, ...) error_format(why, PROFILE_REFUSAL_BYTES, __VA_ARGS__)
 
 static uint64_t mb(uint64_t bytes)
 {
@@ -30,20 +22,20 @@ static bool admit_unknown(const struct join_requirements *t, const struct applic
     const bool is_named = a->credential == CREDENTIAL_COMMAND, is_open = !t->needs_credential && t->safeguards == 0;
 
     if (a->failure != NULL) {
-        return refuse(why, "its TLS options don't fit those of the other nodes: %s", a->failure);
+        return REFUSE(why, "its TLS options don't fit those of the other nodes: %s", a->failure);
     }
     if (!a->is_old) {
         return a->kind != APPLICANT_SPARE ||
-               refuse(why, "it does not answer at its peer port: check bind, spare and the firewall");
+               REFUSE(why, "it does not answer at its peer port: check bind, spare and the firewall");
     }
     return (t->feature_level <= PROFILE_LEVEL_WITHOUT && (is_named || is_open)) ||
-           refuse(why, "it runs a version before 0.5.0: upgrade it");
+           REFUSE(why, "it runs a version before 0.5.0: upgrade it");
 }
 
 static bool check_name(const struct join_requirements *t, const struct profile *p, char *why)
 {
     return p->cluster_name[0] == '\0' || strcmp(p->cluster_name, t->name) == 0 ||
-           refuse(why, "it belongs to the cluster %.40s, and this is %.40s: check cluster-name, join and shard-of",
+           REFUSE(why, "it belongs to the cluster %.40s, and this is %.40s: check cluster-name, join and shard-of",
                   p->cluster_name, t->name);
 }
 
@@ -53,10 +45,10 @@ static bool check_credential(const struct join_requirements *t, const struct app
         return true;
     }
     if (profile_has_token(a->profile)) {
-        return refuse(why, "its join-token has expired, was revoked, or is not of this shard: make a new one with "
+        return REFUSE(why, "its join-token has expired, was revoked, or is not of this shard: make a new one with "
                            "`lockstep member token`");
     }
-    return refuse(why, "%s: give it an administrator's password as requirepass, a node certificate, or a join-token",
+    return REFUSE(why, "%s: give it an administrator's password as requirepass, a node certificate, or a join-token",
                   (a->profile->safeguards & SAFEGUARD_PASSWORD) != 0 ? "its password is not accepted"
                                                                      : "it has no credential");
 }
@@ -65,7 +57,7 @@ static bool check_credential(const struct join_requirements *t, const struct app
 static bool check_removal(const struct applicant *a, char *why)
 {
     return a->removed_node == NULL || a->is_expected ||
-           refuse(why,
+           REFUSE(why,
                   "its certificate is that of a removed node: make a new key, or run `lockstep member allow %.56s`",
                   a->removed_node);
 }
@@ -87,11 +79,11 @@ static bool check_protection(const struct join_requirements *t, const struct app
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         if ((lacks & rows[i].safeguard) != 0) {
-            return refuse(why, "it would have less protection than the other nodes: %s", rows[i].remedy);
+            return REFUSE(why, "it would have less protection than the other nodes: %s", rows[i].remedy);
         }
     }
     return !a->has_other_password ||
-           refuse(why, "its requirepass is not that of the other nodes: give it theirs, or none");
+           REFUSE(why, "its requirepass is not that of the other nodes: give it theirs, or none");
 }
 
 /* Checks feature level, memory and disk. A node with less memory than maxmemory must be named by an operator. */
@@ -101,24 +93,24 @@ static bool check_fitness(const struct join_requirements *t, const struct applic
     const uint64_t bytes = p->data_bytes + p->data_bytes / MEMORY_TOLERANCE;
 
     if (p->feature_level < t->feature_level) {
-        return refuse(why, "it understands feature level %" PRIu32 ", and the cluster runs at %" PRIu32 ": upgrade it",
+        return REFUSE(why, "it understands feature level %" PRIu32 ", and the cluster runs at %" PRIu32 ": upgrade it",
                       p->feature_level, t->feature_level);
     }
     if (a->kind == APPLICANT_SHARD) {
         return true;
     }
     if (bytes < t->data_bytes && bytes < t->limit_bytes) {
-        return refuse(why, "it has memory for %" PRIu64 " MB, and the data has %" PRIu64 " MB: give it more memory",
+        return REFUSE(why, "it has memory for %" PRIu64 " MB, and the data has %" PRIu64 " MB: give it more memory",
                       p->data_bytes >> 20, mb(t->data_bytes));
     }
     if (bytes < t->limit_bytes && !a->is_expected) {
-        return refuse(why,
+        return REFUSE(why,
                       "it has memory for %" PRIu64 " MB, and maxmemory is %" PRIu64
                       " MB: give it more memory, lower maxmemory, or name it in `lockstep member` add or replace",
                       p->data_bytes >> 20, mb(t->limit_bytes));
     }
     return p->disk_bytes > t->disk_bytes ||
-           refuse(why,
+           REFUSE(why,
                   "its disk has %" PRIu64 " MB free above disk-reserve, and the data needs %" PRIu64 " MB: free some",
                   p->disk_bytes >> 20, mb(t->disk_bytes + 1));
 }

@@ -1,6 +1,5 @@
 #include "cmd/lockstepd/node/certificates.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -92,18 +91,6 @@ unsigned certificates_version(const struct certificates *s)
 
 /* --- Changes ------------------------------------------------------------------------------------------------------ */
 
-static void say(const struct certificates *s, int level, const char *format, ...) __attribute__((format(printf, 3, 4)));
-static void say(const struct certificates *s, int level, const char *format, ...)
-{
-    char text[LOG_LINE_MAX];
-    va_list args;
-
-    va_start(args, format);
-    (void)vsnprintf(text, sizeof text, format, args);
-    va_end(args);
-    log_write(s->config->log, level, 0, text);
-}
-
 bool certificates_try(const struct config *config, char *error)
 {
     struct certificates *trial = certificates_new(config, error);
@@ -125,12 +112,14 @@ void certificates_reload(struct certificates *s)
     }
     /* The peer port's TLS keys need all the files, so the client port's can't fail to load after them. */
     if ((s->nodes != NULL && !tls_keys_load(s->nodes, error)) || !tls_keys_load(s->clients, error)) {
-        say(s, LOG_LEVEL_ERROR, "the new certificate can't be used, and the old one stays in use: %s", error);
+        log_printf(s->config->log, LOG_LEVEL_ERROR,
+                   "the new certificate can't be used, and the old one stays in use: %s", error);
         return;
     }
     s->version++;
     s->warn_ms = 0;
-    say(s, LOG_LEVEL_INFO, "new connections use the certificate that was read from %s", s->config->tls_cert_file);
+    log_printf(s->config->log, LOG_LEVEL_INFO, "new connections use the certificate that was read from %s",
+               s->config->tls_cert_file);
 }
 
 void certificates_change(struct certificates *s)
@@ -152,10 +141,11 @@ static void warn_of_expiry(const struct certificates *s)
         return;
     }
     if (left_s <= 0) {
-        say(s, LOG_LEVEL_ERROR, "the certificate in %s has expired: replace it", s->config->tls_cert_file);
+        log_printf(s->config->log, LOG_LEVEL_ERROR, "the certificate in %s has expired: replace it",
+                   s->config->tls_cert_file);
     } else {
-        say(s, LOG_LEVEL_WARNING, "the certificate in %s expires in %lld days: replace it", s->config->tls_cert_file,
-            left_s / (24 * 60 * 60));
+        log_printf(s->config->log, LOG_LEVEL_WARNING, "the certificate in %s expires in %lld days: replace it",
+                   s->config->tls_cert_file, left_s / (24 * 60 * 60));
     }
 }
 

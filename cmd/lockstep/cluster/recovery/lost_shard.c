@@ -1,9 +1,9 @@
 #include "cmd/lockstep/cluster/recovery/lost_shard.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/error.h"
 #include "cmd/files/shard_succession.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
@@ -16,16 +16,6 @@
 /* Links notice within 10 s that a host is gone. */
 #define SILENCE_MS 12000u
 #define POLL_MS 200u
-
-bool lost_shard_fail(struct lost_shard *lost, const char *format, ...)
-{
-    va_list args;
-
-    va_start(args, format);
-    (void)vsnprintf(lost->error, sizeof lost->error, format, args);
-    va_end(args);
-    return false;
-}
 
 /* --- The list ----------------------------------------------------------------------------------------------------- */
 
@@ -81,20 +71,20 @@ static uint64_t ask_list(struct lost_shard *lost, const struct address *node)
     const uint64_t found = list != NULL && level != NULL ? strtoull(level, NULL, 10) : 0;
 
     if (reply == NULL && answer_of(asker.error).kind == ANSWER_UNCONFIRMED) {
-        (void)lost_shard_fail(lost,
-                              "the shard of %s:%u has restarted, and no other one has confirmed it. If these are its "
-                              "newest nodes, run `lockstep shard confirm` with this --addr, then this command again",
-                              node->host, node->port);
+        (void)FAIL(lost->error,
+                   "the shard of %s:%u has restarted, and no other one has confirmed it. If these are its "
+                   "newest nodes, run `lockstep shard confirm` with this --addr, then this command again",
+                   node->host, node->port);
     } else if (reply == NULL && answer_of(asker.error).kind == ANSWER_NO_LEADER) {
-        (void)lost_shard_fail(lost,
-                              "%s:%u has just restarted, or its shard has no leader: run this command again in a "
-                              "moment, or name a node of another shard",
-                              node->host, node->port);
+        (void)FAIL(lost->error,
+                   "%s:%u has just restarted, or its shard has no leader: run this command again in a "
+                   "moment, or name a node of another shard",
+                   node->host, node->port);
     } else if (found == 0) {
-        (void)lost_shard_fail(lost,
-                              "%s. --addr must name a node of another shard, of version 0.4 or later. For a "
-                              "cluster with one shard, see `lockstep recover --help`",
-                              reply == NULL ? leader_reason(asker.error) : "the reply makes no sense");
+        (void)FAIL(lost->error,
+                   "%s. --addr must name a node of another shard, of version 0.4 or later. For a "
+                   "cluster with one shard, see `lockstep recover --help`",
+                   reply == NULL ? leader_reason(asker.error) : "the reply makes no sense");
     } else if (is_better_witness(lost, node, list)) {
         char *copy = strdup(list);
         if (copy != NULL) {
@@ -123,8 +113,8 @@ static bool ask_all(struct lost_shard *lost, const char *name)
             level = said > level ? said : level;
         }
         if (level != 0 && level < STORE_LEVEL_RECOVERY) {
-            return lost_shard_fail(
-                lost, "shard %s is not at feature level 9: first send LOCKSTEP UPGRADE to its leader", shard.name);
+            return FAIL(lost->error, "shard %s is not at feature level 9: first send LOCKSTEP UPGRADE to its leader",
+                        shard.name);
         }
     }
     return true;
@@ -138,10 +128,10 @@ static bool find_row(struct lost_shard *lost, const char *name)
             return (listed_shard_parse(row, &lost->row, &lost->members) &&
                     listed_shard_parse(shard_succession_line(lost->list, 1), &lost->first, NULL) &&
                     shard_head_together(shard_succession_line(lost->list, 0), &lost->together)) ||
-                   lost_shard_fail(lost, "the list of shards makes no sense");
+                   FAIL(lost->error, "the list of shards makes no sense");
         }
     }
-    return lost_shard_fail(lost, "there is no shard \"%.40s\": lockstep shard status shows them", name);
+    return FAIL(lost->error, "there is no shard \"%.40s\": lockstep shard status shows them", name);
 }
 
 /* --- Is it lost? -------------------------------------------------------------------------------------------------- */
@@ -177,16 +167,16 @@ static bool await_silence(struct lost_shard *lost)
     for (const uint64_t until_ms = now_ms() + SILENCE_MS;; pause_ms(POLL_MS)) {
         json_decref(lost->shards);
         if ((lost->shards = shard_ask_status(&asker)) == NULL) {
-            return lost_shard_fail(lost, "%s", leader_reason(asker.error));
+            return FAIL(lost->error, "%s", leader_reason(asker.error));
         }
         if (!is_led(shard_find(lost->shards, lost->row.name))) {
             return true;
         }
         if (lost->running != 0 || now_ms() >= until_ms) {
-            return lost_shard_fail(lost, "shard %s is not lost: it has a leader. %s", lost->row.name,
-                                   lost->status.n_groups > 0
-                                       ? "For a lost region, run `lockstep region recover`"
-                                       : "If its nodes run with old or empty data directories, stop them first");
+            return FAIL(lost->error, "shard %s is not lost: it has a leader. %s", lost->row.name,
+                        lost->status.n_groups > 0
+                            ? "For a lost region, run `lockstep region recover`"
+                            : "If its nodes run with old or empty data directories, stop them first");
         }
     }
 }
@@ -260,8 +250,8 @@ bool lost_shard_copy_prefixes(struct lost_shard *lost, const char *group, struct
         ok = put_prefixes(&cursor, group, store);
     }
     connection_close(connection);
-    return ok || lost_shard_fail(lost, "the prefixes of %s:%u can't be copied: see `lockstep prefix list`",
-                                 lost->witness.host, lost->witness.port);
+    return ok || FAIL(lost->error, "the prefixes of %s:%u can't be copied: see `lockstep prefix list`",
+                      lost->witness.host, lost->witness.port);
 }
 
 bool lost_shard_replace(struct lost_shard *lost, const char *row, uint32_t wait_s)
@@ -272,9 +262,9 @@ bool lost_shard_replace(struct lost_shard *lost, const char *row, uint32_t wait_
     json_t *reply = shard_ask(&asker, (const char *[]){"REPLACE", lost->row.uuid, row}, 3);
     const bool ok = reply != NULL;
     json_decref(reply);
-    return ok || lost_shard_fail(lost, "shard " SHARD_FIRST_NAME " has not admitted the new nodes: %s%s",
-                                 leader_reason(asker.error),
-                                 leader_ask_again(asker.error) ? ". If it is lost, too, recover it first" : "");
+    return ok || FAIL(lost->error, "shard " SHARD_FIRST_NAME " has not admitted the new nodes: %s%s",
+                      leader_reason(asker.error),
+                      leader_ask_again(asker.error) ? ". If it is lost, too, recover it first" : "");
 }
 
 void lost_shard_fini(struct lost_shard *lost)

@@ -38,7 +38,6 @@ bool lost_shard_find(struct lost_shard *lost, const struct seeds *seeds, const c
 bool lost_shard_replace(struct lost_shard *lost, const char *row, uint32_t wait_s);
 /* Gives a store of this group the prefixes that the living shards have. */
 bool lost_shard_copy_prefixes(struct lost_shard *lost, const char *group, struct store *store);
-bool lost_shard_fail(struct lost_shard *lost, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Gets the lost shard's slots, as the other shards last knew them. `group` is "" without regions. */
 void lost_shard_slots(const struct lost_shard *lost, const char *group, struct slot_set *slots);

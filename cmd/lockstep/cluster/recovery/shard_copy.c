@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/error.h"
 #include "base/text.h"
 #include "cmd/files/artifact.h"
 #include "cmd/files/datadir.h"
@@ -48,7 +49,7 @@ static bool check_history_id(const struct shard_copy *copy, struct lost_shard *l
     hex_format(uuid, dataset->meta.cluster, sizeof dataset->meta.cluster);
     return !node_status_choose(&living, copy->group->name) || strcmp(uuid, living.cluster) != 0 ||
            continuity_compare(&stored, &living.history) != CONTINUITY_FOREIGN ||
-           lost_shard_fail(lost, "%s", stored.message);
+           FAIL(lost->error, "%s", stored.message);
 }
 
 /* Clusters with the same name and ids share the first half of their uuids. Only the first group has the list, and the
@@ -62,15 +63,15 @@ static bool check_cluster(const struct shard_copy *copy, struct lost_shard *lost
     }
     if (!shard_uuid_same_cluster(dataset->meta.cluster, copy->group->uuid) ||
         strncmp(first.uuid, lost->first.uuid, 2 * SHARD_KEPT_BYTES) != 0) {
-        return lost_shard_fail(lost, "%s has the data of another cluster%s", copy->from,
-                               lost->status.n_groups > 0 ? " or group" : "");
+        return FAIL(lost->error, "%s has the data of another cluster%s", copy->from,
+                    lost->status.n_groups > 0 ? " or group" : "");
     }
     if (!check_history_id(copy, lost, dataset)) {
         return false;
     }
     return (first.since == lost->first.since &&
             (!store_is_sharded(dataset->store) || together_equal(store_together(dataset->store), &lost->together))) ||
-           lost_shard_fail(lost, "%s is too old: the cluster has had a single shard since then", copy->from);
+           FAIL(lost->error, "%s is too old: the cluster has had a single shard since then", copy->from);
 }
 
 static bool check_shard(const struct shard_copy *copy, struct lost_shard *lost)
@@ -83,7 +84,7 @@ static bool check_shard(const struct shard_copy *copy, struct lost_shard *lost)
                                 : shard_uuid_is_further(dataset->meta.cluster) == (lost->number != 0);
 
     return (has_number && (!find_row(store, lost->number, &row) || row.since == lost->row.since)) ||
-           lost_shard_fail(lost, "%s has the data of another shard than %s", copy->from, lost->row.name);
+           FAIL(lost->error, "%s has the data of another shard than %s", copy->from, lost->row.name);
 }
 
 /* --- The shard's own copy ----------------------------------------------------------------------------------------- */
@@ -135,7 +136,7 @@ static bool load_own(const struct shard_copy *copy, struct lost_shard *lost)
     char folder[DATADIR_PATH_MAX], why[DATADIR_ERROR_MAX];
 
     if (!datadir_folder(copy->from, folder_number(copy->from, wanted.group), folder, why)) {
-        return lost_shard_fail(lost, "%s: %s", copy->from, why);
+        return FAIL(lost->error, "%s: %s", copy->from, why);
     }
     const bool ok =
         artifact_of(folder) == ARTIFACT_DATADIR
@@ -208,7 +209,7 @@ static bool widen(struct shard_copy *copy, struct lost_shard *lost, struct store
     struct store *store = new_group_uuid(seed) ? dataset_store_new(merges ? copy->group->uuid : seed) : NULL;
 
     if (store == NULL) {
-        return lost_shard_fail(lost, "out of memory");
+        return FAIL(lost->error, "out of memory");
     }
     for (unsigned i = 0; i < KEY_SLOTS / 64; i++) {
         held.words[i] |= copy->moved.words[i];
@@ -218,8 +219,8 @@ static bool widen(struct shard_copy *copy, struct lost_shard *lost, struct store
     }
     if (!store_division_take(store, own->store, &held, true) || !store_division_take(store, donor, slots, false)) {
         store_free(store);
-        return lost_shard_fail(lost, "the shard's merged keys are in too many files of %s: give a newer backup",
-                               copy->from);
+        return FAIL(lost->error, "the shard's merged keys are in too many files of %s: give a newer backup",
+                    copy->from);
     }
     note_prefixes(copy, donor);
     store_recovery_widen(store, own->store, slots);
@@ -244,7 +245,7 @@ static bool add_later_slots(struct shard_copy *copy, struct lost_shard *lost, co
     }
     const bool ok = shard_backup_load(copy->from, &wanted, &donor, lost->error) && check_cluster(copy, lost, &donor) &&
                     ((store_is_sharded(donor.store) && store_division_has(donor.store, &slots)) ||
-                     lost_shard_fail(lost, "a file of %s lacks slots that its list gives it", copy->from)) &&
+                     FAIL(lost->error, "a file of %s lacks slots that its list gives it", copy->from)) &&
                     widen(copy, lost, donor.store, &slots);
     copy->time_ms = copy->time_ms != 0 ? copy->time_ms : donor.meta.cluster_time_ms;
     dataset_fini(&donor);
@@ -300,7 +301,7 @@ static bool add_from_point(struct shard_copy *copy, struct lost_shard *lost, str
         struct log_files files;
         ok = log_files_init(&files, &d->repository, name.folder) &&
              log_files_load(&files, points_index(d->points, d->point, i), &donor);
-        ok = ok ? add_from(copy, lost, &donor, takes_ready) : lost_shard_fail(lost, "%s", d->repository.error);
+        ok = ok ? add_from(copy, lost, &donor, takes_ready) : FAIL(lost->error, "%s", d->repository.error);
         dataset_fini(&donor);
         log_files_fini(&files);
     }
@@ -328,13 +329,13 @@ static bool adapt_prefixes(const struct shard_copy *copy, struct lost_shard *los
     }
     if (store_is_merge_group(copy->group->name)) { /* it gives no prefix away, and opens missing ones by itself */
         return store_succession_away(store, arg_of(""), arg_of(lost->status.groups[0].name)) ||
-               lost_shard_fail(lost, "there are too many prefixes");
+               FAIL(lost->error, "there are too many prefixes");
     }
     if (!lost_shard_copy_prefixes(lost, copy->group->name, store)) {
         return false;
     }
     (void)store_succession_drop(store);
-    return store_succession_freeze(store) || lost_shard_fail(lost, "there are too many prefixes");
+    return store_succession_freeze(store) || FAIL(lost->error, "there are too many prefixes");
 }
 
 /* A shard that is younger than a backup of the whole cluster begins empty. */
@@ -358,7 +359,7 @@ static bool load_base(const struct shard_copy *copy, struct lost_shard *lost, st
         }
         *dataset = (struct dataset){0};
     }
-    return dataset_empty(dataset) || lost_shard_fail(lost, "out of memory");
+    return dataset_empty(dataset) || FAIL(lost->error, "out of memory");
 }
 
 static bool load(struct shard_copy *copy, struct lost_shard *lost, struct donors *d)

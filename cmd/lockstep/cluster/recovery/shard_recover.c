@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/error.h"
 #include "base/text.h"
 #include "cmd/files/merge_uuid.h"
 #include "cmd/files/shard_succession.h"
@@ -56,14 +57,14 @@ static bool choose_nodes(struct recovery *r)
         r->self = nodes->nodes[i].id == nodes->id ? i : r->self;
         if (!has_region(old, region_of(nodes->nodes[i].address)) ||
             strlen(nodes->nodes[i].client.host) > SHARD_HOST_MAX) {
-            return lost_shard_fail(
-                &r->lost, "--nodes: node %" PRIu64 " is in none of the shard's regions, or its host name is too long",
-                nodes->nodes[i].id);
+            return FAIL(r->lost.error,
+                        "--nodes: node %" PRIu64 " is in none of the shard's regions, or its host name is too long",
+                        nodes->nodes[i].id);
         }
     }
     return r->self < nodes->n_nodes || r->options->dry_run ||
-           lost_shard_fail(&r->lost, "node %" PRIu64 ".%s is not a member: name all new members with --nodes",
-                           nodes->id, r->lost.row.name);
+           FAIL(r->lost.error, "node %" PRIu64 ".%s is not a member: name all new members with --nodes", nodes->id,
+                r->lost.row.name);
 }
 
 /* The groups of one name hash keys alike in all shards, by the first half of their uuids. */
@@ -74,7 +75,7 @@ static bool choose_uuid(struct recovery *r, unsigned i)
 
     if (!new_group_uuid(drawn) ||
         !new_cluster_uuid(&model, i == 0 ? r->lost.row.uuid : r->lost.status.groups[i].cluster)) {
-        return lost_shard_fail(&r->lost, "no uuid can be made");
+        return FAIL(r->lost.error, "no uuid can be made");
     }
     if (r->lost.number != 0) {
         shard_uuid_make(model.uuid, 0, model.uuid);
@@ -167,7 +168,7 @@ static bool write_shard(struct recovery *r)
     for (unsigned i = 0; i < r->n; i++) {
         const struct shard_succession s = {lost->number, i == 0 ? lost->list : NULL, row, r->nodes.made_ms};
         if (!shard_succession_begin(r->groups[i].dataset.store, &s)) {
-            return lost_shard_fail(lost, "users and options leave no room for the list of shards");
+            return FAIL(lost->error, "users and options leave no room for the list of shards");
         }
     }
     r->keeps_origins = shard_origins_keep(lost, r->groups, r->n);
@@ -234,7 +235,7 @@ static bool confirm(struct recovery *r)
           r->out);
     (void)fflush(r->out);
     return (fgets(line, sizeof line, stdin) != NULL && strcmp(line, "yes\n") == 0) ||
-           lost_shard_fail(&r->lost, "nothing was changed");
+           FAIL(r->lost.error, "nothing was changed");
 }
 
 static void print_start(const struct recovery *r, unsigned i, const char *dir)
@@ -304,9 +305,8 @@ static bool run(struct recovery *r)
         return false;
     }
     if (r->lost.running != 0 && !o->dry_run) {
-        return lost_shard_fail(&r->lost,
-                               "node %" PRIu64 ".%s still runs: stop it. Its data directory may be the best --from",
-                               r->lost.running, o->name);
+        return FAIL(r->lost.error, "node %" PRIu64 ".%s still runs: stop it. Its data directory may be the best --from",
+                    r->lost.running, o->name);
     }
     if (!choose_nodes(r) || !load(r)) {
         return false;

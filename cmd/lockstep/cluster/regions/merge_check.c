@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/error.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/command.h"
@@ -62,15 +63,13 @@ bool merge_check_is_comparable(struct merge_check *check)
                           : g->summed.last_write != g->after.last_write                ? "is being written"
                                                                                        : NULL;
         if (why != NULL) {
-            (void)snprintf(check->why, sizeof check->why, "%s %s", g->name, why);
-            return false;
+            return FAIL(check->why, "%s %s", g->name, why);
         }
     }
     for (const struct merge_check_group *g = check->groups; g < end; g++) {
         for (const struct merge_check_group *other = check->groups; other < end; other++) {
             if (other != g && !covers(check, &g->summed, &other->after)) {
-                (void)snprintf(check->why, sizeof check->why, "%s lacks writes that %s has", g->name, other->name);
-                return false;
+                return FAIL(check->why, "%s lacks writes that %s has", g->name, other->name);
             }
         }
     }
@@ -160,8 +159,7 @@ static bool round_run(struct merge_check *check, const struct cluster_view *view
     for (struct merge_check_group *g = check->groups; g < check->groups + check->n; g++) {
         char error[CONNECTION_ERROR_MAX];
         if (!ask(view, g->name, timeout_ms, round == ROUND_SUMS, &g->after, error)) {
-            (void)snprintf(check->why, sizeof check->why, "%.64s: %s", g->name, error);
-            return false;
+            return FAIL(check->why, "%.64s: %s", g->name, error);
         }
         g->summed = round != ROUND_AFTER ? g->after : g->summed;
     }

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/error.h"
+
 /* Most arguments of a command for a chunk. */
 #define CHUNK_ARGUMENTS 4096u
 #define NUMBER_BYTES 40u
@@ -30,19 +32,13 @@ static bool reserve(struct put *put, size_t len)
     return true;
 }
 
-static bool no_memory(struct target *target)
-{
-    snprintf(target->error, sizeof target->error, "not enough memory");
-    return false;
-}
-
 static bool put_whole(struct put *put, struct target *target, const struct rdb_item *key, unsigned version,
                       uint64_t tag)
 {
     char deadline[NUMBER_BYTES];
     const size_t len = 1 + key->value.iov_len;
     if (!reserve(put, len + RDB_FOOTER_BYTES)) {
-        return no_memory(target);
+        return FAIL(target->error, "not enough memory");
     }
     put->payload[0] = (uint8_t)key->type_number;
     memcpy(put->payload + 1, key->value.iov_base, key->value.iov_len);
@@ -85,7 +81,7 @@ static bool chunk_add(struct put_chunk *piece, struct iovec text)
 {
     void *copy = malloc(text.iov_len + 1);
     if (copy == NULL) {
-        return no_memory(piece->target);
+        return FAIL(piece->target->error, "not enough memory");
     }
     if (text.iov_len > 0) {
         memcpy(copy, text.iov_base, text.iov_len);
@@ -149,7 +145,7 @@ static bool put_elements(struct target *target, const struct rdb_item *key, stru
     struct rdb_elements elements;
     struct rdb_element element;
     if (piece == NULL) {
-        return no_memory(target);
+        return FAIL(target->error, "not enough memory");
     }
     piece->target = target;
     piece->key = key;
@@ -170,8 +166,7 @@ static bool put_string(struct target *target, const struct rdb_item *key, struct
     struct rdb_text text;
     bool ok = rdb_take_text(reader, RDB_TEXT_BYTES_MAX, &text);
     if (!ok) {
-        snprintf(target->error, sizeof target->error, "a string can't be read: the file is damaged");
-        return false;
+        return FAIL(target->error, "a string can't be read: the file is damaged");
     }
     for (size_t at = 0; ok && at < text.bytes.iov_len; at += PUT_CHUNK_BYTES) {
         const size_t left = text.bytes.iov_len - at;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/error.h"
 #include "cmd/lockstep/clock.h"
 
 /* A batch is sent when it has so many commands or bytes. */
@@ -45,12 +46,6 @@ void target_fini(struct target *t)
         free(t->batches[i].requests.data);
         free(t->batches[i].commands);
     }
-}
-
-static bool no_memory(struct target *t)
-{
-    snprintf(t->error, sizeof t->error, "not enough memory");
-    return false;
 }
 
 /* --- Batches ------------------------------------------------------------------------------------------------------ */
@@ -121,8 +116,7 @@ static void disconnect(struct target *t)
 static bool setup_refused(struct target *t, const char *label, const struct reply_item *reply)
 {
     t->refused = !passes(reply);
-    snprintf(t->error, sizeof t->error, "%s%.*s", label, (int)(reply->len < 300 ? reply->len : 300), reply->text);
-    return false;
+    return FAIL(t->error, "%s%.*s", label, (int)(reply->len < 300 ? reply->len : 300), reply->text);
 }
 
 /* Relaxes the pipeline's order to per slot, so the node does not wait at each change of shard. A refusal is ignored. */
@@ -144,8 +138,7 @@ static bool set_read_mode(struct target *t)
     struct reply_item item;
 
     if (!connection_call(t->connection, 4, words, &item)) {
-        snprintf(t->error, sizeof t->error, "%s", connection_error(t->connection));
-        return false;
+        return FAIL(t->error, "%s", connection_error(t->connection));
     }
     return !reply_is_error(&item) || setup_refused(t, READMODE_ERROR, &item);
 }
@@ -158,9 +151,7 @@ static bool batch_send(struct target *t)
     if (t->connection == NULL) {
         t->connection = connection_open(&t->seeds.at[t->seed], t->timeout_ms, false, error);
         if (t->connection == NULL) {
-            snprintf(t->error, sizeof t->error, "%s:%u: %s", t->seeds.at[t->seed].host, t->seeds.at[t->seed].port,
-                     error);
-            return false;
+            return FAIL(t->error, "%s:%u: %s", t->seeds.at[t->seed].host, t->seeds.at[t->seed].port, error);
         }
         connection_limit(t->connection, ANSWER_MS, SIZE_MAX);
         t->orders_slots = false;
@@ -175,8 +166,7 @@ static bool batch_send(struct target *t)
         size_t len;
         snprintf(select, sizeof select, "*2\r\n$6\r\nSELECT\r\n$%d\r\n%u\r\n", database > 9 ? 2 : 1, database);
         if (!connection_write(t->connection, select, strlen(select)) || !connection_read(t->connection, &reply, &len)) {
-            snprintf(t->error, sizeof t->error, "%s", connection_error(t->connection));
-            return false;
+            return FAIL(t->error, "%s", connection_error(t->connection));
         }
         reply_begin(&cursor, reply, len);
         if (!reply_read(&cursor, &item) || reply_is_error(&item)) {
@@ -191,8 +181,7 @@ static bool batch_send(struct target *t)
     }
     const size_t from = batch->commands[batch->answered].begin;
     if (!connection_write(t->connection, batch->requests.data + from, batch->requests.len - from)) {
-        snprintf(t->error, sizeof t->error, "%s", connection_error(t->connection));
-        return false;
+        return FAIL(t->error, "%s", connection_error(t->connection));
     }
     return true;
 }
@@ -212,8 +201,7 @@ static bool await_reply(struct target *t)
         }
         report_waiting(t);
     }
-    snprintf(t->error, sizeof t->error, "no answer within %u ms", ANSWER_MS);
-    return false;
+    return FAIL(t->error, "no answer within %u ms", ANSWER_MS);
 }
 
 /* False: the rest must be sent again. */
@@ -230,19 +218,16 @@ static bool batch_receive(struct target *t)
             return false;
         }
         if (!connection_read(t->connection, &data, &len)) {
-            snprintf(t->error, sizeof t->error, "%s", connection_error(t->connection));
-            return false;
+            return FAIL(t->error, "%s", connection_error(t->connection));
         }
         reply_begin(&cursor, data, len);
         const bool is_read = reply_read(&cursor, &item);
         if (is_read && t->is_sharded && reply_is_error(&item) && strncmp(item.text, "MOVED ", 6) == 0) {
             t->refused = true;
-            snprintf(t->error, sizeof t->error, TARGET_NEEDS_PORT);
-            return false;
+            return FAIL(t->error, TARGET_NEEDS_PORT);
         }
         if (!is_read || passes(&item) || follow_move(t, &item)) {
-            snprintf(t->error, sizeof t->error, "%.*s", (int)(item.len < 300 ? item.len : 300), item.text);
-            return false;
+            return FAIL(t->error, "%.*s", (int)(item.len < 300 ? item.len : 300), item.text);
         }
         if (command->silent && reply_is_error(&item)) {
             return setup_refused(t, SELECT_ERROR, &item);
@@ -318,7 +303,8 @@ bool target_add(struct target *t, const struct target_request *request)
         batch = t->filling;
     }
     const bool selects = batch->n == 0 || batch->commands[batch->n - 1].database != request->database;
-    return ((!selects || batch_select(batch, request->database)) && batch_add(batch, request, false)) || no_memory(t);
+    return ((!selects || batch_select(batch, request->database)) && batch_add(batch, request, false)) ||
+           FAIL(t->error, "not enough memory");
 }
 
 bool target_finish(struct target *t)
@@ -376,8 +362,7 @@ bool target_find_shards(struct target *target)
     target->is_sharded = info_number(&reply, "\nshards:") > 0;
     if (target->is_sharded && info_number(&reply, "\ncluster_enabled:") == 1 &&
         info_number(&reply, "\ntcp_port:") != target->seeds.at[target->seed].port) {
-        snprintf(target->error, sizeof target->error, TARGET_NEEDS_PORT);
-        return false;
+        return FAIL(target->error, TARGET_NEEDS_PORT);
     }
     return true;
 }

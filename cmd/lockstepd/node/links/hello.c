@@ -1,9 +1,10 @@
 #include "cmd/lockstepd/node/links/hello.h"
 
 #include <assert.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+
+#include "base/error.h"
 
 #define HELLO_VERSION 2u
 /* The redirect port is stored in the last bytes of the host field, unless the host needs them. */
@@ -92,41 +93,31 @@ const char *hello_decode(const void *bytes, size_t len, struct hello *hello)
     return NULL;
 }
 
-static bool refuse(char why[HELLO_REASON_BYTES], const char *format, ...) __attribute__((format(printf, 2, 3)));
-
-static bool refuse(char why[HELLO_REASON_BYTES], const char *format, ...)
-{
-    va_list args;
-
-    va_start(args, format);
-    (void)vsnprintf(why, HELLO_REASON_BYTES, format, args);
-    va_end(args);
-    return false;
-}
+#define REFUSE(why, ...) error_format(why, HELLO_REASON_BYTES, __VA_ARGS__)
 
 bool hello_fits(const struct hello *own, const struct hello *other, uint64_t expected_id, char why[HELLO_REASON_BYTES])
 {
     if (memcmp(other->group, own->group, sizeof own->group) != 0) {
-        return refuse(why, HELLO_OTHER_CLUSTER ", whose group this node does not have: check cluster-name and the "
+        return REFUSE(why, HELLO_OTHER_CLUSTER ", whose group this node does not have: check cluster-name and the "
                                                "members on both nodes");
     }
     if (other->rho_ppm != own->rho_ppm) {
-        return refuse(why, "it runs with clock-rate-error %u, this node with %u: all nodes of a cluster must agree",
+        return REFUSE(why, "it runs with clock-rate-error %u, this node with %u: all nodes of a cluster must agree",
                       other->rho_ppm, own->rho_ppm);
     }
     if (other->peer != 0 && other->peer != own->id) {
-        return refuse(why, HELLO_OTHER_NODE ": check its member lines");
+        return REFUSE(why, HELLO_OTHER_NODE ": check its member lines");
     }
     if (expected_id != 0 && other->id != expected_id) {
-        return refuse(why, "another node answers at this member's address: check the member lines");
+        return REFUSE(why, "another node answers at this member's address: check the member lines");
     }
     if (other->id == own->id) {
-        return refuse(why, "it uses this node's own id: give every node its own");
+        return REFUSE(why, "it uses this node's own id: give every node its own");
     }
     /* Refuse a peer that expects a newer copy. One that expects an older copy learns of this one from the answer. */
     if (other->peer_copy > own->copy) {
         const unsigned long long id = own->id;
-        return refuse(why,
+        return REFUSE(why,
                       "it looks for copy %u of node %llu, which runs with copy %u: start node %llu with the data "
                       "directory that has copy %u",
                       other->peer_copy, id, own->copy, id, other->peer_copy);
