@@ -71,6 +71,11 @@ json_t *json_bytes(const void *data, size_t len, bool *binary)
     return text;
 }
 
+json_t *json_from_text(const char *text)
+{
+    return json_bytes(text, strlen(text), &(bool){false});
+}
+
 void json_print(json_t *object)
 {
     json_put(object, JSON_INDENT(2));

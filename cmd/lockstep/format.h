@@ -19,6 +19,8 @@ const char *span_format(char text[SPAN_BYTES], uint64_t s);
 /* Makes a JSON string. If the bytes are not UTF-8, each byte becomes the character of its number, and *binary is set.
  */
 json_t *json_bytes(const void *data, size_t len, bool *binary);
+/* As json_bytes, for a NUL-terminated string. */
+json_t *json_from_text(const char *text);
 /* Prints an indented JSON object to standard output, and frees it. */
 void json_print(json_t *object);
 /* Like json_print, on one line. */

@@ -84,8 +84,7 @@ struct keeper_task {
 static bool send_report(struct keeper *k, const struct audit *a)
 {
     json_t *report = json_pack("{s:o, s:I, s:o, s:o}", "catalog", catalog_pack(&a->found), "cost", (json_int_t)a->cost,
-                               "loss", json_bytes(a->loss, strlen(a->loss), &(bool){false}), "unreadable",
-                               json_bytes(a->unreadable, strlen(a->unreadable), &(bool){false}));
+                               "loss", json_from_text(a->loss), "unreadable", json_from_text(a->unreadable));
     const size_t bytes = json_dumpb(report, k->report, sizeof k->report, JSON_COMPACT);
 
     json_decref(report);

@@ -14,11 +14,6 @@
 #define POINT_GRACE_MS 60000u
 #define BACKUP_GRACE_MS 3600000u
 
-static json_t *string_of(const char *text)
-{
-    return json_bytes(text, strlen(text), &(bool){false});
-}
-
 void report_event(const struct service *s, const char *event, const char *format, ...)
 {
     char text[2 * STORAGE_ERROR_MAX];
@@ -28,8 +23,8 @@ void report_event(const struct service *s, const char *event, const char *format
     (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
     if (s->options.json) {
-        json_print_line(
-            json_pack("{s:I, s:s, s:o}", "time_ms", (json_int_t)wall_ms(), "event", event, "message", string_of(text)));
+        json_print_line(json_pack("{s:I, s:s, s:o}", "time_ms", (json_int_t)wall_ms(), "event", event, "message",
+                                  json_from_text(text)));
     } else if (strcmp(event, "problem") == 0 || strcmp(event, "warning") == 0) {
         fprintf(stderr, "lockstep autobackup: %s\n", text);
     } else {
@@ -100,7 +95,7 @@ static void write_status(struct service *s, bool runs_on)
     (void)json_object_update_new(status,
                                  json_pack("{s:o, s:o, s:o, s:b, s:I}", "rehearsal_ms", time_of(s->rehearsals.good_ms),
                                            "rehearsal_deadline_ms", time_of(s->rehearsals.deadline_ms),
-                                           "rehearsal_error", error[0] != '\0' ? string_of(error) : json_null(),
+                                           "rehearsal_error", error[0] != '\0' ? json_from_text(error) : json_null(),
                                            "rehearsing", s->rehearsals.current.worker.pid != 0,
                                            "rehearsals_interrupted", (json_int_t)s->rehearsals.interrupted));
     const bool ok = audit_write_status(&s->repository, status, &s->settings, &s->catalog);

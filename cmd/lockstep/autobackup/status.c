@@ -19,7 +19,7 @@ void status_add_problem(json_t *problems, const char *what, const char *of, cons
 
     if (why[0] != '\0') {
         (void)snprintf(text, sizeof text, "%s%s: %.1000s", what, of, why);
-        (void)json_array_append_new(problems, json_bytes(text, strlen(text), &(bool){false}));
+        (void)json_array_append_new(problems, json_from_text(text));
     }
 }
 
@@ -104,7 +104,7 @@ static bool compare_files(struct storage *r, json_t *status, const struct catalo
     if (r->has_opened_data) {
         add_problem(status, "a file can't be read", restores ? denied : "");
     } else if (denied[0] != '\0') {
-        (void)json_object_set_new(status, "unchecked", json_bytes(denied, strlen(denied), &(bool){false}));
+        (void)json_object_set_new(status, "unchecked", json_from_text(denied));
     }
     audit_fini(&audit);
     return is_clean || !was_pruned_since(r, known);

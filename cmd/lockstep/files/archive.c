@@ -543,7 +543,7 @@ static int archive_run(struct archive *a)
     if (!ok) {
         fprintf(stderr, "lockstep archive: %s\n", a->storage.error);
     } else if (a->json) {
-        json_print(json_pack("{s:o, s:I, s:I, s:b}", "dir", json_bytes(a->dir, strlen(a->dir), &(bool){false}), "index",
+        json_print(json_pack("{s:o, s:I, s:I, s:b}", "dir", json_from_text(a->dir), "index",
                              (json_int_t)(a->tailer.next.first_index - 1), "term", (json_int_t)a->tailer.next.prev_term,
                              "one_shard", a->is_sharded));
     } else if (!a->quiet) {

@@ -73,7 +73,7 @@ static void compare(struct clearing *c, const char *const *keys, const char *con
     if (c->ok && sum != 0) {
         ledger_client_fail(c->client, "\"%s\" of %s and \"%s\" of %s add up to %s instead of 0", accounts[0], keys[0],
                            accounts[1], n == 2 ? keys[1] : "the others", money_format(text, sum));
-        (void)json_array_append_new(c->faults, json_bytes(c->client->error, strlen(c->client->error), &(bool){false}));
+        (void)json_array_append_new(c->faults, json_from_text(c->client->error));
     }
 }
 

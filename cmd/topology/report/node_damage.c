@@ -1,7 +1,8 @@
 #include "cmd/topology/report/node_damage.h"
 
-#include <stdio.h>
 #include <string.h>
+
+#include "cmd/topology/report/object.h"
 
 const char *node_repair_name(enum replica_repair_state repair)
 {
@@ -30,16 +31,14 @@ enum replica_repair_state node_repair_read(const json_t *object)
 struct node_damage node_damage_read(const json_t *root)
 {
     const json_t *object = json_object_get(root, "damage"), *age = json_object_get(object, "scrub_age_s");
-    const char *last = json_string_value(json_object_get(object, "last"));
     struct node_damage damage = {.is_known = object != NULL,
                                  .repair = node_repair_read(object),
-                                 .files = (uint64_t)json_integer_value(json_object_get(object, "files")),
-                                 .recent_repairs =
-                                     (uint64_t)json_integer_value(json_object_get(object, "recent_repairs")),
+                                 .files = (uint64_t)object_integer(object, "files"),
+                                 .recent_repairs = (uint64_t)object_integer(object, "recent_repairs"),
                                  .is_scrubbed = json_is_integer(age),
                                  .scrub_age_s = (uint64_t)json_integer_value(age)};
 
-    (void)snprintf(damage.last, sizeof damage.last, "%s", last != NULL ? last : "");
+    object_copy_text(object, "last", damage.last, sizeof damage.last);
     return damage;
 }
 

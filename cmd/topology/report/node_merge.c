@@ -1,6 +1,6 @@
 #include "cmd/topology/report/node_merge.h"
 
-#include <stdio.h>
+#include "cmd/topology/report/object.h"
 
 const char *const node_merge_count_names[NODE_MERGE_COUNTS] = {"hidden_keys",          "markers",
                                                                "cell_bytes",           "comparisons",
@@ -9,33 +9,21 @@ const char *const node_merge_count_names[NODE_MERGE_COUNTS] = {"hidden_keys",   
                                                                "conflicts_deadline",   "conflicts_update_won",
                                                                "conflicts_delete_won", "conflicts_type"};
 
-static void group_read(const json_t *object, char group[NODE_GROUP_NAME_MAX])
-{
-    const char *name = json_string_value(json_object_get(object, "group"));
-
-    (void)snprintf(group, NODE_GROUP_NAME_MAX, "%s", name != NULL ? name : "");
-}
-
-static int64_t number_of(const json_t *object, const char *field)
-{
-    return json_integer_value(json_object_get(object, field));
-}
-
 void node_merge_read(const json_t *object, struct node_merge *merge)
 {
     const json_t *peers = json_object_get(object, "from");
 
-    group_read(object, merge->group);
+    object_copy_text(object, "group", merge->group, sizeof merge->group);
     for (unsigned i = 0; i < NODE_MERGE_COUNTS; i++) {
-        merge->counts[i] = (uint64_t)number_of(object, node_merge_count_names[i]);
+        merge->counts[i] = (uint64_t)object_integer(object, node_merge_count_names[i]);
     }
     merge->n_peers = json_array_size(peers) < NODE_GROUPS_MAX ? (unsigned)json_array_size(peers) : NODE_GROUPS_MAX;
     for (unsigned i = 0; i < merge->n_peers; i++) {
         const json_t *peer = json_array_get(peers, i);
-        merge->peers[i] = (struct node_merge_peer){.lag_ms = (uint64_t)number_of(peer, "lag_ms"),
-                                                   .skew_ms = number_of(peer, "skew_ms"),
+        merge->peers[i] = (struct node_merge_peer){.lag_ms = (uint64_t)object_integer(peer, "lag_ms"),
+                                                   .skew_ms = object_integer(peer, "skew_ms"),
                                                    .is_compared = json_is_true(json_object_get(peer, "comparing")),
-                                                   .percent = (unsigned)number_of(peer, "percent")};
-        group_read(peer, merge->peers[i].group);
+                                                   .percent = (unsigned)object_integer(peer, "percent")};
+        object_copy_text(peer, "group", merge->peers[i].group, sizeof merge->peers[i].group);
     }
 }

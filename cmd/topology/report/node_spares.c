@@ -1,13 +1,6 @@
 #include "cmd/topology/report/node_spares.h"
 
-#include <stdio.h>
-
-static void text_read(const json_t *object, const char *field, char *text, size_t size)
-{
-    const char *value = json_string_value(json_object_get(object, field));
-
-    (void)snprintf(text, size, "%s", value != NULL ? value : "");
-}
+#include "cmd/topology/report/object.h"
 
 void node_spares_read(const json_t *status, struct node_spares *spares)
 {
@@ -16,18 +9,18 @@ void node_spares_read(const json_t *status, struct node_spares *spares)
 
     for (spares->n = 0; spares->n < json_array_size(list) && spares->n < NODE_SPARES_MAX; spares->n++) {
         struct node_spare *spare = &spares->at[spares->n];
-        text_read(json_array_get(list, spares->n), "address", spare->address, sizeof spare->address);
-        text_read(json_array_get(list, spares->n), "region", spare->region, sizeof spare->region);
+        object_copy_text(json_array_get(list, spares->n), "address", spare->address, sizeof spare->address);
+        object_copy_text(json_array_get(list, spares->n), "region", spare->region, sizeof spare->region);
     }
     const json_t *refused = json_array_get(json_object_get(status, "refused_spares"), 0);
-    text_read(refused, "address", spares->refused.address, sizeof spares->refused.address);
-    text_read(refused, "region", spares->refused.region, sizeof spares->refused.region);
-    text_read(refused, "why", spares->refused_why, sizeof spares->refused_why);
-    text_read(last, "state", r->state, sizeof r->state);
-    text_read(last, "address", r->address, sizeof r->address);
-    text_read(last, "waits", r->waits, sizeof r->waits);
-    r->old_id = (uint64_t)json_integer_value(json_object_get(last, "old"));
-    r->new_id = (uint64_t)json_integer_value(json_object_get(last, "new"));
+    object_copy_text(refused, "address", spares->refused.address, sizeof spares->refused.address);
+    object_copy_text(refused, "region", spares->refused.region, sizeof spares->refused.region);
+    object_copy_text(refused, "why", spares->refused_why, sizeof spares->refused_why);
+    object_copy_text(last, "state", r->state, sizeof r->state);
+    object_copy_text(last, "address", r->address, sizeof r->address);
+    object_copy_text(last, "waits", r->waits, sizeof r->waits);
+    r->old_id = (uint64_t)object_integer(last, "old");
+    r->new_id = (uint64_t)object_integer(last, "new");
 }
 
 json_t *node_spares_json(const struct node_spares *spares)

@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "cmd/topology/report/object.h"
+
 static bool get_u64(const json_t *object, const char *name, uint64_t *value)
 {
     const json_t *field = json_object_get(object, name);
@@ -47,9 +49,8 @@ const char *node_status_read_name(unsigned i)
 
 static void reads_read(const json_t *root, struct node_status *status)
 {
-    const char *local = json_string_value(json_object_get(root, "local_reads"));
     const json_t *reads = json_object_get(root, "reads");
-    snprintf(status->local_reads, sizeof(status->local_reads), "%s", local != NULL ? local : "");
+    object_copy_text(root, "local_reads", status->local_reads, sizeof status->local_reads);
     for (unsigned i = 0; i < NODE_STATUS_READS; i++) {
         (void)get_u64(reads, read_names[i], &status->reads[i]);
     }
@@ -60,13 +61,10 @@ static void reads_read(const json_t *root, struct node_status *status)
 
 static void handover_read(const json_t *object, struct node_handover *handover)
 {
-    const char *why = json_string_value(json_object_get(object, "why"));
-    const char *group = json_string_value(json_object_get(object, "group"));
-
     (void)get_u64(object, "to", &handover->to);
     (void)get_u64(object, "time_ms", &handover->time_ms);
-    (void)snprintf(handover->why, sizeof handover->why, "%s", why != NULL ? why : "");
-    (void)snprintf(handover->group, sizeof handover->group, "%s", group != NULL ? group : "");
+    object_copy_text(object, "why", handover->why, sizeof handover->why);
+    object_copy_text(object, "group", handover->group, sizeof handover->group);
 }
 
 static bool status_read(const json_t *root, struct node_status *status)
@@ -77,17 +75,12 @@ static bool status_read(const json_t *root, struct node_status *status)
     }
     memcpy(status->role, role, strlen(role) + 1);
     reads_read(root, status);
-    const char *why = json_string_value(json_object_get(root, "refused_why"));
-    snprintf(status->refused_why, sizeof(status->refused_why), "%s", why != NULL ? why : "");
+    object_copy_text(root, "refused_why", status->refused_why, sizeof status->refused_why);
     (void)get_u64(root, "refused_by", &status->refused_by);
-    const char *modes = json_string_value(json_object_get(root, "prefix_read_modes"));
-    snprintf(status->prefix_read_modes, sizeof(status->prefix_read_modes), "%s", modes != NULL ? modes : "");
-    const char *cluster = json_string_value(json_object_get(root, "cluster"));
-    snprintf(status->cluster, sizeof(status->cluster), "%s", cluster != NULL ? cluster : "");
-    const char *shard = json_string_value(json_object_get(root, "shard"));
-    snprintf(status->shard, sizeof(status->shard), "%s", shard != NULL ? shard : "");
-    const char *version = json_string_value(json_object_get(root, "version"));
-    snprintf(status->version, sizeof(status->version), "%s", version != NULL ? version : "");
+    object_copy_text(root, "prefix_read_modes", status->prefix_read_modes, sizeof status->prefix_read_modes);
+    object_copy_text(root, "cluster", status->cluster, sizeof status->cluster);
+    object_copy_text(root, "shard", status->shard, sizeof status->shard);
+    object_copy_text(root, "version", status->version, sizeof status->version);
     uint64_t port = 0;
     status->peer_port = get_u64(root, "peer_port", &port) && port <= 65535 ? (unsigned)port : 0;
     (void)get_u64(root, "election_timeout_ms", &status->election_timeout_ms);

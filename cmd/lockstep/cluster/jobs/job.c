@@ -54,15 +54,10 @@ static int fail(const char *text)
     return EXIT_FAILED;
 }
 
-static json_t *text_of(const char *text)
-{
-    return json_bytes(text, strlen(text), &(bool){false});
-}
-
 static json_t *add_row(json_t *rows, const char *name, const char *command, const char *state, const char *text)
 {
-    json_t *row = json_pack("{s:s, s:o, s:s, s:o}", "job", name, "command", text_of(command), "state", state, "text",
-                            text_of(text));
+    json_t *row = json_pack("{s:s, s:o, s:s, s:o}", "job", name, "command", json_from_text(command), "state", state,
+                            "text", json_from_text(text));
 
     return json_array_append_new(rows, row) == 0 ? row : NULL;
 }

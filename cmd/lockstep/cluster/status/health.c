@@ -19,7 +19,7 @@ static void add(json_t *problems, const char *format, ...)
     va_start(args, format);
     (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    (void)json_array_append_new(problems, json_bytes(text, strlen(text), &(bool){false}));
+    (void)json_array_append_new(problems, json_from_text(text));
 }
 
 /* True if a node in this role counts for the cluster. One that is loading, for example, has no vote yet. */

@@ -19,7 +19,7 @@ static json_t *sample_cb(const struct cluster_cursor *at, unsigned timeout_ms)
     json_t *info = query_info(&at->node->member.address, timeout_ms, error);
 
     (void)json_object_set_new(info, "sampled_ms", json_integer((json_int_t)now_ms()));
-    return info != NULL ? info : json_bytes(error, strlen(error), &(bool){false});
+    return info != NULL ? info : json_from_text(error);
 }
 
 json_t *cluster_load_sample(const struct cluster_status *cluster_status, unsigned timeout_ms)

@@ -151,7 +151,7 @@ static int bundle_save(const json_t *bundle, const char *path, bool json)
         fprintf(stderr, "lockstep support: missing: %s\n", json_string_value(json_array_get(missing, i)));
     }
     if (strcmp(path, "-") != 0 && json) {
-        json_print(json_pack("{s:o, s:O}", "file", json_bytes(path, strlen(path), &(bool){false}), "missing", missing));
+        json_print(json_pack("{s:o, s:O}", "file", json_from_text(path), "missing", missing));
     } else if (strcmp(path, "-") != 0) {
         printf("wrote %s\n", path);
     }

@@ -47,11 +47,6 @@ struct trace_options {
 
 /* --- Asking ------------------------------------------------------------------------------------------------------- */
 
-static json_t *text_json(const char *text)
-{
-    return json_bytes(text, strlen(text), &(bool){false});
-}
-
 /* Gives the node's requests, or a string that says why not. */
 static json_t *ask_cb(const struct cluster_cursor *at, unsigned timeout_ms)
 {
@@ -59,8 +54,8 @@ static json_t *ask_cb(const struct cluster_cursor *at, unsigned timeout_ms)
     json_t *reply = query_run(&at->node->member.address, timeout_ms, "LOCKSTEP TRACE", error);
 
     if (reply == NULL) {
-        return text_json(answer_of_error(error, strlen(error)) == ANSWER_TOO_OLD ? "its version does not trace requests"
-                                                                                 : error);
+        return json_from_text(
+            answer_of_error(error, strlen(error)) == ANSWER_TOO_OLD ? "its version does not trace requests" : error);
     }
     json_t *requests = json_is_string(reply) ? json_loads(json_string_value(reply), 0, NULL) : NULL;
     json_decref(reply);
@@ -84,7 +79,7 @@ static void merge(const struct trace_options *o, json_t *slowest, const char *no
         while (at > 0 && shard_number(json_array_get(slowest, at - 1), "total_us") < total_us) {
             at--;
         }
-        (void)json_object_set_new(request, "node", text_json(node));
+        (void)json_object_set_new(request, "node", json_from_text(node));
         (void)json_array_insert(slowest, at, request);
         (void)json_array_remove(slowest, o->count);
     }
@@ -104,14 +99,14 @@ static json_t *collect(const struct trace_options *o, const struct cluster_statu
             merge(o, slowest, name.text, answer);
             n_asked++;
         } else {
-            (void)json_array_append_new(missing,
-                                        json_pack("{s:o, s:o}", "node", text_json(name.text), "error",
-                                                  answer != NULL ? json_incref(answer) : text_json(at.node->error)));
+            (void)json_array_append_new(
+                missing, json_pack("{s:o, s:o}", "node", json_from_text(name.text), "error",
+                                   answer != NULL ? json_incref(answer) : json_from_text(at.node->error)));
         }
     }
     if (!cluster_status->is_complete) {
         (void)json_array_append_new(missing,
-                                    json_pack("{s:n, s:o}", "node", "error", text_json(cluster_status->error)));
+                                    json_pack("{s:n, s:o}", "node", "error", json_from_text(cluster_status->error)));
     }
     json_decref(answers);
     return json_pack("{s:o, s:i, s:o}", "requests", slowest, "nodes_asked", n_asked, "not_asked", missing);

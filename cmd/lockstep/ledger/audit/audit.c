@@ -56,7 +56,7 @@ static void note_fault(void *audit)
 {
     struct audit *a = audit;
     if (a->n_faults++ < FAULTS_SHOWN) {
-        (void)json_array_append_new(a->faults, json_bytes(a->client->error, strlen(a->client->error), &(bool){false}));
+        (void)json_array_append_new(a->faults, json_from_text(a->client->error));
     }
 }
 

@@ -99,7 +99,7 @@ static void add_message(struct matching *m, bool is_fault)
 {
     json_t *faults = json_object_get(m->report, "faults");
     (void)json_array_append_new(json_object_get(m->report, is_fault ? "messages" : "unmatched"),
-                                json_bytes(m->client->error, strlen(m->client->error), &(bool){false}));
+                                json_from_text(m->client->error));
     (void)json_object_set_new(m->report, "ok", json_false());
     if (is_fault) {
         (void)json_integer_set(faults, json_integer_value(faults) + 1);

@@ -1,18 +1,13 @@
 /* `lockstep ledger audit`: runs the checks for one or several ledgers, and prints their reports. */
 #include <limits.h>
-#include <string.h>
 
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/ledger/audit/audit.h"
+#include "cmd/topology/report/object.h"
 
 static const char *text_of(const json_t *report, const char *name)
 {
     return json_string_value(json_object_get(report, name));
-}
-
-static long long number_of(const json_t *report, const char *name)
-{
-    return json_integer_value(json_object_get(report, name));
 }
 
 static int worse(int code, const json_t *report)
@@ -20,9 +15,9 @@ static int worse(int code, const json_t *report)
     if (report == NULL) {
         return EXIT_FAILED;
     }
-    return code == EXIT_PARTLY || number_of(report, "faults") > 0 ? EXIT_PARTLY
-           : text_of(report, "incomplete") != NULL                ? EXIT_NOT_LOOKED
-                                                                  : code;
+    return code == EXIT_PARTLY || object_integer(report, "faults") > 0 ? EXIT_PARTLY
+           : text_of(report, "incomplete") != NULL                     ? EXIT_NOT_LOOKED
+                                                                       : code;
 }
 
 static void print_faults(const json_t *report)
@@ -47,18 +42,19 @@ static void print_ledger(const json_t *report)
     if (text_of(report, "file") != NULL) {
         printf("last file: %s, sha256 %s\n", text_of(report, "file"), text_of(report, "sha256"));
     }
-    if (number_of(report, "unhashed") > 0) {
+    if (object_integer(report, "unhashed") > 0) {
         printf("note: no hash chain covers %lld entries: an edit that keeps the balances may go unnoticed\n",
-               number_of(report, "unhashed"));
+               object_integer(report, "unhashed"));
     }
-    if (ok && number_of(report, "first") > 1) {
-        printf("checked from the checkpoint before entry %lld\n", number_of(report, "first"));
+    if (ok && object_integer(report, "first") > 1) {
+        printf("checked from the checkpoint before entry %lld\n", object_integer(report, "first"));
     }
     if (text_of(report, "head") != NULL) {
         printf("head: %s\n", text_of(report, "head"));
     }
-    printf("%lld entries, %lld accounts, %lld faults%s\n", number_of(report, "entries"), number_of(report, "accounts"),
-           number_of(report, "faults"), ok ? ": all balances and reserves agree" : "");
+    printf("%lld entries, %lld accounts, %lld faults%s\n", object_integer(report, "entries"),
+           object_integer(report, "accounts"), object_integer(report, "faults"),
+           ok ? ": all balances and reserves agree" : "");
 }
 
 static json_t *audit_one_of_several(struct ledger_client *client, const struct ledger_options *o, const char *key,
@@ -75,7 +71,7 @@ static json_t *audit_one_of_several(struct ledger_client *client, const struct l
         print_ledger(report);
         putchar('\n');
     }
-    (void)json_object_set_new(report, "ledger", json_bytes(key, strlen(key), &(bool){false}));
+    (void)json_object_set_new(report, "ledger", json_from_text(key));
     return report;
 }
 
@@ -100,8 +96,8 @@ static int audit_several(struct ledger_client *client, const struct ledger_optio
         json_print(json_pack("{s:b, s:O, s:O}", "ok", code == EXIT_OK, "ledgers", ledgers, "clearing", clearing));
     } else if (clearing != NULL) {
         print_faults(clearing);
-        printf("%lld clearing accounts between these ledgers, %lld faults\n", number_of(clearing, "accounts"),
-               number_of(clearing, "faults"));
+        printf("%lld clearing accounts between these ledgers, %lld faults\n", object_integer(clearing, "accounts"),
+               object_integer(clearing, "faults"));
     }
     json_decref(ledgers);
     json_decref(clearing);
