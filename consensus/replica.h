@@ -559,6 +559,16 @@ struct replica_info {
     struct replica_peer_info peers[REPLICA_SERVERS_MAX]; /* of `servers`, in the same order */
 };
 void replica_info(struct replica *replica, struct replica_info *info);
+/* NULL: the node is not a member. */
+static inline const struct replica_server *replica_info_find(const struct replica_info *info, uint64_t id)
+{
+    for (unsigned i = 0; i < info->n_servers; i++) {
+        if (info->servers[i].id == id) {
+            return &info->servers[i];
+        }
+    }
+    return NULL;
+}
 /* How long the longest write to the log has taken since the last call of this function, in microseconds. */
 uint64_t replica_take_longest_write_us(struct replica *replica);
 bool replica_is_leader(const struct replica *replica);  /* it leads, and takes proposals */

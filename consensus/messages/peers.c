@@ -53,12 +53,8 @@ struct replica_peer *replica_peer_add(struct replica *r, uint64_t id)
 /* A leader that this log does not know of yet needs answers, like a member, also if it was silent until now. */
 static bool is_needed(const struct replica *r, const struct replica_peer *peer)
 {
-    bool needed = peer->id != 0 && (peer->id == replica_current_leader(r) || peer->id == r->core.leader);
-
-    for (unsigned i = 0; i < r->members.n; i++) {
-        needed = needed || r->members.servers[i].id == peer->id;
-    }
-    return needed;
+    return (peer->id != 0 && (peer->id == replica_current_leader(r) || peer->id == r->core.leader)) ||
+           replica_members_find(r, peer->id) != NULL;
 }
 
 static void release_slot(struct replica_peer *peer)

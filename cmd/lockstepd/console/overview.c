@@ -306,16 +306,6 @@ bool overview_can_commit(struct sessions *owner, uint64_t id)
     return status.health != HEALTH_UNKNOWN && !health_is_failed(status.health);
 }
 
-static bool is_member(const struct replica_info *info, uint64_t id)
-{
-    for (unsigned i = 0; i < info->n_servers; i++) {
-        if (info->servers[i].id == id) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void follow_members(struct sessions *owner, uint64_t now_ms)
 {
     struct overview *o = owner->services->overview;
@@ -323,7 +313,7 @@ static void follow_members(struct sessions *owner, uint64_t now_ms)
 
     replica_info(group_replica(owner->first_group), &info);
     for (unsigned i = 0; i < REPLICA_SERVERS_MAX; i++) {
-        if (o->nodes[i].id != 0 && !is_member(&info, o->nodes[i].id)) {
+        if (o->nodes[i].id != 0 && replica_info_find(&info, o->nodes[i].id) == NULL) {
             memset(&o->nodes[i], 0, sizeof o->nodes[i]);
         }
     }

@@ -106,12 +106,8 @@ static bool is_home(const struct config *config, struct group *group)
     struct replica_info info;
 
     replica_info(group_replica(group), &info);
-    for (unsigned i = 0; i < info.n_servers; i++) {
-        if (info.servers[i].id == config->id) {
-            return placement_is_home(&info.placement, info.servers[i].address);
-        }
-    }
-    return true;
+    const struct replica_server *server = replica_info_find(&info, config->id);
+    return server == NULL || placement_is_home(&info.placement, server->address);
 }
 
 static bool load_keys(const struct config *c, const char **error)

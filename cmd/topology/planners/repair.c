@@ -85,16 +85,6 @@ static enum plan_result complete_copy(struct plan *p, const struct repair *r)
     return r->member->voter || !v->had_vote || is_settled ? DONE : step(p, "the node gets its vote again");
 }
 
-static const struct group_member *member_of(const struct node_group *group, uint64_t id)
-{
-    for (unsigned i = 0; group != NULL && i < group->n_members; i++) {
-        if (group->members[i].id == id) {
-            return &group->members[i];
-        }
-    }
-    return NULL;
-}
-
 /* Chooses the new copy's number from all nodes' reports, since this node and the leader may not know the last one.
  * Reuses the empty copy of an interrupted repair. */
 static void choose_copy(struct plan *p, const struct repair *r)
@@ -102,7 +92,7 @@ static void choose_copy(struct plan *p, const struct repair *r)
     uint64_t newest = r->own->copy;
 
     for (unsigned i = 0; i < p->view->n; i++) {
-        const struct group_member *member = member_of(plan_group_report(p, i, r->name), r->id);
+        const struct group_member *member = node_group_member(plan_group_report(p, i, r->name), r->id);
         newest = member != NULL && member->copy > newest ? member->copy : newest;
     }
     p->job.visit.copy = r->own->copy == newest && newest > 1 && r->own->last == 0 ? newest : newest + 1;
@@ -128,7 +118,7 @@ enum plan_result repair_plan(struct plan *p)
         return plan_wait(p, JOB_AWAITS_LEADER, "the group has no leader");
     }
     r.own = node_status_group(&node->status, r.name);
-    r.member = member_of(r.group->state, r.id);
+    r.member = node_group_member(r.group->state, r.id);
     if (r.member == NULL || r.own == NULL) {
         return plan_refuse(p, "the node does not belong to the group");
     }

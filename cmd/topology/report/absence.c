@@ -12,22 +12,12 @@ bool absence_lacks_voters(const struct cluster_view *view, const struct regions 
     return false;
 }
 
-/* Zeros: the node is no member. */
-static struct group_member member_of(const struct node_group *group, uint64_t id)
-{
-    for (unsigned i = 0; i < group->n_members; i++) {
-        if (group->members[i].id == id) {
-            return group->members[i];
-        }
-    }
-    return (struct group_member){.id = 0};
-}
-
 bool absence_is_restart(const struct cluster_view *view, uint64_t id)
 {
     for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {
         for (unsigned g = 0; node->up && g < node->status.n_groups; g++) {
-            if (member_of(&node->status.groups[g], id).restarting) {
+            const struct group_member *member = node_group_member(&node->status.groups[g], id);
+            if (member != NULL && member->restarting) {
                 return !cluster_view_is_up(view, id);
             }
         }
@@ -53,7 +43,8 @@ const char *absence_explain(const struct cluster_view *view, uint64_t id, const 
     if (absence_is_restart(view, id)) {
         return "has begun a restart, and does not answer yet";
     }
-    if (closing == NULL || !member_of(closing, id).voter || cluster_view_is_up(view, id)) {
+    const struct group_member *member = node_group_member(closing, id);
+    if (member == NULL || !member->voter || cluster_view_is_up(view, id)) {
         return NULL;
     }
     if (regions_leader_in_contact(view, id) != 0) {

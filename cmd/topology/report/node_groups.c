@@ -121,12 +121,19 @@ bool node_group_is_loading(const struct node_group *group)
     return strcmp(group->role, "loading") == 0;
 }
 
-const char *node_group_region(const struct node_group *group, uint64_t id)
+const struct group_member *node_group_member(const struct node_group *group, uint64_t id)
 {
-    for (unsigned i = 0; i < group->n_members; i++) {
+    for (unsigned i = 0; group != NULL && i < group->n_members; i++) {
         if (group->members[i].id == id) {
-            return group->members[i].region;
+            return &group->members[i];
         }
     }
-    return "";
+    return NULL;
+}
+
+const char *node_group_region(const struct node_group *group, uint64_t id)
+{
+    const struct group_member *member = node_group_member(group, id);
+
+    return member != NULL ? member->region : "";
 }

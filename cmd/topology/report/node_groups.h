@@ -62,6 +62,8 @@ struct node_group {
 /* `array` may be NULL: then there are no groups. False: it is malformed. */
 bool node_groups_read(const json_t *array, struct node_group groups[NODE_GROUPS_MAX], unsigned *n);
 bool node_group_is_loading(const struct node_group *group);
+/* NULL: node `id` is not a member, or `group` is NULL. */
+const struct group_member *node_group_member(const struct node_group *group, uint64_t id);
 /* The region of node `id`, "": it has none. */
 const char *node_group_region(const struct node_group *group, uint64_t id);
 

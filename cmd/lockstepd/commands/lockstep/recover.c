@@ -310,12 +310,8 @@ static bool has_vote(struct replica *replica, uint64_t id)
     struct replica_info info;
 
     replica_info(replica, &info);
-    for (unsigned i = 0; i < info.n_servers; i++) {
-        if (info.servers[i].id == id) {
-            return info.servers[i].voter;
-        }
-    }
-    return false;
+    const struct replica_server *server = replica_info_find(&info, id);
+    return server != NULL && server->voter;
 }
 
 /* DEMOTE node: take the vote of a node that is to get a new copy. The node does not get it back for a moment: by then

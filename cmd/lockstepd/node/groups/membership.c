@@ -2,16 +2,6 @@
 
 #include <string.h>
 
-static const struct replica_server *find(const struct replica_info *info, uint64_t id)
-{
-    for (unsigned i = 0; i < info->n_servers; i++) {
-        if (info->servers[i].id == id) {
-            return &info->servers[i];
-        }
-    }
-    return NULL;
-}
-
 /* Find the lowest id of `first` that `other` still has to add. A group accepts ids only in ascending order. */
 static const struct replica_server *missing(const struct replica_info *first, const struct replica_info *other)
 {
@@ -30,7 +20,7 @@ bool membership_next(const struct replica_info *first, const struct replica_info
                      struct membership_change *change)
 {
     for (unsigned i = 0; i < other->n_servers; i++) {
-        const struct replica_server *server = &other->servers[i], *wanted = find(first, server->id);
+        const struct replica_server *server = &other->servers[i], *wanted = replica_info_find(first, server->id);
         if (wanted == NULL && server->id < first->next_id) {
             *change = (struct membership_change){.kind = REPLICA_REMOVE, .id = server->id};
             return true;
