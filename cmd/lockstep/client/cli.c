@@ -234,20 +234,17 @@ static void completion_add(const struct reply_item *item)
 static void completion_load(struct cli *cli)
 {
     static const char *const words[] = {"COMMAND"};
-    const char *data;
-    size_t len;
     struct reply_cursor cursor;
     struct reply_item item;
     if (cli->connection == NULL) {
         return;
     }
     connection_limit(cli->connection, CONNECT_TIMEOUT_MS, CONNECTION_ANSWER_BYTES);
-    if (!connection_send(cli->connection, 1, words, NULL) || !connection_read(cli->connection, &data, &len)) {
+    if (!connection_ask(cli->connection, 1, words, &cursor)) {
         cli_disconnect(cli); /* a late reply would be mistaken for the next command's */
         return;
     }
     connection_limit(cli->connection, cli->timeout_ms, SIZE_MAX);
-    reply_begin(&cursor, data, len);
     if (!reply_read(&cursor, &item) || !reply_is_aggregate(&item)) {
         return;
     }

@@ -413,15 +413,23 @@ bool connection_read(struct connection *connection, const char **data, size_t *l
     }
 }
 
-bool connection_call(struct connection *connection, int argc, const char *const *argv, struct reply_item *item)
+bool connection_ask(struct connection *connection, int argc, const char *const *argv, struct reply_cursor *cursor)
 {
     const char *data;
     size_t len;
     if (!connection_send(connection, argc, argv, NULL) || !connection_read(connection, &data, &len)) {
         return false;
     }
+    reply_begin(cursor, data, len);
+    return true;
+}
+
+bool connection_call(struct connection *connection, int argc, const char *const *argv, struct reply_item *item)
+{
     struct reply_cursor cursor;
-    reply_begin(&cursor, data, len);
+    if (!connection_ask(connection, argc, argv, &cursor)) {
+        return false;
+    }
     if (!reply_read(&cursor, item)) {
         return FAIL(connection->error, "the server's reply is not RESP");
     }

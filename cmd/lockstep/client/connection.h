@@ -68,6 +68,9 @@ bool connection_write(struct connection *connection, const char *data, size_t le
 bool connection_read(struct connection *connection, const char **data, size_t *len);
 /* Reads any bytes that have arrived, RESP or not; borrowed until the next call. False: as for connection_send. */
 bool connection_read_bytes(struct connection *connection, const char **data, size_t *len);
+/* Sends one command, and points the cursor at its reply, which is borrowed until the next call. False: as for
+ * connection_send. */
+bool connection_ask(struct connection *connection, int argc, const char *const *argv, struct reply_cursor *cursor);
 /* Sends one command and reads the first item of its reply. The text of the item is borrowed until the next call. */
 bool connection_call(struct connection *connection, int argc, const char *const *argv, struct reply_item *item);
 const char *connection_error(const struct connection *connection);

@@ -47,6 +47,11 @@ bool reply_is_error(const struct reply_item *item)
     return item->type == '-' || item->type == '!';
 }
 
+struct iovec reply_item_bytes(const struct reply_item *item)
+{
+    return (struct iovec){(void *)(uintptr_t)item->text, item->len};
+}
+
 static bool bulk_read(struct reply_cursor *cursor, struct reply_item *item, int64_t len)
 {
     if (len < 0) {
@@ -106,6 +111,15 @@ bool reply_read(struct reply_cursor *cursor, struct reply_item *item)
     default:
         return false;
     }
+}
+
+bool reply_read_number(struct reply_cursor *cursor, uint64_t max, uint64_t *number)
+{
+    struct reply_item item;
+    const bool ok = reply_read(cursor, &item) && item.type == ':' && item.integer >= 0 && (uint64_t)item.integer <= max;
+
+    *number = ok ? (uint64_t)item.integer : 0;
+    return ok;
 }
 
 bool reply_pass(struct reply_cursor *cursor, const struct reply_item *item)

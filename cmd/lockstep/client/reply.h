@@ -7,6 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <sys/uio.h>
 
 #define REPLY_DEPTH_MAX 64
 
@@ -25,10 +26,13 @@ struct reply_cursor {
 void reply_begin(struct reply_cursor *cursor, const char *data, size_t len);
 /* The next item, depth first; false at the end or if the bytes are not RESP. */
 bool reply_read(struct reply_cursor *cursor, struct reply_item *item);
+/* Reads an integer from 0 to `max`. False: the next item is something else, and *number is 0. */
+bool reply_read_number(struct reply_cursor *cursor, uint64_t max, uint64_t *number);
 /* Skips everything inside the aggregate `item`, which reply_read has just returned. */
 bool reply_pass(struct reply_cursor *cursor, const struct reply_item *item);
 bool reply_is_aggregate(const struct reply_item *item);
 bool reply_is_error(const struct reply_item *item);
+struct iovec reply_item_bytes(const struct reply_item *item);
 /* True if the item is an error whose first word is `code`. */
 bool reply_has_code(const struct reply_item *item, const char *code);
 

@@ -343,14 +343,10 @@ static uint64_t hash_owners(struct backup *b)
     struct reply_item row, prefix, owner, state;
     struct reply_cursor cursor;
     uint64_t hash = 0;
-    const char *data;
-    size_t len;
 
     for (unsigned i = 0; i < b->seeds.n && hash == 0; i++) {
         struct connection *c = connection_open(&b->seeds.at[i], b->fetch.timeout_ms, true, error);
-        if (c != NULL && connection_send(c, 3, (const char *[]){"LOCKSTEP", "PREFIX", "LIST"}, NULL) &&
-            connection_read(c, &data, &len)) {
-            reply_begin(&cursor, data, len);
+        if (c != NULL && connection_ask(c, 3, (const char *[]){"LOCKSTEP", "PREFIX", "LIST"}, &cursor)) {
             const bool has_reply = reply_read(&cursor, &row);
             hash = has_reply && row.type == '*';
             b->is_unchecked = b->is_unchecked || (has_reply && reply_has_code(&row, "NOPERM"));

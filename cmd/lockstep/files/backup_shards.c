@@ -47,15 +47,6 @@ static bool fail(struct attempt *a, unsigned i, const char *format, ...)
     return false;
 }
 
-static bool number_read(struct reply_cursor *cursor, uint64_t max, uint64_t *number)
-{
-    struct reply_item item;
-    const bool ok = reply_read(cursor, &item) && item.type == ':' && item.integer >= 0 && (uint64_t)item.integer <= max;
-
-    *number = ok ? (uint64_t)item.integer : 0;
-    return ok;
-}
-
 static bool text_read(struct reply_cursor *cursor, char *text, size_t capacity)
 {
     struct reply_item item;
@@ -83,14 +74,10 @@ static struct connection *ask_for_shards(const struct seeds *seeds, const char *
     const char *words[5] = {"LOCKSTEP", "SNAPSHOT", "SHARDS"};
     char error[CONNECTION_ERROR_MAX];
     struct reply_item item;
-    const char *data;
-    size_t len;
 
     for (unsigned i = 0; i < seeds->n; i++) {
         struct connection *c = connection_open(&seeds->at[i], timeout_ms, true, error);
-        if (c != NULL && connection_send(c, group_append_args(words, 3, group), words, NULL) &&
-            connection_read(c, &data, &len)) {
-            reply_begin(cursor, data, len);
+        if (c != NULL && connection_ask(c, group_append_args(words, 3, group), words, cursor)) {
             if (reply_read(cursor, &item) && item.type == '*' && item.integer > 0) {
                 *n = item.integer;
                 return c;
@@ -118,8 +105,8 @@ static bool leader_read(struct attempt *a, unsigned i, struct reply_cursor *curs
     uint64_t number = 0, port = 0;
     const bool ok =
         reply_read(cursor, &item) && item.type == '*' && item.integer == 4 &&
-        number_read(cursor, STORE_SHARDS_MAX - 1, &number) && text_read(cursor, cut->name, sizeof cut->name) &&
-        text_read(cursor, cut->leader.host, sizeof cut->leader.host) && number_read(cursor, UINT16_MAX, &port);
+        reply_read_number(cursor, STORE_SHARDS_MAX - 1, &number) && text_read(cursor, cut->name, sizeof cut->name) &&
+        text_read(cursor, cut->leader.host, sizeof cut->leader.host) && reply_read_number(cursor, UINT16_MAX, &port);
 
     cut->leader.port = (unsigned)port;
     a->leaders[i].number = (unsigned)number;
@@ -199,8 +186,9 @@ static bool pause_all(struct attempt *a)
         struct reply_cursor cursor;
         uint64_t number;
         ok = array_read(a, i, &cursor) &&
-             ((number_read(&cursor, INT64_MAX, &shard->index) && number_read(&cursor, INT64_MAX, &shard->term) &&
-               number_read(&cursor, INT64_MAX, &number) && number == a->leaders[i].number) ||
+             ((reply_read_number(&cursor, INT64_MAX, &shard->index) &&
+               reply_read_number(&cursor, INT64_MAX, &shard->term) && reply_read_number(&cursor, INT64_MAX, &number) &&
+               number == a->leaders[i].number) ||
               fail(a, i, "a node of another shard has the address of its leader"));
     }
     return ok;
@@ -241,7 +229,7 @@ static bool snapshot_all(struct attempt *a)
         struct reply_cursor cursor;
         a->fetch->address = a->cuts[i].leader;
         ok = fetch_wait(a->fetch, leader->connection) && array_read(a, i, &cursor) &&
-             ((number_read(&cursor, INT64_MAX, &a->cuts[i].file_bytes) &&
+             ((reply_read_number(&cursor, INT64_MAX, &a->cuts[i].file_bytes) &&
                slots_read(&cursor, &a->set->shards[i].slots) && slots_read(&cursor, &leader->given) &&
                slots_read(&cursor, &leader->ready) && batches_read(a, i, &cursor)) ||
               fail(a, i, "the reply of its leader is malformed"));

@@ -195,15 +195,12 @@ static bool node_has(struct fetch *f, const struct address *address, uint64_t in
     char error[CONNECTION_ERROR_MAX];
     struct reply_cursor cursor;
     struct reply_item item;
-    const char *data;
-    size_t len;
     bool found = false;
     struct connection *c = connection_open(address, f->timeout_ms, true, error);
     if (c == NULL) {
         return false;
     }
-    if (connection_send(c, group_append_args(words, 3, f->group), words, NULL) && connection_read(c, &data, &len)) {
-        reply_begin(&cursor, data, len);
+    if (connection_ask(c, group_append_args(words, 3, f->group), words, &cursor)) {
         uint64_t values[3];
         bool more = reply_read(&cursor, &item) && item.type == '*';
         while (more && !found && (more = reply_read(&cursor, &item) && numbers_read(&cursor, values, 3))) {

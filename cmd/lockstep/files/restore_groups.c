@@ -49,11 +49,6 @@ bool restore_groups_wanted(const char *operand)
     return region_group_name_is_valid(name) && access(operand, F_OK) != 0;
 }
 
-static struct iovec text_of(const char *text)
-{
-    return (struct iovec){(void *)(uintptr_t)text, strlen(text)};
-}
-
 static bool has_group(const struct work *w, struct iovec name)
 {
     for (unsigned i = 0; i < w->n; i++) {
@@ -153,7 +148,7 @@ static bool load(struct work *w, unsigned i)
         return FAIL(w->error, "%.200s is not GROUP=FILE", operand);
     }
     memcpy(name, operand, (size_t)(path - 1 - operand));
-    if (has_group(w, text_of(name))) {
+    if (has_group(w, arg_of(name))) {
         return FAIL(w->error, "the group %s is named twice", name);
     }
     memcpy(group->name, name, sizeof name);
@@ -230,7 +225,7 @@ static bool has_ended(const struct store *store, struct store_setting setting)
 static bool is_complete(struct work *w, unsigned i)
 {
     const struct store *store = w->groups[i].dataset.store;
-    const struct iovec first = text_of(w->groups[0].name);
+    const struct iovec first = arg_of(w->groups[0].name);
     struct store_setting setting;
     struct store_prefix row;
 
@@ -266,7 +261,7 @@ static bool predates_gift(const struct work *w, const struct store_prefix *gift)
 
     for (unsigned g = 0; g < w->n; g++) {
         const struct new_cluster_group *to = &w->groups[g];
-        if ((merges ? store_is_merge_group(to->name) : arg_equal(text_of(to->name), gift->group)) &&
+        if ((merges ? store_is_merge_group(to->name) : arg_equal(arg_of(to->name), gift->group)) &&
             store_prefix_of_key(to->dataset.store, gift->prefix, &row)) {
             if (row.state == STORE_PREFIX_OPEN && arg_equal(row.prefix, gift->prefix)) {
                 return false;
@@ -284,7 +279,7 @@ static void warn_of_later_gifts(const struct work *w, unsigned i)
 
     for (unsigned k = 0; store_prefix_at(w->groups[i].dataset.store, k, &row); k++) {
         if (row.state == STORE_PREFIX_AWAY && row.prefix.iov_len > 0 && predates_gift(w, &row)) {
-            const struct iovec to = store_merge_rules_of(row.group) != 0 ? text_of("the merge groups") : row.group;
+            const struct iovec to = store_merge_rules_of(row.group) != 0 ? arg_of("the merge groups") : row.group;
             fprintf(stderr,
                     "lockstep: warning: %s has given the prefix %.*s to %.*s, whose data is older than that. If the "
                     "prefix had keys, they may be missing: use backups that are all from before, or all from after\n",
@@ -303,7 +298,7 @@ static bool share_keys(struct work *w, unsigned i)
 
     /* A group without any row would have all keys. */
     if (i > 0 && !store_prefix_at(store, 0, &row)) {
-        (void)store_succession_away(store, text_of(""), text_of(w->groups[0].name));
+        (void)store_succession_away(store, arg_of(""), arg_of(w->groups[0].name));
     }
     if (store_is_merge_group(w->groups[i].name)) {
         return true; /* it shares its prefixes with the other merge groups, and never gives any away */
@@ -311,7 +306,7 @@ static bool share_keys(struct work *w, unsigned i)
     for (unsigned g = 0; g < w->n; g++) {
         const struct new_cluster_group *other = &w->groups[g];
         for (unsigned k = 0; g != i && store_prefix_at(other->dataset.store, k, &row); k++) {
-            const struct iovec holder = store_merge_rules_of(row.group) != 0 ? row.group : text_of(other->name);
+            const struct iovec holder = store_merge_rules_of(row.group) != 0 ? row.group : arg_of(other->name);
             if (row.state == STORE_PREFIX_OPEN && !store_succession_away(store, row.prefix, holder)) {
                 return FAIL(w->error, "%s: there are too many prefixes", w->groups[i].name);
             }

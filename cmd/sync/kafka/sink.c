@@ -329,7 +329,7 @@ static void append_command(struct resp_buffer *to, struct iovec command, bool *i
     while (reply_read(&cursor, &word)) {
         if (!reply_is_aggregate(&word)) {
             resp_buffer_append(to, ",", n++ > 0);
-            append_bytes(to, stream_bytes(&word), is_binary);
+            append_bytes(to, reply_item_bytes(&word), is_binary);
         }
     }
     resp_buffer_append(to, "]", 1);

@@ -32,7 +32,7 @@ static struct reply_item field_seek(struct reply_cursor *inside, int64_t n, cons
     struct reply_item name, value;
 
     for (; n >= 2 && reply_read(inside, &name) && reply_read(inside, &value); n -= 2) {
-        if (text_is(stream_bytes(&name), wanted)) {
+        if (text_is(reply_item_bytes(&name), wanted)) {
             return value;
         }
         (void)reply_pass(inside, &value);
@@ -54,11 +54,11 @@ static void parse_info(struct consumer *c, struct reply_cursor inside, int64_t n
     c->trimmed = (uint64_t)field_of(inside, n, "added").integer - (uint64_t)field_of(inside, n, "entries").integer;
     for (int64_t left = field_seek(&inside, n, "consumers").integer; left > 0 && reply_read(&inside, &map); left--) {
         const struct reply_item name = field_of(inside, map.integer, "name");
-        if (text_is(stream_bytes(&name), c->name)) {
+        if (text_is(reply_item_bytes(&name), c->name)) {
             c->exists = true;
             c->acknowledged = (uint64_t)field_of(inside, map.integer, "n").integer;
         }
-        c->has_pin = c->has_pin || text_is(stream_bytes(&name), c->pin);
+        c->has_pin = c->has_pin || text_is(reply_item_bytes(&name), c->pin);
         (void)reply_pass(&inside, &map);
     }
     c->link->sync->is_archive = keeps || c->exists || c->has_pin;

@@ -38,7 +38,7 @@ static enum sync_status add_fields(struct mirror *m, struct change change, struc
 
     for (unsigned i = 0; ok && i < change.n_fields; i++) {
         ok = reply_read(cursor, &name) && (!has_values || reply_read(cursor, &value));
-        fields[i] = (struct change_field){stream_bytes(&name), stream_bytes(&value)};
+        fields[i] = (struct change_field){reply_item_bytes(&name), reply_item_bytes(&value)};
     }
     change.fields = fields;
     if (ok) {
@@ -65,7 +65,7 @@ static enum sync_status read_key(struct mirror *m, struct iovec key, struct batc
     enum sync_status status = read_any_type(m, &reply);
 
     if (status == SYNC_OK && reply.type == '$' && !reply.is_null) {
-        batch_add(batch, &(struct change){.kind = CHANGE_STRING, .key = key, .value = stream_bytes(&reply)});
+        batch_add(batch, &(struct change){.kind = CHANGE_STRING, .key = key, .value = reply_item_bytes(&reply)});
     }
     if (status == SYNC_OK) {
         status = read_any_type(m, &reply);
@@ -80,7 +80,7 @@ static enum sync_status read_key(struct mirror *m, struct iovec key, struct batc
     if (status != SYNC_OK) {
         return status;
     }
-    const struct iovec type = stream_bytes(&reply);
+    const struct iovec type = reply_item_bytes(&reply);
     if (text_is(type, "string") || text_is(type, "hash") || text_is(type, "none")) {
         return SYNC_OK;
     }

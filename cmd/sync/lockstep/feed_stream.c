@@ -5,17 +5,12 @@
 
 #include "cmd/lockstep/client/request.h"
 
-struct iovec stream_bytes(const struct reply_item *item)
-{
-    return (struct iovec){(void *)(uintptr_t)item->text, item->len};
-}
-
 static bool read_text(struct reply_cursor *cursor, struct iovec *text)
 {
     struct reply_item item = {0};
     const bool ok = reply_read(cursor, &item) && item.type == '$' && !item.is_null;
 
-    *text = stream_bytes(&item);
+    *text = reply_item_bytes(&item);
     return ok;
 }
 

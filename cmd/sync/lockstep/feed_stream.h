@@ -23,7 +23,6 @@ uint64_t stream_item_number(const struct stream_item *item, const char *name);
 /* Adds the entry as a CHANGE_EVENT. */
 void stream_item_add(const struct stream_item *item, struct iovec key, struct batch *batch);
 
-struct iovec stream_bytes(const struct reply_item *item);
 uint64_t stream_bytes_number(struct iovec value);
 
 #endif

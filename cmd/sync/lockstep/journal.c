@@ -67,11 +67,11 @@ static enum sync_status find_end(struct journal *j, bool may_skip, uint64_t *end
         if (!reply_read(&j->link.inside, &name) || !reply_read(&j->link.inside, &value)) {
             return malformed(j);
         }
-        length = text_is(stream_bytes(&name), "length") ? (uint64_t)value.integer : length;
-        if (text_is(stream_bytes(&name), "max-deleted-entry-id")) {
+        length = text_is(reply_item_bytes(&name), "length") ? (uint64_t)value.integer : length;
+        if (text_is(reply_item_bytes(&name), "max-deleted-entry-id")) {
             (void)snprintf(last_trimmed, sizeof last_trimmed, "%.*s", (int)value.len, value.text);
         }
-    } while (!text_is(stream_bytes(&name), "entries-added"));
+    } while (!text_is(reply_item_bytes(&name), "entries-added"));
     *end = (uint64_t)value.integer;
     const uint64_t gone = *end - length;
     if (may_skip && gone > 0) {
@@ -101,14 +101,14 @@ static enum sync_status connect_to(struct journal *j, bool *exists)
     if (status != SYNC_OK) {
         return status;
     }
-    if (text_is(stream_bytes(&reply), "none")) {
+    if (text_is(reply_item_bytes(&reply), "none")) {
         if (j->n > 0) {
             return replaced(j);
         }
         sync_log("the ledger %s does not exist yet", argv[1]);
         return SYNC_OK;
     }
-    if (!text_is(stream_bytes(&reply), "ledger")) {
+    if (!text_is(reply_item_bytes(&reply), "ledger")) {
         return sync_fail(j->sync, SYNC_STOP, "%s is a %.*s, not a ledger: check --ledger", argv[1], (int)reply.len,
                          reply.text);
     }

@@ -239,16 +239,9 @@ bool lost_shard_copy_prefixes(struct lost_shard *lost, const char *group, struct
 {
     struct connection *connection = connection_open(&lost->witness, 6 * TIMEOUT_MS, true, lost->error);
     struct reply_cursor cursor;
-    const char *data;
-    size_t len;
     bool ok = connection != NULL &&
-              connection_send(connection, 3, (const char *[]){"LOCKSTEP", "PREFIX", "LIST"}, NULL) &&
-              connection_read(connection, &data, &len);
-
-    if (ok) {
-        reply_begin(&cursor, data, len);
-        ok = put_prefixes(&cursor, group, store);
-    }
+              connection_ask(connection, 3, (const char *[]){"LOCKSTEP", "PREFIX", "LIST"}, &cursor) &&
+              put_prefixes(&cursor, group, store);
     connection_close(connection);
     return ok || FAIL(lost->error, "the prefixes of %s:%u can't be copied: see `lockstep prefix list`",
                       lost->witness.host, lost->witness.port);

@@ -127,18 +127,12 @@ static bool ask_to_join(struct joining *j)
     struct connection *connection = connection_open(&j->node, TIMEOUT_MS, true, j->error);
     struct reply_cursor cursor;
     struct reply_item item;
-    const char *data;
-    size_t len;
 
     if (connection == NULL) {
         return false;
     }
-    bool ok = connection_send(connection, 2, (const char *[]){"LOCKSTEP", "JOIN"}, NULL) &&
-              connection_read(connection, &data, &len);
-    if (ok) {
-        reply_begin(&cursor, data, len);
-        ok = reply_read(&cursor, &item) && item.type == '$' && item.text != NULL && item.len < sizeof j->answer;
-    }
+    bool ok = connection_ask(connection, 2, (const char *[]){"LOCKSTEP", "JOIN"}, &cursor) &&
+              reply_read(&cursor, &item) && item.type == '$' && item.text != NULL && item.len < sizeof j->answer;
     if (ok) {
         (void)snprintf(j->answer, sizeof j->answer, "%.*s", (int)item.len, item.text);
     }

@@ -91,15 +91,6 @@ int merge_check_code(const struct merge_check *check)
 
 /* --- Asking ------------------------------------------------------------------------------------------------------- */
 
-static bool number_read(struct reply_cursor *cursor, uint64_t *number)
-{
-    struct reply_item item;
-    const bool ok = reply_read(cursor, &item) && item.type == ':' && item.integer >= 0;
-
-    *number = ok ? (uint64_t)item.integer : 0;
-    return ok;
-}
-
 static bool vector_read(const char *data, size_t len, struct merge_vector *v, char error[CONNECTION_ERROR_MAX])
 {
     struct reply_cursor cursor;
@@ -107,12 +98,14 @@ static bool vector_read(const char *data, size_t len, struct merge_vector *v, ch
 
     reply_begin(&cursor, data, len);
     bool ok = reply_read(&cursor, &item) && item.type == '*' && item.integer >= 5 &&
-              item.integer <= 5 + 2 * STORE_MERGE_ORIGINS_MAX && number_read(&cursor, &v->origin) &&
-              number_read(&cursor, &v->last_write) && number_read(&cursor, &v->contexts) &&
-              number_read(&cursor, &v->keys) && number_read(&cursor, &v->checksum);
+              item.integer <= 5 + 2 * STORE_MERGE_ORIGINS_MAX && reply_read_number(&cursor, INT64_MAX, &v->origin) &&
+              reply_read_number(&cursor, INT64_MAX, &v->last_write) &&
+              reply_read_number(&cursor, INT64_MAX, &v->contexts) && reply_read_number(&cursor, INT64_MAX, &v->keys) &&
+              reply_read_number(&cursor, INT64_MAX, &v->checksum);
     v->n = ok ? (unsigned)(item.integer - 5) / 2 : 0;
     for (unsigned i = 0; i < v->n && ok; i++) {
-        ok = number_read(&cursor, &v->origins[i]) && number_read(&cursor, &v->stamps[i]);
+        ok = reply_read_number(&cursor, INT64_MAX, &v->origins[i]) &&
+             reply_read_number(&cursor, INT64_MAX, &v->stamps[i]);
     }
     if (item.type == '-') {
         (void)snprintf(error, CONNECTION_ERROR_MAX, "%.*s", item.len < 250 ? (int)item.len : 250, item.text);

@@ -79,11 +79,6 @@ static bool is_refusal(const struct reply_item *reply)
     return found;
 }
 
-static struct iovec text_of(const struct reply_item *reply)
-{
-    return (struct iovec){(void *)(uintptr_t)reply->text, reply->len};
-}
-
 /* `map` is the reply of WITHSTATUS, or null. */
 static void note_made(struct sender *s, size_t at, struct iovec map)
 {
@@ -104,7 +99,7 @@ static void answered_cb(void *ctx, uint64_t tag, const struct reply_item *reply)
     if (!reply_is_error(reply)) {
         note_made(s, tag / 2, reply_is_aggregate(reply) ? ledger_client_reply(&s->ledger->client) : (struct iovec){0});
     } else if (tag % 2 == 0 && is_refusal(reply)) {
-        note_left_out(s, tag / 2, text_of(reply));
+        note_left_out(s, tag / 2, reply_item_bytes(reply));
     } else {
         s->has_failed = s->has_failed || !ledger_client_refused(&s->ledger->client, reply);
     }
@@ -324,7 +319,7 @@ static bool send_pair(struct sender *const pair[2])
     for (unsigned i = 0; i < 2; i++) {
         struct iovec map = {0};
         if (reply_is_error(&reply)) {
-            leave_out(pair[i], text_of(&reply));
+            leave_out(pair[i], reply_item_bytes(&reply));
         } else {
             note_sent(pair[i]);
             (void)record_take_value(&replies, &map);
@@ -395,15 +390,16 @@ static bool send_alone(struct sender *s)
 bool replay_changes(struct replay *r)
 {
     struct sender *senders = record_allocated(calloc(r->n, sizeof *senders));
+    const bool is_side_by_side = r->is_side_by_side;
     bool ok = true;
     for (unsigned i = 0; ok && i < r->n; i++) {
-        ok = (sender_init(&senders[i], r, &r->ledgers[i]) && (r->is_side_by_side || send_alone(&senders[i]))) ||
+        ok = (sender_init(&senders[i], r, &r->ledgers[i]) && (is_side_by_side || send_alone(&senders[i]))) ||
              replay_fail(r, &r->ledgers[i]);
-        if (ok && !r->is_side_by_side) {
+        if (ok && !is_side_by_side) {
             sender_fini(&senders[i]);
         }
     }
-    ok = ok && (!r->is_side_by_side || send_side_by_side(r, senders));
+    ok = ok && (!is_side_by_side || send_side_by_side(r, senders));
     (void)target_finish(r->client->target); /* no reply may reach a sender that is gone */
     progress_clear();
     for (unsigned i = 0; i < r->n; i++) {

@@ -10,11 +10,6 @@
 
 #define LEFT_OUT "some indexes were left out, wholly or in part: the messages name them"
 
-static struct iovec text_of(const struct reply_item *item)
-{
-    return (struct iovec){(void *)(uintptr_t)item->text, item->len};
-}
-
 static void mark_incomplete(struct import *import, const char *why)
 {
     import->incomplete = import->incomplete != NULL ? import->incomplete : why;
@@ -49,7 +44,7 @@ static bool put_alias(struct live *live, struct iovec alias, struct iovec index)
     struct reply_item reply;
     const bool ok = call(live, (const struct iovec[]){arg_of("FT.ALIASUPDATE"), alias, index}, 3, &reply);
     if (ok && reply_is_error(&reply)) {
-        leave_out(live->import, "alias", alias, text_of(&reply));
+        leave_out(live->import, "alias", alias, reply_item_bytes(&reply));
     }
     return ok;
 }
@@ -59,8 +54,8 @@ static bool copy_aliases(struct live *live, const struct index_command *command)
     struct reply_item alias;
     bool ok = true;
     for (struct reply_cursor aliases = command->aliases; ok && reply_read(&aliases, &alias);) {
-        ok = put_alias(live, text_of(&alias), command->argv[1]) &&
-             (names_add(&live->aliases, 0, text_of(&alias)) || import_no_memory(live->import));
+        ok = put_alias(live, reply_item_bytes(&alias), command->argv[1]) &&
+             (names_add(&live->aliases, 0, reply_item_bytes(&alias)) || import_no_memory(live->import));
     }
     return ok;
 }
@@ -77,7 +72,7 @@ static bool read_aliases(struct live *live, struct iovec name, struct names *to)
     const bool is_found = ok && reply_is_aggregate(&item) && index_info_read(own, live->import->target.inside) &&
                           arg_equal(own->argv[1], name);
     while (ok && is_found && reply_read(&own->aliases, &item)) {
-        ok = names_add(to, 0, text_of(&item)) || import_no_memory(live->import);
+        ok = names_add(to, 0, reply_item_bytes(&item)) || import_no_memory(live->import);
     }
     free(own);
     return ok;
@@ -91,7 +86,7 @@ static bool replace(struct live *live, const struct index_command *command)
     bool ok =
         read_aliases(live, name, &aliases) && drop(live, name) && call(live, command->argv, command->argc, &reply);
     if (ok && reply_is_error(&reply)) {
-        leave_out(live->import, "index", name, text_of(&reply));
+        leave_out(live->import, "index", name, reply_item_bytes(&reply));
     }
     for (size_t i = 0; ok && i < aliases.n; i++) {
         ok = put_alias(live, aliases.at[i].text, name);
@@ -110,14 +105,14 @@ static bool create(struct live *live, const struct index_command *command)
     struct reply_item reply;
     store_index_free(parsed);
     bool ok = call(live, command->argv, command->argc, &reply);
-    const bool exists = ok && arg_is(text_of(&reply), "Index already exists");
+    const bool exists = ok && arg_is(reply_item_bytes(&reply), "Index already exists");
     const bool is_current = exists && names_has(&live->definitions, 0, hash);
     if (exists && is_valid && !is_current) {
         ok = replace(live, command);
     } else if (ok && !is_current && reply_is_error(&reply)) {
         leave_out(live->import, "index", command->argv[1],
                   exists && !is_valid ? arg_of("its definition is not supported, so the cluster keeps its own")
-                                      : text_of(&reply));
+                                      : reply_item_bytes(&reply));
         return true;
     }
     return ok && (names_add(&live->definitions, 0, hash) || import_no_memory(live->import)) &&
@@ -194,7 +189,7 @@ static bool read_own_search(struct live *live, const struct names *copied, struc
     *own = (struct own_search){.dialect = '1'};
     if (ok && reply_is_aggregate(&item)) {
         for (struct reply_cursor list = live->import->target.inside; reply_read(&list, &item);) {
-            own->has_other_indexes = own->has_other_indexes || !names_has(copied, 0, text_of(&item));
+            own->has_other_indexes = own->has_other_indexes || !names_has(copied, 0, reply_item_bytes(&item));
         }
     }
     ok = ok &&
@@ -230,7 +225,7 @@ static bool set_dialect(struct live *live, const struct names *copied, struct io
                         (const char *)dialect.iov_base);
             return true;
         }
-        why = text_of(&reply);
+        why = reply_item_bytes(&reply);
     }
     import_fail(
         "left out DEFAULT_DIALECT %.*s: here it is %c, so queries without DIALECT can match other documents (%.*s)",
@@ -258,7 +253,7 @@ static bool copy_dialect(struct live *live, struct source *source, const struct 
         }
         return true;
     }
-    return set_dialect(live, copied, text_of(&dialect));
+    return set_dialect(live, copied, reply_item_bytes(&dialect));
 }
 
 /* All primaries of a Redis Cluster have the same indexes. */
@@ -274,7 +269,7 @@ bool live_copy_indexes(struct live *live)
         return true;
     }
     while (ok && reply_read(&list, &name)) {
-        ok = names_add(&names, 0, text_of(&name)) || import_no_memory(live->import);
+        ok = names_add(&names, 0, reply_item_bytes(&name)) || import_no_memory(live->import);
     }
     for (size_t i = 0; ok && i < live->indexes.n; i++) {
         ok = names_has(&names, 0, live->indexes.at[i].text) || drop(live, live->indexes.at[i].text);
