@@ -20,6 +20,7 @@ struct resp_buffer {
 void resp_buffer_init(struct resp_buffer *b);
 void resp_buffer_fini(struct resp_buffer *b);
 void resp_buffer_append(struct resp_buffer *b, const void *data, size_t len);
+void resp_buffer_append_text(struct resp_buffer *b, const char *text);
 /* Append the decimal digits, without the time that printf takes. */
 void resp_buffer_append_number(struct resp_buffer *buffer, uint64_t number);
 /* Move the bytes from offset `from` to the end, at most RESP_HEAD_MAX, in front of those at offset `to`. */

@@ -63,6 +63,11 @@ void resp_buffer_append(struct resp_buffer *b, const void *data, size_t len)
     b->len += len;
 }
 
+void resp_buffer_append_text(struct resp_buffer *b, const char *text)
+{
+    resp_buffer_append(b, text, strlen(text));
+}
+
 void resp_buffer_move_back(struct resp_buffer *b, size_t from, size_t to)
 {
     char head[RESP_HEAD_MAX];

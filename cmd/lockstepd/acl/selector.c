@@ -400,7 +400,7 @@ static void write_strings(const struct acl_strings *words, struct resp_buffer *t
 {
     for (unsigned i = 0; i < words->n; i++) {
         resp_buffer_append(to, &separator, i > 0 ? 1 : 0);
-        resp_buffer_append(to, words->at[i], strlen(words->at[i]));
+        resp_buffer_append_text(to, words->at[i]);
     }
 }
 
@@ -447,7 +447,7 @@ void acl_selector_write(const struct acl_selector *s, struct resp_buffer *to, ch
     acl_selector_write_channels(s, to, separator);
     resp_buffer_append(to, &separator, 1);
     if (s->databases.rule != NULL) {
-        resp_buffer_append(to, s->databases.rule, strlen(s->databases.rule));
+        resp_buffer_append_text(to, s->databases.rule);
         resp_buffer_append(to, &separator, 1);
     }
     write_rules(s, to, separator);

@@ -364,7 +364,7 @@ const char *acl_user_read(struct acl_user *user, const struct command_table *tab
 
 static void write_token(struct resp_buffer *to, const char *word, char separator)
 {
-    resp_buffer_append(to, word, strlen(word));
+    resp_buffer_append_text(to, word);
     resp_buffer_append(to, &separator, 1);
 }
 

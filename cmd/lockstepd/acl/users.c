@@ -315,7 +315,7 @@ bool acl_users_save(const struct acl_users *users, const char *dir)
             char version[24];
             resp_buffer_append(&text, version,
                                (size_t)snprintf(version, sizeof version, "%" PRIu64 "\n", user->version));
-            resp_buffer_append(&text, user->name, strlen(user->name));
+            resp_buffer_append_text(&text, user->name);
             resp_buffer_append(&text, "\t", 1);
             acl_user_write(user, &text, '\t');
             resp_buffer_append(&text, "\n", 1);

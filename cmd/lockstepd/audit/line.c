@@ -7,27 +7,22 @@
 
 #include "cmd/lockstepd/util/json.h"
 
-static void put(struct resp_buffer *line, const char *text)
-{
-    resp_buffer_append(line, text, strlen(text));
-}
-
 /* Append a comma, unless the last byte is an opening bracket. */
 static void separate(struct resp_buffer *line)
 {
     const char last = line->len > 0 ? (char)line->data[line->len - 1] : '{';
 
     if (last != '{' && last != '[') {
-        put(line, ",");
+        resp_buffer_append_text(line, ",");
     }
 }
 
 static void put_name(struct resp_buffer *line, const char *name)
 {
     separate(line);
-    put(line, "\"");
-    put(line, name);
-    put(line, "\":");
+    resp_buffer_append_text(line, "\"");
+    resp_buffer_append_text(line, name);
+    resp_buffer_append_text(line, "\":");
 }
 
 static void put_text(struct resp_buffer *line, struct iovec text)
@@ -58,7 +53,7 @@ void audit_line_begin(struct resp_buffer *line, const struct audit_head *head)
     (void)strftime(stamp, sizeof stamp, "%Y-%m-%dT%H:%M:%S", &parts);
     (void)snprintf(text, sizeof text, "{\"time\":\"%s.%03uZ\",\"node\":%" PRIu64, stamp,
                    (unsigned)(head->time_ms % 1000), head->node);
-    put(line, text);
+    resp_buffer_append_text(line, text);
     if (head->user.iov_len > 0) {
         audit_line_text(line, "user", head->user);
     }
@@ -67,7 +62,7 @@ void audit_line_begin(struct resp_buffer *line, const struct audit_head *head)
     }
     audit_line_text(line, "event", (struct iovec){(void *)(uintptr_t)head->event, strlen(head->event)});
     put_name(line, "details");
-    put(line, "{");
+    resp_buffer_append_text(line, "{");
 }
 
 void audit_line_text(struct resp_buffer *line, const char *name, struct iovec text)
@@ -82,13 +77,13 @@ void audit_line_number(struct resp_buffer *line, const char *name, uint64_t numb
 
     put_name(line, name);
     (void)snprintf(text, sizeof text, "%" PRIu64, number);
-    put(line, text);
+    resp_buffer_append_text(line, text);
 }
 
 void audit_line_list_begin(struct resp_buffer *line, const char *name)
 {
     put_name(line, name);
-    put(line, "[");
+    resp_buffer_append_text(line, "[");
 }
 
 void audit_line_list_add(struct resp_buffer *line, struct iovec text)
@@ -99,10 +94,10 @@ void audit_line_list_add(struct resp_buffer *line, struct iovec text)
 
 void audit_line_list_end(struct resp_buffer *line)
 {
-    put(line, "]");
+    resp_buffer_append_text(line, "]");
 }
 
 void audit_line_end(struct resp_buffer *line)
 {
-    put(line, "}}\n");
+    resp_buffer_append_text(line, "}}\n");
 }

@@ -54,6 +54,18 @@ void call_bulk_text(struct call *call, const char *text)
     resp_write_text(call->out, text);
 }
 
+void call_pair_text(struct call *call, const char *name, const char *text)
+{
+    call_bulk_text(call, name);
+    call_bulk_text(call, text);
+}
+
+void call_pair_number(struct call *call, const char *name, uint64_t value)
+{
+    call_bulk_text(call, name);
+    resp_write_integer(call->out, (int64_t)value);
+}
+
 void call_syntax_error(struct call *call)
 {
     call_invalid(call, "ERR syntax error");

@@ -41,6 +41,9 @@ void call_invalid(struct call *call, const char *format, ...) __attribute__((for
 void call_status(struct call *call, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void call_ok(struct call *call);
 void call_bulk_text(struct call *call, const char *text);
+/* These write a name and its value, as in a map. */
+void call_pair_text(struct call *call, const char *name, const char *text);
+void call_pair_number(struct call *call, const char *name, uint64_t value);
 void call_syntax_error(struct call *call); /* by call_invalid */
 void call_not_integer(struct call *call);  /* by call_invalid */
 /* Text of several lines: verbatim in RESP3. */

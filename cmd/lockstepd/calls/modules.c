@@ -11,23 +11,18 @@ static const struct module {
 } modules[] = {{"ReJSON", 20803, CATEGORY_JSON}, {"bf", 20802, CATEGORY_BLOOM}, {"search", 21005, CATEGORY_SEARCH}};
 #define MODULES (sizeof modules / sizeof modules[0])
 
-static void write_text(struct resp_buffer *out, const char *text)
-{
-    resp_write_bulk(out, text, strlen(text));
-}
-
 void modules_write_list(struct resp_buffer *out, int proto)
 {
     resp_write_array(out, MODULES);
     for (const struct module *m = modules; m < modules + MODULES; m++) {
         resp_write_map(out, proto, 4);
-        write_text(out, "name");
-        write_text(out, m->name);
-        write_text(out, "ver");
+        resp_write_text(out, "name");
+        resp_write_text(out, m->name);
+        resp_write_text(out, "ver");
         resp_write_integer(out, m->version);
-        write_text(out, "path");
-        write_text(out, "");
-        write_text(out, "args");
+        resp_write_text(out, "path");
+        resp_write_text(out, "");
+        resp_write_text(out, "args");
         resp_write_array(out, 0);
     }
 }

@@ -1,5 +1,4 @@
 /* Commands about the connection itself. */
-#include <string.h>
 
 #include "cmd/lockstepd/calls/modules.h"
 #include "cmd/lockstepd/commands/users/login.h"
@@ -109,18 +108,14 @@ static void hello_reply(struct call *call)
     struct resp_buffer *out = call->out;
     const bool is_primary = primary_is_self(owner->node);
     resp_write_map(out, call->proto, 7);
-    call_bulk_text(call, "server");
-    call_bulk_text(call, owner->config->standalone ? "redis" : "lockstep");
-    call_bulk_text(call, "version");
-    call_bulk_text(call, REDIS_VERSION);
+    call_pair_text(call, "server", owner->config->standalone ? "redis" : "lockstep");
+    call_pair_text(call, "version", REDIS_VERSION);
     call_bulk_text(call, "proto");
     resp_write_integer(out, call->proto);
     call_bulk_text(call, "id");
     resp_write_integer(out, (int64_t)conn_id(call->session->conn));
-    call_bulk_text(call, "mode");
-    call_bulk_text(call, redirect_is_cluster_mode(call->session) ? "cluster" : "standalone");
-    call_bulk_text(call, "role");
-    call_bulk_text(call, is_primary ? "master" : "replica");
+    call_pair_text(call, "mode", redirect_is_cluster_mode(call->session) ? "cluster" : "standalone");
+    call_pair_text(call, "role", is_primary ? "master" : "replica");
     call_bulk_text(call, "modules");
     modules_write_list(out, call->proto);
 }

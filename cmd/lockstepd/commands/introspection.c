@@ -146,8 +146,7 @@ static void reply_find_keys(struct call *call, const struct store_key_range *ran
     const bool streams = range->last == KEYS_AFTER_STREAMS;
     call_bulk_text(call, "find_keys");
     resp_write_map(call->out, call->proto, 2);
-    call_bulk_text(call, "type");
-    call_bulk_text(call, counted ? "keynum" : "range");
+    call_pair_text(call, "type", counted ? "keynum" : "range");
     call_bulk_text(call, "spec");
     resp_write_map(call->out, call->proto, 3);
     if (counted) {
@@ -167,13 +166,11 @@ static void reply_begin_search(struct call *call, const struct store_key_range *
 {
     call_bulk_text(call, "begin_search");
     resp_write_map(call->out, call->proto, 2);
-    call_bulk_text(call, "type");
-    call_bulk_text(call, keyword != NULL ? "keyword" : "index");
+    call_pair_text(call, "type", keyword != NULL ? "keyword" : "index");
     call_bulk_text(call, "spec");
     resp_write_map(call->out, call->proto, keyword != NULL ? 2 : 1);
     if (keyword != NULL) {
-        call_bulk_text(call, "keyword");
-        call_bulk_text(call, keyword);
+        call_pair_text(call, "keyword", keyword);
         reply_number(call, "startfrom", range->first);
     } else {
         reply_number(call, "index", range->last == KEYS_COUNTED ? range->first - 1 : range->first);
@@ -302,12 +299,6 @@ void run_command_count(struct call *call)
 
 /* --- COMMAND DOCS ------------------------------------------------------------------------------------------------- */
 
-static void reply_text(struct call *call, const char *name, const char *text)
-{
-    call_bulk_text(call, name);
-    call_bulk_text(call, text);
-}
-
 static void reply_substring(struct call *call, const char *name, struct store_substring word)
 {
     call_bulk_text(call, name);
@@ -341,7 +332,7 @@ static void reply_argument(struct call *call, const struct store_argument *a)
     resp_write_map(call->out, call->proto,
                    2 + (size_t)(a->key_range >= 0) + (a->token.len > 0) + (a->since.len > 0) + flags + (a->inside > 0));
     reply_substring(call, "name", (struct store_substring){name, len});
-    reply_text(call, "type", store_argument_type_names[a->type]);
+    call_pair_text(call, "type", store_argument_type_names[a->type]);
     if (a->key_range >= 0) {
         reply_number(call, "key_spec_index", a->key_range);
     }
@@ -367,11 +358,11 @@ static void reply_texts(struct call *call, const struct store_command *row, size
     unsigned outermost;
     const unsigned n = store_command_arguments(row, arguments, &outermost);
     resp_write_map(call->out, call->proto, 3 + (size_t)(row->complexity != NULL) + (size_t)(n > 0) + more);
-    reply_text(call, "summary", row->summary);
-    reply_text(call, "since", row->since);
-    reply_text(call, "group", row->group);
+    call_pair_text(call, "summary", row->summary);
+    call_pair_text(call, "since", row->since);
+    call_pair_text(call, "group", row->group);
     if (row->complexity != NULL) {
-        reply_text(call, "complexity", row->complexity);
+        call_pair_text(call, "complexity", row->complexity);
     }
     if (n > 0) {
         call_bulk_text(call, "arguments");

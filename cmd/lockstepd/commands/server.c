@@ -26,8 +26,7 @@ static void role_leader(struct call *call, const struct replica_info *info, cons
         connected += !members[i].self && members[i].connected ? 1 : 0;
     }
     resp_write_array(call->out, 3);
-    call_bulk_text(call, "master");
-    resp_write_integer(call->out, (int64_t)info->commit);
+    call_pair_number(call, "master", info->commit);
     resp_write_array(call->out, connected);
     for (unsigned i = 0; i < n; i++) {
         if (members[i].self || !members[i].connected) {
@@ -57,8 +56,7 @@ void run_role(struct call *call)
         leader = members[i].primary ? &members[i] : leader;
     }
     resp_write_array(call->out, 5);
-    call_bulk_text(call, "slave");
-    call_bulk_text(call, leader != NULL ? leader->host : "");
+    call_pair_text(call, "slave", leader != NULL ? leader->host : "");
     resp_write_integer(call->out, leader != NULL ? leader->port : 0);
     call_bulk_text(call, info.leader != 0 ? "connected" : "connect");
     resp_write_integer(call->out, info.leader != 0 ? (int64_t)info.applied : -1);

@@ -20,27 +20,22 @@
 #define ARGUMENT_BYTES_SHOWN 48u
 #define ARGUMENTS_SHOWN 6u
 
-static void text(struct resp_buffer *out, const char *literal)
-{
-    resp_buffer_append(out, literal, strlen(literal));
-}
-
 /* "name":, after a comma unless it is the first member. */
 static void name(struct resp_buffer *out, const char *member)
 {
     if (out->len > 0 && out->data != NULL && strchr("{[", out->data[out->len - 1]) == NULL) {
-        text(out, ",");
+        resp_buffer_append_text(out, ",");
     }
-    text(out, "\"");
-    text(out, member);
-    text(out, "\":");
+    resp_buffer_append_text(out, "\"");
+    resp_buffer_append_text(out, member);
+    resp_buffer_append_text(out, "\":");
 }
 
 static void number(struct resp_buffer *out, const char *member, uint64_t value)
 {
     name(out, member);
     if (value == NODE_METRIC_UNKNOWN) {
-        text(out, "null");
+        resp_buffer_append_text(out, "null");
     } else {
         resp_buffer_append_number(out, value);
     }
@@ -55,14 +50,14 @@ static void string(struct resp_buffer *out, const char *member, const char *valu
 static void flag(struct resp_buffer *out, const char *member, bool value)
 {
     name(out, member);
-    text(out, value ? "true" : "false");
+    resp_buffer_append_text(out, value ? "true" : "false");
 }
 
 /* The next element of an array. */
 static void next(struct resp_buffer *out, unsigned i, const char *opens)
 {
-    text(out, i > 0 ? "," : "");
-    text(out, opens);
+    resp_buffer_append_text(out, i > 0 ? "," : "");
+    resp_buffer_append_text(out, opens);
 }
 
 struct findings *findings_measure(struct sessions *owner)
@@ -93,7 +88,7 @@ void document_write_warnings(struct resp_buffer *out, struct warnings *warnings,
     if (!key_names) {
         warnings_hide_keys(warnings);
     }
-    text(out, "[");
+    resp_buffer_append_text(out, "[");
     for (unsigned i = 0; i < warnings->n; i++) {
         const struct warning *w = &warnings->at[i];
         const struct warning_kind *kind = warning_kind_find(w->code);
@@ -112,17 +107,17 @@ void document_write_warnings(struct resp_buffer *out, struct warnings *warnings,
         flag(out, "violation", kind != NULL && kind->is_violation);
         string(out, "text", w->text);
         name(out, "steps");
-        text(out, "[");
+        resp_buffer_append_text(out, "[");
         for (unsigned k = 0; k < w->n_steps; k++) {
             next(out, k, "{");
             string(out, "text", w->steps[k].text);
             string(out, "host", w->steps[k].host);
             string(out, "command", w->steps[k].command);
-            text(out, "}");
+            resp_buffer_append_text(out, "}");
         }
-        text(out, "]}");
+        resp_buffer_append_text(out, "]}");
     }
-    text(out, "]");
+    resp_buffer_append_text(out, "]");
 }
 
 /* --- Groups and nodes --------------------------------------------------------------------------------------------- */
@@ -133,7 +128,7 @@ static const char *const survivals[] = {
 static void write_databases(struct resp_buffer *out, const struct cluster_state *facts, const struct state_group *g)
 {
     name(out, "databases");
-    text(out, "[");
+    resp_buffer_append_text(out, "[");
     for (unsigned i = 0, n = 0; i < STORE_DATABASES && !g->is_copy; i++) {
         const struct store_database *database = &g->databases[i];
         if (database->keys == 0 && database->evicted == 0 && facts->database_rules.limit_bytes[i] == 0) {
@@ -146,9 +141,9 @@ static void write_databases(struct resp_buffer *out, const struct cluster_state 
         number(out, "limit", facts->database_rules.limit_bytes[i]);
         number(out, "evictable_keys", database->evictable_keys);
         number(out, "evicted_keys", database->evicted);
-        text(out, "}");
+        resp_buffer_append_text(out, "}");
     }
-    text(out, "]");
+    resp_buffer_append_text(out, "]");
 }
 
 static void write_group(struct resp_buffer *out, const struct cluster_state *facts, const struct state_group *g)
@@ -171,14 +166,14 @@ static void write_group(struct resp_buffer *out, const struct cluster_state *fac
     string(out, "survives", survivals[s.next]);
     number(out, "voters_up", s.up);
     name(out, "voters");
-    text(out, "[");
+    resp_buffer_append_text(out, "[");
     for (unsigned i = 0; i < facts->n_nodes; i++) {
         if (g->votes[i]) {
             next(out, n++, "");
             resp_buffer_append_number(out, facts->nodes[i].id);
         }
     }
-    text(out, "]");
+    resp_buffer_append_text(out, "]");
 }
 
 static void write_merge(struct resp_buffer *out, const struct state_merge *merge)
@@ -190,7 +185,7 @@ static void write_merge(struct resp_buffer *out, const struct state_merge *merge
                                                        [STORE_CONFLICT_TYPE] = "type"};
 
     name(out, "merge");
-    text(out, "{");
+    resp_buffer_append_text(out, "{");
     string(out, "group", merge->name);
     number(out, "hidden_keys", merge->hidden_keys);
     number(out, "markers", merge->markers);
@@ -198,13 +193,13 @@ static void write_merge(struct resp_buffer *out, const struct state_merge *merge
     number(out, "frozen_units", merge->frozen_units);
     number(out, "refused", merge->refused);
     name(out, "conflicts");
-    text(out, "{");
+    resp_buffer_append_text(out, "{");
     for (unsigned i = 0; i < STORE_CONFLICTS; i++) {
         number(out, rules[i], merge->conflicts[i]);
     }
-    text(out, "}");
+    resp_buffer_append_text(out, "}");
     name(out, "from");
-    text(out, "[");
+    resp_buffer_append_text(out, "[");
     for (unsigned i = 0; i < merge->n_peers; i++) {
         const struct merging_peer *peer = &merge->peers[i].state;
         next(out, i, "{");
@@ -214,24 +209,24 @@ static void write_merge(struct resp_buffer *out, const struct state_merge *merge
         name(out, "skew_ms");
         buffer_printf(out, "%" PRId64 "}", peer->skew_ms);
     }
-    text(out, "]}");
+    resp_buffer_append_text(out, "]}");
 }
 
 static void write_time_series(struct resp_buffer *out, const struct time_series *history)
 {
     for (unsigned f = 0; f < TIME_SERIES_METRICS_N; f++) {
         name(out, node_metric_names[time_series_metric(f)]);
-        text(out, "[");
+        resp_buffer_append_text(out, "[");
         for (unsigned i = 0; i < history->n; i++) {
             const uint64_t value = time_series_at(history, f, TIME_SERIES_POINTS - history->n + i);
             next(out, i, "");
             if (value == NODE_METRIC_UNKNOWN) {
-                text(out, "null");
+                resp_buffer_append_text(out, "null");
             } else {
                 resp_buffer_append_number(out, value);
             }
         }
-        text(out, "]");
+        resp_buffer_append_text(out, "]");
     }
 }
 
@@ -246,17 +241,17 @@ static void write_node(struct resp_buffer *out, const struct state_node *node)
     number(out, "silent_s", node->silent_s);
     if (node->has_metrics) {
         name(out, "now");
-        text(out, "{");
+        resp_buffer_append_text(out, "{");
         for (unsigned i = 0; i < NODE_METRICS_N; i++) {
             number(out, node_metric_names[i], node->readings[i]);
         }
-        text(out, "}");
+        resp_buffer_append_text(out, "}");
     }
     if (node->history != NULL) {
         name(out, "history");
-        text(out, "{");
+        resp_buffer_append_text(out, "{");
         write_time_series(out, node->history);
-        text(out, "}");
+        resp_buffer_append_text(out, "}");
     }
 }
 
@@ -270,11 +265,11 @@ static void write_command(struct resp_buffer *out, const struct slowlog_entry *e
     resp_buffer_init(&command);
     for (unsigned i = 0; i < shown; i++) {
         const size_t len = e->argv[i].iov_len, most = ARGUMENT_BYTES_SHOWN;
-        text(&command, i > 0 ? " " : "");
+        resp_buffer_append_text(&command, i > 0 ? " " : "");
         resp_buffer_append(&command, e->argv[i].iov_base, len < most ? len : most);
-        text(&command, len > most ? "..." : "");
+        resp_buffer_append_text(&command, len > most ? "..." : "");
     }
-    text(&command, e->argc > shown ? " ..." : "");
+    resp_buffer_append_text(&command, e->argc > shown ? " ..." : "");
     name(out, "command");
     json_bytes(out, (struct iovec){command.data, command.len});
     out->failed = out->failed || command.failed;
@@ -286,16 +281,16 @@ static void write_slow(struct resp_buffer *out, const struct slowlog *log)
     const struct slowlog_entry *e = log->newest;
 
     name(out, "slow");
-    text(out, "[");
+    resp_buffer_append_text(out, "[");
     for (unsigned i = 0; i < SLOW_SHOWN && i < log->n; i++, e = e->older) {
         next(out, i, "{");
         number(out, "time_s", e->time_s);
         number(out, "us", e->amount);
         string(out, "client", e->address);
         write_command(out, e);
-        text(out, "}");
+        resp_buffer_append_text(out, "}");
     }
-    text(out, "]");
+    resp_buffer_append_text(out, "]");
 }
 
 static void write_hot(struct resp_buffer *out, const struct hotkeys *keys)
@@ -307,16 +302,16 @@ static void write_hot(struct resp_buffer *out, const struct hotkeys *keys)
     }
     number(out, "hot_requests", sum);
     name(out, "hot");
-    text(out, "[");
+    resp_buffer_append_text(out, "[");
     for (unsigned i = 0; i < HOT_SHOWN && i < keys->n; i++) {
         const size_t len = keys->keys[i].name.iov_len;
         next(out, i, "{");
         name(out, "key");
         json_bytes(out, (struct iovec){keys->keys[i].name.iov_base, len < 128 ? len : 128});
         number(out, "requests", keys->keys[i].weight);
-        text(out, "}");
+        resp_buffer_append_text(out, "}");
     }
-    text(out, "]");
+    resp_buffer_append_text(out, "]");
 }
 
 static void write_events(struct resp_buffer *out, struct sessions *owner)
@@ -331,7 +326,7 @@ static void write_events(struct resp_buffer *out, struct sessions *owner)
     const struct overview *o = owner->services->overview;
 
     name(out, "events");
-    text(out, "[");
+    resp_buffer_append_text(out, "[");
     for (unsigned i = 0; i < EVENTS_SHOWN && i < o->n_events; i++) {
         const struct overview_event *e = overview_event_at(o, i);
         next(out, i, "{");
@@ -352,9 +347,9 @@ static void write_events(struct resp_buffer *out, struct sessions *owner)
                    : e->cause == HANDOVER_LINKS ? "its links were broken or slow"
                                                 : "its disk, its CPU or its network was slow");
         }
-        text(out, "}");
+        resp_buffer_append_text(out, "}");
     }
-    text(out, "]");
+    resp_buffer_append_text(out, "]");
 }
 
 /* --- The document ------------------------------------------------------------------------------------------------- */
@@ -379,31 +374,31 @@ static void write_head(struct resp_buffer *out, const struct sessions *owner, co
 static void write_view(struct resp_buffer *out, struct sessions *owner, const struct cluster_state *facts)
 {
     name(out, "groups");
-    text(out, "[");
+    resp_buffer_append_text(out, "[");
     for (unsigned i = 0; i < facts->n_groups; i++) {
         next(out, i, "{");
         write_group(out, facts, &facts->groups[i]);
-        text(out, "}");
+        resp_buffer_append_text(out, "}");
     }
-    text(out, "]");
+    resp_buffer_append_text(out, "]");
     name(out, "nodes");
-    text(out, "[");
+    resp_buffer_append_text(out, "[");
     for (unsigned i = 0; i < facts->n_nodes; i++) {
         next(out, i, "{");
         write_node(out, &facts->nodes[i]);
-        text(out, "}");
+        resp_buffer_append_text(out, "}");
     }
-    text(out, "]");
+    resp_buffer_append_text(out, "]");
     name(out, "spares");
-    text(out, "[");
+    resp_buffer_append_text(out, "[");
     for (unsigned i = 0; i < facts->n_spares; i++) {
         next(out, i, "{");
         string(out, "host", facts->spares[i].host);
         number(out, "port", facts->spares[i].port);
         string(out, "region", facts->spares[i].region);
-        text(out, "}");
+        resp_buffer_append_text(out, "}");
     }
-    text(out, "]");
+    resp_buffer_append_text(out, "]");
     write_events(out, owner);
 }
 
@@ -420,14 +415,14 @@ static void write_other_shard(struct resp_buffer *out, const struct state_shard 
         resp_buffer_append(out, shard->report->view.iov_base, shard->report->view.iov_len);
         return;
     }
-    text(out, "{\"groups\":[],\"spares\":[],\"events\":[],\"nodes\":[");
+    resp_buffer_append_text(out, "{\"groups\":[],\"spares\":[],\"events\":[],\"nodes\":[");
     for (unsigned i = 0; i < listed->n_members; i++) {
         const struct state_node node = cluster_state_member(shard, i);
         next(out, i, "{");
         write_node(out, &node);
-        text(out, "}");
+        resp_buffer_append_text(out, "}");
     }
-    text(out, "]}");
+    resp_buffer_append_text(out, "]}");
 }
 
 static void write_users(struct resp_buffer *out, struct sessions *owner)
@@ -436,7 +431,7 @@ static void write_users(struct resp_buffer *out, struct sessions *owner)
 
     users_sample_take(&users, owner);
     name(out, "users");
-    text(out, "[");
+    resp_buffer_append_text(out, "[");
     for (unsigned i = 0; i < users.n; i++) {
         const struct user_metrics *user = &users.at[i];
         next(out, i, "{");
@@ -447,9 +442,9 @@ static void write_users(struct resp_buffer *out, struct sessions *owner)
         number(out, "work_us", user->work_us);
         number(out, "waited_us", user->waited_us);
         number(out, "throttled_us", user->throttled_us);
-        text(out, "}");
+        resp_buffer_append_text(out, "}");
     }
-    text(out, "]");
+    resp_buffer_append_text(out, "]");
 }
 
 static void write_all(struct resp_buffer *out, struct sessions *owner, const struct cluster_state *facts,
@@ -458,13 +453,13 @@ static void write_all(struct resp_buffer *out, struct sessions *owner, const str
     write_view(out, owner, facts);
     write_users(out, owner);
     name(out, "other_shards");
-    text(out, "[");
+    resp_buffer_append_text(out, "[");
     for (unsigned i = 0; i < facts->n_shards; i++) {
         next(out, i, "{");
         write_other_shard(out, &facts->shards[i]);
-        text(out, "}");
+        resp_buffer_append_text(out, "}");
     }
-    text(out, "]");
+    resp_buffer_append_text(out, "]");
     health_poll_want_views(owner->services->overview->poll);
     const struct iovec shards = balancer_recent_status(owner->services->control->balancer);
     if (shards_are_on(owner->shards)) {
@@ -493,14 +488,14 @@ void document_write(struct resp_buffer *out, struct sessions *owner, const struc
         out->failed = true;
         return;
     }
-    text(out, "{");
+    resp_buffer_append_text(out, "{");
     write_head(out, owner, &found->facts, permissions);
     string(out, "health", warnings_health(&found->warnings));
     number(out, "warnings_total", found->warnings.counts[WARNING_CRITICAL] + found->warnings.counts[WARNING_NORMAL]);
     name(out, "warnings");
     document_write_warnings(out, &found->warnings, permissions->key_names);
     write_all(out, owner, &found->facts, permissions);
-    text(out, "}\n");
+    resp_buffer_append_text(out, "}\n");
     free(found);
 }
 
@@ -517,9 +512,9 @@ void document_write_report(void *sessions, struct resp_buffer *out, bool with_vi
     health_report_write(out, &found->warnings, cluster_state_levels(&found->facts), found->facts.protection_of_shard,
                         found->facts.restore_point_s, found->facts.rehearsal_s);
     if (with_view) {
-        text(out, "{");
+        resp_buffer_append_text(out, "{");
         write_view(out, sessions, &found->facts);
-        text(out, "}");
+        resp_buffer_append_text(out, "}");
     }
     free(found);
 }

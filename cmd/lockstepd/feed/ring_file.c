@@ -13,6 +13,8 @@
 #include <xxhash.h>
 #if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
 #include <xxh_x86dispatch.h> /* the same hashes, with the processor's widest vectors */
+
+#include "cmd/lockstepd/util/staged_file.h"
 #endif
 
 #define NAME "feed-%016" PRIx64
@@ -123,14 +125,8 @@ int ring_file_sync(struct ring_file *file)
         return errno;
     }
     if (file->fd >= 0 && file->is_new) {
-        const int dir = open(file->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        const bool ok = dir >= 0 && fsync(dir) == 0;
-        const int error = errno;
-        if (dir >= 0) {
-            (void)close(dir);
-        }
-        file->is_new = !ok;
-        return ok ? 0 : error;
+        file->is_new = !staged_file_sync_dir(file->dir);
+        return file->is_new ? errno : 0;
     }
     return 0;
 }

@@ -205,7 +205,7 @@ static void field_write(struct resp_buffer *out, const struct metric *row, struc
         value.writer(out, s, s->groups);
         return;
     }
-    resp_buffer_append(out, row->name, strlen(row->name));
+    resp_buffer_append_text(out, row->name);
     resp_buffer_append(out, ":", 1);
     metric_value_write(out, value);
     if (row->has_human) {

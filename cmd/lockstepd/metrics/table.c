@@ -410,7 +410,7 @@ void metric_value_write(struct resp_buffer *out, struct metric_value value)
 {
     assert(value.kind != METRIC_WRITER);
     if (value.kind == METRIC_TEXT) {
-        resp_buffer_append(out, value.text, strlen(value.text));
+        resp_buffer_append_text(out, value.text);
     } else if (value.kind == METRIC_REAL) {
         buffer_printf(out, "%.2f", value.real);
     } else if (value.kind == METRIC_SIGNED) {

@@ -88,7 +88,7 @@ void legacy_reply_write(struct resp_buffer *out, struct resp_buffer *held, const
     }
     struct resp_buffer *to = reply->kind == FORWARD_DECLINED || held->len > 0 ? held : out;
     if (reply->kind == FORWARD_INVALIDATION) {
-        resp_buffer_append(to, invalidate, strlen(invalidate));
+        resp_buffer_append_text(to, invalidate);
     }
     resp_buffer_append(to, reply->resp.iov_base, reply->resp.iov_len);
     out->failed = out->failed || held->failed;

@@ -1,5 +1,4 @@
 /* The commands of the Sentinel port: their table, and those about the connection. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -122,16 +121,12 @@ static void run_hello(struct sentinel_client *c, struct call *call)
     }
     c->proto = (int)version;
     resp_write_map(call->out, c->proto, 6);
-    call_bulk_text(call, "server");
-    call_bulk_text(call, "redis");
-    call_bulk_text(call, "version");
-    call_bulk_text(call, REDIS_VERSION);
+    call_pair_text(call, "server", "redis");
+    call_pair_text(call, "version", REDIS_VERSION);
     call_bulk_text(call, "proto");
     resp_write_integer(call->out, c->proto);
-    call_bulk_text(call, "id");
-    resp_write_integer(call->out, (int64_t)conn_id(c->conn));
-    call_bulk_text(call, "mode");
-    call_bulk_text(call, "sentinel");
+    call_pair_number(call, "id", conn_id(c->conn));
+    call_pair_text(call, "mode", "sentinel");
     call_bulk_text(call, "modules");
     resp_write_array(call->out, 0);
 }

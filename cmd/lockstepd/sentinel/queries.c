@@ -77,18 +77,12 @@ static uint64_t timeout_ms(const struct sentinel *s)
 
 /* --- Instances ---------------------------------------------------------------------------------------------------- */
 
-static void put_text(struct call *call, const char *field, const char *text)
-{
-    call_bulk_text(call, field);
-    call_bulk_text(call, text);
-}
-
 static void put_number(struct call *call, const char *field, uint64_t number)
 {
     char text[24];
 
     (void)snprintf(text, sizeof text, "%" PRIu64, number);
-    put_text(call, field, text);
+    call_pair_text(call, field, text);
 }
 
 struct instance {
@@ -107,11 +101,11 @@ static void put_instance(const struct sentinel *s, struct call *call, const stru
     member_name(s->node, instance->member->id, id);
     (void)snprintf(flags, sizeof flags, instance->is_down ? "s_down,%s,disconnected" : "%s", instance->kind);
     resp_write_map(call->out, call->proto, COMMON_FIELDS + instance->n_more);
-    put_text(call, "name", instance->name != NULL ? instance->name : id);
-    put_text(call, "ip", instance->member->host);
+    call_pair_text(call, "name", instance->name != NULL ? instance->name : id);
+    call_pair_text(call, "ip", instance->member->host);
     put_number(call, "port", instance->port);
-    put_text(call, "runid", id);
-    put_text(call, "flags", flags);
+    call_pair_text(call, "runid", id);
+    call_pair_text(call, "flags", flags);
     put_number(call, "link-pending-commands", 0);
     put_number(call, "link-refcount", 1);
     put_number(call, "last-ping-sent", 0);
@@ -123,7 +117,7 @@ static void put_instance(const struct sentinel *s, struct call *call, const stru
 static void put_role(struct call *call, const char *role)
 {
     put_number(call, "info-refresh", 0);
-    put_text(call, "role-reported", role);
+    call_pair_text(call, "role-reported", role);
     put_number(call, "role-reported-time", 0);
 }
 
@@ -152,8 +146,8 @@ static void put_replica(const struct sentinel *s, struct call *call, const struc
     put_instance(s, call, &(struct instance){"slave", name, m, m->port, !m->connected, 10});
     put_role(call, "slave");
     put_number(call, "master-link-down-time", 0);
-    put_text(call, "master-link-status", m->connected && s->view.state == PRIMARY_UP ? "ok" : "err");
-    put_text(call, "master-host", primary->host);
+    call_pair_text(call, "master-link-status", m->connected && s->view.state == PRIMARY_UP ? "ok" : "err");
+    call_pair_text(call, "master-host", primary->host);
     put_number(call, "master-port", primary->port);
     put_number(call, "slave-priority", m->voter ? 100 : 0);
     put_number(call, "slave-repl-offset", m->match);
@@ -233,7 +227,7 @@ void sentinel_run_sentinels(struct sentinel_client *c, struct call *call)
         if (is_other_sentinel(s, i)) {
             put_instance(s, call, &(struct instance){"sentinel", NULL, m, s->sentinel_ports[i], !m->connected, 3});
             put_number(call, "last-hello-message", 0);
-            put_text(call, "voted-leader", "?");
+            call_pair_text(call, "voted-leader", "?");
             put_number(call, "voted-leader-epoch", 0);
         }
     }

@@ -213,20 +213,14 @@ void run_cluster_slots(struct call *call)
 static void write_shard_node(struct call *call, const struct cluster_shard *shard, const struct cluster_node *node)
 {
     resp_write_map(call->out, call->proto, 7);
-    call_bulk_text(call, "id");
-    call_bulk_text(call, node->name);
+    call_pair_text(call, "id", node->name);
     call_bulk_text(call, "port");
     resp_write_integer(call->out, node->port);
-    call_bulk_text(call, "ip");
-    call_bulk_text(call, node->host);
-    call_bulk_text(call, "endpoint");
-    call_bulk_text(call, node->host);
-    call_bulk_text(call, "role");
-    call_bulk_text(call, node == shard->primary ? "master" : "replica");
-    call_bulk_text(call, "replication-offset");
-    resp_write_integer(call->out, (int64_t)node->offset);
-    call_bulk_text(call, "health");
-    call_bulk_text(call, node->is_healthy ? "online" : "fail");
+    call_pair_text(call, "ip", node->host);
+    call_pair_text(call, "endpoint", node->host);
+    call_pair_text(call, "role", node == shard->primary ? "master" : "replica");
+    call_pair_number(call, "replication-offset", node->offset);
+    call_pair_text(call, "health", node->is_healthy ? "online" : "fail");
 }
 
 static void write_shards(struct call *call, const struct cluster_view *view)

@@ -260,12 +260,6 @@ void run_hotkeys_reset(struct call *call)
     call_ok(call);
 }
 
-static void write_number(struct call *call, const char *name, uint64_t value)
-{
-    call_bulk_text(call, name);
-    resp_write_integer(call->out, (int64_t)value);
-}
-
 static void write_keys(struct call *call, const char *name, struct hotkeys *keys, uint64_t unit)
 {
     const struct hotkeys_collection *c = call->session->owner->services->collection;
@@ -296,24 +290,24 @@ void run_hotkeys_get(struct call *call)
     }
     resp_write_array(call->out, 1); /* one map for each node that a client has asked */
     resp_write_map(call->out, call->proto, 7u + (c->by_time ? 3u : 0u) + (c->by_bytes ? 2u : 0u));
-    write_number(call, "tracking-active", c->active);
-    write_number(call, "sample-ratio", (uint64_t)c->sample);
+    call_pair_number(call, "tracking-active", c->active);
+    call_pair_number(call, "sample-ratio", (uint64_t)c->sample);
     call_bulk_text(call, "selected-slots");
     resp_write_array(call->out, 1);
     resp_write_array(call->out, 2);
     resp_write_integer(call->out, 0);
     resp_write_integer(call->out, SLOTS_MAX);
-    write_number(call, "all-commands-all-slots-us", c->ns / 1000);
-    write_number(call, "net-bytes-all-commands-all-slots", c->bytes);
-    write_number(call, "collection-start-time-unix-ms", c->start_wall_ms);
-    write_number(call, "collection-duration-ms", (c->active ? uv_now(owner->loop) : c->end_ms) - c->start_ms);
+    call_pair_number(call, "all-commands-all-slots-us", c->ns / 1000);
+    call_pair_number(call, "net-bytes-all-commands-all-slots", c->bytes);
+    call_pair_number(call, "collection-start-time-unix-ms", c->start_wall_ms);
+    call_pair_number(call, "collection-duration-ms", (c->active ? uv_now(owner->loop) : c->end_ms) - c->start_ms);
     if (c->by_time) {
         read_cpu(&user_ms, &system_ms);
-        write_number(call, "total-cpu-time-user-ms", user_ms - c->user_ms);
-        write_number(call, "total-cpu-time-sys-ms", system_ms - c->system_ms);
+        call_pair_number(call, "total-cpu-time-user-ms", user_ms - c->user_ms);
+        call_pair_number(call, "total-cpu-time-sys-ms", system_ms - c->system_ms);
     }
     if (c->by_bytes) {
-        write_number(call, "total-net-bytes", c->sampled_bytes * (uint64_t)c->sample);
+        call_pair_number(call, "total-net-bytes", c->sampled_bytes * (uint64_t)c->sample);
     }
     if (c->by_time) {
         write_keys(call, "by-cpu-time-us", &c->times, 1000);

@@ -236,8 +236,7 @@ static void write_histogram(struct call *call, const struct command_entry *entry
     }
     call_bulk_text(call, entry->name);
     resp_write_map(call->out, call->proto, 2);
-    call_bulk_text(call, "calls");
-    resp_write_integer(call->out, (int64_t)row->covered);
+    call_pair_number(call, "calls", row->covered);
     call_bulk_text(call, "histogram_usec");
     resp_write_map(call->out, call->proto, n);
     before = 0;

@@ -256,18 +256,6 @@ void run_acl_genpass(struct call *call)
     resp_write_bulk(call->out, text, digits);
 }
 
-static void reply_number(struct call *call, const char *name, uint64_t value)
-{
-    call_bulk_text(call, name);
-    resp_write_integer(call->out, (int64_t)value);
-}
-
-static void reply_text(struct call *call, const char *name, const char *value)
-{
-    call_bulk_text(call, name);
-    call_bulk_text(call, value);
-}
-
 static void reply_refusal(struct call *call, const struct acl_refusal *entry, uint64_t now_ms)
 {
     static const char *const reasons[] = {"", "database", "command", "key", "channel", "auth"};
@@ -275,17 +263,17 @@ static void reply_refusal(struct call *call, const struct acl_refusal *entry, ui
     const uint64_t age_ms = now_ms > entry->updated_ms ? now_ms - entry->updated_ms : 0;
 
     resp_write_map(call->out, call->proto, 10);
-    reply_number(call, "count", entry->count);
-    reply_text(call, "reason", reasons[entry->reason]);
-    reply_text(call, "context", contexts[entry->context]);
-    reply_text(call, "object", entry->object);
-    reply_text(call, "username", entry->user);
+    call_pair_number(call, "count", entry->count);
+    call_pair_text(call, "reason", reasons[entry->reason]);
+    call_pair_text(call, "context", contexts[entry->context]);
+    call_pair_text(call, "object", entry->object);
+    call_pair_text(call, "username", entry->user);
     call_bulk_text(call, "age-seconds");
     resp_write_real(call->out, call->proto, (double)age_ms / 1000);
-    reply_text(call, "client-info", entry->client);
-    reply_number(call, "entry-id", entry->id);
-    reply_number(call, "timestamp-created", entry->created_ms);
-    reply_number(call, "timestamp-last-updated", entry->updated_ms);
+    call_pair_text(call, "client-info", entry->client);
+    call_pair_number(call, "entry-id", entry->id);
+    call_pair_number(call, "timestamp-created", entry->created_ms);
+    call_pair_number(call, "timestamp-last-updated", entry->updated_ms);
 }
 
 void run_acl_log(struct call *call)

@@ -56,7 +56,7 @@ void report_write_head(struct report_writer *writer, const struct shard_report *
         put(writer->out, report->numbers[i]);
     }
     put(writer->out, strlen(report->aborted_why));
-    resp_buffer_append(writer->out, report->aborted_why, strlen(report->aborted_why));
+    resp_buffer_append_text(writer->out, report->aborted_why);
 }
 
 void report_write_row(struct report_writer *writer, const struct report_row *row)

@@ -15,28 +15,23 @@ static void separate(struct resp_buffer *out)
     }
 }
 
-static void put(struct resp_buffer *out, const char *text)
-{
-    resp_buffer_append(out, text, strlen(text));
-}
-
 static void open_object(struct resp_buffer *out)
 {
     separate(out);
-    put(out, "{");
+    resp_buffer_append_text(out, "{");
 }
 
 static void put_name(struct resp_buffer *out, const char *name)
 {
     separate(out);
     json_text(out, name);
-    put(out, ":");
+    resp_buffer_append_text(out, ":");
 }
 
 static void open_array(struct resp_buffer *out, const char *name)
 {
     put_name(out, name);
-    put(out, "[");
+    resp_buffer_append_text(out, "[");
 }
 
 static void put_text(struct resp_buffer *out, const char *name, const char *text)
@@ -48,14 +43,14 @@ static void put_text(struct resp_buffer *out, const char *name, const char *text
 static void put_flag(struct resp_buffer *out, const char *name, bool flag)
 {
     put_name(out, name);
-    put(out, flag ? "true" : "false");
+    resp_buffer_append_text(out, flag ? "true" : "false");
 }
 
 static void put_number(struct resp_buffer *out, const char *name, uint64_t number)
 {
     put_name(out, name);
     if (number > INT64_MAX) {
-        put(out, "null");
+        resp_buffer_append_text(out, "null");
     } else {
         resp_buffer_append_number(out, number);
     }
@@ -112,9 +107,9 @@ static void put_nodes(struct resp_buffer *out, const struct shard *shard)
         }
         put_number(out, "redirect_port", m->redirect_port != 0 ? m->redirect_port : UNKNOWN);
         put_flag(out, "linked", m->is_linked);
-        put(out, "}");
+        resp_buffer_append_text(out, "}");
     }
-    put(out, "]");
+    resp_buffer_append_text(out, "]");
 }
 
 enum shard_state { STATE_UP, STATE_JOINING, STATE_DOWN };
@@ -235,11 +230,11 @@ static void write_shard(const struct status_source *source, const struct shard *
             if (source->job == NULL && shard->number == shards_own(first)) {
                 put_local_ranges(out, group_store(node_group(source->node, i)));
             }
-            put(out, "}");
+            resp_buffer_append_text(out, "}");
         }
-        put(out, "]");
+        resp_buffer_append_text(out, "]");
     }
-    put(out, "}");
+    resp_buffer_append_text(out, "}");
 }
 
 static void put_shards(struct resp_buffer *out, const struct status_source *source)
@@ -252,7 +247,7 @@ static void put_shards(struct resp_buffer *out, const struct status_source *sour
             write_shard(source, shards_get(shards, number), out);
         }
     }
-    put(out, "]");
+    resp_buffer_append_text(out, "]");
 }
 
 static void put_together(struct resp_buffer *out, const struct shards *shards)
@@ -268,9 +263,9 @@ static void put_together(struct resp_buffer *out, const struct shards *shards)
         put_text(out, "prefix", p->text);
         put_number(out, "slot", p->slot);
         put_text(out, "shard", owner != NULL ? owner->name : "");
-        put(out, "}");
+        resp_buffer_append_text(out, "}");
     }
-    put(out, "]");
+    resp_buffer_append_text(out, "]");
 }
 
 /* Returns about how many bytes of these moves are at their targets. */
@@ -295,7 +290,7 @@ static uint64_t put_moves(struct resp_buffer *out, const struct job *job)
         put_number(out, "slots", s->report.numbers[REPORT_MOVE_SLOTS]);
         put_number(out, "bytes", bytes);
         put_number(out, "bytes_sent", sent);
-        put(out, "}");
+        resp_buffer_append_text(out, "}");
         arrived += sent < bytes ? sent : bytes;
     }
     return arrived;
@@ -330,7 +325,7 @@ static void put_progress(struct resp_buffer *out, const struct status_source *so
         whole = (struct plan_rest){whole.slots + job->whole.slots, whole.bytes + job->whole.bytes};
         rest = (struct plan_rest){rest.slots + job->rest.slots, rest.bytes + job->rest.bytes};
     }
-    put(out, "]");
+    resp_buffer_append_text(out, "]");
     if (is_known) {
         left = rest.bytes > arrived ? rest.bytes - arrived : 0;
     }
@@ -387,7 +382,7 @@ void status_write(const struct status_source *source, struct store_reply *reply)
     put_shards(out, source);
     put_together(out, shards);
     put_progress(out, source);
-    put(out, "}");
+    resp_buffer_append_text(out, "}");
     reply_with(out, reply);
 }
 
@@ -412,7 +407,7 @@ static void write_transfer(const struct job *job, const struct plan *plan, unsig
     put_slots(out, &slots);
     put_number(out, "bytes", bytes);
     put_number(out, "load", load / REPORT_LOAD_SECONDS);
-    put(out, "}");
+    resp_buffer_append_text(out, "}");
 }
 
 static void write_transfers(const struct job *job, const struct plan *plan, struct resp_buffer *out)
@@ -446,7 +441,7 @@ void status_write_plan(const struct job *job, const struct plan *plans, struct s
     for (plan = plans; job != NULL; job = job->next) {
         write_transfers(job, plan++, out);
     }
-    put(out, "]");
-    put(out, "}");
+    resp_buffer_append_text(out, "]");
+    resp_buffer_append_text(out, "}");
     reply_with(out, reply);
 }
