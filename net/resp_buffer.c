@@ -1,3 +1,4 @@
+#include "base/array.h"
 #include "net/resp.h"
 
 #include <assert.h>
@@ -40,14 +41,11 @@ char *resp_buffer_grow(struct resp_buffer *b, size_t len)
     while (capacity < b->len + len) {
         capacity += capacity < DOUBLED_BYTES_MAX ? capacity : capacity / 8;
     }
-    char *data = realloc(b->data, capacity);
-    if (data == NULL) {
+    if (!ARRAY_RESIZE(b->data, b->capacity, capacity)) {
         b->failed = true;
         return NULL;
     }
-    b->data = data;
-    b->capacity = capacity;
-    return data + b->len;
+    return b->data + b->len;
 }
 
 void resp_buffer_append(struct resp_buffer *b, const void *data, size_t len)
@@ -101,12 +99,8 @@ void resp_buffer_clear(struct resp_buffer *b)
 void resp_buffer_truncate(struct resp_buffer *b, size_t len)
 {
     assert(len <= b->len);
-    char *data = realloc(b->data, len + FIRST_BYTES);
     b->len = len;
-    if (data != NULL) {
-        b->data = data;
-        b->capacity = len + FIRST_BYTES;
-    }
+    (void)ARRAY_RESIZE(b->data, b->capacity, len + FIRST_BYTES);
 }
 
 void resp_buffer_append_number(struct resp_buffer *buffer, uint64_t number)

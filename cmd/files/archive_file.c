@@ -14,6 +14,7 @@
 
 #include <xxhash.h>
 
+#include "base/array.h"
 #include "cmd/files/private_file.h"
 
 #define VERSION 1u
@@ -199,14 +200,9 @@ static enum archive_end classify_end(struct archive_reader *r)
 static bool body_read(struct archive_reader *r, const struct record *record)
 {
     const size_t len = padded(record->len);
-    if (len > r->cap) {
-        uint8_t *data = realloc(r->data, len * 2);
-        if (data == NULL) {
-            (void)unreadable(r, "out of memory");
-            return false;
-        }
-        r->data = data;
-        r->cap = len * 2;
+    if (len > r->cap && !ARRAY_RESIZE(r->data, r->cap, len * 2)) {
+        (void)unreadable(r, "out of memory");
+        return false;
     }
     if (len > 0 && fread(r->data, 1, len, r->file) != len) {
         return false;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "cmd/files/shard_uuid.h"
 #include "cmd/files/spill.h"
 #include "consensus/members/configuration.h"
@@ -364,15 +365,9 @@ struct writing {
 static void emit_cb(void *ctx, const void *data, size_t len)
 {
     struct writing *w = ctx;
-    if (w->held_len + len > w->held_cap) {
-        const size_t cap = (w->held_len + len) * 2;
-        uint8_t *held = realloc(w->held, cap);
-        if (held == NULL) {
-            w->no_memory = true;
-            return;
-        }
-        w->held = held;
-        w->held_cap = cap;
+    if (w->held_len + len > w->held_cap && !ARRAY_RESIZE(w->held, w->held_cap, (w->held_len + len) * 2)) {
+        w->no_memory = true;
+        return;
     }
     memcpy(w->held + w->held_len, data, len);
     w->held_len += len;

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "consensus/wal/format.h"
 #include "store/cut.h"
 
@@ -188,10 +189,7 @@ static bool archive_list(struct entries *e)
             continue;
         }
         if (e->n_firsts == cap) {
-            cap = cap == 0 ? 64 : cap * 2;
-            uint64_t *grown = realloc(e->firsts, cap * sizeof *grown);
-            ok = grown != NULL;
-            e->firsts = ok ? grown : e->firsts;
+            ok = ARRAY_RESIZE(e->firsts, cap, cap == 0 ? 64 : cap * 2);
         }
         if (ok) {
             e->firsts[e->n_firsts++] = first;

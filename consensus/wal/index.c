@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/number.h"
 
 /* Entries per page: growing never copies more than the table of pages. */
@@ -15,13 +16,7 @@ static bool runs_reserve(struct wal_runs *runs, size_t extra)
         return true;
     }
     const size_t cap = max_u64(runs->cap == 0 ? 16 : runs->cap * 2, runs->n + extra);
-    struct wal_run *items = realloc(runs->items, cap * sizeof *items);
-    if (items == NULL) {
-        return false;
-    }
-    runs->items = items;
-    runs->cap = cap;
-    return true;
+    return ARRAY_RESIZE(runs->items, runs->cap, cap);
 }
 
 static void runs_push(struct wal_runs *runs, uint64_t first, uint64_t value)
@@ -82,14 +77,10 @@ void wal_index_fini(struct wal_index *index)
 
 static bool pages_reserve(struct wal_index *index, size_t n_pages)
 {
-    if (n_pages > index->pages_cap) {
-        const size_t cap = max_u64(index->pages_cap == 0 ? 64 : index->pages_cap * 2, n_pages);
-        struct wal_slot **pages = realloc(index->pages, cap * sizeof(struct wal_slot *));
-        if (pages == NULL) {
-            return false;
-        }
-        index->pages = pages;
-        index->pages_cap = cap;
+    if (n_pages > index->pages_cap &&
+        !ARRAY_RESIZE(index->pages, index->pages_cap,
+                      max_u64(index->pages_cap == 0 ? 64 : index->pages_cap * 2, n_pages))) {
+        return false;
     }
     while (index->n_pages < n_pages) {
         struct wal_slot *page = malloc(PAGE_SLOTS * sizeof *page);

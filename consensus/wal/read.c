@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "consensus/wal/internal.h"
 
 /* There may be replaced records in between, so this many bytes more than the data are read. */
@@ -26,7 +27,7 @@ struct wal_read_op {
     size_t buf_cap;
     struct wal_location *places;
     struct wal_entry *entries;
-    unsigned entries_cap;
+    size_t entries_cap;
     size_t len;             /* bytes to read */
     struct env_timer timer; /* reports a result that needs no disk */
     char name[WAL_NAME_BYTES];
@@ -192,13 +193,7 @@ static bool op_entries_reserve(struct wal_read_op *op, unsigned n)
         return false;
     }
     op->places = places;
-    struct wal_entry *entries = realloc(op->entries, n * sizeof *entries);
-    if (entries == NULL) {
-        return false;
-    }
-    op->entries = entries;
-    op->entries_cap = n;
-    return true;
+    return ARRAY_RESIZE(op->entries, op->entries_cap, n);
 }
 
 /* Choose the entries: consecutive in one segment, within the bounds. False: no memory. */

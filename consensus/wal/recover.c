@@ -27,6 +27,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "consensus/wal/recovery.h"
 
 void wal_explain(struct wal_recovery *rec, const char *format, ...)
@@ -44,15 +45,10 @@ static void list_cb(void *ctx, const char *name, uint64_t size)
     if (!wal_name_parse(name, &generation)) {
         return;
     }
-    if (rec->n_files == rec->files_cap) {
-        size_t cap = rec->files_cap == 0 ? 16 : rec->files_cap * 2;
-        struct wal_found *files = realloc(rec->files, cap * sizeof *files);
-        if (files == NULL) {
-            rec->no_memory = true;
-            return;
-        }
-        rec->files = files;
-        rec->files_cap = cap;
+    if (rec->n_files == rec->files_cap &&
+        !ARRAY_RESIZE(rec->files, rec->files_cap, rec->files_cap == 0 ? 16 : rec->files_cap * 2)) {
+        rec->no_memory = true;
+        return;
     }
     rec->files[rec->n_files++] = (struct wal_found){.generation = generation, .size = size};
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "consensus/plant.h"
 #include "consensus/wal/damage/files.h"
 #include "consensus/wal/recovery.h"
@@ -93,14 +94,9 @@ static void classify_end(struct wal_recovery *rec, const struct wal_found *found
 
 static bool note_offset(struct wal_recovery *rec, size_t offset)
 {
-    if (rec->n_offsets == rec->offsets_cap) {
-        size_t cap = rec->offsets_cap == 0 ? 1024 : rec->offsets_cap * 2;
-        uint32_t *offsets = realloc(rec->offsets, cap * sizeof *offsets);
-        if (offsets == NULL) {
-            return false;
-        }
-        rec->offsets = offsets;
-        rec->offsets_cap = cap;
+    if (rec->n_offsets == rec->offsets_cap &&
+        !ARRAY_RESIZE(rec->offsets, rec->offsets_cap, rec->offsets_cap == 0 ? 1024 : rec->offsets_cap * 2)) {
+        return false;
     }
     rec->offsets[rec->n_offsets++] = (uint32_t)(offset / 8);
     return true;

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/number.h"
 #include "consensus/wal/internal.h"
 
@@ -27,13 +28,7 @@ bool wal_segments_reserve(struct wal *wal, size_t extra)
         return true;
     }
     const size_t cap = max_u64(wal->segments_cap == 0 ? 16 : wal->segments_cap * 2, wal->n_segments + extra);
-    struct wal_segment *segments = realloc(wal->segments, cap * sizeof *segments);
-    if (segments == NULL) {
-        return false;
-    }
-    wal->segments = segments;
-    wal->segments_cap = cap;
-    return true;
+    return ARRAY_RESIZE(wal->segments, wal->segments_cap, cap);
 }
 
 struct wal_segment *wal_segments_push(struct wal *wal, uint32_t generation, uint64_t size)

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "net/tls/internal.h"
 
 #define OUTPUT_BYTES_MIN 1024u
@@ -58,13 +59,7 @@ static bool buffer_grow(struct tls_buffer *buffer, size_t need)
 {
     size_t capacity = buffer->capacity * 2 > OUTPUT_BYTES_MIN ? buffer->capacity * 2 : OUTPUT_BYTES_MIN;
     capacity = capacity > need ? capacity : need;
-    char *data = realloc(buffer->data, capacity);
-    if (data == NULL) {
-        return false;
-    }
-    buffer->data = data;
-    buffer->capacity = capacity;
-    return true;
+    return ARRAY_RESIZE(buffer->data, buffer->capacity, capacity);
 }
 
 static int bio_write(BIO *bio, const char *from, int len)

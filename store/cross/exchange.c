@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "store/budgets.h"
 #include "store/entry/format.h"
 #include "store/guards/guard.h"
@@ -33,13 +34,10 @@ static void *reserve(struct store_scripts *s, void *array, size_t *capacity, siz
     if (needed <= *capacity) {
         return array;
     }
-    void *grown = realloc(array, (2 * needed + 16) * size);
-    if (grown == NULL) {
+    if (!array_resize((void *)&array, capacity, 2 * needed + 16, size)) {
         speculation_fail(s, STORE_FAILURE_LATER);
-        return array;
     }
-    *capacity = 2 * needed + 16;
-    return grown;
+    return array;
 }
 
 /* --- Sending ------------------------------------------------------------------------------------------------------ */

@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "store/commands/table.h"
 #include "store/entry/format.h"
 #include "store/levels.h"
@@ -45,12 +46,7 @@ static bool batch_grow(struct store_batch *batch, size_t needed)
         capacity *= 2;
     }
     capacity = capacity < batch->bytes_max ? capacity : batch->bytes_max;
-    uint8_t *data = realloc(batch->data, capacity);
-    if (data != NULL) {
-        batch->data = data;
-        batch->capacity = capacity;
-    }
-    return data != NULL;
+    return ARRAY_RESIZE(batch->data, batch->capacity, capacity);
 }
 
 /* Reserve `bytes` more (and the entry's header before them); `*at` is where they go. */

@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "store/commands/table.h"
 #include "store/entry/expansion.h"
 #include "store/entry/format.h"
@@ -79,13 +80,7 @@ static bool grow(void **array, size_t *capacity, size_t needed, size_t size)
     if (needed <= *capacity) {
         return true;
     }
-    void *grown = realloc(*array, needed * 2 * size);
-    if (grown == NULL) {
-        return false;
-    }
-    *array = grown;
-    *capacity = needed * 2;
-    return true;
+    return array_resize((void *)array, capacity, needed * 2, size);
 }
 
 /* One command's arguments, its name first, to iov[used..]. NULL: out of memory. */

@@ -11,6 +11,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "store/guards/idmp_record.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/mutation.h"
@@ -73,14 +74,9 @@ static uint8_t *reserve_body(struct store_migration *m, const struct batch_recor
 {
     const size_t needed = m->len + BATCH_RECORD_BYTES_MAX + record->name.iov_len + record->body.iov_len;
 
-    if (needed > m->capacity) {
-        uint8_t *batch = realloc(m->batch, needed + needed / 2);
-        if (batch == NULL) {
-            m->is_broken = true;
-            return NULL;
-        }
-        m->batch = batch;
-        m->capacity = needed + needed / 2;
+    if (needed > m->capacity && !ARRAY_RESIZE(m->batch, m->capacity, needed + needed / 2)) {
+        m->is_broken = true;
+        return NULL;
     }
     return batch_record_encode(m->batch + m->len, record);
 }

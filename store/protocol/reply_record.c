@@ -1,3 +1,4 @@
+#include "base/array.h"
 #include "store/reply_record.h"
 
 #include <assert.h>
@@ -31,14 +32,11 @@ static bool reserve(struct reply_record *record, size_t len)
     while (capacity - record->len < len) {
         capacity *= 2;
     }
-    uint8_t *data = realloc(record->data, capacity);
-    if (data == NULL) {
+    if (!ARRAY_RESIZE(record->data, record->capacity, capacity)) {
         record->failed = true;
         record->lacks_memory = true;
         return false;
     }
-    record->data = data;
-    record->capacity = capacity;
     return true;
 }
 

@@ -1,7 +1,6 @@
 /* `lockstep bench`: reads the options, runs the load threads, shows progress. */
 #include "cmd/lockstep/bench/bench.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -11,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "cmd/lockstep/command.h"
 
 #define BUFFER_BYTES_MAX (UINT64_C(4) << 30) /* for the requests of all connections */
@@ -235,14 +235,10 @@ static struct totals totals_read(const struct bench *bench)
 
 static void per_second_add(struct bench *bench, uint64_t completed)
 {
-    if (bench->n_per_second == bench->per_second_capacity) {
-        size_t capacity = bench->per_second_capacity == 0 ? 64 : bench->per_second_capacity * 2;
-        uint64_t *grown = realloc(bench->per_second, capacity * sizeof(*grown));
-        if (grown == NULL) {
-            return; /* the series ends early; the totals don't depend on it */
-        }
-        bench->per_second = grown;
-        bench->per_second_capacity = capacity;
+    if (bench->n_per_second == bench->per_second_capacity &&
+        !ARRAY_RESIZE(bench->per_second, bench->per_second_capacity,
+                      bench->per_second_capacity == 0 ? 64 : bench->per_second_capacity * 2)) {
+        return; /* the series ends early; the totals don't depend on it */
     }
     bench->per_second[bench->n_per_second++] = completed;
 }

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/array.h"
 #include "base/error.h"
 #include "net/scan/resp_scan.h"
 #include "cmd/lockstep/clock.h"
@@ -335,14 +336,9 @@ static bool connection_wait(struct connection *connection, uint64_t since_ms)
 /* `since_ms`: when the answer was first waited for. */
 static bool connection_receive(struct connection *connection, uint64_t since_ms)
 {
-    if (connection->capacity - connection->received < READ_BYTES) {
-        size_t capacity = connection->capacity * 2 + READ_BYTES;
-        char *grown = realloc(connection->data, capacity);
-        if (grown == NULL) {
-            return FAIL(connection->error, "not enough memory for the reply");
-        }
-        connection->data = grown;
-        connection->capacity = capacity;
+    if (connection->capacity - connection->received < READ_BYTES &&
+        !ARRAY_RESIZE(connection->data, connection->capacity, connection->capacity * 2 + READ_BYTES)) {
+        return FAIL(connection->error, "not enough memory for the reply");
     }
     for (;;) {
         if (!connection_wait(connection, since_ms)) {

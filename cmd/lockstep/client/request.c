@@ -4,21 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
+
 #define HEAD_BYTES 32u /* of a command, or of an argument */
 #define GROWTH_BYTES ((size_t)64 * 1024)
 
 static bool reserve(struct requests *requests, size_t more)
 {
-    if (requests->capacity - requests->len < more) {
-        const size_t capacity = 2 * requests->capacity + more + GROWTH_BYTES;
-        char *grown = realloc(requests->data, capacity);
-        if (grown == NULL) {
-            return false;
-        }
-        requests->data = grown;
-        requests->capacity = capacity;
-    }
-    return true;
+    return requests->capacity - requests->len >= more ||
+           ARRAY_RESIZE(requests->data, requests->capacity, 2 * requests->capacity + more + GROWTH_BYTES);
 }
 
 /* Returns the end. For short arguments, sprintf would take most of the time. */

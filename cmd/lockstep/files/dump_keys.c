@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "cmd/lockstep/client/reply.h"
 #include "cmd/lockstep/format.h"
 
@@ -32,15 +33,9 @@ static void sink_clear(struct sink *s)
 static void sink_bulk_begin(struct store_reply *r, size_t len)
 {
     struct sink *s = (struct sink *)r;
-    if (s->n == s->cap) {
-        const size_t cap = s->cap == 0 ? 1024 : s->cap * 2;
-        struct iovec *items = realloc(s->items, cap * sizeof *items);
-        s->no_memory = s->no_memory || items == NULL;
-        if (items == NULL) {
-            return;
-        }
-        s->items = items;
-        s->cap = cap;
+    if (s->n == s->cap && !ARRAY_RESIZE(s->items, s->cap, s->cap == 0 ? 1024 : s->cap * 2)) {
+        s->no_memory = true;
+        return;
     }
     char *copy = malloc(len + 1);
     s->no_memory = s->no_memory || copy == NULL;

@@ -3,18 +3,14 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "cmd/files/entries.h"
 
 void listing_add(struct listing *listing, struct listed file)
 {
-    if (listing->n == listing->capacity) {
-        struct listed *grown = realloc(listing->at, (2 * listing->n + 64) * sizeof *grown);
-        if (grown == NULL) {
-            listing->is_incomplete = true;
-            return;
-        }
-        listing->at = grown;
-        listing->capacity = 2 * listing->n + 64;
+    if (listing->n == listing->capacity && !ARRAY_RESIZE(listing->at, listing->capacity, 2 * listing->n + 64)) {
+        listing->is_incomplete = true;
+        return;
     }
     listing->at[listing->n++] = file;
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "cmd/lockstepd/feed/ring_file.h"
 #include "cmd/lockstepd/util/disk_work.h"
 
@@ -91,14 +92,9 @@ static bool push(struct feed_ring *ring, struct block *block)
         memmove(ring->blocks, ring->blocks + ring->first, ring->n * sizeof(struct block *));
         ring->first = 0;
     }
-    if (ring->n == ring->capacity) {
-        const size_t capacity = ring->capacity == 0 ? 64 : 2 * ring->capacity;
-        struct block **blocks = realloc(ring->blocks, capacity * sizeof(struct block *));
-        if (blocks == NULL) {
-            return false;
-        }
-        ring->blocks = blocks;
-        ring->capacity = capacity;
+    if (ring->n == ring->capacity &&
+        !ARRAY_RESIZE(ring->blocks, ring->capacity, ring->capacity == 0 ? 64 : 2 * ring->capacity)) {
+        return false;
     }
     ring->blocks[ring->first + ring->n++] = block;
     ring->bytes += block->location.len;

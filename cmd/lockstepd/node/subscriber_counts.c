@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/lockstepd/util/array.h"
+#include "base/array.h"
 #include "net/resp.h"
 
 #define VERSION 1u

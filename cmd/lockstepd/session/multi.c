@@ -1,3 +1,4 @@
+#include "base/array.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/multi.h"
 
@@ -6,7 +7,6 @@
 #include <string.h>
 
 #include "cmd/lockstepd/session/sample.h"
-#include "cmd/lockstepd/util/array.h"
 #include "cmd/lockstepd/session/dispatch.h"
 #include "cmd/lockstepd/session/groups/keys.h"
 #include "cmd/lockstepd/session/permissions.h"

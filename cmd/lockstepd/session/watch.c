@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/router/operation.h"
-#include "cmd/lockstepd/util/array.h"
 #include "cmd/lockstepd/session/dispatch.h"
 #include "cmd/lockstepd/util/name_hash.h"
 #include "cmd/lockstepd/session/session.h"

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
+
 bool snapshot_is_newer(const struct snapshot_info *info, uint64_t index, uint64_t term)
 {
     return info->index != index ? info->index > index : info->term > term;
@@ -25,14 +27,8 @@ struct snapshot_entry *snapshot_entry_find(const struct snapshot_dir *dir, uint6
 
 bool snapshot_entry_insert(struct snapshot_dir *dir, const struct snapshot_info *info)
 {
-    if (dir->n == dir->cap) {
-        size_t cap = dir->cap == 0 ? 8 : dir->cap * 2;
-        struct snapshot_entry *entries = realloc(dir->entries, cap * sizeof *entries);
-        if (entries == NULL) {
-            return false;
-        }
-        dir->entries = entries;
-        dir->cap = cap;
+    if (dir->n == dir->cap && !ARRAY_RESIZE(dir->entries, dir->cap, dir->cap == 0 ? 8 : dir->cap * 2)) {
+        return false;
     }
     size_t at = 0;
     while (at < dir->n && snapshot_is_newer(&dir->entries[at].info, info->index, info->term)) {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "consensus/snapshot/file/directory.h"
 
 struct names {
@@ -87,15 +88,9 @@ static void list_cb(void *ctx, const char *name, uint64_t size)
     if (strncmp(name, "snapshot-", 9) != 0 || strlen(name) >= SNAPSHOT_NAME_BYTES) {
         return;
     }
-    if (names->n == names->cap) {
-        size_t cap = names->cap == 0 ? 8 : names->cap * 2;
-        void *items = realloc(names->items, cap * sizeof *names->items);
-        if (items == NULL) {
-            names->no_memory = true;
-            return;
-        }
-        names->items = items;
-        names->cap = cap;
+    if (names->n == names->cap && !ARRAY_RESIZE(names->items, names->cap, names->cap == 0 ? 8 : names->cap * 2)) {
+        names->no_memory = true;
+        return;
     }
     snprintf(names->items[names->n++], SNAPSHOT_NAME_BYTES, "%s", name);
 }

@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
+
 #define FIRST_BYTES 512u
 
 const char *json_status_text(enum json_status status)
@@ -34,12 +36,9 @@ bool json_buffer_grow(struct json_buffer *buffer, size_t more)
     size_t capacity = buffer->capacity > 0 ? 2 * buffer->capacity : FIRST_BYTES;
     capacity = capacity > buffer->len + more ? capacity : buffer->len + more + 1;
     capacity = capacity < JSON_BUFFER_BYTES_MAX ? capacity : JSON_BUFFER_BYTES_MAX;
-    char *data = realloc(buffer->data, capacity);
-    if (data == NULL) {
+    if (!ARRAY_RESIZE(buffer->data, buffer->capacity, capacity)) {
         buffer->status = JSON_NO_MEMORY;
         return false;
     }
-    buffer->data = data;
-    buffer->capacity = capacity;
     return true;
 }

@@ -6,6 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
+
 #define READ_BYTES ((size_t)256 * 1024)
 #define DIGITS_MAX 10u
 
@@ -39,14 +41,9 @@ static enum command_file_next take_argument(struct command_file *file, char **at
     if (memcmp(*at + len, "\r\n", 2) != 0) {
         return COMMAND_FILE_MALFORMED;
     }
-    if (file->argc + 1 >= file->argv_capacity) {
-        const size_t capacity = 2 * file->argv_capacity + 16;
-        struct iovec *grown = realloc(file->argv, capacity * sizeof *grown);
-        if (grown == NULL) {
-            return COMMAND_FILE_FAILED;
-        }
-        file->argv = grown;
-        file->argv_capacity = capacity;
+    if (file->argc + 1 >= file->argv_capacity &&
+        !ARRAY_RESIZE(file->argv, file->argv_capacity, 2 * file->argv_capacity + 16)) {
+        return COMMAND_FILE_FAILED;
     }
     file->argv[file->argc++] = (struct iovec){.iov_base = *at, .iov_len = len};
     *at += len + 2;
@@ -99,13 +96,8 @@ static bool read_more(struct command_file *file, uint64_t end)
     }
     file->begin = 0;
     file->len = kept;
-    if (file->capacity < kept + wanted) {
-        char *grown = realloc(file->data, kept + wanted);
-        if (grown == NULL) {
-            return false;
-        }
-        file->data = grown;
-        file->capacity = kept + wanted;
+    if (file->capacity < kept + wanted && !ARRAY_RESIZE(file->data, file->capacity, kept + wanted)) {
+        return false;
     }
     const ssize_t n = pread(file->fd, file->data + kept, left < wanted ? left : wanted, (off_t)(file->at + kept));
     errno = n == 0 ? ENODATA : errno;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/error.h"
 
 /* Most arguments of a command for a chunk. */
@@ -21,15 +22,7 @@ void put_fini(struct put *put)
 
 static bool reserve(struct put *put, size_t len)
 {
-    if (put->capacity < len) {
-        uint8_t *grown = realloc(put->payload, len * 2);
-        if (grown == NULL) {
-            return false;
-        }
-        put->payload = grown;
-        put->capacity = len * 2;
-    }
-    return true;
+    return put->capacity >= len || ARRAY_RESIZE(put->payload, put->capacity, len * 2);
 }
 
 static bool put_whole(struct put *put, struct target *target, const struct rdb_item *key, unsigned version,

@@ -5,12 +5,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "cmd/lockstepd/node/join/removed_certs.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/limits/descriptors.h"
 #include "cmd/lockstepd/node/links/shard_hello.h"
 #include "cmd/files/shard_uuid.h"
-#include "cmd/lockstepd/util/array.h"
 
 #define FRAME_BYTES_MAX (REPLICA_ENTRY_BYTES_MAX + 16u * 1024 * 1024)
 #define QUEUE_BYTES_MAX (UINT64_C(64) * 1024 * 1024)

@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "cmd/lockstepd/node/groups/group.h"
-#include "cmd/lockstepd/util/array.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/session.h"
 

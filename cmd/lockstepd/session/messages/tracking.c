@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "cmd/lockstepd/calls/command.h"
-#include "cmd/lockstepd/util/array.h"
 #include "cmd/lockstepd/session/messages/own_changes.h"
 #include "cmd/lockstepd/session/messages/push.h"
 #include "cmd/lockstepd/session/messages/tracking_state.h"

@@ -4,6 +4,7 @@
  * The second round also brings the lifespans of the keys, which must overlap (store/lifespan.h).
  *
  * Stale reads promise no such instant, and are not validated. */
+#include "base/array.h"
 #include "cmd/lockstepd/session/shards/staging/internal.h"
 
 #include <stdlib.h>
@@ -11,7 +12,6 @@
 
 #include "cmd/lockstepd/node/shards/shards.h"
 #include "net/scan/resp_scan.h"
-#include "cmd/lockstepd/util/array.h"
 #include "consensus/plant.h"
 #include "store/cross.h"
 
