@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/number.h"
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/keyspace/state.h"
 #include "store/parts.h"
 #include "store/snapshot/format.h"
@@ -61,11 +61,7 @@ static void append(struct parts *parts, const uint8_t *bytes, size_t len)
     assert(len > 0);
     if (parts->data == NULL || parts->len + len > parts->capacity) {
         parts->capacity = min_u64(2 * (parts->len + len), JOINED_BYTES_MAX);
-        uint8_t *data = realloc(parts->data, parts->capacity);
-        if (data == NULL) {
-            memory_exhausted(parts->capacity);
-        }
-        parts->data = data;
+        parts->data = must_realloc(parts->data, parts->capacity);
     }
     memcpy(parts->data + parts->len, bytes, len);
     parts->len += len;

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 
 #define BYTES_KEPT ((size_t)1024 * 1024)
 
@@ -15,10 +15,7 @@ void buffer_fini(struct buffer *buffer)
 void buffer_grow(struct buffer *buffer, size_t more)
 {
     buffer->capacity = buffer->len + buffer->len / 2 + more + 256;
-    buffer->data = realloc(buffer->data, buffer->capacity);
-    if (buffer->data == NULL) {
-        memory_exhausted(buffer->capacity);
-    }
+    buffer->data = must_realloc(buffer->data, buffer->capacity);
 }
 
 void buffer_clear(struct buffer *buffer)

@@ -6,7 +6,7 @@
 #include <xxhash.h>
 
 #include "store/arg.h"
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/keyspace/state.h"
 #include "store/merge/change.h"
 #include "store/merge/hooks.h"
@@ -268,10 +268,7 @@ static const char *batch_apply(struct merge *merge, struct reader *r, struct bat
 
 static const char *apply_batch(struct merge *merge, struct reader *r)
 {
-    struct batch *batch = malloc(sizeof *batch);
-    if (batch == NULL) {
-        memory_exhausted(sizeof *batch);
-    }
+    struct batch *batch = must_malloc(sizeof *batch);
     const char *error = batch_apply(merge, r, batch);
     free(batch);
     return error;

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/keyspace/state.h"
 #include "store/merge/hooks.h"
 #include "store/merge/rules.h"
@@ -16,10 +16,7 @@ static const struct iovec state_name = {.iov_base = (void *)&state_tag, .iov_len
 
 struct merge *merge_new(struct store *store)
 {
-    struct merge *merge = calloc(1, sizeof *merge);
-    if (merge == NULL) {
-        memory_exhausted(sizeof *merge);
-    }
+    struct merge *merge = must_calloc(1, sizeof *merge);
     merge->store = store;
     merge->prefixes = &store->prefixes;
     merge->touched.seed = merge->listed.seed = store->nodes.secret_seed;

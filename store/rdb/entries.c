@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "store/arg.h"
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/keyspace/keyspace.h"
 #include "store/rdb/types.h"
 
@@ -56,10 +56,7 @@ static bool next_texts(struct rdb_entries *e, struct rdb_text *texts, unsigned n
 static void *reserve(void *memory, size_t bytes)
 {
     free(memory);
-    memory = malloc(bytes > 0 ? bytes : 1);
-    if (memory == NULL) {
-        memory_exhausted(bytes);
-    }
+    memory = must_malloc(bytes > 0 ? bytes : 1);
     return memory;
 }
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "store/commands/number.h"
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/rdb/types.h"
 
 /* Long work is reported after this many bytes. */
@@ -243,10 +243,7 @@ static bool take_compressed(struct rdb_reader *r, size_t len_max, struct rdb_tex
     if (!take_lengths(r, &packed, &whole) || whole > len_max || (r->admits != NULL && !r->admits(r->ctx, whole))) {
         return false;
     }
-    text->own = malloc(whole + 1);
-    if (text->own == NULL) {
-        memory_exhausted(whole + 1);
-    }
+    text->own = must_malloc(whole + 1);
     text->bytes = (struct iovec){.iov_base = text->own, .iov_len = whole};
     if (decompress(r, r->at + packed, text->own, whole) != whole) {
         rdb_text_free(text);

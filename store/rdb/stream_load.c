@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "store/command.h"
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/levels.h"
 #include "store/rdb/stream.h"
 #include "store/value/stream/stream_group.h"
@@ -97,10 +97,7 @@ static bool take_pending(struct loading *l, uint64_t group, struct pending *pend
     if (!rdb_take_length(l->reader, &n) || n > l->reader->left / ENTRY_BYTES) {
         return false;
     }
-    pending->at = malloc((n + 1) * sizeof *pending->at);
-    if (pending->at == NULL) {
-        memory_exhausted((n + 1) * sizeof *pending->at);
-    }
+    pending->at = must_malloc((n + 1) * sizeof *pending->at);
     for (; pending->n < n; pending->n++) {
         struct stream_pending *p = &pending->at[pending->n];
         *p = (struct stream_pending){.group = group};

@@ -5,7 +5,7 @@
 
 #include "store/arg.h"
 #include "store/command.h"
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/levels.h"
 #include "store/rdb/stream.h"
 #include "store/value/stream/stream_producer.h"
@@ -29,10 +29,7 @@ static uint8_t *extend(struct listpack *pack, size_t more)
 {
     if (pack->capacity - pack->len < more) {
         pack->capacity = 2 * pack->capacity + more + NODE_BYTES_MAX;
-        pack->data = realloc(pack->data, pack->capacity);
-        if (pack->data == NULL) {
-            memory_exhausted(pack->capacity);
-        }
+        pack->data = must_realloc(pack->data, pack->capacity);
     }
     return pack->data + pack->len;
 }

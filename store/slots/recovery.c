@@ -1,4 +1,5 @@
 /* What a store does in a recovery. recovery_plan.c has the decision. */
+#include "store/entry/allocate.h"
 #include "store/recovery.h"
 
 #include <assert.h>
@@ -8,7 +9,6 @@
 
 #include "store/entry/format.h"
 #include "store/keyspace/keys.h"
-#include "store/keyspace/shortage/exhausted.h"
 #include "store/merge/slots/handover.h"
 #include "store/plant.h"
 #include "store/slots/change.h"
@@ -115,11 +115,8 @@ void store_recovery_widen(struct store *store, const struct store *of, const str
 static void reply_report(struct change *c)
 {
     const struct store *store = c->store;
-    uint8_t *report = malloc(SLOTS_REPORT_HEAD_BYTES + SLOTS_BYTES_MAX);
+    uint8_t *report = must_malloc(SLOTS_REPORT_HEAD_BYTES + SLOTS_BYTES_MAX);
 
-    if (report == NULL) {
-        memory_exhausted(SLOTS_BYTES_MAX);
-    }
     uint8_t *at = entry_store64(entry_store64(report, store->revision), store->tokens.last);
     memcpy(entry_store64(at, store->time_ms), &c->slots->prepared.ids, sizeof c->slots->prepared.ids);
     at = report + SLOTS_REPORT_HEAD_BYTES;

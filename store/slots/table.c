@@ -6,17 +6,14 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/keyspace/state.h"
 #include "store/search/hooks.h"
 #include "store/slots/runs.h"
 
 struct slots *slots_new(unsigned shard)
 {
-    struct slots *slots = calloc(1, sizeof *slots);
-    if (slots == NULL) {
-        memory_exhausted(sizeof *slots);
-    }
+    struct slots *slots = must_calloc(1, sizeof *slots);
     assert(shard < STORE_SHARDS_MAX);
     slots->shard = shard;
     return slots;
@@ -65,10 +62,7 @@ static enum store_slot_state state_of(const struct slots *slots, unsigned slot)
 
 static uint64_t table_digest(const struct slots *slots)
 {
-    uint8_t *bytes = malloc(SLOTS_BYTES_MAX);
-    if (bytes == NULL) {
-        memory_exhausted(SLOTS_BYTES_MAX);
-    }
+    uint8_t *bytes = must_malloc(SLOTS_BYTES_MAX);
     const size_t len = slots_encode(bytes, slots);
     const uint64_t digest = XXH3_64bits(bytes, len - sizeof slots->move.batches); /* omits the last field, `batches` */
     free(bytes);

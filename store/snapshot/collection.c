@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/entry/allocate.h"
 #include "store/entry/format.h"
-#include "store/keyspace/shortage/exhausted.h"
 
 #define COUNT_BYTES 8u
 /* The size limit of one element: two strings, and what its type adds. */
@@ -73,10 +73,7 @@ static size_t held_feed(struct collection_reader *r, const uint8_t *data, size_t
     const size_t n = unit - r->n_held < len ? unit - r->n_held : len;
     if (r->n_held + n > r->capacity) {
         r->capacity = 2 * (r->n_held + n);
-        r->held = realloc(r->held, r->capacity);
-        if (r->held == NULL) {
-            memory_exhausted(r->capacity);
-        }
+        r->held = must_realloc(r->held, r->capacity);
     }
     memcpy(r->held + r->n_held, data, n);
     r->n_held += n;

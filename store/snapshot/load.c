@@ -10,9 +10,9 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "store/entry/allocate.h"
 #include "store/guards/idmp_record.h"
 #include "store/keyspace/digest/digest.h"
-#include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/ledger_marks.h"
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/plain.h"
@@ -472,12 +472,8 @@ static bool script_append(struct store_loader *loader, const uint8_t *piece, siz
     if (loader->script_len + len > SCRIPT_TEXTS_BYTES_MAX) {
         return refuse(loader, "a script of more than %zu bytes", SCRIPT_TEXTS_BYTES_MAX);
     }
-    uint8_t *script = realloc(loader->script, loader->script_len + len + 1);
-    if (script == NULL) {
-        memory_exhausted(loader->script_len + len + 1);
-    }
-    memcpy(script + loader->script_len, piece, len);
-    loader->script = script;
+    loader->script = must_realloc(loader->script, loader->script_len + len + 1);
+    memcpy(loader->script + loader->script_len, piece, len);
     loader->script_len += len;
     return true;
 }

@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "store/entry/allocate.h"
 #include "store/keyspace/digest/chunks.h"
-#include "store/keyspace/shortage/exhausted.h"
 
 static size_t pages_of(size_t len)
 {
@@ -30,10 +30,7 @@ struct shared_string *shared_string_new(struct key *key)
     key_view(key, &view);
     const size_t n = pages_of(view.value_len), head_bytes = view.bytes - view.value_len;
     const size_t bytes = sizeof(struct shared_string) + n * sizeof(uint8_t *) + head_bytes;
-    struct shared_string *s = calloc(1, bytes);
-    if (s == NULL) {
-        memory_exhausted(bytes);
-    }
+    struct shared_string *s = must_calloc(1, bytes);
     s->block = key;
     s->len = view.value_len;
     s->head = memcpy((uint8_t *)s + bytes - head_bytes, key, head_bytes);

@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/keyspace/state.h"
 #include "store/plant.h"
 #include "store/snapshot/format.h"
@@ -183,10 +183,7 @@ static uint8_t *side_reserve(struct snapshot_view *cut, size_t bytes)
     struct view_chunk *chunk = cut->spare;
     cut->spare = NULL;
     if (chunk == NULL) {
-        chunk = malloc(sizeof *chunk);
-        if (chunk == NULL) {
-            memory_exhausted(sizeof *chunk);
-        }
+        chunk = must_malloc(sizeof *chunk);
     }
     chunk->next = NULL;
     chunk->begin = 0;
@@ -206,10 +203,7 @@ static struct view_large *copy_new(const struct key *key, unsigned database)
 {
     struct key_view view;
     key_view(key, &view);
-    struct view_large *large = malloc(sizeof *large + view.bytes);
-    if (large == NULL) {
-        memory_exhausted(sizeof *large + view.bytes);
-    }
+    struct view_large *large = must_malloc(sizeof *large + view.bytes);
     struct key *copy = (struct key *)(large + 1);
     memcpy(copy, key, view.bytes);
     *large = (struct view_large){.key = copy, .bytes = view.bytes, .database = database};
@@ -271,10 +265,7 @@ void view_save(struct snapshot_view *cut, const struct key *key, uint64_t digest
 
 static void *side_calloc(struct snapshot_view *cut, size_t bytes)
 {
-    void *block = calloc(1, bytes);
-    if (block == NULL) {
-        memory_exhausted(bytes);
-    }
+    void *block = must_calloc(1, bytes);
     cut->side_bytes += bytes;
     cut->excluded_bytes += bytes;
     return block;
@@ -361,10 +352,7 @@ struct shared_string *view_shared(const struct snapshot_view *cut, const struct 
 
 static struct view_large *block_keep(struct key *key, size_t bytes, unsigned database)
 {
-    struct view_large *large = malloc(sizeof *large);
-    if (large == NULL) {
-        memory_exhausted(sizeof *large);
-    }
+    struct view_large *large = must_malloc(sizeof *large);
     *large = (struct view_large){.key = key, .bytes = bytes, .database = database};
     return large;
 }

@@ -1,7 +1,7 @@
 #include <stdlib.h>
 
+#include "store/entry/allocate.h"
 #include "store/keyspace/pause.h"
-#include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/state.h"
 #include "store/merge/slots/handover.h"
 #include "store/slots/table.h"
@@ -115,10 +115,7 @@ static struct iovec unstage(struct store *store, struct key *staged, enum store_
         return joined;
     }
     value_open(&list, staged, KEYSPACE_LIST);
-    joined.iov_base = malloc(value_bytes(&list));
-    if (joined.iov_base == NULL) {
-        memory_exhausted(value_bytes(&list));
-    }
+    joined.iov_base = must_malloc(value_bytes(&list));
     for (bool more = value_at(&list, 0, &cursor); more; more = cursor_next(&cursor)) {
         pause_copy(store, (uint8_t *)joined.iov_base + joined.iov_len, cursor.element.iov_base, cursor.element.iov_len);
         joined.iov_len += cursor.element.iov_len;

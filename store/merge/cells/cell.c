@@ -3,8 +3,8 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "store/entry/allocate.h"
 #include "store/keyspace/keyspace.h"
-#include "store/keyspace/shortage/exhausted.h"
 #include "store/plant.h"
 
 /* The first byte of a version: its kind, and which fields follow. */
@@ -24,10 +24,7 @@ static void cell_reserve(struct cell *cell, unsigned n)
 {
     if (n > cell->capacity) {
         cell->capacity = 2 * n + 6;
-        cell->at = realloc(cell->at, cell->capacity * sizeof *cell->at);
-        if (cell->at == NULL) {
-            memory_exhausted(cell->capacity * sizeof *cell->at);
-        }
+        cell->at = must_realloc(cell->at, cell->capacity * sizeof *cell->at);
     }
 }
 

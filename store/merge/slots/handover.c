@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/merge/hooks.h"
 #include "store/merge/slots/scope.h"
 #include "store/merge/crdt_delta.h"
@@ -24,11 +24,8 @@ struct handover {
 /* Starts with a source that has seen nothing, and a group that keeps all other slots. */
 static struct handover *handover_new(const struct slot_set *gained, const struct together *together)
 {
-    struct handover *h = calloc(1, sizeof *h);
+    struct handover *h = must_calloc(1, sizeof *h);
 
-    if (h == NULL) {
-        memory_exhausted(sizeof *h);
-    }
     h->gained = *gained;
     h->together = together;
     for (unsigned i = 0; i < KEY_SLOTS / 64; i++) {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/entry/allocate.h"
 #include "store/keyspace/shortage/exhausted.h"
 
 struct id_page *id_set_make_page(struct id_set *set, uint32_t id)
@@ -12,11 +13,7 @@ struct id_page *id_set_make_page(struct id_set *set, uint32_t id)
 
     if (i >= set->n_pages) {
         const uint32_t n = i + i / 2 + 1;
-        void *pages = realloc((void *)set->pages, n * sizeof(struct id_page *));
-        if (pages == NULL) {
-            memory_exhausted(n * sizeof(struct id_page *));
-        }
-        set->pages = (struct id_page **)pages;
+        set->pages = (struct id_page **)must_realloc((void *)set->pages, n * sizeof(struct id_page *));
         for (; set->n_pages < n; set->n_pages++) {
             set->pages[set->n_pages] = NULL;
             set->bytes += sizeof(struct id_page *);

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/keyspace/state.h"
 
 #define WORK_POSTING 4096u
@@ -13,18 +13,9 @@
 /* Above all deadlines. A postponed record is due at this time plus the id of its move. */
 #define POSTPONED_MS (UINT64_C(1) << 63)
 
-static void *resize(void *block, size_t bytes)
-{
-    void *resized = realloc(block, bytes);
-    if (resized == NULL) {
-        memory_exhausted(bytes);
-    }
-    return resized;
-}
-
 struct search_index *search_index_new(struct iovec stored, uint64_t secret_seed, struct search_error *error)
 {
-    struct search_index *index = memset(resize(NULL, sizeof *index), 0, sizeof *index);
+    struct search_index *index = memset(must_realloc(NULL, sizeof *index), 0, sizeof *index);
     if (!search_definition_init(&index->definition, stored, error)) {
         search_definition_fini(&index->definition);
         free(index);
@@ -107,15 +98,15 @@ static void grow_arrays(struct search_index *index)
     struct search_index_data *c = &index->content;
     assert(c->capacity < UINT32_MAX / 4);
     c->capacity += c->capacity / 4 + 16;
-    c->records = resize(c->records, c->capacity * sizeof *c->records);
-    c->slots = resize(c->slots, c->capacity * sizeof *c->slots);
-    c->free_ids = resize(c->free_ids, c->capacity * sizeof *c->free_ids);
+    c->records = must_realloc(c->records, c->capacity * sizeof *c->records);
+    c->slots = must_realloc(c->slots, c->capacity * sizeof *c->slots);
+    c->free_ids = must_realloc(c->free_ids, c->capacity * sizeof *c->free_ids);
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
         if (index->definition.fields[i].type == SEARCH_VECTOR) {
-            c->vectors[i] = resize(c->vectors[i], c->capacity * sizeof *c->vectors[i]);
+            c->vectors[i] = must_realloc(c->vectors[i], c->capacity * sizeof *c->vectors[i]);
         } else if (index->definition.fields[i].type == SEARCH_TEXT) {
-            c->texts.blocks = (uint8_t **)resize((void *)c->texts.blocks, c->capacity * sizeof *c->texts.blocks);
-            c->texts.lengths = resize(c->texts.lengths, c->capacity * sizeof *c->texts.lengths);
+            c->texts.blocks = (uint8_t **)must_realloc((void *)c->texts.blocks, c->capacity * sizeof *c->texts.blocks);
+            c->texts.lengths = must_realloc(c->texts.lengths, c->capacity * sizeof *c->texts.lengths);
             c->texts.fields = index->definition.fields;
             c->texts.analyzer = &index->analyzer;
             c->texts.seed = index->draft.seed;

@@ -1,0 +1,37 @@
+/* Heap memory for code that must not fail, such as the apply of an entry. Any thread. */
+#ifndef LOCKSTEP_STORE_ENTRY_ALLOCATE_H
+#define LOCKSTEP_STORE_ENTRY_ALLOCATE_H
+
+#include <stdlib.h>
+
+#include "store/keyspace/shortage/exhausted.h"
+
+/* As realloc, but ends the process if memory is exhausted. */
+static inline void *must_realloc(void *block, size_t bytes)
+{
+    void *resized = realloc(block, bytes);
+    if (resized == NULL) {
+        memory_exhausted(bytes);
+    }
+    return resized;
+}
+
+static inline void *must_malloc(size_t bytes)
+{
+    void *block = malloc(bytes);
+    if (block == NULL) {
+        memory_exhausted(bytes);
+    }
+    return block;
+}
+
+static inline void *must_calloc(size_t n, size_t element_bytes)
+{
+    void *block = calloc(n, element_bytes);
+    if (block == NULL) {
+        memory_exhausted(n * element_bytes);
+    }
+    return block;
+}
+
+#endif
