@@ -11,7 +11,6 @@
  * before it has sent its whole pipeline. The owner then gets them in spite of the unread replies. */
 #include "net/conn.h"
 
-#include <assert.h>
 #include <string.h>
 
 /* A connection that waits for its session still reads this many bytes, since only a read detects a disconnect. */

@@ -4,7 +4,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #define BACKLOG 64
 #define FRAME_BYTES_LIMIT (1024u * 1024 * 1024)

@@ -1,7 +1,6 @@
 #include "cmd/files/artifact.h"
 
 #include <dirent.h>
-#include <errno.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>

@@ -1,7 +1,6 @@
 /* lockstepd: read the configuration, open the log, start one node, stop it on a signal. */
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "consensus/members/change.h"
 #include "consensus/replica/internal.h"
 
 /* An offer is valid this long: a spare asks the members in turn, and each that is down may cost it a timeout. */

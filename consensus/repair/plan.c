@@ -1,7 +1,6 @@
 #include "consensus/repair/plan.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 /* For one term: the entries with which a log that this node can assemble may end. */
 struct reach {

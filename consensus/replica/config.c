@@ -1,5 +1,4 @@
 /* The configuration that a replica is opened with: defaults, and bounds. */
-#include <string.h>
 
 #include "consensus/replica/internal.h"
 #include "consensus/replica/open.h"

@@ -2,7 +2,6 @@
 
 #include <assert.h>
 #include <stdlib.h>
-#include <string.h>
 
 /* What an entry costs beside its data: ring slot and allocation overhead. */
 #define ENTRY_OVERHEAD 64u

@@ -4,7 +4,6 @@
 
 #include "store/arg.h"
 #include "store/command.h"
-#include "store/commands/ledger/idmp_lookup.h"
 #include "store/commands/number.h"
 #include "store/idmp.h"
 #include "store/script/engine.h"

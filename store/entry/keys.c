@@ -7,7 +7,6 @@
 #include "store/merge/payload.h"
 #include "store/plant.h"
 #include "store/script.h"
-#include "store/settings.h"
 #include "store/slots/table.h"
 
 struct walk {

@@ -1,8 +1,6 @@
 /* Parses guards, and finds the command that they wrap. */
 #include "store/guards/guard.h"
 
-#include <string.h>
-
 #include "store/arg.h"
 #include "store/command.h"
 

@@ -1,6 +1,5 @@
 /* STORE_MERGE_COMMAND: its arguments (store/merge.h, payload.h), origins, and staging. */
 #include "store/commands/call.h"
-#include "store/keyspace/pause.h"
 #include "store/merge/payload.h"
 #include "store/merge/slots/scope.h"
 #include "store/merge/crdt_delta.h"

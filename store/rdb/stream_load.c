@@ -1,6 +1,5 @@
 /* Streams with their consumer groups, from the RDB format. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "store/command.h"
 #include "store/entry/allocate.h"

@@ -1,5 +1,4 @@
 /* Checks the keys of a request against the table of slots. */
-#include <string.h>
 
 #include "store/arg.h"
 #include "store/command.h"

@@ -1,7 +1,6 @@
 #include "cmd/lockstep/bench/workload.h"
 
 #include <assert.h>
-#include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>

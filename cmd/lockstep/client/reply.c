@@ -1,6 +1,5 @@
 #include "cmd/lockstep/client/reply.h"
 
-#include <assert.h>
 #include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>

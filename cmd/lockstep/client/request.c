@@ -1,7 +1,6 @@
 #include "cmd/lockstep/client/request.h"
 
 #include <stdint.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/array.h"

@@ -1,7 +1,6 @@
 /* `lockstep member`: changes who belongs to the cluster. Finds the leader, sends the change, and waits until it is
  * committed. */
 #include <getopt.h>
-#include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,6 @@
 #include "base/text.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/continuity/internal.h"
-#include "cmd/lockstep/format.h"
 
 static enum continuity_result compare_end(struct continuity *c, const struct address *node, const char *group,
                                           unsigned timeout_ms)

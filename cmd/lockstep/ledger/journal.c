@@ -1,7 +1,5 @@
 #include "cmd/lockstep/ledger/journal.h"
 
-#include <stdlib.h>
-#include <string.h>
 #include <xxhash.h>
 
 #include "cmd/lockstep/ledger/period.h"

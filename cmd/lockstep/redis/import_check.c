@@ -1,7 +1,5 @@
 /* Compares what the cluster holds with what was copied: each value, its deadline, and the functions. */
-#include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/command.h"

@@ -1,7 +1,5 @@
 #include "cmd/lockstep/repository/points.h"
 
-#include <string.h>
-
 #include "cmd/files/point.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
 

@@ -1,5 +1,4 @@
 /* READMODE: what this connection's reads promise. docs/reference/reads.md. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "cmd/lockstepd/errors/errors.h"

@@ -1,5 +1,4 @@
 /* The value of the option `member`: a node's id and address. */
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>

@@ -6,7 +6,6 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "cmd/lockstepd/node/dir_claim.h"
 #include "cmd/lockstepd/node/folder.h"

@@ -1,5 +1,4 @@
 /* The commands of the Sentinel port: their table, and those about the connection. */
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 

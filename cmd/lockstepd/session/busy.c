@@ -1,7 +1,5 @@
 #include "cmd/lockstepd/session/busy.h"
 
-#include <string.h>
-
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/executor/is_write.h"
 

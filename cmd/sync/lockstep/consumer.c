@@ -5,7 +5,6 @@
 #include <xxhash.h>
 
 #include "cmd/lockstep/clock.h"
-#include "cmd/sync/lockstep/feed_stream.h"
 #include "cmd/sync/text.h"
 
 #define POLL_MS 1000u

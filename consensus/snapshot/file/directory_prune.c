@@ -2,7 +2,6 @@
  * time; no file that is in use. */
 #include <assert.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "consensus/snapshot/file/directory.h"
 

@@ -2,7 +2,6 @@
  * the chunk there. So nothing before it has to be read. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "consensus/plant.h"
 #include "consensus/snapshot/file/internal.h"

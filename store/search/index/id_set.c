@@ -1,7 +1,6 @@
 #include "store/search/index/id_set.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "store/entry/allocate.h"
 #include "store/keyspace/shortage/exhausted.h"

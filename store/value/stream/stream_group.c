@@ -1,7 +1,5 @@
 #include "store/value/stream/stream_group.h"
 
-#include <string.h>
-
 #include "store/command.h"
 #include "store/levels.h"
 #include "store/value/stream/stream_element.h"

@@ -1,7 +1,6 @@
 /* `lockstep job`: lists the long operations of a cluster, waits for one, or cancels it. The balancer and the
  * replacement of nodes keep their own records, and are listed while they run. */
 #include <getopt.h>
-#include <inttypes.h>
 
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/jobs/job_client.h"

@@ -12,7 +12,6 @@
 #include "cmd/lockstep/continuity/continuity.h"
 #include "cmd/lockstep/files/backup_set.h"
 #include "cmd/lockstep/files/shard_backup.h"
-#include "cmd/lockstep/format.h"
 #include "cmd/lockstep/progress.h"
 #include "cmd/lockstep/repository/points.h"
 #include "cmd/lockstep/storage/claim.h"

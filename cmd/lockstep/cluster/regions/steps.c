@@ -1,7 +1,6 @@
 #include "cmd/lockstep/cluster/regions/steps.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "cmd/lockstep/cluster/jobs/follow.h"
 

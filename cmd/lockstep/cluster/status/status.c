@@ -1,6 +1,5 @@
 /* `lockstep status`: shows all nodes of a cluster. Its exit code says whether the next one may restart. */
 #include <stdio.h>
-#include <string.h>
 
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/may_stop.h"

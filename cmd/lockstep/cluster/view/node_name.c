@@ -1,6 +1,5 @@
 #include "cmd/lockstep/cluster/view/node_name.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -6,7 +6,6 @@
  * cluster lacks, and keys that were copied and are gone from the server. */
 #include "cmd/lockstep/redis/servers/live.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>

@@ -1,6 +1,5 @@
 #include "cmd/lockstep/redis/target/target.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

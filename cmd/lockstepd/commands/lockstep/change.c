@@ -1,7 +1,5 @@
 #include "cmd/lockstepd/commands/lockstep/change.h"
 
-#include <inttypes.h>
-
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/members.h"
 #include "cmd/lockstepd/session/session.h"

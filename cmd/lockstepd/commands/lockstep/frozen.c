@@ -14,7 +14,6 @@
 #include "cmd/lockstepd/control/regions/share_recipient.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/session.h"
-#include "consensus/members/region.h"
 #include "store/shares.h"
 
 #define LINE_BYTES 80u

@@ -1,7 +1,6 @@
 /* LOCKSTEP GROUP, which moves the homes of groups, and names the first one. */
 #include "cmd/lockstepd/commands/lockstep/groups.h"
 
-#include <inttypes.h>
 #include <string.h>
 
 #include "cmd/lockstepd/commands/lockstep/change.h"

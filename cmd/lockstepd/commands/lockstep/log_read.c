@@ -1,5 +1,4 @@
 /* LOCKSTEP LOG READ index bytes: committed entries of the log, for an archive. docs/guides/backup.md. */
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "cmd/lockstepd/errors/errors.h"

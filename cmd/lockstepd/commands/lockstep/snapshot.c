@@ -2,7 +2,6 @@
  * names the finished ones. READ is in snapshot_read.c, and snapshot.h names the files of the rest. */
 #include "cmd/lockstepd/commands/lockstep/snapshot.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "cmd/lockstepd/commands/lockstep/snapshot_pin.h"

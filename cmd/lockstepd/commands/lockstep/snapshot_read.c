@@ -1,5 +1,4 @@
 /* LOCKSTEP SNAPSHOT READ index term offset bytes [SHARD]: returns a chunk of a finished snapshot, for backups. */
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "cmd/lockstepd/commands/lockstep/snapshot_pin.h"

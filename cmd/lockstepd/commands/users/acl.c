@@ -2,7 +2,6 @@
 #include "cmd/lockstepd/commands/users/acl.h"
 
 #include <ctype.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <sys/random.h>
 

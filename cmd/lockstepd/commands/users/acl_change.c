@@ -3,7 +3,6 @@
  * through all of them (control/copies/change.h). */
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "cmd/lockstepd/commands/users/acl.h"
 #include "cmd/lockstepd/errors/errors.h"

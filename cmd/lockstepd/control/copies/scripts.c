@@ -1,6 +1,5 @@
 #include "cmd/lockstepd/control/copies/scripts.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "cmd/lockstepd/control/fanout.h"

@@ -1,7 +1,6 @@
 #include "cmd/lockstepd/control/regions/renewal.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>

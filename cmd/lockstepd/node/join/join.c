@@ -2,11 +2,9 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
-#include "cmd/lockstepd/config/log.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/sync_request.h"
 #include "cmd/lockstepd/util/small_file.h"

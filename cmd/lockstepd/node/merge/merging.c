@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "cmd/lockstepd/executor/transactions/transactions.h"
 #include "cmd/lockstepd/node/groups/lost/successors.h"

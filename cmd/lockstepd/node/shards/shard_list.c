@@ -1,7 +1,6 @@
 #include "cmd/lockstepd/node/shards/shard_list.h"
 
 #include <assert.h>
-#include <inttypes.h>
 #include <stdio.h>
 
 #include "cmd/files/shard_uuid.h"

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "cmd/lockstepd/node/groups/group_list.h"
 #include "cmd/lockstepd/node/small_files/damage.h"

@@ -1,7 +1,5 @@
 #include "cmd/lockstepd/session/waiting/bounded_decrement.h"
 
-#include <string.h>
-
 #include "cmd/lockstepd/node/groups/routing.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/dispatch.h"

@@ -2,7 +2,6 @@
 
 #include <assert.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/executor/routing/seal.h"

@@ -1,7 +1,6 @@
 #include "cmd/lockstepd/session/shards/forward/positions.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/executor/render.h"
