@@ -31,9 +31,9 @@ size_t mapping_grain_bytes(size_t limit_bytes)
     return bytes;
 }
 
-static void *map(size_t bytes)
+static void *map(size_t bytes, int protection)
 {
-    void *address = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    void *address = mmap(NULL, bytes, protection, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     if (address == MAP_FAILED) {
         memory_exhausted(bytes);
     }
@@ -50,7 +50,7 @@ void mapping_unmap(void *address, size_t bytes)
 
 struct mapping *mapping_new(size_t bytes)
 {
-    struct mapping *mapping = map(bytes);
+    struct mapping *mapping = map(bytes, PROT_READ | PROT_WRITE);
     mapping->bytes = bytes;
     return mapping;
 }
@@ -68,7 +68,7 @@ struct mapping *mapping_grow(struct mapping *mapping, size_t bytes)
 
 struct mapping *mapping_new_aligned(size_t bytes, bool allows_huge_pages)
 {
-    uint8_t *address = map(bytes + MAPPING_ALIGNMENT);
+    uint8_t *address = map(bytes + MAPPING_ALIGNMENT, PROT_NONE); /* ulimit -d does not count that */
     const size_t before = -(uintptr_t)address % MAPPING_ALIGNMENT;
     struct mapping *mapping = (void *)(address + before);
 
@@ -76,6 +76,9 @@ struct mapping *mapping_new_aligned(size_t bytes, bool allows_huge_pages)
         mapping_unmap(address, before);
     }
     mapping_unmap(address + before + bytes, MAPPING_ALIGNMENT - before);
+    if (mprotect(mapping, bytes, PROT_READ | PROT_WRITE) != 0) {
+        memory_exhausted(bytes);
+    }
     if (!allows_huge_pages) {
         (void)madvise(mapping, bytes, MADV_NOHUGEPAGE); /* before the first write */
     }

@@ -688,7 +688,8 @@ void memory_absorb(struct memory *memory, struct memory *other)
 static bool has_spare_region(const struct memory *memory)
 {
     const struct link *link = memory->dead.next;
-    for (unsigned i = 0; memory->keeps_region && i < KEPT_REGIONS && link != &memory->dead; i++) {
+    const unsigned kept = !memory->keeps_region ? 0 : memory->limit_bytes != 0 ? 2 : KEPT_REGIONS;
+    for (unsigned i = 0; i < kept && link != &memory->dead; i++) {
         link = link->next;
     }
     return link != &memory->dead;

@@ -835,7 +835,7 @@ static void end_sharing(struct overlay *o)
 
 void overlay_end(struct overlay *o)
 {
-    const bool much = memory_bytes(o->store->memory) > DATASET_BYTES_KEPT;
+    const bool much = memory_bytes(o->store->memory) > DATASET_BYTES_KEPT || memory_limit(o->store->memory) != 0;
     const bool is_mostly_blank = o->has_pages && store_memory(o->store) < o->shared + STORE_GIVE_BACK_BYTES;
     o->reads = false; /* the cleanup below must not be aborted like a read */
     if (o->shares) {

@@ -11,6 +11,8 @@
 
 #define BACKGROUND_WORK (8 * PAUSE_EVERY)
 #define OVERSHOOT_PART 32u
+/* An index may take more real memory while the node has so much left. */
+#define SPARE_BYTES ((uint64_t)4 * 1024 * 1024)
 
 void store_search_set_limit(struct store *store, uint64_t bytes)
 {
@@ -92,20 +94,40 @@ uint64_t store_search_unbuilt_bytes(const struct store *store)
 }
 
 /* The margin keeps a replica at its limit from building the index again and again. */
-static void discard_if_full(struct store *store, struct search_index *index)
+static void discard(struct store *store, struct search_index *index, struct memory *heir)
 {
-    if (search_index_charged_bytes(index) == 0 || has_free_memory(store, index, 0)) {
-        return;
-    }
     const double progress = search_backfill_progress(index);
     index->needed_bytes =
         (uint64_t)(1.1 * (double)search_index_charged_bytes(index) / (progress > 0.5 ? progress : 0.5));
-    search_index_clear(index, store->memory);
+    search_index_clear(index, heir);
     index->state = SEARCH_DISCARDED;
+    index->before = (struct search_size){0};
     search_fail(&store->search->warning,
                 "the index %.*s does not fit into this node's memory, so its queries fail here. Delete keys, raise "
                 "maxmemory or drop an index: it is built again when there is room",
                 SEARCH_QUOTED(search_index_name(index)));
+}
+
+/* The owner grants memory only if twice as much is free. */
+static bool node_has(const struct store *store, uint64_t bytes)
+{
+    return store->search_reserve == NULL || store->search_reserve(store->search_reserve_ctx, 0, bytes / 2);
+}
+
+void search_backfill_check_memory(struct store *store, struct search_index *index)
+{
+    const struct memory *memory = index->content.nodes.memory;
+    const uint64_t bytes = memory != NULL ? memory_mapped(memory) : 0;
+
+    if (index->lacked_bytes > 0 && node_has(store, index->lacked_bytes + 2 * SPARE_BYTES)) {
+        index->lacked_bytes = 0;
+    } else if (bytes > index->checked_bytes && !node_has(store, SPARE_BYTES)) {
+        struct memory *freed = memory_new();
+        index->lacked_bytes = bytes + search_index_array_bytes(index);
+        discard(store, index, freed);
+        memory_free(freed);
+    }
+    index->checked_bytes = bytes;
 }
 
 bool store_search_has_discarded(const struct store *store)
@@ -129,7 +151,8 @@ bool search_backfill_is_due(const struct store *store, const struct search_index
     if (index->state == SEARCH_READY) {
         return first_outdated(store, index) != NULL;
     }
-    return index->state != SEARCH_DISCARDED || has_free_memory(store, index, index->needed_bytes);
+    return index->state != SEARCH_DISCARDED ||
+           (index->lacked_bytes == 0 && has_free_memory(store, index, index->needed_bytes));
 }
 
 static uint64_t refresh(const struct store *store, struct search_index *index, const struct search_record *record)
@@ -193,7 +216,10 @@ void search_backfill_step(struct store *store, struct search_index *index, uint6
                 store->search->lasting_bytes != 0 ? search_index_charged_bytes(index) - before : 0;
             index->state = index->cursor == TABLE_CURSOR_END ? SEARCH_READY : SEARCH_BUILDING;
             walk.work += KEYSPACE_WORK_KEY;
-            discard_if_full(store, index);
+            search_backfill_check_memory(store, index);
+            if (search_index_charged_bytes(index) > 0 && !has_free_memory(store, index, 0)) {
+                discard(store, index, store->memory);
+            }
             index->is_new = index->is_new && index->state != SEARCH_READY;
             index->before = index->state == SEARCH_BUILDING ? index->before : (struct search_size){0};
         }

@@ -15,6 +15,9 @@ bool search_backfill_is_due(const struct store *store, const struct search_index
 void search_backfill_step(struct store *store, struct search_index *index, uint64_t work);
 /* Does all steps, with pauses. Afterwards the index is ready or discarded. False: the read is given up. */
 bool search_backfill_finish(struct store *store, struct search_index *index);
+/* Call it after a change of the index, and regularly while it is discarded. Writes are admitted by estimates, so an
+ * index that exhausts the node's real memory is discarded here, until there is more. */
+void search_backfill_check_memory(struct store *store, struct search_index *index);
 /* The fraction of the backfill that is done, from 0 to 1. */
 double search_backfill_progress(const struct search_index *index);
 /* The part of the index's full size that is known: all of it, that before FT.ALTER, or none. `index` may be NULL. */

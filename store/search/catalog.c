@@ -288,6 +288,7 @@ void search_key_changed(struct store *store, struct iovec name, const struct key
             store->work += search_index_outdate(index, name);
         } else {
             update(store, index, name, key);
+            search_backfill_check_memory(store, index);
         }
         if (store->applying) {
             (void)pause_after(store, 0);

@@ -1,5 +1,6 @@
 #include "store/search/maintenance.h"
 
+#include "store/search/backfill.h"
 #include "store/search/hooks.h"
 #include "store/search/pending.h"
 
@@ -103,6 +104,9 @@ void search_maintenance(struct store *store)
     store->search->lasting_bytes = 0;
     pending_tick(store->search);
     for (unsigned i = 0; i < store->search->n; i++) {
+        if (store->search->indexes[i]->state == SEARCH_DISCARDED) {
+            search_backfill_check_memory(store, store->search->indexes[i]);
+        }
         give_back(store, store->search->indexes[i]);
         room = tick_graphs(store, store->search->indexes[i], room);
     }

@@ -52,6 +52,21 @@ def copies_of_a_sorted_set_still_fit_when_a_snapshot_is_loaded():
 
 
 @test
+def indexes_that_exhaust_the_memory_are_discarded_until_there_is_room():
+    """Each takes megabytes of address space for its first document."""
+    with small(1) as cluster, cluster.nodes[0].client() as client:
+        for n in range(64):
+            client.call("FT.CREATE", n, "SCHEMA", "t", "TAG")
+            client.call("FT.SEARCH", n, "*")
+        expect_equal(client.call("HSET", "document", "t", "x"), 1, "the reply")
+        replies = client.pipeline([("FT.SEARCH", n, "@t:{x}", "NOCONTENT") for n in range(64)])
+        discarded = [n for n, reply in enumerate(replies) if is_oom(reply)]
+        expect(0 < len(discarded) < 50, "%d indexes are discarded", len(discarded))
+        client.pipeline([("FT.DROPINDEX", n) for n in range(64) if n != discarded[0]])
+        wait_for(lambda: client.call("FT.SEARCH", discarded[0], "@t:{x}", "NOCONTENT") == [1, b"document"])
+
+
+@test
 def large_strings_that_fit_are_copied_combined_and_edited():
     with small(1) as cluster, cluster.nodes[0].client() as client:
         client.call("SETRANGE", "a", 25 * MIB, "x")

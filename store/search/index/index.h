@@ -65,8 +65,9 @@ struct search_index {
     struct search_draft draft;
     struct search_index_data content;
     enum search_state state;
-    uint64_t cursor;           /* in the table of keys: of the backfill, and then of the verification */
-    uint64_t needed_bytes;     /* of a discarded index: an estimate of its full size */
+    uint64_t cursor;                      /* in the table of keys: of the backfill, and then of the verification */
+    uint64_t needed_bytes;                /* of a discarded index: an estimate of its full size */
+    uint64_t checked_bytes, lacked_bytes; /* its real memory at the last check, and when that was too much */
     struct search_size before; /* while it is built after FT.ALTER: the size of the last index that was ready */
     uint64_t written_work;     /* of updates by writes, since search_follow_expiry */
     uint64_t n_updates;        /* updates since a long query last ran a slice */
