@@ -28,6 +28,8 @@
 #endif
 #if __has_include(<valgrind/valgrind.h>)
 #include <valgrind/valgrind.h>
+
+#include "store/keyspace/mapping.h"
 #else
 #define VALGRIND_STACK_REGISTER(start, end) 0u
 #define VALGRIND_STACK_DEREGISTER(id) ((void)(id))
@@ -131,8 +133,9 @@ struct coroutine *coroutine_new(size_t stack_bytes)
         return NULL;
     }
     c->stack_bytes = stack_bytes;
+    const int as_stack = mapping_limit_bytes() != 0 ? MAP_GROWSDOWN : 0; /* so ulimit -d leaves its size to others */
     c->stack = mmap(NULL, GUARD_BYTES + c->stack_bytes, PROT_READ | PROT_WRITE,
-                    MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
+                    MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK | as_stack, -1, 0);
     if (c->stack == MAP_FAILED) {
         free(c);
         return NULL;

@@ -124,7 +124,7 @@ enum store_speculation_result store_speculation_run(struct store_scripts *script
 
 struct store_measure {
     bool is_admitted;        /* by its size: it runs only for later requests to see, and is never refused */
-    uint64_t room_bytes;     /* in place of `memory_max` */
+    uint64_t free_bytes;     /* in place of `memory_max` */
     uint64_t most_bytes;     /* the room that the host could make. The request runs up to there, to show its need */
     uint64_t reserved_bytes; /* store_failure.needed_bytes of its last run, which the host has reserved since */
 };

@@ -17,5 +17,5 @@
  *  10  a record first ends what is overdue in its keys; effects have a checksum; a batch across shards has one time;
  *      a group has a history id
  *  11  nodes exchange log entries without a leader, to repair damaged logs
- *  12  the level of version 0.7.0 */
+ *  12  an entry can drop requests that end every node; DEBUG POISON */
 const uint32_t feature_level_max = 12;

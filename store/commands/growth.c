@@ -289,10 +289,18 @@ uint64_t growth_entry(struct store_growth *g, const struct iovec *argv, unsigned
 
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
 
+bool growth_reads_many(const struct store_request *r)
+{
+    return (r->command->flags & (COMMAND_READ | COMMAND_IGNORES_VALUES)) == COMMAND_READ &&
+           r->command->keys[0].last != r->command->keys[0].first &&
+           r->argc > STORE_GROWTH_WORKING_BYTES / STUB_VALUE_BYTES_MAX;
+}
+
 /* All arguments of a plain command may go into one key, as a string or as further elements of a collection. */
 static uint64_t growth_plain(struct store_growth *g, const struct store_request *r)
 {
     if ((r->command->flags & COMMAND_DENYOOM) == 0) {
+        g->resident_bytes += g->is_tiered && growth_reads_many(r) ? (uint64_t)r->argc * STUB_VALUE_BYTES_MAX : 0;
         return 0;
     }
     if ((r->command->categories & CATEGORY_STRING) == 0) {

@@ -27,5 +27,7 @@ growth_rule growth_arrive, growth_guarded, growth_idmp_record, growth_idmp_recor
 
 /* For a rule: the collection of this name may outgrow its key's block, and then can't be spilled. */
 void growth_may_pin(struct store_growth *growth, struct iovec name);
+/* True for a read of so many keys that their cold values might not fit into a node's working memory. */
+bool growth_reads_many(const struct store_request *command);
 
 #endif

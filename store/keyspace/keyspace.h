@@ -169,9 +169,9 @@ bool keyspace_has_fills(const struct store *store);
 /* Ends the fills of all databases. One mutation, whose change has no name; none without keyspace_has_fills. */
 void keyspace_end_fills(struct store *store);
 
-/* A write calls this before it allocates memory that its arguments don't bound: `bytes` for the dataset, and
- * `working_bytes` in all beside the dataset. Only in a speculation the result can be false: the request is refused,
- * and the write must end without that memory, with any reply. */
+/* A write calls this before it allocates memory that its arguments don't bound. By then it will have made at least
+ * `bytes` for the dataset, and hold `working_bytes` beside it. Only in a speculation the result can be false: the
+ * request is refused, and the write must end without that memory, with any reply. */
 bool keyspace_admits(const struct store *store, uint64_t bytes, uint64_t working_bytes);
 
 /* Commands call this in every loop that may be long, and report how much they have done: KEYSPACE_WORK_KEY for a key,

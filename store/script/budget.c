@@ -1,7 +1,7 @@
 /* Keeps a speculation within its memory: the limits of the dataset and of its databases, what the replicas have free
  * while a command runs, and what this node has free for the overlay (docs/internals/MEMORY.md). */
 #include "store/amounts.h"
-#include "store/command.h"
+#include "store/commands/call.h"
 #include "store/commands/ledger/idmp_lookup.h"
 #include "store/growth.h"
 #include "store/keyspace/state.h"
@@ -58,8 +58,9 @@ struct store_added store_speculation_growth(const struct store_scripts *s)
     if (s->budget.is_discarded) {
         return s->budget.before;
     }
-    return (struct store_added){less(store_memory(o->store) + o->postings, o->copied),
-                                less(store_resident_memory(o->store, o->is_tiered) + o->postings, o->copied_resident)};
+    return (struct store_added){
+        less(store_memory(o->store) + o->elsewhere.bytes, o->copied),
+        less(store_resident_memory(o->store, o->is_tiered) + o->elsewhere.resident_bytes, o->copied_resident)};
 }
 
 void budget_discard(struct store_scripts *s)
@@ -77,7 +78,15 @@ static void refuse(struct store_scripts *s)
     s->ended = s->ended != NULL ? s->ended : s->speculation.no_memory;
 }
 
-/* keyspace_admits. The result may replace keys, so its size alone refuses it only if it is far too large. */
+/* Notes that the speculation adds `bytes`. Returns what must be evicted for that, before a measured request is run
+ * again and logged. That much is free by then, so this run goes on to show the whole need. */
+static uint64_t note_need(struct store_scripts *s, uint64_t bytes)
+{
+    s->budget.needed = larger(s->budget.needed, bytes);
+    return s->measure != NULL && s->request == 0 ? less(s->budget.needed, s->measure->free_bytes) : 0;
+}
+
+/* keyspace_admits. JSON and Bloom commands know their `bytes` only roughly. */
 static bool admits_cb(void *ctx, uint64_t bytes, uint64_t working_bytes)
 {
     struct store_scripts *s = ctx;
@@ -86,31 +95,37 @@ static bool admits_cb(void *ctx, uint64_t bytes, uint64_t working_bytes)
     if (o->reads || s->ended != NULL) {
         return o->reads;
     }
-    const uint64_t result = less(memory_bytes(o->store->memory), o->allocated_before) + bytes;
-    const uint64_t more = bytes + less(working_bytes, b->working);
+    const bool is_exact =
+        s->measure != NULL && (o->store->running->command->categories & (CATEGORY_JSON | CATEGORY_BLOOM)) == 0;
+    const uint64_t slack = is_exact ? o->target_bytes : STORE_GROWTH_WORKING_BYTES + o->copied;
+    const uint64_t least = less(store_memory(o->store) + o->elsewhere.bytes + bytes, o->copied + slack);
+    const uint64_t allocated = less(memory_bytes(o->store->memory), o->allocated_before);
+    const uint64_t more = less(bytes, allocated) + less(working_bytes, b->working), evicted = note_need(s, least);
     b->working = larger(b->working, working_bytes);
-    const uint64_t peak = result + b->working + o->source_bytes;
-    if (less(b->now.bytes + bytes, STORE_GROWTH_WORKING_BYTES + o->copied) > s->speculation.memory_max ||
-        exceeds(b->now.resident_bytes + peak, s->speculation.peak_max)) {
+    const uint64_t peak = larger(allocated, bytes) + b->working + o->source_bytes;
+    if (least > larger(s->speculation.memory_max, b->now.bytes) ||
+        exceeds(less(b->now.resident_bytes + peak, evicted), s->speculation.peak_max)) {
         refuse(s);
-    } else if (peak >= b->peak_reserved + SCRIPT_RESERVE_BYTES_MIN) {
+    } else if (peak >= b->peak_reserved + SCRIPT_RESERVE_BYTES_MIN ||
+               allocated >= b->allocated_reserved + SCRIPT_RESERVE_BYTES_MIN) {
         b->peak_reserved = peak;
+        b->allocated_reserved = allocated;
         (void)ask_host(s, SCRIPT_RESERVE_BYTES_MIN + more / 2);
     }
-    b->wanted = s->ended != NULL ? bytes : 0;
     return s->ended == NULL;
 }
 
 static void check_growth(struct store_scripts *s, const struct store_command *row)
 {
     const struct store_added after = store_speculation_growth(s);
+    const uint64_t evicted = note_need(s, after.bytes);
     const bool adds = (row->flags & (COMMAND_DENYOOM | COMMAND_INTERNAL)) == COMMAND_DENYOOM;
     const bool may_pin = (row->flags & COMMAND_DENYOOM) != 0 || after.bytes > s->budget.now.bytes;
     if ((after.bytes > s->budget.now.bytes &&
          less(after.bytes, adds || s->measure != NULL ? 0 : MEMORY_SLACK) > s->speculation.memory_max) ||
         (may_pin && after.resident_bytes > s->budget.now.resident_bytes &&
-         exceeds(after.resident_bytes, s->speculation.resident_max)) ||
-        exceeds(s->overlay.source_bytes, s->speculation.peak_max)) {
+         exceeds(less(after.resident_bytes, evicted), s->speculation.resident_max)) ||
+        ((!s->overlay.reads || s->measure != NULL) && exceeds(s->overlay.source_bytes, s->speculation.peak_max))) {
         refuse(s);
     }
 }
@@ -122,7 +137,7 @@ void budget_run(struct store_scripts *s, const struct store_request *r, const st
     struct budget *b = &s->budget;
     const uint64_t changes = o->changes;
     b->now = store_speculation_growth(s);
-    b->working = b->peak_reserved = 0;
+    b->working = b->peak_reserved = b->allocated_reserved = 0;
     o->view.admits = admits_cb;
     o->reserve = reserve_cb;
     overlay_run(o, r->command, &(struct store_queued){r->argv, r->argc, r->database}, s->speculation.level, reply);
@@ -131,7 +146,9 @@ void budget_run(struct store_scripts *s, const struct store_request *r, const st
     if (!s->runs_plain && (o->changes != changes || o->source_bytes > 0)) {
         const bool derives = s->store->search != NULL || s->store->merge != NULL;
         const uint64_t bytes = derives ? less(store_speculation_growth(s).bytes, b->now.bytes) : 0;
-        o->postings += bytes > 0 ? search_growth(s->store, r, bytes) + merge_growth(s->store, r, bytes) : 0;
+        const uint64_t derived = bytes > 0 ? search_growth(s->store, r, bytes) + merge_growth(s->store, r, bytes) : 0;
+        o->elsewhere.bytes += derived;
+        o->elsewhere.resident_bytes += derived;
         check_growth(s, row);
     }
     budget_check_copies(s);
@@ -181,7 +198,7 @@ static bool exceeds_limit(const struct store_scripts *s, unsigned database, uint
 void budget_begin_request(struct store_scripts *s)
 {
     s->budget.before = store_speculation_growth(s);
-    s->budget.wanted = 0;
+    s->budget.needed = 0;
     for (unsigned left = s->limited; left != 0; left &= left - 1) {
         const unsigned database = (unsigned)__builtin_ctz(left);
         s->bytes_before[database] = overlay_database_bytes(&s->overlay, database);

@@ -3,6 +3,7 @@
  *   speculation  runs requests on the overlay
  *   budget       keeps them within the memory
  *   measure      runs requests without scripts, to learn what they add
+ *   last_uses    frees the keys that such a request no longer needs
  *   effects      what the log gets of a request
  *   reach        which slots a request may use
  *   eval         the commands of clients: EVAL, EVALSHA, SCRIPT
@@ -24,6 +25,7 @@
 #include "store/database_rules.h"
 #include "store/entry/prefetch.h"
 #include "store/script.h"
+#include "store/script/last_uses.h"
 #include "store/script/overlay.h"
 #include "store/script/texts.h"
 
@@ -42,12 +44,13 @@ struct script_sum {
 #define SCRIPT_SUMS 64u
 
 struct budget {
-    struct store_added before, now;  /* the growth when the running request began, and when its command did */
-    bool is_discarded;               /* the overlay has changes that won't be logged, so `before` counts */
-    bool is_host_full;               /* the host has refused memory */
-    uint64_t reserved;               /* the overlay's memory when the host was last asked for more */
-    uint64_t working, peak_reserved; /* the command's working memory, and its peak when the host was last asked */
-    uint64_t wanted;                 /* what it was about to add when it was refused */
+    struct store_added before, now; /* the growth when the running request began, and when its command did */
+    bool is_discarded;              /* the overlay has changes that won't be logged, so `before` counts */
+    bool is_host_full;              /* the host has refused memory */
+    uint64_t reserved;              /* the overlay's memory when the host was last asked for more */
+    uint64_t working;               /* the running command's working memory */
+    uint64_t peak_reserved, allocated_reserved; /* its peak and its allocations when the host was last asked */
+    uint64_t needed;                            /* the largest growth during the running request */
 };
 
 struct store_scripts {
@@ -70,6 +73,7 @@ struct store_scripts {
     unsigned limited;                       /* bit mask: the databases that have a limit (store/database_rules.h) */
     uint64_t bytes_before[STORE_DATABASES]; /* of those, when the running request began */
     const struct store_measure *measure;    /* NULL: the running request is not measured */
+    struct last_uses last_uses;             /* of that request */
     bool has_run;                           /* that request has passed its guards */
     bool lacks_deletions;                   /* it deletes the documents of an index, which the overlay can't do */
     struct store_script_caller caller;

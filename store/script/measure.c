@@ -5,14 +5,18 @@
 #include "store/amounts.h"
 #include "store/arg.h"
 #include "store/command.h"
+#include "store/commands/growth.h"
 #include "store/cross/value.h"
 #include "store/keyspace/state.h"
+#include "store/reply_discard.h"
 #include "store/script/engine.h"
 
 /* A result is logged if it has at most one byte for so many nanoseconds of work, and the work is not tiny. */
 #define WORK_NS_PER_BYTE 100u
 #define WORK_NS_MIN 100000u
 #define RESULT_BYTES_MAX 16384u
+/* A transaction frees its keys as it goes once the overlay has this much memory. */
+#define OVERLAY_BYTES_KEPT ((size_t)8 * 1024 * 1024)
 
 /* True for commands like SINTERSTORE, which replace one key by what they compute from others. */
 static bool stores_result(const struct store_command *command)
@@ -29,18 +33,24 @@ void measure_command(struct store_scripts *s, const struct store_command *comman
     s->has_run = true;
     if (s->lacks_deletions && command->growth != NULL) {
         s->ended = "OOM the memory for the writes after FT.DROPINDEX DD is unknown: not executed, send them separately";
-    } else if (has_idmp || (command->flags & COMMAND_READ) == 0) {
+    } else if (has_idmp || (command->flags & COMMAND_READ) == 0 || (s->store->tier != NULL && growth_reads_many(&r))) {
         const bool replies = has_idmp || stores_result(s->caller.request->command);
-        speculation_command(s, command, words, replies ? &reply->reply : NULL);
+        speculation_command(s, command, words,
+                            replies ? &reply->reply : &(struct store_reply){.ops = &reply_discard_ops});
         speculation_check_database(s, &r);
         s->spoiled = s->spoiled || speculation_may_differ(s, &r);
         s->lacks_deletions |= store_command_has(command, TRAIT_BULK_DELETE) && arg_is(r.argv[r.argc - 1], "DD");
+    }
+    const struct store_request *whole = s->caller.request;
+    if (whole->command == NULL && memory_bytes(s->overlay.store->memory) > OVERLAY_BYTES_KEPT) {
+        s->spoiled = true;
+        last_uses_forget(&s->last_uses, &s->overlay, whole, (unsigned)(words - whole->commands));
     }
 }
 
 static void note_target_cb(void *target, struct iovec name, unsigned use)
 {
-    *(struct iovec *)target = (use & KEY_OW) != 0 ? name : *(struct iovec *)target;
+    *(struct iovec *)target = (use & KEY_RO) == 0 ? name : *(struct iovec *)target;
 }
 
 /* False: the effects don't have the result of the request, which has taken `work_ns` and made `changes`. */
@@ -53,7 +63,8 @@ static bool log_result(struct store_scripts *s, const struct store_request *r, u
         return false;
     }
     (void)store_command_keys(r->command, r->argv, r->argc, note_target_cb, &argv[1]);
-    const struct key *key = changes == 1 ? keyspace_find_in(s->overlay.store, r->database, argv[1]) : NULL;
+    const struct key *key =
+        changes == 1 && argv[1].iov_base != NULL ? keyspace_find_in(s->overlay.store, r->database, argv[1]) : NULL;
     if (key == NULL || key_value_bytes(key) > smaller(work_ns / WORK_NS_PER_BYTE, RESULT_BYTES_MAX)) {
         return changes == 0;
     }
@@ -92,19 +103,19 @@ static bool outruns_eviction(const struct store_scripts *s)
 
 /* The overlay may have no memory for strings that the store edits in place. Their lengths bound the first request. */
 static bool fits_unmeasured(struct store_scripts *s, const struct store_request *request, uint64_t *needed,
-                            uint64_t room)
+                            uint64_t allowed)
 {
     const struct store_speculation *limits = &s->speculation;
     struct store_growth g = {.store = s->store, .is_tiered = limits->is_tiered, .is_next = true};
     store_growth_bound(&g, request);
     const struct store_added added = {g.bytes + g.loose_bytes, g.bytes + g.loose_bytes + g.resident_bytes};
     if (g.is_unbounded || added.resident_bytes > smaller(limits->resident_max, limits->peak_max) ||
-        (s->limited != 0 && g.loose_bytes > store_database_grace(0))) {
+        (s->limited != 0 && (!g.is_next || added.bytes > store_database_grace(0)))) {
         return false;
     }
     s->budget.before = added;
     *needed = added.bytes;
-    return added.bytes <= room;
+    return added.bytes <= allowed;
 }
 
 /* Ends the first request, which lacks memory after it has added `needed` bytes, or was aborted. */
@@ -112,10 +123,10 @@ static enum store_speculation_result fail(struct store_scripts *s, const struct 
                                           const struct store_measure *m, uint64_t needed, struct store_batch *to)
 {
     const char *error = s->ended != NULL ? s->ended : s->speculation.no_memory;
-    if (s->budget.is_host_full && fits_unmeasured(s, request, &needed, m->room_bytes)) {
+    if (s->budget.is_host_full && fits_unmeasured(s, request, &needed, m->free_bytes)) {
         return log_request(s, request, to);
     }
-    const bool may_pass = s->ended == NULL || (error == s->speculation.no_memory && needed > m->room_bytes);
+    const bool may_pass = s->ended == NULL || (error == s->speculation.no_memory && needed > m->free_bytes);
     speculation_fail_with(s, &(struct store_failure){STORE_FAILURE_REFUSED, .error = error,
                                                      .needed_bytes = may_pass ? larger(needed, 1) : 0});
     return STORE_SPECULATION_FAILED;
@@ -126,12 +137,15 @@ static bool execute(struct store_scripts *s, const struct store_request *request
 {
     const uint64_t memory_max = s->speculation.memory_max;
     s->speculation.memory_max = s->speculation.is_early || m->is_admitted ? memory_max
-                                : s->request > 0                          ? m->room_bytes
+                                : s->request > 0                          ? m->free_bytes
                                                                           : m->most_bytes;
     s->measure = m;
+    s->overlay.only_measures = true;
     s->has_run = s->lacks_deletions = false;
     const bool has_begun = speculation_execute(s, request, replies);
     s->measure = NULL;
+    s->overlay.only_measures = false;
+    last_uses_clear(&s->last_uses);
     s->speculation.memory_max = memory_max;
     return has_begun;
 }
@@ -153,9 +167,9 @@ enum store_speculation_result store_speculation_measure(struct store_scripts *s,
     if (s->failure.kind != STORE_FAILURE_NONE) {
         return STORE_SPECULATION_FAILED;
     }
-    const uint64_t needed = store_speculation_growth(s).bytes + s->budget.wanted;
+    const uint64_t needed = larger(store_speculation_growth(s).bytes, s->budget.needed);
     const bool fits = s->ended == NULL && !s->overlay.ahead &&
-                      (m->is_admitted || (needed <= larger(m->room_bytes, s->budget.before.bytes) &&
+                      (m->is_admitted || (needed <= larger(m->free_bytes, s->budget.before.bytes) &&
                                           (m->reserved_bytes > 0 || !outruns_eviction(s))));
     if (fits && (!s->has_run || log_result(s, request, less(store_work_ns(s->overlay.store), work_ns),
                                            s->overlay.changes - changes))) {
@@ -166,7 +180,8 @@ enum store_speculation_result store_speculation_measure(struct store_scripts *s,
     struct store_request unwatched = *request; /* the apply must not judge its watched keys otherwise */
     unwatched.n_watches = 0;
     if (fits && log_request(s, &unwatched, to) == STORE_SPECULATION_LOGGED) {
-        s->spoiled = s->spoiled || s->n_incidental > 0; /* the apply expires overdue parts in its own way */
+        /* The apply expires overdue parts in its own way, and finds the keys that were deleted without a copy. */
+        s->spoiled = s->spoiled || s->n_incidental > 0 || s->overlay.has_hidden;
         return STORE_SPECULATION_LOGGED;
     }
     budget_discard(s);

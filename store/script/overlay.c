@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/amounts.h"
 #include "store/commands/call.h"
 #include "store/command_databases.h"
 #include "store/growth.h"
@@ -16,6 +17,7 @@
 #include "store/merge/hooks.h"
 #include "store/overdue/expire.h"
 #include "store/plant.h"
+#include "store/script/overlay_names.h"
 #include "store/script/ranges.h"
 #include "store/slots/table.h"
 #include "store/tier/lookup.h"
@@ -23,10 +25,6 @@
 #include "store/value/tree/node.h"
 #include "store/value/value.h"
 
-#define NAMES_FIRST 64u
-/* A table of touched names with a larger capacity is freed when the speculation ends. */
-#define NAMES_KEPT 4096u
-#define BYTES_KEPT ((size_t)256 * 1024)
 /* An overlay with more data than this returns its memory to the system at once. */
 #define DATASET_BYTES_KEPT ((uint64_t)16 * 1024 * 1024)
 /* Strings of at least this length are copied in page by page. */
@@ -39,75 +37,6 @@ struct overlay_pages {
     struct iovec source; /* the value beneath */
     uint8_t copied[];    /* a bit for each page */
 };
-
-/* --- Touched names ------------------------------------------------------------------------------------------------ */
-
-/* The table slot that has the name, or that would get it. */
-static struct overlay_name *name_slot(const struct overlay *o, uint64_t hash, unsigned database, struct iovec name)
-{
-    size_t i = hash & (o->names_capacity - 1);
-    for (;; i = (i + 1) & (o->names_capacity - 1)) {
-        struct overlay_name *at = &o->names[i];
-        if (at->at == 0 || (at->hash == hash && at->database == database && at->len == name.iov_len &&
-                            memcmp(o->bytes + at->at - 1, name.iov_base, name.iov_len) == 0)) {
-            return at;
-        }
-    }
-}
-
-static void names_grow(struct overlay *o)
-{
-    struct overlay_name *old = o->names;
-    const size_t capacity = o->names_capacity;
-    o->names_capacity = capacity == 0 ? NAMES_FIRST : capacity * 2;
-    o->names = calloc(o->names_capacity, sizeof *o->names);
-    if (o->names == NULL) {
-        memory_exhausted(o->names_capacity * sizeof *o->names);
-    }
-    for (size_t i = 0; i < capacity; i++) {
-        if (old[i].at != 0) {
-            size_t to = old[i].hash & (o->names_capacity - 1);
-            while (o->names[to].at != 0) {
-                to = (to + 1) & (o->names_capacity - 1);
-            }
-            o->names[to] = old[i];
-        }
-    }
-    free(old);
-}
-
-static size_t bytes_add(struct overlay *o, struct iovec name)
-{
-    const size_t at = o->bytes_len;
-    if (o->bytes_capacity - at < name.iov_len) {
-        o->bytes_capacity = 2 * (at + name.iov_len) + 1024;
-        o->bytes = realloc(o->bytes, o->bytes_capacity);
-        if (o->bytes == NULL) {
-            memory_exhausted(o->bytes_capacity);
-        }
-    }
-    if (name.iov_len > 0) {
-        memcpy(o->bytes + at, name.iov_base, name.iov_len);
-    }
-    o->bytes_len += name.iov_len;
-    return at + 1;
-}
-
-/* `*is_new`: the name had not been touched. */
-static struct overlay_name *name_touch(struct overlay *o, unsigned database, struct iovec name, bool *is_new)
-{
-    const uint64_t hash = store_key_hash(o->beneath, name) + database;
-    if (o->n_names >= o->names_capacity / 2) {
-        names_grow(o);
-    }
-    struct overlay_name *at = name_slot(o, hash, database, name);
-    *is_new = at->at == 0;
-    if (*is_new) {
-        *at = (struct overlay_name){.hash = hash, .database = database, .len = name.iov_len, .at = bytes_add(o, name)};
-        o->n_names++;
-    }
-    return at;
-}
 
 /* --- Copying in --------------------------------------------------------------------------------------------------- */
 
@@ -271,7 +200,7 @@ static bool can_map(struct overlay *o, const struct key *key)
         return true;
     }
     const bool can = o->reserve_mapping(o->view.speculation, o->unreserved);
-    o->unreserved = 0;
+    o->unreserved = can ? 0 : o->unreserved;
     o->is_refused = o->is_refused || !can;
     return can;
 }
@@ -294,7 +223,7 @@ static struct overlay_name *take_over(struct overlay *o, struct iovec name)
 {
     bool is_new;
     const unsigned database = o->origins[o->store->selected];
-    struct overlay_name *touched = name_touch(o, database, name, &is_new);
+    struct overlay_name *touched = overlay_names_touch(o, database, name, &is_new);
     const struct table *table = database_table(o->beneath, database);
     const struct key *key = is_new && !o->flushed[database] && table->n_keys > 0
                                 ? table_find(table, touched->hash - database, name.iov_base, name.iov_len)
@@ -325,7 +254,7 @@ static const struct key *find_beneath(const struct overlay *o, struct iovec name
     const unsigned database = o->origins[o->store->selected];
     const struct table *table = database_table(o->beneath, database);
     const uint64_t hash = store_key_hash(o->beneath, name);
-    const bool is_touched = o->n_names > 0 && name_slot(o, hash + database, database, name)->at != 0;
+    const bool is_touched = o->n_names > 0 && overlay_names_slot(o, hash + database, database, name)->at != 0;
     return is_touched || o->flushed[database] || table->n_keys == 0
                ? NULL
                : table_find(table, hash, name.iov_base, name.iov_len);
@@ -339,6 +268,39 @@ static void lend(struct overlay *o, const struct key *key)
     if (key_has_deadline(key)) {
         note_deadlines(o, key);
     }
+}
+
+/* In place of take_over, for a key that is deleted next. The command finds it absent, so its value is not needed. */
+static void hide(struct overlay *o, const struct key *key)
+{
+    const unsigned database = o->origins[o->store->selected];
+    bool is_new;
+    lend(o, key);
+    overlay_names_touch(o, database, key_name(key), &is_new)->changed = true;
+    o->hidden[database]++;
+    o->has_hidden = true;
+    const uint64_t bytes = is_alive(o, key) ? mutation_logical_bytes(key) : 0;
+    o->copied += bytes;
+    o->shared += bytes;
+    o->copied_from[database] += bytes;
+    o->copied_resident += less(bytes, o->is_tiered ? stub_saving(key) : 0);
+}
+
+void overlay_forget(struct overlay *o, unsigned database, struct iovec name)
+{
+    const uint64_t before = store_memory(o->store), resident = store_resident_memory(o->store, o->is_tiered);
+    database_select(o->store, database);
+    struct key *key = keyspace_find(o->store, name);
+    if (key != NULL) {
+        o->copying = true;
+        keyspace_delete(o->store, key, STORE_EVENT_DEL);
+        o->copying = false;
+    }
+    database_select(o->store, 0);
+    o->forgotten_in[o->origins[database]] += before - store_memory(o->store);
+    o->elsewhere.bytes += before - store_memory(o->store);
+    o->elsewhere.resident_bytes += resident - store_resident_memory(o->store, o->is_tiered);
+    (void)memory_give_back(o->store->memory, 2 * (before - store_memory(o->store)));
 }
 
 /* Copies in the pending fill (GETFILL) of this key, and all others of its bucket. */
@@ -429,16 +391,21 @@ static void touch_key_cb(void *ctx, struct iovec name, unsigned use)
         return;
     }
     const bool borrows = (use & KEY_RO) != 0 && store_command_has(t->command, TRAIT_BORROWS);
-    const struct key *lent = borrows ? find_beneath(o, name) : NULL;
-    if (lent != NULL && key_type(lent) == KEYSPACE_STRING) {
+    const bool ignores = (t->command->flags & COMMAND_IGNORES_VALUES) != 0;
+    const bool removes = o->only_measures && ignores && (use & KEY_RM) != 0;
+    const struct key *lent = borrows || removes ? find_beneath(o, name) : NULL;
+    if (lent != NULL && borrows && key_type(lent) == KEYSPACE_STRING) {
         lend(o, lent);
+    } else if (lent != NULL && removes && (key_is_cold(lent) || is_paged(lent))) {
+        hide(o, lent);
     } else if (!o->is_refused) {
         touch(t, name);
         expire_due(o, name, o->reads && !shows_layout(t));
     }
-    if (o->is_tiered && !borrows && (t->command->flags & (COMMAND_IGNORES_VALUES | COMMAND_READ)) == 0) {
-        const struct key *key = keyspace_find(o->store, name);
-        o->source_bytes += key != NULL ? stub_saving(key) : 0;
+    const struct key *own = !borrows && (o->is_tiered || o->only_measures) ? keyspace_find(o->store, name) : NULL;
+    if (own != NULL) {
+        o->source_bytes += o->is_tiered && !ignores ? stub_saving(own) : 0;
+        o->target_bytes += (use & KEY_RO) == 0 ? mutation_logical_bytes(own) : 0;
     }
     if ((use & KEY_ACCESS) != 0 && o->beneath->uses != NULL) { /* for LRU and LFU: the log won't have this read */
         const struct key *key = keyspace_find_header(o->beneath, o->origins[o->store->selected], name);
@@ -515,7 +482,7 @@ static bool view_hides_cb(void *ctx, const struct key *key)
     const unsigned database = o->origins[o->store->selected];
     const struct iovec name = key_name(key);
     return o->hidden[database] > 0 &&
-           name_slot(o, store_key_hash(o->beneath, name) + database, database, name)->at != 0;
+           overlay_names_slot(o, store_key_hash(o->beneath, name) + database, database, name)->at != 0;
 }
 
 static const struct key *view_find_cb(void *ctx, struct iovec name)
@@ -564,7 +531,7 @@ static void changed_cb(void *ctx, const struct store_change *change)
             o->names[i].changed = o->names[i].changed || o->flushed[o->names[i].database];
         }
     } else if (change->name.iov_base != NULL) { /* events without a name are not about keys */
-        name_touch(o, o->origins[change->database], change->name, &is_new)->changed = true;
+        overlay_names_touch(o, o->origins[change->database], change->name, &is_new)->changed = true;
     }
 }
 
@@ -672,7 +639,7 @@ void overlay_run(struct overlay *o, const struct store_command *command, const s
     unsigned databases[COMMAND_DATABASES];
     struct store_queued behind = *words;
     o->is_refused = false;
-    o->source_bytes = 0;
+    o->source_bytes = o->target_bytes = 0;
     if ((command->flags & COMMAND_GUARD) != 0) {
         command = touch_guards(o, command, &behind);
     }
@@ -727,6 +694,12 @@ bool overlay_is_unchanged(struct overlay *o, const struct store_watch *watch, un
     }
     const size_t n_names = o->n_names;
     database_select(o->store, watch->database);
+    const struct key *lent = find_beneath(o, watch->key);
+    if (lent != NULL && mutation_due_ms(lent) > o->store->time_ms) {
+        lend(o, lent);
+        database_select(o->store, 0);
+        return watch_is_unchanged(o->beneath, watch, level);
+    }
     const struct overlay_name *name = take_over(o, watch->key);
     expire_due(o, watch->key, false); /* otherwise the client's retry would fail, too */
     database_select(o->store, 0);
@@ -758,7 +731,8 @@ uint64_t overlay_database_bytes(const struct overlay *o, unsigned database)
     struct store_database beneath;
     store_database(o->beneath, origin, &beneath);
     const bool has_more = !o->flushed[origin] && beneath.bytes > o->copied_from[origin];
-    return database_bytes(o->store, database) + (has_more ? beneath.bytes - o->copied_from[origin] : 0);
+    return database_bytes(o->store, database) + o->forgotten_in[origin] +
+           (has_more ? beneath.bytes - o->copied_from[origin] : 0);
 }
 
 uint64_t overlay_bytes(const struct overlay *o)
@@ -778,8 +752,9 @@ void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level)
     o->changes = 0;
     o->copied = o->copied_resident = o->unreserved = 0;
     o->shared = 0;
-    o->postings = 0;
-    o->ahead = o->conflicts = o->anticipates = false;
+    o->elsewhere = (struct store_added){0};
+    memset(o->forgotten_in, 0, sizeof o->forgotten_in);
+    o->ahead = o->has_hidden = o->conflicts = o->anticipates = false;
     o->store->is_part = !keyspace_is_whole(o->beneath);
     /* Ledgers that hold money forbid a flush, even if they are not copied in. */
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
@@ -849,7 +824,7 @@ void overlay_end(struct overlay *o)
         keyspace_clear(o->store);
         o->copying = false;
         /* Presize the table: the next entry probably touches as many keys, and growing costs more than copying them. */
-        table_reserve(&o->store->table, o->n_names < NAMES_KEPT ? o->n_names : NAMES_KEPT);
+        table_reserve(&o->store->table, o->n_names < OVERLAY_NAMES_KEPT ? o->n_names : OVERLAY_NAMES_KEPT);
     }
     o->store->slots_beneath = NULL;
     script_texts_fini(&o->store->scripts);
@@ -861,24 +836,7 @@ void overlay_end(struct overlay *o)
     while (store_tidy(o->store) && much) {
         (void)keyspace_should_continue(o->store, STORE_GIVE_BACK_BYTES);
     }
-    for (size_t i = 0; i < o->names_capacity && o->has_pages; i++) {
-        free(o->names[i].pages);
-    }
-    o->has_pages = false;
-    if (o->names_capacity > NAMES_KEPT) {
-        free(o->names);
-        o->names = NULL;
-        o->names_capacity = 0;
-    } else if (o->n_names > 0) {
-        memset(o->names, 0, o->names_capacity * sizeof *o->names);
-    }
-    if (o->bytes_capacity > BYTES_KEPT) {
-        free(o->bytes);
-        o->bytes = NULL;
-        o->bytes_capacity = 0;
-    }
-    o->n_names = 0;
-    o->bytes_len = 0;
+    overlay_names_clear(o);
 }
 
 bool overlay_init(struct overlay *o, struct store *beneath)

@@ -10,6 +10,7 @@
 #ifndef LOCKSTEP_STORE_SCRIPT_OVERLAY_H
 #define LOCKSTEP_STORE_SCRIPT_OVERLAY_H
 
+#include "store/growth.h"
 #include "store/keyspace/overlay_base.h"
 #include "store/keyspace/locks/tokens.h"
 #include "store/lifespan.h"
@@ -41,15 +42,19 @@ struct overlay {
     uint64_t shared;           /* the part of `copied` in large collections and blank pages: no memory here */
     uint64_t copied_resident;  /* as `copied`, of store_resident_memory */
     uint64_t allocated_before; /* memory_bytes of `store` when the last command began to execute */
-    uint64_t source_bytes;     /* with `is_tiered`: what that write must load if all its values are cold */
+    uint64_t source_bytes;     /* with `is_tiered`: what it must load if all its values are cold */
+    uint64_t target_bytes;     /* with `only_measures`: the size of the keys that it may replace */
     enum store_event event;    /* of the last change */
+    bool has_hidden;           /* with `only_measures`: a command has deleted a key without seeing it */
     bool ahead;       /* a guard named a revision that the log has not reached yet (guard_names_future_revision) */
     bool conflicts;   /* a command depends on an unapplied entry; no further command is executed */
     bool anticipates; /* something has expired here that has not yet by the time of the store beneath */
     struct lifespan lifespan; /* of the keys that were looked up beneath, and of those that were written */
     /* public */
-    bool is_tiered;    /* see store_resident_memory */
-    uint64_t postings; /* bytes that the changes are estimated to add to the indexes or cells beneath */
+    bool is_tiered;     /* see store_resident_memory */
+    bool only_measures; /* the replies of the running request are not used */
+    /* What the changes add outside `store`: forgotten keys, and estimates for the indexes or cells beneath. */
+    struct store_added elsewhere;
     /* Called before a key of the selected database is used that has expiry ops due (store/overdue.h). `key` is borrowed
      * until the first overlay_run_expiry_op. NULL, as after overlay_begin: keys are used as they are. */
     void (*expire_due)(void *ctx, const struct key *key, struct iovec name);
@@ -77,8 +82,9 @@ struct overlay {
     unsigned origins[STORE_DATABASES];
     /* By database: it was flushed, so the keys beneath are no longer visible. */
     bool flushed[STORE_DATABASES];
-    uint64_t hidden[STORE_DATABASES];      /* keys beneath whose names were touched */
-    uint64_t copied_from[STORE_DATABASES]; /* bytes of the keys that were copied in */
+    uint64_t hidden[STORE_DATABASES];       /* keys beneath whose names were touched */
+    uint64_t copied_from[STORE_DATABASES];  /* bytes of the keys that were copied in */
+    uint64_t forgotten_in[STORE_DATABASES]; /* bytes of the keys that overlay_forget has dropped */
     struct overlay_name *names;
     /* By bucket: its fills (GETFILL) were copied in. Nothing more is copied once all fills have ended. */
     bool fills_copied[FILL_BUCKETS];
@@ -103,6 +109,8 @@ void overlay_run(struct overlay *overlay, const struct store_command *command, c
 bool overlay_run_expiry_op(struct overlay *overlay, const struct store_request *step, struct store_reply *reply);
 /* Copies in what a guard reads (store/guards/guard.h): the keys of its conditions, and its idempotency record. */
 void overlay_touch_guard(struct overlay *overlay, const struct guard *guard);
+/* Frees a key, which still counts with its size. No command may use it afterwards. */
+void overlay_forget(struct overlay *overlay, unsigned database, struct iovec name);
 /* True if the key has not changed since the client's WATCH. */
 bool overlay_is_unchanged(struct overlay *overlay, const struct store_watch *watch, unsigned level);
 /* Data that the speculation has seen expires at this time, so `lifespan` ends then, or right after its own time. */

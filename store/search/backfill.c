@@ -94,12 +94,12 @@ uint64_t store_search_unbuilt_bytes(const struct store *store)
 }
 
 /* The margin keeps a replica at its limit from building the index again and again. */
-static void discard(struct store *store, struct search_index *index, struct memory *heir)
+static void discard(struct store *store, struct search_index *index, struct memory *recipient)
 {
     const double progress = search_backfill_progress(index);
     index->needed_bytes =
         (uint64_t)(1.1 * (double)search_index_charged_bytes(index) / (progress > 0.5 ? progress : 0.5));
-    search_index_clear(index, heir);
+    search_index_clear(index, recipient);
     index->state = SEARCH_DISCARDED;
     index->before = (struct search_size){0};
     search_fail(&store->search->warning,

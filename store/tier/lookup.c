@@ -66,8 +66,14 @@ static bool aborts(struct tier *tier, const struct store_call *call, const struc
     struct store *store = tier->store;
     const struct tier_fetch *fetch = tier_fetch_find(tier, stub);
 
-    if (call != tier->call || (call->command->categories & CATEGORY_SEARCH) != 0 || tier->aborts == NULL ||
-        (fetch != NULL && fetch->is_loaded) || !tier->aborts(tier->aborts_ctx)) {
+    if ((call->command->categories & CATEGORY_SEARCH) != 0) {
+        return false;
+    }
+    if (store->given_up) {
+        return true; /* a read that was shed for lack of memory must not load its other values */
+    }
+    if (call != tier->call || tier->aborts == NULL || (fetch != NULL && fetch->is_loaded) ||
+        !tier->aborts(tier->aborts_ctx)) {
         return false;
     }
     store->stats.hits -= store->stats.hits > 0; /* the read is counted when it is repeated */

@@ -96,6 +96,8 @@ def a_transaction_or_pipeline_stays_within_the_limit_of_its_database(cluster):
         expect(is_oom(reply) and "database 0" in str(reply), "the reply is %.100r", reply)
         expect_equal(client.call("DBSIZE"), 0, "the keys after the transaction")
         expect_equal([is_oom(reply) for reply in client.pipeline(bits)], [False] + [True] * 11, "the refused commands")
+        client.pipeline([("SELECT", 1), *(("SETRANGE", "k%d" % n, MIB, "x") for n in range(30))])
+        expect(is_oom(transaction(client, [("MOVE", "k%d" % n, 0) for n in range(30)])), "the keys were moved")
 
 
 @cluster_test(3)
@@ -109,6 +111,7 @@ def a_measured_transaction_replies_as_any_other(cluster):
         client.call("WATCH", "a")
         cluster.leader().call("HSET", "a", "t", "y")
         expect_equal([transaction(client, [("COPY", "a", "c")]), client.call("EXISTS", "c")], [None, 0], "a conflict")
+        wait_for(lambda: cluster.followers()[0].info("commandstats")["cmdstat_copy"].startswith("calls=1,"))
 
 
 @cluster_test(3, flags=["--notify-keyspace-events", "Ez"])
@@ -122,7 +125,8 @@ def followers_store_a_small_result_of_much_work(cluster):
         expect_equal(client.call("ZDIFFSTORE", "to", 2, "a", "b"), 1, "the reply")
         expect_equal(listener.read()[2], b"to", "the event")
         expect_equal(follower.info("stats")["keyspace_hits"], hits, "the follower's lookups")
-        expect_equal(client.pipeline([("ZRANGE", "to", 0, -1, "WITHSCORES"), ("TTL", "to")]), [[b"only", b"1.5"], -1], "the key")
+        expect_equal(client.pipeline([("ZRANGE", "to", 0, -1, "WITHSCORES"), ("TTL", "to")]), [[b"only", b"1.5"], -1],
+                     "the key")
 
 
 @test
@@ -140,6 +144,7 @@ def a_small_follower_outlives_writes_over_all_its_cold_values():
             for at in range(0, len(sets), 500):
                 client.pipeline([("SADD", name, value(0, 3900)) for name in sets[at:at + 500]])
             expect_error(client, "OOM", "SUNIONSTORE", "union", *sets)
+            expect_error(client, "OOM", "IDMP", "test", 1, "SINTERCARD", len(sets), *sets)
             expect_equal(client.call("SUNIONSTORE", "union", *sets[:2000]), 1, "fewer sets")
         wait_for(lambda: "keys=40202," in follower.info("keyspace").get("db0", ""), what="the follower has all keys")
 
@@ -157,3 +162,46 @@ def a_tiered_node_that_is_full_of_pinned_values_still_removes_data():
         removals = [("LPOP", "queue"), ("DELEX", "job", "IFEQ", token), ("HDEL", 23999, "data"),
                     ("HPERSIST", 1, "FIELDS", 1, "token"), ("EVAL", "return redis.call('LPOP', 'queue')", 0)]
         expect_equal(client.pipeline(removals), [b"1", 1, 1, [1], b"2"], "the replies")
+
+
+@cluster_test(1)
+def a_logged_result_goes_to_the_key_that_was_named(cluster):
+    with cluster.nodes[0].client() as client:
+        client.pipeline([("SADD", "a", *range(20000)), ("SADD", "b", *range(19995, 40000)), ("SADD", "", *range(30000))])
+        client.call("SREM", "", *range(19997), *range(20000, 30000))
+        expect_equal(client.pipeline([("SINTERSTORE", "d", "a", "b"), ("SCARD", "d")]), [5, 5], "the result")
+        replies = client.pipeline([("SINTERSTORE", "e", *[""] * 2000, "a"), ("SCARD", "e")])
+        expect_equal(replies, [3, 3], "the result of a source with an empty name")
+
+
+@test
+def a_measured_transaction_may_name_more_cold_values_than_fit():
+    copy, keys = ("COPY", "small", "copy", "REPLACE"), range(1000)
+    with tiered(1, limits=LIMITS) as cluster, cluster.nodes[0].client() as client:
+        client.call("SET", "small", 1)
+        for n in keys:
+            client.call("SETRANGE", n, 200000, "x")
+        client.call("WATCH", *keys)
+        expect_equal(transaction(client, [copy]), [1], "with watched keys")
+        expect_equal(transaction(client, [*(("EXPIRE", n, 3600) for n in keys), copy]), [1] * 1001, "with changed keys")
+        swapped = [("SWAPDB", 0, 1), ("SELECT", 1), ("MGET", *keys), ("SELECT", 0)]
+        expect(is_oom(transaction(client, swapped)), "a read of all values was executed")
+        expect_equal(transaction(client, [("DEL", *keys), copy]), [1000, 1], "with deleted keys")
+
+
+@test
+def a_refused_transaction_evicts_nothing_from_a_small_node():
+    with small(1, "--maxmemory-policy", "allkeys-lru") as cluster, cluster.nodes[0].client() as client:
+        for n in range(40):
+            client.call("SETRANGE", n, MIB, "x")
+        expect(is_oom(transaction(client, [("COPY", 0, "copy:%d" % n) for n in range(300)])), "the copies were made")
+        expect_equal(client.call("DBSIZE"), 40, "the keys")
+
+
+@cluster_test(1, flags=["--maxmemory", "16mb", "--maxmemory-policy", "volatile-lru"])
+def a_large_write_is_refused_if_too_few_keys_can_be_evicted(cluster):
+    with cluster.nodes[0].client() as client:
+        client.call("SETRANGE", "large", 10 * MIB, "x")
+        client.write_all([("SET", n, "v" * 100, "EX", 3600) for n in range(20000)])
+        expect_error(client, "OOM", "COPY", "large", "copy")
+        expect_equal(client.call("SET", "small", 1), "OK", "a later write")

@@ -29,7 +29,7 @@ static inline uint64_t admitted_bytes(struct store *store, const struct store_re
     store_speculation_begin(
         scripts,
         &(struct store_speculation){.time_ms = store_time_ms(store) + 1, .level = STORE_LEVEL_MAX, .no_memory = "OOM"});
-    const struct store_measure measure = {.room_bytes = UINT64_MAX, .most_bytes = UINT64_MAX};
+    const struct store_measure measure = {.free_bytes = UINT64_MAX, .most_bytes = UINT64_MAX};
     const enum store_speculation_result result =
         store_speculation_measure(scripts, request, &measure, &entry, &replies);
     assert(result == STORE_SPECULATION_LOGGED || result == STORE_SPECULATION_ANSWERED);

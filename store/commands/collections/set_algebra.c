@@ -2,6 +2,7 @@
  * and not with its product with the number of keys. */
 #include <stdlib.h>
 
+#include "store/amounts.h"
 #include "store/commands/collections/collection.h"
 #include "store/commands/repeats.h"
 #include "store/keyspace/shortage/exhausted.h"
@@ -100,7 +101,8 @@ static uint64_t walk_run(const struct algebra_walk *walk)
 static void add_member(void *ctx, struct iovec member)
 {
     struct value_change *result = ctx;
-    (void)(keyspace_admits(result->store, member.iov_len, 0) && set_add(result, member));
+    (void)(keyspace_admits(result->store, larger(value_bytes(&result->value), member.iov_len), 0) &&
+           set_add(result, member));
 }
 
 static void remove_member(void *ctx, struct iovec member)
@@ -115,7 +117,8 @@ static bool for_members(const struct algebra_walk *walk, unsigned from, unsigned
     const struct value_change *result = walk->ctx;
     struct cursor cursor;
     for (unsigned i = from; i < to; i++) {
-        bool more = value_at(&walk->sets[i], 0, &cursor);
+        bool more = value_at(&walk->sets[i], 0, &cursor) &&
+                    keyspace_admits(result->store, each == add_member ? value_bytes(&walk->sets[i]) : 0, 0);
         while (more) {
             each(walk->ctx, cursor.element);
             more = cursor_next(&cursor) && keyspace_should_continue(walk->call->store, KEYSPACE_WORK_KEY);

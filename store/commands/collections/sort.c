@@ -336,7 +336,7 @@ static bool append_cb(void *ctx, struct iovec value)
     struct value_change *list = ctx;
     struct cursor cursor;
     char none[1];
-    if (!keyspace_admits(list->store, value.iov_len, 0)) {
+    if (!keyspace_admits(list->store, value_bytes(&list->value) + value.iov_len, 0)) {
         return false;
     }
     value.iov_base = value.iov_base != NULL ? value.iov_base : none; /* a missing value is stored as an empty one */

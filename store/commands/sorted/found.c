@@ -89,7 +89,9 @@ void found_store(struct found *found, struct iovec name, enum store_event event)
 {
     struct value_change zset;
     value_change_begin_new(&zset, found->call->store, name, KEYSPACE_ZSET);
-    for (size_t i = 0; i < found->n && keyspace_admits(zset.store, found->members[i].name.iov_len, 0); i++) {
+    for (size_t i = 0;
+         i < found->n && keyspace_admits(zset.store, value_bytes(&zset.value) + found->members[i].name.iov_len, 0);
+         i++) {
         zset_insert(&zset, found->members[i].name, found->members[i].score);
         (void)keyspace_should_continue(found->call->store, KEYSPACE_WORK_KEY);
     }

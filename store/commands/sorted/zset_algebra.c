@@ -235,7 +235,7 @@ static bool walk(struct algebra *algebra, const struct source *source, member_st
 /* Adds a member to the result. False: the result is long enough. */
 static bool add(struct algebra *algebra, struct iovec name, double score)
 {
-    if (!keyspace_admits(algebra->call->store, name.iov_len, 0)) {
+    if (!keyspace_admits(algebra->call->store, value_bytes(&algebra->result.value) + name.iov_len, 0)) {
         return false;
     }
     algebra->found++;
@@ -328,7 +328,9 @@ static void make_result(struct algebra *algebra)
         (void)walk(algebra, &algebra->sources[0], step_difference);
         return;
     }
-    bool goes_on = walk(algebra, &algebra->sources[0], removes ? step_add : step_union);
+    const struct source *largest = &algebra->sources[removes ? 0 : algebra->n - 1];
+    bool goes_on = keyspace_admits(algebra->call->store, value_bytes(&largest->value), 0) &&
+                   walk(algebra, &algebra->sources[0], removes ? step_add : step_union);
     for (unsigned i = 1; i < algebra->n && goes_on; i++) {
         goes_on = walk(algebra, &algebra->sources[i], removes ? step_remove : step_union);
     }

@@ -263,7 +263,8 @@ void cmd_zrangestore(struct store_call *call)
     const struct members members = members_of(&range, &zset);
     value_change_begin_new(&result, call->store, call->argv[1], KEYSPACE_ZSET);
     (void)value_at(&zset, members.first, &cursor);
-    for (uint64_t i = 0; i < members.n && keyspace_admits(call->store, cursor.element.iov_len, 0); i++) {
+    for (uint64_t i = 0;
+         i < members.n && keyspace_admits(call->store, value_bytes(&result.value) + cursor.element.iov_len, 0); i++) {
         struct zset_member member;
         zset_member_read(&member, cursor.element);
         zset_insert(&result, member.name, member.score);

@@ -114,7 +114,7 @@ static void deliver_new(struct store_call *call, struct delivery *d)
     struct cursor cursor;
     const uint8_t *end;
     stream_extent_read(&visit->stream.value, call->level, &extent);
-    while (d->n < d->most && stream_id_next(&id) && keyspace_admits(call->store, STREAM_PENDING_BYTES_MAX, 0)) {
+    while (d->n < d->most && stream_id_next(&id) && keyspace_admits(call->store, 0, 0)) {
         (void)stream_seek(&visit->stream.value, id, &cursor);
         if (cursor.element.iov_base == NULL) {
             break;

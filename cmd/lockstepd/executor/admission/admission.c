@@ -46,7 +46,7 @@ static uint64_t expected_size(const struct executor *ex)
 }
 
 /* What the applied data leaves of one of the limits in executor_capacity. */
-static uint64_t resident_room(const struct executor *ex, uint64_t limit)
+static uint64_t resident_free(const struct executor *ex, uint64_t limit)
 {
     const bool is_tiered = ex->writes.admission.capacity.is_tiered;
 
@@ -131,7 +131,7 @@ void admission_update(struct executor *ex)
     const uint64_t left = less(a->limit_bytes + ex->writes.queue_bytes, expected_size(ex) + next);
 
     a->loose_resident_bytes =
-        resident_room(ex, smaller(a->capacity.resident_bytes, a->capacity.peak_bytes)) / LOOSE_PART;
+        resident_free(ex, smaller(a->capacity.resident_bytes, a->capacity.peak_bytes)) / LOOSE_PART;
     a->plenty_bytes = smaller(less(a->loose_resident_bytes / STORE_GROWTH_RESIDENT_TIMES, a->proposed_bytes),
                               smaller(a->limit_bytes != 0 ? left : UINT64_MAX, ex->config.queue_bytes_max + 1));
     if (ex->eviction.limits.limited != 0 || counts_all_writes(ex)) {
@@ -317,6 +317,11 @@ static enum error_code out_of_memory(const struct store_request *in)
     return in->command == NULL ? ERROR_CODE(ERROR_EXEC_OOM) : ERROR_CODE(ERROR_OOM);
 }
 
+static bool is_of_node(const struct store_request *in)
+{
+    return in->command != NULL && (in->command->flags & COMMAND_INTERNAL) != 0;
+}
+
 /* Evict keys for a write that may add `bound` bytes, `above` of them over the limit. ERROR_NONE: it may be logged. */
 static enum error_code evict_for_write(struct executor *ex, const struct store_request *in, uint64_t bound,
                                        uint64_t above)
@@ -325,7 +330,10 @@ static enum error_code evict_for_write(struct executor *ex, const struct store_r
         return out_of_memory(in); /* evict nothing for a write that can never fit */
     }
     const enum eviction_result result = eviction_free_memory(ex, above < bound ? above : bound);
-    const bool waits = result != EVICTION_DONE && admission_excess(ex, bound) > headroom(ex);
+    /* If only some keys can be evicted, they may not be enough for a large write. */
+    const bool may_stay =
+        result == EVICTION_PAUSED && bound > HEADROOM_MIN && !eviction_covers_all_keys(ex) && !is_of_node(in);
+    const bool waits = may_stay || (result != EVICTION_DONE && admission_excess(ex, bound) > headroom(ex));
     if (result == EVICTION_NO_KEYS && (!evicts_later(ex, bound) || (waits && writes_are_idle(ex)))) {
         /* A burst of a cache must not fail the writes of a protected database: its keys can be evicted once applied. */
         const bool may_fit_later =
@@ -384,8 +392,7 @@ static bool fits_worst_case(const struct executor *ex, const struct store_reques
 static enum error_code admit(struct executor *ex, const struct store_request *in, bool needs, struct admitted *admitted)
 {
     const struct store_growth g = growth_of(ex, in);
-    const bool is_of_node = in->command != NULL && (in->command->flags & COMMAND_INTERNAL) != 0;
-    const bool runs_first = !fits_worst_case(ex, in, &g) && !is_of_node && !is_for_reserve(ex, in);
+    const bool runs_first = !fits_worst_case(ex, in, &g) && !is_of_node(in) && !is_for_reserve(ex, in);
     const uint64_t bound = runs_first ? larger(g.bytes, admitted->needed_bytes) : g.bytes + g.loose_bytes;
     const uint64_t above = bound > 0 || needs ? admission_excess(ex, bound) : 0;
     /* Logging an eviction ends a speculation, so a measured write that adds little evicts after it has run. */
@@ -447,16 +454,16 @@ static uint64_t left_max(const struct executor *ex)
         return UINT64_MAX;
     }
     /* Pending evictions may be queued after these scripts, so the data must also fit without those evictions. */
-    const uint64_t room = smaller(less(most, store_charged_memory(ex->config.store)), free_below(ex, most));
-    return larger(room, evicts_later(ex, 0) ? limit / EVICTED_LATER_PART : 0);
+    const uint64_t allowed = smaller(less(most, store_charged_memory(ex->config.store)), free_below(ex, most));
+    return larger(allowed, evicts_later(ex, 0) ? limit / EVICTED_LATER_PART : 0);
 }
 
 static uint64_t left_for_scripts(const struct executor *ex)
 {
     const uint64_t limit = ex->writes.admission.limit_bytes, most = left_max(ex);
-    const uint64_t room = limit == 0 || evicts_later(ex, 0) ? most : free_below(ex, limit);
+    const uint64_t allowed = limit == 0 || evicts_later(ex, 0) ? most : free_below(ex, limit);
 
-    return room < most ? room : most;
+    return allowed < most ? allowed : most;
 }
 
 void admission_limit_speculation(const struct executor *ex, struct store_speculation *s)
@@ -465,8 +472,8 @@ void admission_limit_speculation(const struct executor *ex, struct store_specula
 
     s->memory_left = left_for_scripts(ex);
     s->memory_max = left_max(ex);
-    s->resident_max = larger(less(resident_room(ex, a->capacity.resident_bytes), a->reserved.resident_bytes), 1);
-    s->peak_max = larger(resident_room(ex, a->capacity.peak_bytes), STORE_GROWTH_WORKING_BYTES);
+    s->resident_max = larger(less(resident_free(ex, a->capacity.resident_bytes), a->reserved.resident_bytes), 1);
+    s->peak_max = larger(resident_free(ex, a->capacity.peak_bytes), STORE_GROWTH_WORKING_BYTES);
     s->is_tiered = a->capacity.is_tiered;
     s->full_databases = database_limits_full(ex);
 }
@@ -482,9 +489,9 @@ struct store_measure admission_measure(const struct executor *ex, const struct e
     const uint64_t limit = a->limit_bytes + (needs_memory(in) ? evicted_later(ex) : a->grace_bytes);
     const uint64_t own = write->growth.bytes + store_request_bytes(in), now = store_charged_memory(ex->config.store);
     const uint64_t free_bytes = smaller(free_below(ex, limit + own), less(a->limit_bytes + headroom(ex), now));
-    const uint64_t room = larger(free_bytes, larger(write->growth.bytes, write->needed_bytes));
+    const uint64_t allowed = larger(free_bytes, larger(write->growth.bytes, write->needed_bytes));
     const uint64_t most = ex->eviction.policy != STORE_NOEVICTION ? a->limit_bytes : less(limit, now);
-    return (struct store_measure){false, room, larger(room, most), write->needed_bytes};
+    return (struct store_measure){false, allowed, larger(allowed, most), write->needed_bytes};
 }
 
 /* --- Requests across shards --------------------------------------------------------------------------------------- */

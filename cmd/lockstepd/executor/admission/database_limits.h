@@ -29,7 +29,7 @@ unsigned database_limits_full(const struct executor *ex);
  * database is full, and otherwise NULL. What scripts write is checked while they run (store_speculation). */
 const char *database_limits_check(struct executor *ex, const struct store_request *in, uint64_t bytes);
 /* True if a write that adds at most `bytes` fits into its databases, even if all `in_flight` bytes go there first.
- * Otherwise it must be measured. A plain command fits if it begins within the grace. */
+ * Otherwise it must be measured, as MOVE always is. A plain command fits if it begins within the grace. */
 bool database_limits_admit(const struct executor *ex, const struct store_request *in, uint64_t bytes,
                            uint64_t in_flight);
 

@@ -200,7 +200,8 @@ static enum store_speculation_result run_metered(struct executor *ex, const stru
                          &s->batch->replies.reply);
     }
     const enum store_speculation_result result = run_one(s, request, scripts_left, effects);
-    const bool is_done = result == STORE_SPECULATION_ANSWERED && !s->gives_up;
+    const bool is_done = result == STORE_SPECULATION_ANSWERED && !s->gives_up &&
+                         (request->command != NULL || !is_without_scripts(s)); /* else its guards have stopped it */
     if (is_done && request->command == NULL) {
         count_transaction(meter, s->request, request);
     } else if (is_done) {
@@ -288,7 +289,7 @@ static void begin_request(struct executor *ex, struct exec_request *request, con
 }
 
 /* Learn what the request has cost. Each command that it has called costs at least as much as a client's. */
-static void end_request(struct executor *ex)
+static void end_request(struct executor *ex, bool is_applied)
 {
     struct scripts *s = &ex->scripts;
     const uint64_t now_us = exec_now_us(ex), ran_ns = (s->ran_us + now_us - s->resumed_us) * 1000;
@@ -298,10 +299,10 @@ static void end_request(struct executor *ex)
     s->resumed_us = now_us;
     s->reserved_bytes += s->request->is_measured ? s->request->growth.bytes : 0;
     ex->stats.measured += s->request->is_measured;
-    if (s->request->is_answered || s->has_script) { /* other writes are timed when they are applied */
+    if (!is_applied) { /* other writes are timed when they are applied */
         scheduler_learn(ex, s->request, least_ns, ran_ns);
     }
-    if (s->request->is_answered || s->has_script || s->request->is_measured) {
+    if (!is_applied || s->request->is_measured) {
         s->spent_ns += ns;
         s->has_overrun = s->spent_ns > 2 * s->batch->work_ns + scheduler_batch_ns(&ex->scheduler);
     }
@@ -338,6 +339,9 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
         trace_enter(request->trace, ex->timing.unproposed_phase);
         if (result == STORE_SPECULATION_FAILED) {
             scripts_fail(ex, store_speculation_failure(s->engine));
+            if (request->is_measured) {
+                end_request(ex, false);
+            }
         }
         if (result == STORE_SPECULATION_LATER || result == STORE_SPECULATION_FAILED) {
             request->clears = 0;
@@ -350,7 +354,7 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
         if (ex->cold.is_on && (s->has_script || request->is_answered)) {
             cold_request_ran(ex, &reader.request);
         }
-        end_request(ex);
+        end_request(ex, result == STORE_SPECULATION_LOGGED);
         if (coordinates && (request->reach == EXEC_REACH_CLUSTER || s->has_crossed)) {
             ex->transactions->coordinator.requests++;
         }

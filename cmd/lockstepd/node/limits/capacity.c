@@ -3,6 +3,7 @@
 #include <malloc.h>
 
 #include "cmd/lockstepd/node/limits/machine_memory.h"
+#include "store/amounts.h"
 
 void capacity_measure(struct memory_budget *budget, const struct config *c, unsigned n_groups)
 {
@@ -14,8 +15,9 @@ void capacity_measure(struct memory_budget *budget, const struct config *c, unsi
     if (budget->counts_mappings) {
         (void)mallopt(M_ARENA_MAX, 1); /* another arena would map 64 MiB for each thread */
         /* By default, large entries soon come from the heap, and the holes that they leave are lost to the data. */
-        (void)mallopt(M_MMAP_THRESHOLD, 4 * 1024 * 1024);
-        (void)mallopt(M_TRIM_THRESHOLD, 8 * 1024 * 1024);
+        const int heap_block_max = (int)smaller(budget->bytes / 512, UINT64_C(4) << 20);
+        (void)mallopt(M_MMAP_THRESHOLD, heap_block_max);
+        (void)mallopt(M_TRIM_THRESHOLD, 2 * heap_block_max);
     }
 }
 

@@ -71,7 +71,7 @@ static void consider(struct member_least *least, const struct member_bound *b, c
 /* A node has about a fifth more than its bound beside its buffers, and a small one up to three quarters more. With
  * tiering, spillable values may fill the bound, and leave it only between commands. A voter like this node needs no
  * estimate of the peak: a measured write runs here first. */
-static void consider_room(struct member_least *least, const struct member_bound *b, const struct member_bound *own,
+static void consider_free(struct member_least *least, const struct member_bound *b, const struct member_bound *own,
                           const struct member_data *data)
 {
     const bool tiers = credit_of(b, data->n_groups, (double)data->spillable_bytes) > 0;
@@ -80,9 +80,9 @@ static void consider_room(struct member_least *least, const struct member_bound 
     const uint64_t all = data->fixed_bytes + data->spillable_bytes;
 
     least->is_tiered = least->is_tiered || tiers;
-    least->resident_room = smaller(least->resident_room, tiers ? less(bound, data->fixed_bytes) : less(most, all));
+    least->resident_free = smaller(least->resident_free, tiers ? less(bound, data->fixed_bytes) : less(most, all));
     if (b->bytes < own->bytes - own->bytes / TOLERANCE || (b->tier_bytes == 0 && own->tier_bytes != 0)) {
-        least->peak_room = smaller(least->peak_room, less(most, tiers ? smaller(all, bound) : all));
+        least->peak_free = smaller(least->peak_free, less(most, tiers ? smaller(all, bound) : all));
     }
 }
 
@@ -100,7 +100,7 @@ void member_memory_least(const struct member_memory *m, struct group *first, str
                                                                                   stored(first, tier_prefix, id)};
         if (info.servers[i].voter && bound.bytes != 0) {
             consider(least, &bound, data);
-            consider_room(least, &bound, &m->own, data);
+            consider_free(least, &bound, &m->own, data);
             is_known = true;
         }
     }

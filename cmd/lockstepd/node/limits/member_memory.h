@@ -31,10 +31,10 @@ struct member_data {
 struct member_least {
     struct member_bound bound;
     uint64_t credit_bytes, expected_bytes;
-    uint64_t resident_room, peak_room; /* what all voters have free: see executor_capacity */
+    uint64_t resident_free, peak_free; /* what all voters have free: see executor_capacity */
     bool is_tiered;                    /* some voter relies on its disk */
 };
-#define MEMBER_LEAST_NONE ((struct member_least){.resident_room = INT64_MAX, .peak_room = INT64_MAX})
+#define MEMBER_LEAST_NONE ((struct member_least){.resident_free = INT64_MAX, .peak_free = INT64_MAX})
 
 /* Embedded by the node. */
 struct member_memory {

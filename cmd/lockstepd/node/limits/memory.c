@@ -406,8 +406,8 @@ static void set_capacity(const struct node_memory *m, struct group *group, const
 
     executor_set_capacity(group_executor(group),
                           &(struct executor_capacity){
-                              .resident_bytes = now + least->resident_room / data->n_groups,
-                              .peak_bytes = now + least->peak_room,
+                              .resident_bytes = now + least->resident_free / data->n_groups,
+                              .peak_bytes = now + least->peak_free,
                               .is_tiered = least->is_tiered,
                               .cold_bytes = data->maxmemory != 0 ? smaller(disk, less(data->maxmemory, limit)) : disk});
 }
