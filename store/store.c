@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "store/commands/call.h"
 #include "store/keyspace/digest/digest.h"
 #include "store/keyspace/mutation.h"
@@ -170,26 +171,20 @@ uint64_t store_digest(const struct store *store)
     return digest_dataset(digests, sums.n_keys, store->revision, store->time_ms);
 }
 
-/* Subtracts without going below 0: while an entry is paused, the two counts may be from different moments. */
-static uint64_t without(uint64_t all, uint64_t hidden)
-{
-    return all > hidden ? all - hidden : 0;
-}
-
 uint64_t store_keys(const struct store *store)
 {
     const uint64_t internal =
         database_table(store, DATABASE_IDMP)->n_keys + database_table(store, DATABASE_CELLS)->n_keys;
-    return without(store->table.n_keys + store->others.n_keys, internal + store->hidden_keys);
+    return saturating_sub(store->table.n_keys + store->others.n_keys, internal + store->hidden_keys);
 }
 
 uint64_t store_keys_with_deadline(const struct store *store)
 {
     const uint64_t internal =
         database_deadlines(store, DATABASE_IDMP)->n + database_deadlines(store, DATABASE_CELLS)->n;
-    uint64_t n = without(store->deadlines.n + store->others.n_deadlines, internal);
+    uint64_t n = saturating_sub(store->deadlines.n + store->others.n_deadlines, internal);
     for (unsigned i = 0; store->hidden_keys > 0 && i < STORE_DATABASES; i++) {
-        n = without(n, slots_hidden(store, i).with_deadline);
+        n = saturating_sub(n, slots_hidden(store, i).with_deadline);
     }
     return n;
 }
@@ -201,7 +196,7 @@ uint64_t store_memory(const struct store *store)
 
 uint64_t keyspace_resident_bytes(const struct store *store, uint64_t logical_bytes)
 {
-    return without(logical_bytes, store_cold_memory(store));
+    return saturating_sub(logical_bytes, store_cold_memory(store));
 }
 
 uint64_t store_next_deadline_ms(const struct store *store)
@@ -226,11 +221,11 @@ void store_select(struct store *store, unsigned database)
 void store_database(const struct store *store, unsigned database, struct store_database *figures)
 {
     const struct tally hidden = slots_hidden(store, database);
-    *figures =
-        (struct store_database){.keys = without(database_table(store, database)->n_keys, hidden.keys),
-                                .with_deadline = without(database_deadlines(store, database)->n, hidden.with_deadline),
-                                .bytes = without(database_bytes(store, database), hidden.bytes),
-                                .evicted = store->evicted[database]};
+    *figures = (struct store_database){.keys = saturating_sub(database_table(store, database)->n_keys, hidden.keys),
+                                       .with_deadline =
+                                           saturating_sub(database_deadlines(store, database)->n, hidden.with_deadline),
+                                       .bytes = saturating_sub(database_bytes(store, database), hidden.bytes),
+                                       .evicted = store->evicted[database]};
     if (store->policy != STORE_NOEVICTION && !database_is_protected(store, database)) {
         figures->evictable_keys = store_policy_is_volatile(store->policy) ? figures->with_deadline : figures->keys;
     }

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/amounts.h"
+#include "base/number.h"
 
 #define PATH_BYTES 4096u
 
@@ -34,15 +34,15 @@ static uint64_t read_number(const char *directory, const char *name, unsigned wo
 static uint64_t memory_of(const char *directory)
 {
     const uint64_t high = read_number(directory, "memory.high", 0); /* above it the process is slowed down */
-    return smaller(smaller(read_number(directory, "memory.max", 0), high),
+    return min_u64(min_u64(read_number(directory, "memory.max", 0), high),
                    read_number(directory, "memory.limit_in_bytes", 0)); /* version 1 */
 }
 
 static uint64_t cores_of(const char *directory)
 {
-    const uint64_t quota = smaller(read_number(directory, "cpu.max", 0), read_number(directory, "cpu.cfs_quota_us", 0));
+    const uint64_t quota = min_u64(read_number(directory, "cpu.max", 0), read_number(directory, "cpu.cfs_quota_us", 0));
     const uint64_t period =
-        smaller(read_number(directory, "cpu.max", 1), read_number(directory, "cpu.cfs_period_us", 0));
+        min_u64(read_number(directory, "cpu.max", 1), read_number(directory, "cpu.cfs_period_us", 0));
     if (quota == UINT64_MAX || period == UINT64_MAX || period == 0) {
         return UINT64_MAX;
     }
@@ -73,7 +73,7 @@ static uint64_t limit_of_group(const char *mount, const char *group, uint64_t (*
     }
     for (char *end = path + n; end != NULL && end >= path + strlen(mount); end = strrchr(path, '/')) {
         *end = '\0';
-        limit = smaller(limit, limit_of(path));
+        limit = min_u64(limit, limit_of(path));
     }
     return limit;
 }
@@ -98,7 +98,7 @@ static uint64_t limit_of_process(const char *root, const char *controller, uint6
         if (controllers[1] == '\0' || is_listed(controllers + 1, controller)) {
             (void)snprintf(mount, sizeof mount, "%.4000s/sys/fs/cgroup%s%.32s", root, controllers[1] == '\0' ? "" : "/",
                            controllers + 1);
-            limit = smaller(limit, limit_of_group(mount, group, limit_of));
+            limit = min_u64(limit, limit_of_group(mount, group, limit_of));
         }
     }
     (void)fclose(file);

@@ -8,9 +8,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/number.h"
 #include "cmd/files/cgroup.h"
 #include "cmd/files/scratch_file.h"
-#include "store/amounts.h"
 
 /* Fractions of the process's memory. */
 #define RESERVE_PART 4u /* values leave so much to keys and buffers */
@@ -80,7 +80,7 @@ static void measure(void)
                   {rlimit_bytes(RLIMIT_DATA), data}};
     for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++) {
         const uint64_t used = limits[i].used_pages * (uint64_t)sysconf(_SC_PAGESIZE);
-        const uint64_t left = limits[i].bytes - smaller(used, limits[i].bytes);
+        const uint64_t left = limits[i].bytes - min_u64(used, limits[i].bytes);
         if (i == 0 || left < spill.left_bytes) {
             spill.limit_bytes = limits[i].bytes;
             spill.left_bytes = left;
@@ -105,14 +105,14 @@ static bool measure_if_due(void)
 
 static uint64_t margin_bytes(void)
 {
-    return larger(spill.limit_bytes / MARGIN_PART, MARGIN_BYTES_MIN);
+    return max_u64(spill.limit_bytes / MARGIN_PART, MARGIN_BYTES_MIN);
 }
 
 static struct store_tier_limits limits_of(const struct store *store)
 {
     const uint64_t space = store_warm_memory(store) + spill.left_bytes;
-    const uint64_t fitting = spill.is_open ? 0 : space - smaller(space, spill.limit_bytes / RESERVE_PART);
-    const uint64_t keep = larger(fitting, spill.limit_bytes / WARM_PART);
+    const uint64_t fitting = spill.is_open ? 0 : space - min_u64(space, spill.limit_bytes / RESERVE_PART);
+    const uint64_t keep = max_u64(fitting, spill.limit_bytes / WARM_PART);
     const uint64_t all = store_fixed_memory(store) + space;
 
     return (struct store_tier_limits){
@@ -120,8 +120,8 @@ static struct store_tier_limits limits_of(const struct store *store)
         .wait_bytes = keep,
         .stop_bytes = keep,
         .cold_bytes = UINT64_MAX,
-        .fixed_bytes = 1 + all - smaller(all, spill.limit_bytes / RESERVE_PART),
-        .buffer_bytes = smaller(larger(spill.limit_bytes / BUFFER_PART, BUFFER_BYTES_MIN), BUFFER_BYTES_MAX)};
+        .fixed_bytes = 1 + all - min_u64(all, spill.limit_bytes / RESERVE_PART),
+        .buffer_bytes = min_u64(max_u64(spill.limit_bytes / BUFFER_PART, BUFFER_BYTES_MIN), BUFFER_BYTES_MAX)};
 }
 
 /* --- The device --------------------------------------------------------------------------------------------------- */
@@ -222,12 +222,12 @@ static void init(void)
 
     memset(&spill, 0, sizeof spill);
     spill.pid = getpid();
-    spill.resident_bytes_max = smaller(machine_bytes(), cgroup != 0 ? cgroup : UINT64_MAX);
+    spill.resident_bytes_max = min_u64(machine_bytes(), cgroup != 0 ? cgroup : UINT64_MAX);
     measure();
-    const uint64_t bytes = smaller(spill.limit_bytes, STORE_TIER_DEVICE_BYTES_MAX / FILE_TIMES) * FILE_TIMES;
+    const uint64_t bytes = min_u64(spill.limit_bytes, STORE_TIER_DEVICE_BYTES_MAX / FILE_TIMES) * FILE_TIMES;
     spill.device = (struct store_tier_device){
         .segment_bytes = STORE_TIER_SEGMENT_BYTES,
-        .n_segments = (uint32_t)(larger(bytes, SCRATCH_FILE_BYTES_MIN) / STORE_TIER_SEGMENT_BYTES),
+        .n_segments = (uint32_t)(max_u64(bytes, SCRATCH_FILE_BYTES_MIN) / STORE_TIER_SEGMENT_BYTES),
         .allocate = allocate_cb,
         .release = release_cb,
         .run = run_cb,

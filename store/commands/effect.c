@@ -10,8 +10,8 @@
 #include "store/commands/call.h"
 #include "store/commands/popped.h"
 #include "store/commands/streams/add.h"
+#include "store/entry/allocate.h"
 #include "store/keyspace/plain.h"
-#include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/state.h"
 #include "store/rdb/save.h"
 #include "store/value/stream/stream.h"
@@ -156,10 +156,7 @@ static struct payload dump(struct store *store, const struct key *key, size_t by
     if (measure.len > bytes_max) {
         return payload;
     }
-    payload.bytes = malloc(measure.len + sizeof footer);
-    if (payload.bytes == NULL) {
-        memory_exhausted(measure.len + sizeof footer);
-    }
+    payload.bytes = must_malloc(measure.len + sizeof footer);
     (void)rdb_save(store, key, &writer);
     rdb_write_end(&writer);
     rdb_footer(footer, writer.version, writer.crc);

@@ -1,6 +1,6 @@
 #include "store/commands/growth.h"
 
-#include "store/amounts.h"
+#include "base/number.h"
 #include "store/commands/number.h"
 #include "store/commands/streams/add.h"
 #include "store/commands/streams/read.h"
@@ -23,7 +23,8 @@
 
 uint64_t store_resident_memory(const struct store *store, bool is_tiered)
 {
-    return less(store_charged_memory(store), is_tiered ? store_spillable_memory(store) : 0) + store->derived_bytes;
+    return saturating_sub(store_charged_memory(store), is_tiered ? store_spillable_memory(store) : 0) +
+           store->derived_bytes;
 }
 
 /* NULL: the key is absent, or nothing is known about it. */
@@ -55,13 +56,13 @@ static uint64_t edit_string(struct store_growth *g, struct iovec name, uint64_t 
 {
     const struct key *key = known_key(g, name);
     if (key != NULL) {
-        const uint64_t end = larger(offset, key_value_bytes(key));
-        g->loose_bytes += less(end, key_stored_bytes(key));
+        const uint64_t end = max_u64(offset, key_value_bytes(key));
+        g->loose_bytes += saturating_sub(end, key_stored_bytes(key));
         g->resident_bytes +=
             g->is_tiered && end + len + g->bytes + g->loose_bytes > STUB_VALUE_BYTES_MAX ? stub_saving(key) : 0;
     } else {
         const bool expands = !g->is_next && (g->compresses || g->store->compressed.n_keys > 0);
-        g->loose_bytes += larger(offset, expands ? COMPRESSED_PLAIN_MAX : 0);
+        g->loose_bytes += max_u64(offset, expands ? COMPRESSED_PLAIN_MAX : 0);
     }
     return KEYSPACE_KEY_BYTES + name.iov_len + len;
 }
@@ -98,7 +99,7 @@ uint64_t growth_bitfield(struct store_growth *g, const struct iovec *argv, unsig
         bool has_sign;
         unsigned width;
         if (bits_type_parse(argv[i - 1], &has_sign, &width) && bits_offset_parse(argv[i], width, true, &offset)) {
-            end = larger(end, (offset + width + 7) / 8);
+            end = max_u64(end, (offset + width + 7) / 8);
         }
     }
     return edit_string(g, argv[1], end, 0);
@@ -162,9 +163,9 @@ uint64_t growth_restore(struct store_growth *g, const struct iovec *argv, unsign
     if (type != NULL) {
         (void)rdb_value_skip(&reader, type, &bytes);
     }
-    g->loose_bytes += less(bytes, argv[3].iov_len);
+    g->loose_bytes += saturating_sub(bytes, argv[3].iov_len);
     g->resident_bytes += bytes;
-    return KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES + argv[1].iov_len + smaller(bytes, argv[3].iov_len);
+    return KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES + argv[1].iov_len + min_u64(bytes, argv[3].iov_len);
 }
 
 void growth_may_pin(struct store_growth *g, struct iovec name)
@@ -231,7 +232,7 @@ uint64_t growth_group(struct store_growth *g, const struct iovec *argv, unsigned
     if (argc < 5 || arg_is(argv[1], "DELCONSUMER")) { /* DESTROY has fewer arguments */
         return 0;
     }
-    return KEYSPACE_KEY_BYTES + argv[2].iov_len + larger(member_bytes(argv[3]), member_bytes(argv[4]));
+    return KEYSPACE_KEY_BYTES + argv[2].iov_len + max_u64(member_bytes(argv[3]), member_bytes(argv[4]));
 }
 
 /* With FORCE, each id may become a pending entry. */
@@ -248,7 +249,7 @@ uint64_t growth_autoclaim(struct store_growth *g, const struct iovec *argv, unsi
     for (unsigned i = 7; i < argc; i++) {
         most = arg_integer(argv[i], &count) && count > most ? count : most;
     }
-    g->loose_bytes += smaller((uint64_t)most, UINT32_MAX) * STREAM_SEQUENCE_BYTES;
+    g->loose_bytes += min_u64((uint64_t)most, UINT32_MAX) * STREAM_SEQUENCE_BYTES;
     return member_bytes(argv[3]);
 }
 
@@ -271,10 +272,10 @@ uint64_t growth_deliver(struct store_growth *g, const struct iovec *argv, unsign
             consumer = argv[i + 2];
             i += 2;
         } else if (arg_is(argv[i], "COUNT") && arg_integer(argv[i + 1], &count)) {
-            most = count > 0 ? smaller((uint64_t)count, STREAM_READ_ENTRIES_MAX) : STREAM_READ_ENTRIES_MAX;
+            most = count > 0 ? min_u64((uint64_t)count, STREAM_READ_ENTRIES_MAX) : STREAM_READ_ENTRIES_MAX;
         }
     }
-    g->loose_bytes += smaller(n * most, STREAM_READ_ENTRIES_MAX) * STREAM_PENDING_BYTES_MAX;
+    g->loose_bytes += min_u64(n * most, STREAM_READ_ENTRIES_MAX) * STREAM_PENDING_BYTES_MAX;
     return n * member_bytes(consumer);
 }
 
@@ -376,5 +377,5 @@ void store_growth_bound(struct store_growth *g, const struct store_request *requ
             g->bytes += growth_of(g, &one);
         }
     }
-    g->loose_bytes += smaller(replies, IDMP_RECORD_REPLY_MAX); /* longer replies are not kept */
+    g->loose_bytes += min_u64(replies, IDMP_RECORD_REPLY_MAX); /* longer replies are not kept */
 }

@@ -2,12 +2,8 @@
 
 #include <string.h>
 
+#include "base/number.h"
 #include "store/keyspace/keyspace.h"
-
-static size_t smaller(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
 
 /* Merges the sorted runs [at[0], at[1]) and [at[1], at[2]). */
 static void merge(const struct merge_sort *by, char *to, const char *from, const size_t at[3])
@@ -24,7 +20,7 @@ bool merge_sort(struct store *store, void *arrays[2], size_t n, const struct mer
 {
     for (size_t width = 1; width < n; width *= 2) {
         for (size_t i = 0; i < n; i += 2 * width) {
-            const size_t at[3] = {i, smaller(i + width, n), smaller(i + 2 * width, n)};
+            const size_t at[3] = {i, min_u64(i + width, n), min_u64(i + 2 * width, n)};
             merge(by, arrays[1], arrays[0], at);
             if (store != NULL && !keyspace_should_continue(store, (at[2] - at[0]) * KEYSPACE_WORK_ELEMENT)) {
                 return false;

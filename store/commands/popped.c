@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/keyspace/state.h"
 #include "store/merge/hooks.h"
 
@@ -31,10 +31,7 @@ void popped_add(struct store *store, struct iovec member)
     }
     while (popped->capacity < popped->len + sizeof len + len) {
         popped->capacity = popped->capacity == 0 ? 256 : 2 * popped->capacity;
-        popped->bytes = realloc(popped->bytes, popped->capacity);
-        if (popped->bytes == NULL) {
-            memory_exhausted(popped->capacity);
-        }
+        popped->bytes = must_realloc(popped->bytes, popped->capacity);
     }
     memcpy(popped->bytes + popped->len, &len, sizeof len);
     memcpy(popped->bytes + popped->len + sizeof len, member.iov_base, len);

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/keyspace/keyspace.h"
 
 /* Keys that were named: a hash table whose size is a power of two, at least twice as many as there are names. */
@@ -45,10 +45,7 @@ bool repeats_ok(struct store_call *call, unsigned first, unsigned n)
     while (seen.mask < 2 * (size_t)n) {
         seen.mask = 2 * seen.mask + 1;
     }
-    seen.keys = calloc(seen.mask + 1, sizeof *seen.keys);
-    if (seen.keys == NULL) {
-        memory_exhausted((seen.mask + 1) * sizeof *seen.keys);
-    }
+    seen.keys = must_calloc(seen.mask + 1, sizeof *seen.keys);
     const uint64_t repeated = repeated_bytes(call, first, n, &seen);
     free(seen.keys);
     if (repeated > REPEATS_BYTES_MAX) {

@@ -6,6 +6,7 @@
 #include "store/commands/call.h"
 #include "store/commands/table.h"
 #include "store/cut.h"
+#include "store/entry/allocate.h"
 #include "store/entry/prefetch.h"
 #include "store/entry/checksum.h"
 #include "store/entry/expansion.h"
@@ -35,10 +36,7 @@ static void argv_reserve(struct store *store, unsigned n)
         capacity *= 2;
     }
     free(store->argv);
-    store->argv = malloc(capacity * sizeof *store->argv);
-    if (store->argv == NULL) {
-        memory_exhausted(capacity * sizeof *store->argv);
-    }
+    store->argv = must_malloc(capacity * sizeof *store->argv);
     store->argv_capacity = capacity;
 }
 

@@ -16,8 +16,8 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#include "store/entry/allocate.h"
 #include "store/keyspace/poison.h"
-#include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/spans.h"
 
 #define PAGE_BYTES MAPPING_PAGE_BYTES
@@ -100,10 +100,7 @@ struct memory {
 
 struct memory *memory_new(void)
 {
-    struct memory *memory = calloc(1, sizeof *memory);
-    if (memory == NULL) {
-        memory_exhausted(sizeof *memory);
-    }
+    struct memory *memory = must_calloc(1, sizeof *memory);
     list_init(&memory->warm);
     list_init(&memory->open);
     list_init(&memory->full);

@@ -1,8 +1,8 @@
 #include "store/keyspace/plain.h"
 
 #include "store/arg.h"
+#include "store/entry/allocate.h"
 #include "store/keyspace/key.h"
-#include "store/keyspace/shortage/exhausted.h"
 #include "store/value/compressed.h"
 
 struct plain plain_open(struct store *store, const struct key *key)
@@ -11,11 +11,7 @@ struct plain plain_open(struct store *store, const struct key *key)
         return (struct plain){.bytes = key != NULL ? key_string(key) : (struct iovec){0}};
     }
     const size_t len = compressed_plain_len(key_value(key));
-    void *copy = malloc(len);
-
-    if (copy == NULL) {
-        memory_exhausted(len);
-    }
+    void *copy = must_malloc(len);
     compressed_expand(copy, key_string(key));
     if (store != NULL) {
         store_add_work(store, len);

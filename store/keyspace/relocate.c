@@ -2,16 +2,12 @@
 
 #include <assert.h>
 
+#include "base/number.h"
 #include "store/keyspace/mapping.h"
 #include "store/keyspace/pause.h"
 #include "store/search/hooks.h"
 
 #define CHUNK_BYTES (4 * MAPPING_PAGE_BYTES)
-
-static size_t smaller(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
 
 /* Most of a long string in a speculation is never copied in (store/script/overlay.c), and must not become resident
  * here. */
@@ -40,10 +36,10 @@ struct key *relocate(struct store *store, struct key *key, size_t offset, size_t
     uint8_t *block = memory_alloc(store->memory, MEMORY_KEY, offset + MEMORY_MAPPED_MIN);
     copy_chunk(store, block + offset, view.value, first);
     for (size_t at = first; at < view.value_len; at += CHUNK_BYTES) {
-        const size_t len = smaller(CHUNK_BYTES, view.value_len - at);
+        const size_t len = min_u64(CHUNK_BYTES, view.value_len - at);
         block = memory_grow(store->memory, block, offset + at + len);
         copy_chunk(store, block + offset + at, view.value + at, len);
-        mapping_unmap(view.value + at, smaller(CHUNK_BYTES, first + pages.iov_len - at));
+        mapping_unmap(view.value + at, min_u64(CHUNK_BYTES, first + pages.iov_len - at));
     }
     return memory_grow(store->memory, block, bytes);
 }

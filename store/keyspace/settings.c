@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "store/arg.h"
+#include "store/entry/allocate.h"
 #include "store/keyspace/digest/digest.h"
-#include "store/keyspace/shortage/exhausted.h"
 
 #define OVERHEAD_BYTES 32u
 
@@ -56,10 +56,7 @@ size_t setting_bytes(const struct store_setting *s)
 
 static struct setting *setting_new(const struct store_setting *from)
 {
-    struct setting *s = malloc(sizeof *s + from->name.iov_len + from->value.iov_len);
-    if (s == NULL) {
-        memory_exhausted(sizeof *s + from->name.iov_len + from->value.iov_len);
-    }
+    struct setting *s = must_malloc(sizeof *s + from->name.iov_len + from->value.iov_len);
     s->revision = from->revision;
     s->type = from->type;
     s->name_len = (uint32_t)from->name.iov_len;
@@ -103,10 +100,7 @@ static void ensure_capacity(struct settings *settings)
         return;
     }
     const unsigned capacity = settings->capacity == 0 ? 16 : settings->capacity * 2;
-    struct setting **at = realloc(settings->at, capacity * sizeof(struct setting *));
-    if (at == NULL) {
-        memory_exhausted(capacity * sizeof(struct setting *));
-    }
+    struct setting **at = must_realloc(settings->at, capacity * sizeof(struct setting *));
     settings->at = at;
     settings->capacity = capacity;
 }

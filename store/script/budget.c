@@ -1,6 +1,6 @@
 /* Keeps a speculation within its memory: the limits of the dataset and of its databases, what the replicas have free
  * while a command runs, and what this node has free for the overlay (docs/internals/MEMORY.md). */
-#include "store/amounts.h"
+#include "base/number.h"
 #include "store/commands/call.h"
 #include "store/commands/ledger/idmp_lookup.h"
 #include "store/growth.h"
@@ -59,8 +59,9 @@ struct store_added store_speculation_growth(const struct store_scripts *s)
         return s->budget.before;
     }
     return (struct store_added){
-        less(store_memory(o->store) + o->elsewhere.bytes, o->copied),
-        less(store_resident_memory(o->store, o->is_tiered) + o->elsewhere.resident_bytes, o->copied_resident)};
+        saturating_sub(store_memory(o->store) + o->elsewhere.bytes, o->copied),
+        saturating_sub(store_resident_memory(o->store, o->is_tiered) + o->elsewhere.resident_bytes,
+                       o->copied_resident)};
 }
 
 void budget_discard(struct store_scripts *s)
@@ -82,8 +83,8 @@ static void refuse(struct store_scripts *s)
  * again and logged. That much is free by then, so this run goes on to show the whole need. */
 static uint64_t note_need(struct store_scripts *s, uint64_t bytes)
 {
-    s->budget.needed = larger(s->budget.needed, bytes);
-    return s->measure != NULL && s->request == 0 ? less(s->budget.needed, s->measure->free_bytes) : 0;
+    s->budget.needed = max_u64(s->budget.needed, bytes);
+    return s->measure != NULL && s->request == 0 ? saturating_sub(s->budget.needed, s->measure->free_bytes) : 0;
 }
 
 /* keyspace_admits. JSON and Bloom commands know their `bytes` only roughly. */
@@ -98,13 +99,14 @@ static bool admits_cb(void *ctx, uint64_t bytes, uint64_t working_bytes)
     const bool is_exact =
         s->measure != NULL && (o->store->running->command->categories & (CATEGORY_JSON | CATEGORY_BLOOM)) == 0;
     const uint64_t slack = is_exact ? o->target_bytes : STORE_GROWTH_WORKING_BYTES + o->copied;
-    const uint64_t least = less(store_memory(o->store) + o->elsewhere.bytes + bytes, o->copied + slack);
-    const uint64_t allocated = less(memory_bytes(o->store->memory), o->allocated_before);
-    const uint64_t more = less(bytes, allocated) + less(working_bytes, b->working), evicted = note_need(s, least);
-    b->working = larger(b->working, working_bytes);
-    const uint64_t peak = larger(allocated, bytes) + b->working + o->source_bytes;
-    if (least > larger(s->speculation.memory_max, b->now.bytes) ||
-        exceeds(less(b->now.resident_bytes + peak, evicted), s->speculation.peak_max)) {
+    const uint64_t least = saturating_sub(store_memory(o->store) + o->elsewhere.bytes + bytes, o->copied + slack);
+    const uint64_t allocated = saturating_sub(memory_bytes(o->store->memory), o->allocated_before);
+    const uint64_t more = saturating_sub(bytes, allocated) + saturating_sub(working_bytes, b->working),
+                   evicted = note_need(s, least);
+    b->working = max_u64(b->working, working_bytes);
+    const uint64_t peak = max_u64(allocated, bytes) + b->working + o->source_bytes;
+    if (least > max_u64(s->speculation.memory_max, b->now.bytes) ||
+        exceeds(saturating_sub(b->now.resident_bytes + peak, evicted), s->speculation.peak_max)) {
         refuse(s);
     } else if (peak >= b->peak_reserved + SCRIPT_RESERVE_BYTES_MIN ||
                allocated >= b->allocated_reserved + SCRIPT_RESERVE_BYTES_MIN) {
@@ -122,9 +124,9 @@ static void check_growth(struct store_scripts *s, const struct store_command *ro
     const bool adds = (row->flags & (COMMAND_DENYOOM | COMMAND_INTERNAL)) == COMMAND_DENYOOM;
     const bool may_pin = (row->flags & COMMAND_DENYOOM) != 0 || after.bytes > s->budget.now.bytes;
     if ((after.bytes > s->budget.now.bytes &&
-         less(after.bytes, adds || s->measure != NULL ? 0 : MEMORY_SLACK) > s->speculation.memory_max) ||
+         saturating_sub(after.bytes, adds || s->measure != NULL ? 0 : MEMORY_SLACK) > s->speculation.memory_max) ||
         (may_pin && after.resident_bytes > s->budget.now.resident_bytes &&
-         exceeds(less(after.resident_bytes, evicted), s->speculation.resident_max)) ||
+         exceeds(saturating_sub(after.resident_bytes, evicted), s->speculation.resident_max)) ||
         ((!s->overlay.reads || s->measure != NULL) && exceeds(s->overlay.source_bytes, s->speculation.peak_max))) {
         refuse(s);
     }
@@ -145,7 +147,7 @@ void budget_run(struct store_scripts *s, const struct store_request *r, const st
     o->reserve = NULL;
     if (!s->runs_plain && (o->changes != changes || o->source_bytes > 0)) {
         const bool derives = s->store->search != NULL || s->store->merge != NULL;
-        const uint64_t bytes = derives ? less(store_speculation_growth(s).bytes, b->now.bytes) : 0;
+        const uint64_t bytes = derives ? saturating_sub(store_speculation_growth(s).bytes, b->now.bytes) : 0;
         const uint64_t derived = bytes > 0 ? search_growth(s->store, r, bytes) + merge_growth(s->store, r, bytes) : 0;
         o->elsewhere.bytes += derived;
         o->elsewhere.resident_bytes += derived;

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "store/amounts.h"
+#include "base/number.h"
 #include "store/command.h"
 
 #define HASHES_MAX (UINT64_C(1) << 20)
@@ -38,7 +38,7 @@ void last_uses_forget(struct last_uses *uses, struct overlay *overlay, const str
                       unsigned at)
 {
     if (uses->n_hashes == 0) {
-        uses->n_hashes = smaller(store_request_bytes(transaction), HASHES_MAX);
+        uses->n_hashes = min_u64(store_request_bytes(transaction), HASHES_MAX);
         uses->by_hash = calloc(uses->n_hashes, sizeof *uses->by_hash);
         for (unsigned i = at; i < transaction->n_commands && uses->by_hash != NULL; i++) {
             const struct store_request r = store_request_at(transaction, i);

@@ -2,7 +2,7 @@
  * comes from the apply. Only if much work gives a small result, the log gets that result instead. */
 #include <assert.h>
 
-#include "store/amounts.h"
+#include "base/number.h"
 #include "store/arg.h"
 #include "store/command.h"
 #include "store/commands/growth.h"
@@ -65,7 +65,7 @@ static bool log_result(struct store_scripts *s, const struct store_request *r, u
     (void)store_command_keys(r->command, r->argv, r->argc, note_target_cb, &argv[1]);
     const struct key *key =
         changes == 1 && argv[1].iov_base != NULL ? keyspace_find_in(s->overlay.store, r->database, argv[1]) : NULL;
-    if (key == NULL || key_value_bytes(key) > smaller(work_ns / WORK_NS_PER_BYTE, RESULT_BYTES_MAX)) {
+    if (key == NULL || key_value_bytes(key) > min_u64(work_ns / WORK_NS_PER_BYTE, RESULT_BYTES_MAX)) {
         return changes == 0;
     }
     struct reply_element value;
@@ -96,7 +96,7 @@ static bool outruns_eviction(const struct store_scripts *s)
         const unsigned database = (unsigned)__builtin_ctz(left);
         const uint64_t limit = s->store->rules.limit_bytes[database];
         outruns = overlay_database_bytes(&s->overlay, database) >
-                  larger(s->bytes_before[database], limit + store_database_grace(limit));
+                  max_u64(s->bytes_before[database], limit + store_database_grace(limit));
     }
     return outruns;
 }
@@ -109,7 +109,7 @@ static bool fits_unmeasured(struct store_scripts *s, const struct store_request 
     struct store_growth g = {.store = s->store, .is_tiered = limits->is_tiered, .is_next = true};
     store_growth_bound(&g, request);
     const struct store_added added = {g.bytes + g.loose_bytes, g.bytes + g.loose_bytes + g.resident_bytes};
-    if (g.is_unbounded || added.resident_bytes > smaller(limits->resident_max, limits->peak_max) ||
+    if (g.is_unbounded || added.resident_bytes > min_u64(limits->resident_max, limits->peak_max) ||
         (s->limited != 0 && (!g.is_next || added.bytes > store_database_grace(0)))) {
         return false;
     }
@@ -128,7 +128,7 @@ static enum store_speculation_result fail(struct store_scripts *s, const struct 
     }
     const bool may_pass = s->ended == NULL || (error == s->speculation.no_memory && needed > m->free_bytes);
     speculation_fail_with(s, &(struct store_failure){STORE_FAILURE_REFUSED, .error = error,
-                                                     .needed_bytes = may_pass ? larger(needed, 1) : 0});
+                                                     .needed_bytes = may_pass ? max_u64(needed, 1) : 0});
     return STORE_SPECULATION_FAILED;
 }
 
@@ -167,11 +167,11 @@ enum store_speculation_result store_speculation_measure(struct store_scripts *s,
     if (s->failure.kind != STORE_FAILURE_NONE) {
         return STORE_SPECULATION_FAILED;
     }
-    const uint64_t needed = larger(store_speculation_growth(s).bytes, s->budget.needed);
+    const uint64_t needed = max_u64(store_speculation_growth(s).bytes, s->budget.needed);
     const bool fits = s->ended == NULL && !s->overlay.ahead &&
-                      (m->is_admitted || (needed <= larger(m->free_bytes, s->budget.before.bytes) &&
+                      (m->is_admitted || (needed <= max_u64(m->free_bytes, s->budget.before.bytes) &&
                                           (m->reserved_bytes > 0 || !outruns_eviction(s))));
-    if (fits && (!s->has_run || log_result(s, request, less(store_work_ns(s->overlay.store), work_ns),
+    if (fits && (!s->has_run || log_result(s, request, saturating_sub(store_work_ns(s->overlay.store), work_ns),
                                            s->overlay.changes - changes))) {
         return speculation_answer(s, to, replies, begin);
     }

@@ -4,12 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/amounts.h"
+#include "base/number.h"
 #include "store/commands/call.h"
 #include "store/command_databases.h"
+#include "store/entry/allocate.h"
 #include "store/growth.h"
 #include "store/guards/idmp_record.h"
-#include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/state.h"
@@ -73,10 +73,7 @@ static bool is_alive(const struct overlay *o, const struct key *key)
 static struct overlay_pages *pages_new(struct iovec source)
 {
     const size_t bytes = sizeof(struct overlay_pages) + source.iov_len / PAGE_BYTES / 8 + 1;
-    struct overlay_pages *pages = calloc(1, bytes);
-    if (pages == NULL) {
-        memory_exhausted(bytes);
-    }
+    struct overlay_pages *pages = must_calloc(1, bytes);
     pages->source = source;
     return pages;
 }
@@ -283,7 +280,7 @@ static void hide(struct overlay *o, const struct key *key)
     o->copied += bytes;
     o->shared += bytes;
     o->copied_from[database] += bytes;
-    o->copied_resident += less(bytes, o->is_tiered ? stub_saving(key) : 0);
+    o->copied_resident += saturating_sub(bytes, o->is_tiered ? stub_saving(key) : 0);
 }
 
 void overlay_forget(struct overlay *o, unsigned database, struct iovec name)

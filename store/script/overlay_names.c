@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 
 #define NAMES_FIRST 64u
 #define BYTES_KEPT ((size_t)256 * 1024)
@@ -25,10 +25,7 @@ static void names_grow(struct overlay *o)
     struct overlay_name *old = o->names;
     const size_t capacity = o->names_capacity;
     o->names_capacity = capacity == 0 ? NAMES_FIRST : capacity * 2;
-    o->names = calloc(o->names_capacity, sizeof *o->names);
-    if (o->names == NULL) {
-        memory_exhausted(o->names_capacity * sizeof *o->names);
-    }
+    o->names = must_calloc(o->names_capacity, sizeof *o->names);
     for (size_t i = 0; i < capacity; i++) {
         if (old[i].at != 0) {
             size_t to = old[i].hash & (o->names_capacity - 1);
@@ -46,10 +43,7 @@ static size_t bytes_add(struct overlay *o, struct iovec name)
     const size_t at = o->bytes_len;
     if (o->bytes_capacity - at < name.iov_len) {
         o->bytes_capacity = 2 * (at + name.iov_len) + 1024;
-        o->bytes = realloc(o->bytes, o->bytes_capacity);
-        if (o->bytes == NULL) {
-            memory_exhausted(o->bytes_capacity);
-        }
+        o->bytes = must_realloc(o->bytes, o->bytes_capacity);
     }
     if (name.iov_len > 0) {
         memcpy(o->bytes + at, name.iov_base, name.iov_len);

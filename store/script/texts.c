@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/entry/allocate.h"
 #include "store/keyspace/digest/digest.h"
-#include "store/keyspace/shortage/exhausted.h"
 
 #define OVERHEAD_BYTES 64u
 
@@ -53,10 +53,7 @@ size_t script_text_bytes(const struct script_text *text)
 static struct script_row *row_new(const struct script_text *from)
 {
     const size_t bytes = sizeof(struct script_row) + from->name.iov_len + from->text.iov_len;
-    struct script_row *row = malloc(bytes);
-    if (row == NULL) {
-        memory_exhausted(bytes);
-    }
+    struct script_row *row = must_malloc(bytes);
     row->revision = from->revision;
     row->origin = from->origin;
     row->name_len = from->name.iov_len;
@@ -214,10 +211,7 @@ static void grow(struct script_texts *texts)
         return;
     }
     const unsigned capacity = texts->capacity == 0 ? 16 : texts->capacity * 2;
-    struct script_row **rows = realloc(texts->rows, capacity * sizeof(struct script_row *));
-    if (rows == NULL) {
-        memory_exhausted(capacity * sizeof(struct script_row *));
-    }
+    struct script_row **rows = must_realloc(texts->rows, capacity * sizeof(struct script_row *));
     texts->rows = rows;
     texts->capacity = capacity;
 }

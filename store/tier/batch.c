@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "store/arg.h"
+#include "store/entry/allocate.h"
 #include "store/keyspace/digest/chunks.h"
 #include "store/keyspace/keys.h"
 #include "store/tier/replace.h"
@@ -80,7 +81,7 @@ static struct tier_batch *open_batch(struct tier *tier)
         b->spare = NULL;
     } else if (b->open == NULL) {
         const size_t segment_bytes = tier->config.device->segment_bytes, most = TIER_BATCH_BYTES + STUB_VALUE_BYTES_MAX;
-        b->open = tier_calloc(1, sizeof *b->open);
+        b->open = must_calloc(1, sizeof *b->open);
         b->open->tier = tier;
         b->open->io.buf = tier_io_buffer(most < segment_bytes ? most : segment_bytes);
     }

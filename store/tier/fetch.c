@@ -3,9 +3,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "store/entry/allocate.h"
 #include "store/keyspace/digest/chunks.h"
 #include "store/keyspace/pause.h"
-#include "store/keyspace/shortage/exhausted.h"
 #include "store/plant.h"
 #include "store/tier/state.h"
 
@@ -25,7 +25,7 @@ struct fetch_read {
 
 void tier_fetches_init(struct tier_fetches *f, uint64_t n_buckets)
 {
-    *f = (struct tier_fetches){.buckets = tier_calloc(n_buckets, sizeof(struct tier_fetch *)),
+    *f = (struct tier_fetches){.buckets = must_calloc(n_buckets, sizeof(struct tier_fetch *)),
                                .buckets_mask = n_buckets - 1};
     list_init(&f->prefetched);
     list_init(&f->unused);
@@ -70,11 +70,7 @@ static struct tier_fetch *fetch_new(struct tier *tier, const struct key *key)
     const unsigned type = key_block_type(key);
     const size_t header = key_header_bytes(type, name.iov_len, stub.len, key_has_deadline(key));
     const size_t bytes = offsetof(struct tier_fetch, copy) + header + name.iov_len + stub.len;
-    struct tier_fetch *fetch = malloc(sizeof *fetch + header + name.iov_len + stub.len);
-
-    if (fetch == NULL) {
-        memory_exhausted(bytes);
-    }
+    struct tier_fetch *fetch = must_malloc(sizeof *fetch + header + name.iov_len + stub.len);
     *fetch = (struct tier_fetch){.stub = stub, .bytes = (uint32_t)bytes, .references = 1};
     struct key *copy = tier_fetch_copy(fetch);
     key_header_write(copy, type, name.iov_len, stub.len, key_has_deadline(key));
@@ -273,7 +269,7 @@ void tier_fetches_start(struct tier *tier, enum store_tier_io_kind kind)
         qsort((void *)all, n, sizeof(struct tier_fetch *), by_offset);
     }
     for (size_t i = 0; i < n;) {
-        struct fetch_read *read = tier_calloc(1, sizeof *read);
+        struct fetch_read *read = must_calloc(1, sizeof *read);
         const uint64_t from = all[i]->stub.offset;
         uint64_t to = from;
         for (; i < n && all[i]->stub.offset <= to + GAP_BYTES && to - from < READ_BYTES &&

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "store/entry/allocate.h"
 #include "store/tier/state.h"
 
 struct read_ahead_item {
@@ -28,7 +29,7 @@ void read_ahead_push(struct read_ahead *queue, struct store *store, const struct
     struct key_view view;
 
     key_view(stub, &view);
-    struct read_ahead_item *item = tier_calloc(1, sizeof *item + view.bytes);
+    struct read_ahead_item *item = must_calloc(1, sizeof *item + view.bytes);
     item->bytes = (uint16_t)(sizeof *item + view.bytes);
     item->database = (uint8_t)database;
     memcpy(item->stub, stub, view.bytes);

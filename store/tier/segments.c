@@ -3,11 +3,12 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "store/entry/allocate.h"
 #include "store/tier/state.h"
 
 void tier_segments_init(struct tier_segments *s, struct store_tier_device *device)
 {
-    *s = (struct tier_segments){.device = device, .all = tier_calloc(device->n_segments, sizeof *s->all)};
+    *s = (struct tier_segments){.device = device, .all = must_calloc(device->n_segments, sizeof *s->all)};
 }
 
 void tier_segments_fini(struct tier_segments *s)

@@ -53,8 +53,7 @@ static inline uint64_t tier_warm_bytes(const struct tier *tier)
     return tier->store->spillable_bytes + tier->small_memory - tier->cold_memory;
 }
 
-/* As calloc and aligned_alloc, but they end the process if memory is exhausted. */
-void *tier_calloc(size_t n, size_t size);
+/* As aligned_alloc, but it ends the process if memory is exhausted. */
 void *tier_io_buffer(size_t len);
 /* Runs a request and its `done` now if `blocks`, and otherwise submits it. `done` must end with tier_io_end. */
 void tier_io_begin(struct tier *tier, struct store_tier_io *io, bool blocks);

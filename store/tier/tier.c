@@ -1,4 +1,5 @@
 /* The life of a tier, its reactions to the store's events, and its statistics. */
+#include "store/entry/allocate.h"
 #include "store/tier.h"
 
 #include <assert.h>
@@ -21,16 +22,6 @@
 #define SPILL_ALL_KEYS_MAX 256u
 /* A load measures its real memory once in so many keys. */
 #define MEASURE_KEYS 64u
-
-void *tier_calloc(size_t n, size_t size)
-{
-    void *block = calloc(n, size);
-
-    if (block == NULL) {
-        memory_exhausted(n * size);
-    }
-    return block;
-}
 
 void *tier_io_buffer(size_t len)
 {
@@ -57,7 +48,7 @@ static uint64_t places_for(uint64_t wanted)
 void store_tier_attach(struct store *store, const struct store_tier_config *config)
 {
     const uint64_t keep_bytes = config->is_blocking ? 0 : config->limits.keep_bytes;
-    struct tier *tier = tier_calloc(1, sizeof *tier);
+    struct tier *tier = must_calloc(1, sizeof *tier);
 
     assert(store->tier == NULL);
     assert(config->device->segment_bytes % STORE_TIER_BLOCK == 0);
@@ -67,8 +58,8 @@ void store_tier_attach(struct store *store, const struct store_tier_config *conf
                           .events = 1,
                           .marks_mask = places_for(keep_bytes / BYTES_PER_MARK) - 1,
                           .ghosts_mask = places_for(keep_bytes / BYTES_PER_GHOST) - 1};
-    tier->marks = tier_calloc(tier->marks_mask + 1, sizeof *tier->marks);
-    tier->ghosts = tier_calloc(tier->ghosts_mask + 1, sizeof *tier->ghosts);
+    tier->marks = must_calloc(tier->marks_mask + 1, sizeof *tier->marks);
+    tier->ghosts = must_calloc(tier->ghosts_mask + 1, sizeof *tier->ghosts);
     tier_segments_init(&tier->segments, config->device);
     tier_fetches_init(&tier->fetches, places_for(config->limits.buffer_bytes / BYTES_PER_BUCKET));
     store->tier = tier;

@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "store/amounts.h"
+#include "base/number.h"
 
 /* A measurement takes some microseconds, so it is repeated only after so many bytes, or so much work. */
 #define UNMEASURED_BYTES_MAX ((uint64_t)4 * 1024 * 1024)
@@ -23,7 +23,7 @@ static void trim(struct account *a)
 
 uint64_t account_free(const struct account *a)
 {
-    return a != NULL ? less(a->limit_bytes, a->used_bytes + a->granted_bytes) : UINT64_MAX;
+    return a != NULL ? saturating_sub(a->limit_bytes, a->used_bytes + a->granted_bytes) : UINT64_MAX;
 }
 
 void account_tick(struct account *a, uint64_t limit_bytes, uint64_t data_bytes)
@@ -31,7 +31,7 @@ void account_tick(struct account *a, uint64_t limit_bytes, uint64_t data_bytes)
     a->limit_bytes = limit_bytes;
     a->data_bytes = data_bytes;
     measure(a);
-    if (less(a->used_bytes, data_bytes) > account_free(a)) {
+    if (saturating_sub(a->used_bytes, data_bytes) > account_free(a)) {
         trim(a); /* data grows without reserving, and can't reuse the allocator's free memory */
     }
     a->is_trimmed = false;
@@ -86,7 +86,7 @@ bool account_claim_check(struct account *a, struct account_claim *claim, uint64_
     const uint64_t before = claim->bytes;
     measure(a);
     if (claim->base_bytes != 0) {
-        set_claim(a, claim, less(claim->bytes + a->used_bytes, claim->base_bytes));
+        set_claim(a, claim, saturating_sub(claim->bytes + a->used_bytes, claim->base_bytes));
     }
     const bool fits = claim->bytes <= before || account_reserve(a, claim->bytes, 0);
     claim->base_bytes = a->used_bytes;

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "store/commands/collections/collection.h"
 #include "store/keyspace/shortage/exhausted.h"
 
@@ -10,15 +11,10 @@ static void seek_end(const struct value *list, bool head, struct cursor *cursor)
     (void)value_at(list, head ? 0 : list->count - 1, cursor);
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Removes up to `count` elements from one end, and replies them. */
 static void pop_elements(struct store_call *call, struct value_change *list, bool head, uint64_t count)
 {
-    const uint64_t n = smaller(count, list->value.count);
+    const uint64_t n = min_u64(count, list->value.count);
     struct cursor cursor;
     seek_end(&list->value, head, &cursor);
     for (uint64_t i = 0; i < n && call->reply != NULL; i++) {
@@ -50,7 +46,7 @@ static void pop(struct store_call *call, bool head)
         return;
     }
     if (call->argc == 3) {
-        reply_array(call, smaller((uint64_t)count, list.value.count));
+        reply_array(call, min_u64((uint64_t)count, list.value.count));
     }
     pop_elements(call, &list, head, (uint64_t)count);
 }
@@ -162,7 +158,7 @@ static void pop_several(struct store_call *call, unsigned at)
         collection_first(call, KEYSPACE_LIST, first, end, &list, &name)) {
         reply_array(call, 2);
         reply_bulk(call, name);
-        reply_array(call, smaller((uint64_t)count, list.value.count));
+        reply_array(call, min_u64((uint64_t)count, list.value.count));
         pop_elements(call, &list, head, (uint64_t)count);
     }
 }

@@ -2,7 +2,7 @@
  * and not with its product with the number of keys. */
 #include <stdlib.h>
 
-#include "store/amounts.h"
+#include "base/number.h"
 #include "store/commands/collections/collection.h"
 #include "store/commands/repeats.h"
 #include "store/keyspace/shortage/exhausted.h"
@@ -101,7 +101,7 @@ static uint64_t walk_run(const struct algebra_walk *walk)
 static void add_member(void *ctx, struct iovec member)
 {
     struct value_change *result = ctx;
-    (void)(keyspace_admits(result->store, larger(value_bytes(&result->value), member.iov_len), 0) &&
+    (void)(keyspace_admits(result->store, max_u64(value_bytes(&result->value), member.iov_len), 0) &&
            set_add(result, member));
 }
 

@@ -9,6 +9,7 @@
 #include "store/commands/collections/sort_options.h"
 #include "store/commands/merge_sort.h"
 #include "store/commands/number.h"
+#include "store/entry/allocate.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/value/zset.h"
 
@@ -265,10 +266,7 @@ static void load_gets(struct sort *sort)
     unsigned at = 2, n = 0;
     enum sort_pattern kind;
     struct iovec pattern;
-    sort->gets = malloc((sort->options.gets + 1) * sizeof *sort->gets);
-    if (sort->gets == NULL) {
-        memory_exhausted((sort->options.gets + 1) * sizeof *sort->gets);
-    }
+    sort->gets = must_malloc((sort->options.gets + 1) * sizeof *sort->gets);
     while (n < sort->options.gets &&
            (kind = sort_options_pattern(call->argv, call->argc, &at, &pattern)) != SORT_NO_PATTERN) {
         if (kind == SORT_GET) {

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/keyspace/keyspace.h"
 #include "store/keyspace/state.h"
 #include "store/slots.h"
@@ -167,10 +167,7 @@ static struct iovec fill_in(struct sort_finder *finder, struct iovec pattern, st
     const size_t before = (size_t)(star - begin), after = pattern.iov_len - before - 1;
     const size_t len = before + element.iov_len + after;
     if (len >= finder->capacity) {
-        char *grown = realloc(finder->name, 2 * len + 1);
-        if (grown == NULL) {
-            memory_exhausted(2 * len + 1);
-        }
+        char *grown = must_realloc(finder->name, 2 * len + 1);
         finder->name = grown;
         finder->capacity = 2 * len + 1;
     }

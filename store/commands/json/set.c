@@ -6,7 +6,7 @@
 
 #include "store/commands/json/request.h"
 #include "store/commands/merge_sort.h"
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/keyspace/state.h"
 
 enum mode { SET_ALWAYS, SET_IF_ABSENT, SET_IF_PRESENT, SET_MERGE };
@@ -177,10 +177,7 @@ static bool try_all(struct store_call *call)
         reply_error(call, "ERR wrong number of arguments for 'json.mset' command");
         return false;
     }
-    unsigned *memory = malloc(2 * sizeof *memory * n);
-    if (memory == NULL) {
-        memory_exhausted(2 * sizeof *memory * n);
-    }
+    unsigned *memory = must_malloc(2 * sizeof *memory * n);
     for (unsigned i = 0; i < n; i++) {
         memory[i] = 1 + 3 * i;
     }

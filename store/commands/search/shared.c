@@ -1,4 +1,5 @@
 /* The commands of store/search_shared.h. */
+#include "store/entry/allocate.h"
 #include "store/search_shared.h"
 
 #include <assert.h>
@@ -6,7 +7,6 @@
 
 #include "store/commands/call.h"
 #include "store/commands/search/search.h"
-#include "store/keyspace/shortage/exhausted.h"
 #include "store/recovery.h"
 #include "store/search/backfill.h"
 #include "store/search/catalog.h"
@@ -17,10 +17,7 @@ static_assert(offsetof(struct search_definition, about) == 0, "one pointer is bo
 
 struct store_index *store_index_decode(struct iovec definition)
 {
-    struct search_definition *decoded = malloc(sizeof *decoded);
-    if (decoded == NULL) {
-        memory_exhausted(sizeof *decoded);
-    }
+    struct search_definition *decoded = must_malloc(sizeof *decoded);
     if (!search_definition_init(decoded, definition, &(struct search_error){{0}})) {
         store_index_free(&decoded->about);
         return NULL;

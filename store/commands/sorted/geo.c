@@ -8,7 +8,7 @@
 #include "store/commands/collections/collection.h"
 #include "store/commands/sorted/geo_cell.h"
 #include "store/commands/number.h"
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/value/zset.h"
 
 bool geo_point_parse(struct store_call *call, const struct iovec args[2], struct geo_point *point)
@@ -65,11 +65,8 @@ static void add_as_zadd(struct store_call *call, unsigned first)
 {
     const unsigned n = (call->argc - first) / 3;
     const size_t bytes = (first + 2 * n) * sizeof(struct iovec) + n * NUMBER_INTEGER_BYTES_MAX;
-    struct iovec *argv = malloc(bytes);
+    struct iovec *argv = must_malloc(bytes);
     struct store_call zadd = *call;
-    if (argv == NULL) {
-        memory_exhausted(bytes);
-    }
     char *text = (char *)(argv + first + 2 * n);
     for (unsigned i = 0; i < first; i++) {
         argv[i] = call->argv[i];

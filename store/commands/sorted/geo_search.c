@@ -8,7 +8,7 @@
 #include "store/commands/sorted/geo.h"
 #include "store/commands/sorted/geo_cell.h"
 #include "store/commands/number.h"
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/value/zset.h"
 
 enum geo_command {
@@ -122,10 +122,7 @@ static bool parse_polygon(struct search *search, const struct iovec *args, unsig
     }
     free(shape->vertices);
     shape->n_vertices = (unsigned)n;
-    shape->vertices = malloc(shape->n_vertices * sizeof *shape->vertices);
-    if (shape->vertices == NULL) {
-        memory_exhausted(shape->n_vertices * sizeof *shape->vertices);
-    }
+    shape->vertices = must_malloc(shape->n_vertices * sizeof *shape->vertices);
     for (unsigned i = 0; i < shape->n_vertices; i++) {
         if (!geo_point_parse(search->call, &args[1 + 2 * i], &shape->vertices[i]) ||
             !keyspace_should_continue(search->call->store, KEYSPACE_WORK_KEY)) {

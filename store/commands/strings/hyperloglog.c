@@ -9,16 +9,13 @@
 
 #include "store/commands/repeats.h"
 #include "store/commands/strings/string.h"
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/keyspace/state.h"
 #include "store/value/hll.h"
 
 static struct hll *hll_new(struct iovec string)
 {
-    struct hll *hll = malloc(sizeof *hll);
-    if (hll == NULL) {
-        memory_exhausted(sizeof *hll);
-    }
+    struct hll *hll = must_malloc(sizeof *hll);
     hll_init(hll, string);
     return hll;
 }
@@ -221,11 +218,8 @@ static void debug_runs(struct store_call *call, struct hll *hll)
         return;
     }
     /* A run takes at most 16 characters: "v:32,4 ". */
-    char *text = malloc(16 * (size_t)HLL_BYTES_MAX);
+    char *text = must_malloc(16 * (size_t)HLL_BYTES_MAX);
     size_t len = 0;
-    if (text == NULL) {
-        memory_exhausted(16 * (size_t)HLL_BYTES_MAX);
-    }
     for (size_t at = HLL_HEAD_BYTES; at < hll->len;) {
         const struct hll_run run = hll_run_read(hll->bytes + at);
         if (run.value > 0) {

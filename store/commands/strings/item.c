@@ -1,4 +1,5 @@
 /* The commands on Memcached's items (store/item.h). */
+#include "store/entry/allocate.h"
 #include "store/item.h"
 
 #include <stdio.h>
@@ -8,7 +9,6 @@
 #include "store/commands/strings/string.h"
 #include "store/keyspace/key.h"
 #include "store/keyspace/locks/tokens.h"
-#include "store/keyspace/shortage/exhausted.h"
 
 /* --- Options ------------------------------------------------------------------------------------------------------ */
 
@@ -256,10 +256,7 @@ static void store_joined(struct store_call *call, struct key *key, bool prepends
     const struct plain old = plain_open(call->store, key);
     const struct iovec first = prepends ? call->argv[2] : old.bytes, second = prepends ? old.bytes : call->argv[2];
     const size_t len = first.iov_len + second.iov_len;
-    char *joined = malloc(len + 1);
-    if (joined == NULL) {
-        memory_exhausted(len);
-    }
+    char *joined = must_malloc(len + 1);
     memcpy(joined, first.iov_base, first.iov_len);
     memcpy(joined + first.iov_len, second.iov_base, second.iov_len);
     plain_close(&old);

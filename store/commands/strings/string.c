@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/amounts.h"
+#include "base/number.h"
 #include "store/commands/number.h"
 #include "store/keyspace/key.h"
 #include "store/keyspace/state.h"
@@ -63,7 +63,7 @@ bool string_parse_real(struct store_call *call, const struct key *key, long doub
 bool string_may_extend(struct store_call *call, const struct key *key, uint64_t end)
 {
     const bool may = !call->store->is_speculative ||
-                     keyspace_admits(call->store, less(end, key != NULL ? key_value_bytes(key) : 0), 0);
+                     keyspace_admits(call->store, saturating_sub(end, key != NULL ? key_value_bytes(key) : 0), 0);
     if (!may) {
         reply_error(call, "OOM the write would exceed maxmemory");
     }

@@ -16,7 +16,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 
 #define SEAT_BITS 6u
 #define SEATS (1u << SEAT_BITS)
@@ -312,10 +312,7 @@ static void tier_push(struct deadline_tier *tier, struct memory *memory)
 {
     if (tier->n == tier->capacity) {
         tier->capacity = tier->capacity == 0 ? 4 : 2 * tier->capacity;
-        tier->groups = realloc(tier->groups, tier->capacity * sizeof *tier->groups);
-        if (tier->groups == NULL) {
-            memory_exhausted(tier->capacity * sizeof *tier->groups);
-        }
+        tier->groups = must_realloc(tier->groups, tier->capacity * sizeof *tier->groups);
     }
     struct deadline_group *group = memory_alloc(memory, MEMORY_FIXED, sizeof *group);
     for (unsigned i = SEATS; i-- > 0;) {

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/keyspace/key.h"
 #include "store/keyspace/pause.h"
 #include "store/keyspace/state.h"
@@ -31,10 +31,7 @@ static void copy_cb(void *ctx, struct key *key)
     struct idmp_stash **first = ctx;
     struct key_view view;
     key_view(key, &view);
-    struct idmp_stash *copy = malloc(sizeof *copy + view.bytes);
-    if (copy == NULL) {
-        memory_exhausted(sizeof *copy + view.bytes);
-    }
+    struct idmp_stash *copy = must_malloc(sizeof *copy + view.bytes);
     copy->next = *first;
     copy->bytes = view.bytes;
     memcpy(copy->key, key, view.bytes);

@@ -6,7 +6,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 
 #define CHUNK_SEGMENTS 256u
 /* Keys per segment on average; one that is due to be split holds twice as many, in slots that still fit a small block.
@@ -370,10 +370,7 @@ static void table_push_segment(struct table *table)
     if (table->n_segments % CHUNK_SEGMENTS == 0 && table->n_segments / CHUNK_SEGMENTS == table->n_chunks) {
         if (table->n_chunks == table->chunks_capacity) {
             table->chunks_capacity = table->chunks_capacity == 0 ? 4 : 2 * table->chunks_capacity;
-            table->chunks = realloc(table->chunks, table->chunks_capacity * sizeof *table->chunks);
-            if (table->chunks == NULL) {
-                memory_exhausted(table->chunks_capacity * sizeof *table->chunks);
-            }
+            table->chunks = must_realloc(table->chunks, table->chunks_capacity * sizeof *table->chunks);
         }
         table->chunks[table->n_chunks++] =
             memory_alloc(table->memory, MEMORY_FIXED, CHUNK_SEGMENTS * sizeof(struct segment));

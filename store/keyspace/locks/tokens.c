@@ -7,7 +7,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/plant.h"
 
 #define FILLS_BYTES ((size_t)FILL_BUCKETS * FILLS_PER_BUCKET * sizeof(struct fill))
@@ -115,10 +115,7 @@ static void enter(struct tokens *t, struct fill *place, const struct fill *fill)
 static void allocate(struct tokens *t)
 {
     if (t->fills == NULL) {
-        t->fills = calloc(1, FILLS_BYTES);
-        if (t->fills == NULL) {
-            memory_exhausted(FILLS_BYTES);
-        }
+        t->fills = must_calloc(1, FILLS_BYTES);
     }
 }
 

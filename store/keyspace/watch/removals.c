@@ -7,7 +7,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 
 #define TAG_MASK ((UINT64_C(1) << REMOVAL_TAG_BITS) - 1)
 
@@ -15,10 +15,7 @@ void removals_begin(struct removals *r, uint64_t revision)
 {
     assert(r->buckets == NULL);
     r->since = revision;
-    r->buckets = calloc(REMOVALS_BUCKETS, sizeof *r->buckets);
-    if (r->buckets == NULL) {
-        memory_exhausted(REMOVALS_BUCKETS * sizeof *r->buckets);
-    }
+    r->buckets = must_calloc(REMOVALS_BUCKETS, sizeof *r->buckets);
 }
 
 void removals_fini(struct removals *r)

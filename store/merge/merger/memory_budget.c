@@ -1,5 +1,5 @@
 /* Which merges fit into memory, and how much of it clients may fill (docs/internals/MERGE.md, section Memory). */
-#include "store/amounts.h"
+#include "base/number.h"
 #include "store/merge/merger/state.h"
 #include "store/plant.h"
 
@@ -12,8 +12,9 @@
 
 static uint64_t free_memory_of(const struct store_merger *merger)
 {
-    return STORE_PLANT(STORE_PLANT_MERGE_IGNORES_MEMORY) ? UINT64_MAX
-                                                         : less(merger->memory_max, store_memory(merger->config.own));
+    return STORE_PLANT(STORE_PLANT_MERGE_IGNORES_MEMORY)
+               ? UINT64_MAX
+               : saturating_sub(merger->memory_max, store_memory(merger->config.own));
 }
 
 /* A merge that mostly deletes frees memory, so it must not wait for memory. The source's copy has shrunk already. */
@@ -37,14 +38,14 @@ static uint64_t growth_in_flight(const struct store_merger *merger)
 /* The free memory that a merge needs: its result must fit `memory_max`, and its peak `peak_max`. */
 static uint64_t memory_needed(const struct store_merger *merger, int64_t growth, uint64_t peak_growth)
 {
-    const uint64_t peak = less(peak_growth, less(merger->peak_max, merger->memory_max));
+    const uint64_t peak = saturating_sub(peak_growth, saturating_sub(merger->peak_max, merger->memory_max));
     return growth > (int64_t)peak ? (uint64_t)growth : peak;
 }
 
 bool memory_budget_admit_delta(struct merger_copy *copy, struct iovec step)
 {
     struct store_merger *merger = copy->merger;
-    const uint64_t room = free_memory_of(merger), left = less(room, growth_in_flight(merger));
+    const uint64_t room = free_memory_of(merger), left = saturating_sub(room, growth_in_flight(merger));
     uint64_t growth = DELTA_GROWTH_TIMES * (uint64_t)step.iov_len;
     if (copy->shortage.delta_bytes > room) {
         return false;
@@ -90,8 +91,9 @@ bool memory_budget_admit_comparison(struct store_merger *merger)
     }
     shortage->missing_bytes = used + growth - merger->memory_max;
     const bool makes_room = growth < merger->memory_max && !frees_memory_for_another(c->source);
-    shortage->write_limit = makes_room ? 1 + less(used, shortage->missing_bytes / 2 + margin) : 0;
-    shortage->retry_ms = merger->now_ms + merger->config.beat_ms + RETRY_TIMES * less(merger->now_ms, c->began_ms);
+    shortage->write_limit = makes_room ? 1 + saturating_sub(used, shortage->missing_bytes / 2 + margin) : 0;
+    shortage->retry_ms =
+        merger->now_ms + merger->config.beat_ms + RETRY_TIMES * saturating_sub(merger->now_ms, c->began_ms);
     return false;
 }
 
@@ -107,11 +109,11 @@ uint64_t store_merger_write_limit(const struct store_merger *merger, uint64_t li
     for (unsigned i = 0; i < merger->config.n_copies; i++) {
         const struct shortage *shortage = &merger->copies[i].shortage;
         limit = lower_limit(limit, shortage->write_limit);
-        limit = lower_limit(limit, less(merger->memory_max, shortage->delta_bytes));
+        limit = lower_limit(limit, saturating_sub(merger->memory_max, shortage->delta_bytes));
     }
     if (c->stage == COMPARISON_WALKING && c->growth > 0) { /* keys are spread evenly over the positions */
         const double left = 1 - (double)c->from / (double)TABLE_CURSOR_END;
-        limit = lower_limit(limit, less(merger->memory_max, (uint64_t)(left * (double)c->growth)));
+        limit = lower_limit(limit, saturating_sub(merger->memory_max, (uint64_t)(left * (double)c->growth)));
     }
     return limit;
 }

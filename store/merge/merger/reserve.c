@@ -1,6 +1,6 @@
 /* How the regions divide the free memory, so that what they admit fits after merging (docs/internals/MERGE.md, section
  * Memory). */
-#include "store/amounts.h"
+#include "base/number.h"
 #include "store/merge/merger/state.h"
 #include "store/plant.h"
 
@@ -53,7 +53,7 @@ void reserve_follow(struct merger_copy *copy)
         return;
     }
     if (copy->merged_bytes == 0 || deltas_are_connected(copy)) {
-        copy->merged_bytes = 1 + less(store_memory(copy->store), delta_queue_bytes(&copy->queue));
+        copy->merged_bytes = 1 + saturating_sub(store_memory(copy->store), delta_queue_bytes(&copy->queue));
     }
     if (own != NULL && theirs != NULL) {
         follow_link(copy, own, theirs);
@@ -86,11 +86,14 @@ struct store_merger_reserve store_merger_reserve(struct store_merger *merger, ui
     for (struct merger_copy *copy = merger->copies; copy < end; copy++) {
         copy->link.is_up = stays_linked(copy);
         n_regions += has_share(copy);
-        unused += has_share(copy) && !copy->link.is_up && copy->merged_bytes != 0 ? less(limit, copy->merged_bytes) : 0;
+        unused += has_share(copy) && !copy->link.is_up && copy->merged_bytes != 0
+                      ? saturating_sub(limit, copy->merged_bytes)
+                      : 0;
     }
     struct store_merger_reserve reserve = {.bytes = unused / n_regions};
     for (struct merger_copy *copy = merger->copies; copy < end; copy++) {
-        const uint64_t room = less(limit - reserve.bytes, common_bytes(copy)) + less(merger->memory_max, limit);
+        const uint64_t room =
+            saturating_sub(limit - reserve.bytes, common_bytes(copy)) + saturating_sub(merger->memory_max, limit);
         const uint64_t pause = common_bytes(copy) + room / (2 * n_regions);
         if (has_share(copy) && copy->link.is_up && (reserve.pause_bytes == 0 || pause < reserve.pause_bytes)) {
             reserve.pause_bytes = pause;

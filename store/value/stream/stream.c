@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/value/stream/stream_element.h"
 #include "store/value/stream/stream_queue.h"
 #include "store/value/types.h"
@@ -341,10 +341,7 @@ void stream_append(struct value_change *stream, struct stream_id id, const struc
     for (unsigned i = 0; i < n; i++) {
         bytes += packed_length_bytes(fields[i].iov_len) + fields[i].iov_len;
     }
-    uint8_t *entry = malloc(bytes), *to = entry;
-    if (entry == NULL) {
-        memory_exhausted(bytes);
-    }
+    uint8_t *entry = must_malloc(bytes), *to = entry;
     *to++ = STREAM_ENTRY;
     to = stream_id_write(to, id);
     for (unsigned i = 0; i < n; i++) {

@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "cmd/lockstepd/executor/internal.h"
-#include "store/amounts.h"
 #include "store/arg.h"
 #include "store/cross_admission.h"
 #include "store/ledger_search.h"
@@ -42,7 +42,7 @@ static uint64_t in_flight(const struct executor *ex)
 
 static uint64_t expected_size(const struct executor *ex)
 {
-    return less(store_charged_memory(ex->config.store) + in_flight(ex), ex->writes.admission.evicting_bytes);
+    return saturating_sub(store_charged_memory(ex->config.store) + in_flight(ex), ex->writes.admission.evicting_bytes);
 }
 
 /* What the applied data leaves of one of the limits in executor_capacity. */
@@ -50,14 +50,14 @@ static uint64_t resident_free(const struct executor *ex, uint64_t limit)
 {
     const bool is_tiered = ex->writes.admission.capacity.is_tiered;
 
-    return limit != 0 ? less(limit, store_resident_memory(ex->config.store, is_tiered) + prepared_bytes(ex))
+    return limit != 0 ? saturating_sub(limit, store_resident_memory(ex->config.store, is_tiered) + prepared_bytes(ex))
                       : INT64_MAX;
 }
 
 /* How far the expected size of the dataset is below `bytes`. */
 static uint64_t free_below(const struct executor *ex, uint64_t bytes)
 {
-    return less(bytes, expected_size(ex));
+    return saturating_sub(bytes, expected_size(ex));
 }
 
 uint64_t admission_excess(const struct executor *ex, uint64_t bytes)
@@ -72,7 +72,7 @@ static uint64_t headroom(const struct executor *ex)
 {
     const uint64_t entry = ex->eviction.policy != STORE_NOEVICTION ? ex->config.entry_bytes_max : 0;
 
-    return ex->writes.admission.grace_bytes + larger(entry, HEADROOM_MIN);
+    return ex->writes.admission.grace_bytes + max_u64(entry, HEADROOM_MIN);
 }
 
 static bool fits_without_pending_writes(const struct executor *ex, uint64_t bytes)
@@ -128,12 +128,12 @@ void admission_update(struct executor *ex)
 {
     struct admission *a = &ex->writes.admission;
     const uint64_t next = ex->config.entry_bytes_max + BATCH_COMMAND_BYTES; /* the next command, at most */
-    const uint64_t left = less(a->limit_bytes + ex->writes.queue_bytes, expected_size(ex) + next);
+    const uint64_t left = saturating_sub(a->limit_bytes + ex->writes.queue_bytes, expected_size(ex) + next);
 
     a->loose_resident_bytes =
-        resident_free(ex, smaller(a->capacity.resident_bytes, a->capacity.peak_bytes)) / LOOSE_PART;
-    a->plenty_bytes = smaller(less(a->loose_resident_bytes / STORE_GROWTH_RESIDENT_TIMES, a->proposed_bytes),
-                              smaller(a->limit_bytes != 0 ? left : UINT64_MAX, ex->config.queue_bytes_max + 1));
+        resident_free(ex, min_u64(a->capacity.resident_bytes, a->capacity.peak_bytes)) / LOOSE_PART;
+    a->plenty_bytes = min_u64(saturating_sub(a->loose_resident_bytes / STORE_GROWTH_RESIDENT_TIMES, a->proposed_bytes),
+                              min_u64(a->limit_bytes != 0 ? left : UINT64_MAX, ex->config.queue_bytes_max + 1));
     if (ex->eviction.limits.limited != 0 || counts_all_writes(ex)) {
         a->plenty_bytes = 0;
     }
@@ -292,7 +292,8 @@ static struct store_growth growth_of(const struct executor *ex, const struct sto
 
     store_growth_bound(&g, in);
     if (in->command != NULL && in->command->id == COMMAND_ID_SLOTS) {
-        g.bytes = less(g.bytes, ex->writes.admission.capacity.cold_bytes); /* the keys are admitted when they arrive */
+        g.bytes = saturating_sub(g.bytes,
+                                 ex->writes.admission.capacity.cold_bytes); /* the keys are admitted when they arrive */
     }
     return g;
 }
@@ -393,7 +394,7 @@ static enum error_code admit(struct executor *ex, const struct store_request *in
 {
     const struct store_growth g = growth_of(ex, in);
     const bool runs_first = !fits_worst_case(ex, in, &g) && !is_of_node(in) && !is_for_reserve(ex, in);
-    const uint64_t bound = runs_first ? larger(g.bytes, admitted->needed_bytes) : g.bytes + g.loose_bytes;
+    const uint64_t bound = runs_first ? max_u64(g.bytes, admitted->needed_bytes) : g.bytes + g.loose_bytes;
     const uint64_t above = bound > 0 || needs ? admission_excess(ex, bound) : 0;
     /* Logging an eviction ends a speculation, so a measured write that adds little evicts after it has run. */
     const uint64_t allowed = !needs                                      ? ex->writes.admission.grace_bytes
@@ -427,7 +428,7 @@ enum error_code admission_check(struct executor *ex, const struct store_request 
         return ERROR_CODE(ERROR_TRYAGAIN);
     }
     admitted->refusal = ex->eviction.limits.limited != 0
-                            ? database_limits_check(ex, in, larger(argument_bytes(in), admitted->needed_bytes))
+                            ? database_limits_check(ex, in, max_u64(argument_bytes(in), admitted->needed_bytes))
                             : NULL;
     if (admitted->refusal != NULL && !is_for_reserve(ex, in)) {
         return ERROR_CODE(ERROR_DATABASE_OOM);
@@ -454,8 +455,9 @@ static uint64_t left_max(const struct executor *ex)
         return UINT64_MAX;
     }
     /* Pending evictions may be queued after these scripts, so the data must also fit without those evictions. */
-    const uint64_t allowed = smaller(less(most, store_charged_memory(ex->config.store)), free_below(ex, most));
-    return larger(allowed, evicts_later(ex, 0) ? limit / EVICTED_LATER_PART : 0);
+    const uint64_t allowed =
+        min_u64(saturating_sub(most, store_charged_memory(ex->config.store)), free_below(ex, most));
+    return max_u64(allowed, evicts_later(ex, 0) ? limit / EVICTED_LATER_PART : 0);
 }
 
 static uint64_t left_for_scripts(const struct executor *ex)
@@ -472,8 +474,9 @@ void admission_limit_speculation(const struct executor *ex, struct store_specula
 
     s->memory_left = left_for_scripts(ex);
     s->memory_max = left_max(ex);
-    s->resident_max = larger(less(resident_free(ex, a->capacity.resident_bytes), a->reserved.resident_bytes), 1);
-    s->peak_max = larger(resident_free(ex, a->capacity.peak_bytes), STORE_GROWTH_WORKING_BYTES);
+    s->resident_max =
+        max_u64(saturating_sub(resident_free(ex, a->capacity.resident_bytes), a->reserved.resident_bytes), 1);
+    s->peak_max = max_u64(resident_free(ex, a->capacity.peak_bytes), STORE_GROWTH_WORKING_BYTES);
     s->is_tiered = a->capacity.is_tiered;
     s->full_databases = database_limits_full(ex);
 }
@@ -488,10 +491,11 @@ struct store_measure admission_measure(const struct executor *ex, const struct e
     }
     const uint64_t limit = a->limit_bytes + (needs_memory(in) ? evicted_later(ex) : a->grace_bytes);
     const uint64_t own = write->growth.bytes + store_request_bytes(in), now = store_charged_memory(ex->config.store);
-    const uint64_t free_bytes = smaller(free_below(ex, limit + own), less(a->limit_bytes + headroom(ex), now));
-    const uint64_t allowed = larger(free_bytes, larger(write->growth.bytes, write->needed_bytes));
-    const uint64_t most = ex->eviction.policy != STORE_NOEVICTION ? a->limit_bytes : less(limit, now);
-    return (struct store_measure){false, allowed, larger(allowed, most), write->needed_bytes};
+    const uint64_t free_bytes =
+        min_u64(free_below(ex, limit + own), saturating_sub(a->limit_bytes + headroom(ex), now));
+    const uint64_t allowed = max_u64(free_bytes, max_u64(write->growth.bytes, write->needed_bytes));
+    const uint64_t most = ex->eviction.policy != STORE_NOEVICTION ? a->limit_bytes : saturating_sub(limit, now);
+    return (struct store_measure){false, allowed, max_u64(allowed, most), write->needed_bytes};
 }
 
 /* --- Requests across shards --------------------------------------------------------------------------------------- */
@@ -549,7 +553,7 @@ void admission_reserve(struct exec_batch *batch, struct store_added growth)
     batch->growth.resident_bytes += growth.resident_bytes;
     a->reserved.bytes += growth.bytes;
     a->reserved.resident_bytes += growth.resident_bytes;
-    a->plenty_bytes = less(a->plenty_bytes, growth.bytes);
+    a->plenty_bytes = saturating_sub(a->plenty_bytes, growth.bytes);
 }
 
 void admission_release(struct exec_batch *batch, struct store_added growth)

@@ -1,7 +1,7 @@
 #include "cmd/lockstepd/executor/admission/database_limits.h"
 
+#include "base/number.h"
 #include "cmd/lockstepd/executor/internal.h"
-#include "store/amounts.h"
 #include "store/idmp.h"
 
 void database_limits_configure(struct executor *ex)
@@ -67,7 +67,7 @@ bool database_limits_admit(const struct executor *ex, const struct store_request
         if ((ex->eviction.limits.limited >> database & 1) != 0) {
             const uint64_t limit = ex->config.settings.databases.limit_bytes[database];
             store_database(ex->config.store, database, &now);
-            const uint64_t allowed = store_database_grace(limit) + less(limit, now.bytes);
+            const uint64_t allowed = store_database_grace(limit) + saturating_sub(limit, now.bytes);
             const bool is_move =
                 (store_command_measured(one.command, one.argv, one.argc)->flags & COMMAND_DENYOOM) == 0;
             admit = !is_move && bytes <= limit && in_flight + (admission_has_growth_rule(in) ? bytes : 0) <= allowed;

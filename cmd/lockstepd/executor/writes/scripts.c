@@ -3,10 +3,10 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "store/address_space.h"
-#include "store/amounts.h"
 #include "store/arg.h"
 #include "store/coroutine.h"
 #include "store/cross_admission.h"
@@ -574,7 +574,7 @@ bool scripts_run(struct executor *ex, struct exec_batch *batch)
         batch_forget_effects(batch);
         return false;
     }
-    s->growth.bytes = less(s->growth.bytes, s->reserved_bytes);
+    s->growth.bytes = saturating_sub(s->growth.bytes, s->reserved_bytes);
     admission_reserve(batch, s->growth);
     if (s->n_run < batch->count) {
         writes_split(ex, batch, s->n_run);

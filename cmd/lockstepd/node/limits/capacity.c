@@ -2,8 +2,8 @@
 
 #include <malloc.h>
 
+#include "base/number.h"
 #include "cmd/lockstepd/node/limits/machine_memory.h"
-#include "store/amounts.h"
 
 void capacity_measure(struct memory_budget *budget, const struct config *c, unsigned n_groups)
 {
@@ -15,7 +15,7 @@ void capacity_measure(struct memory_budget *budget, const struct config *c, unsi
     if (budget->counts_mappings) {
         (void)mallopt(M_ARENA_MAX, 1); /* another arena would map 64 MiB for each thread */
         /* By default, large entries soon come from the heap, and the holes that they leave are lost to the data. */
-        const int heap_block_max = (int)smaller(budget->bytes / 512, UINT64_C(4) << 20);
+        const int heap_block_max = (int)min_u64(budget->bytes / 512, UINT64_C(4) << 20);
         (void)mallopt(M_MMAP_THRESHOLD, heap_block_max);
         (void)mallopt(M_TRIM_THRESHOLD, 2 * heap_block_max);
     }

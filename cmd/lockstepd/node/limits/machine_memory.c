@@ -5,8 +5,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "base/number.h"
 #include "cmd/files/cgroup.h"
-#include "store/amounts.h"
 
 /* Memory usage, in pages. */
 struct usage {
@@ -30,7 +30,7 @@ static void apply_rlimit(struct memory_budget *budget, int resource, uint64_t us
     if (getrlimit((__rlimit_resource_t)resource, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) {
         return;
     }
-    const uint64_t left = limit.rlim_cur - smaller(used, limit.rlim_cur);
+    const uint64_t left = limit.rlim_cur - min_u64(used, limit.rlim_cur);
     if (left < budget->rlimit_bytes) {
         budget->rlimit_bytes = left;
         budget->rlimit_name = from;
@@ -42,10 +42,10 @@ static void apply_rlimit(struct memory_budget *budget, int resource, uint64_t us
 static void take_smallest(struct memory_budget *budget, uint64_t cgroup)
 {
     const uint64_t machine = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
-    const uint64_t resident = smaller(machine, cgroup);
+    const uint64_t resident = min_u64(machine, cgroup);
 
     budget->counts_mappings = budget->rlimit_bytes < resident;
-    budget->bytes = smaller(resident, budget->rlimit_bytes);
+    budget->bytes = min_u64(resident, budget->rlimit_bytes);
     budget->from = budget->counts_mappings ? budget->rlimit_name : cgroup < machine ? "the cgroup" : "this machine";
 }
 
@@ -85,7 +85,7 @@ uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t data_b
         return (u.resident - u.of_files) * page;
     }
     const uint64_t mapped = (budget->rlimit_is_data ? u.data : u.address_space) * page;
-    return mapped - smaller(mapped, budget->rlimit_used);
+    return mapped - min_u64(mapped, budget->rlimit_used);
 }
 
 void machine_memory_trim(void)

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/number.h"
 #include "cmd/lockstepd/node/cluster_options.h"
-#include "store/amounts.h"
 #include "store/settings.h"
 
 #define NAME_MAX_BYTES 48u
@@ -75,14 +75,15 @@ static void consider_free(struct member_least *least, const struct member_bound 
                           const struct member_data *data)
 {
     const bool tiers = credit_of(b, data->n_groups, (double)data->spillable_bytes) > 0;
-    const uint64_t bound = larger(b->bytes, b->tier_bytes == 0 ? data->maxmemory : 0) * data->n_groups;
-    const uint64_t most = bound + bound / 5 + smaller(bound / 4 * 3, SMALL_NODE_SPARE_BYTES);
+    const uint64_t bound = max_u64(b->bytes, b->tier_bytes == 0 ? data->maxmemory : 0) * data->n_groups;
+    const uint64_t most = bound + bound / 5 + min_u64(bound / 4 * 3, SMALL_NODE_SPARE_BYTES);
     const uint64_t all = data->fixed_bytes + data->spillable_bytes;
 
     least->is_tiered = least->is_tiered || tiers;
-    least->resident_free = smaller(least->resident_free, tiers ? less(bound, data->fixed_bytes) : less(most, all));
+    least->resident_free =
+        min_u64(least->resident_free, tiers ? saturating_sub(bound, data->fixed_bytes) : saturating_sub(most, all));
     if (b->bytes < own->bytes - own->bytes / TOLERANCE || (b->tier_bytes == 0 && own->tier_bytes != 0)) {
-        least->peak_free = smaller(least->peak_free, less(most, tiers ? smaller(all, bound) : all));
+        least->peak_free = min_u64(least->peak_free, saturating_sub(most, tiers ? min_u64(all, bound) : all));
     }
 }
 

@@ -1,5 +1,6 @@
 #include "cmd/lockstepd/node/limits/memory.h"
 
+#include "base/number.h"
 #include "cmd/lockstepd/node/limits/capacity.h"
 #include "cmd/lockstepd/node/limits/machine_memory.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
@@ -7,7 +8,6 @@
 #include "cmd/lockstepd/node/node.h"
 #include "net/server.h"
 #include "store/address_space.h"
-#include "store/amounts.h"
 #include "store/search.h"
 #include "store/settings.h"
 
@@ -74,7 +74,7 @@ static void tick_account(struct node_memory *m)
 {
     account_tick(&m->account, memory_budget_account(&m->budget, m->held_bytes, m->idle_bytes), m->held_bytes);
     if (m->account.claimed_bytes == 0 && client_bytes(m) < m->budget.bytes / IDLE_CLIENTS_PART) {
-        m->idle_bytes = less(m->account.used_bytes, m->held_bytes);
+        m->idle_bytes = saturating_sub(m->account.used_bytes, m->held_bytes);
     }
 }
 
@@ -109,7 +109,8 @@ static uint64_t logical_bytes(struct node_memory *m, unsigned i)
     struct group *group = node_group(m->node, i);
 
     if (is_measurable(group)) {
-        m->groups[i].logical_bytes = less(store_charged_memory(group_store(group)), m->groups[i].credit_bytes);
+        m->groups[i].logical_bytes =
+            saturating_sub(store_charged_memory(group_store(group)), m->groups[i].credit_bytes);
     }
     return m->groups[i].logical_bytes;
 }
@@ -119,7 +120,7 @@ static uint64_t logical_bytes(struct node_memory *m, unsigned i)
  * budget. */
 static uint64_t counted_bytes(const struct group_memory *g)
 {
-    return g->is_known ? g->logical_bytes : larger(g->logical_bytes, g->claim_bytes);
+    return g->is_known ? g->logical_bytes : max_u64(g->logical_bytes, g->claim_bytes);
 }
 
 static bool still_merges(struct group *group)
@@ -143,7 +144,7 @@ static struct usage usage_of(struct node_memory *m)
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         const uint64_t bytes = logical_bytes(m, i), counted = counted_bytes(&m->groups[i]);
         if (still_merges(node_group(m->node, i))) {
-            u.merge_bytes = larger(u.merge_bytes, bytes);
+            u.merge_bytes = max_u64(u.merge_bytes, bytes);
             u.merge_claims += counted - bytes;
             if (counted > bytes && merge_group_is_foreign(m->node, node_group(m->node, i))) {
                 u.other_claims += counted - bytes;
@@ -160,7 +161,7 @@ static struct usage usage_of(struct node_memory *m)
 /* What the other groups leave of `bytes` for each merge group. Never 0. */
 static uint64_t merge_part(const struct usage *u, uint64_t bytes)
 {
-    return larger(bytes > u->home_bytes && u->n_merging > 0 ? (bytes - u->home_bytes) / u->n_merging : 0, 1);
+    return max_u64(bytes > u->home_bytes && u->n_merging > 0 ? (bytes - u->home_bytes) / u->n_merging : 0, 1);
 }
 
 static uint64_t share_of(const struct node_memory *m, const struct usage *u, unsigned i)
@@ -190,7 +191,7 @@ static void limit_merges(const struct node_memory *m, const struct usage *u, boo
 {
     const struct config *c = node_config(m->node);
     const uint64_t part = merge_part(u, c->maxmemory_default), most = shares ? part : memory_limit_of(c);
-    const uint64_t safe = larger(part, most) + grace;
+    const uint64_t safe = max_u64(part, most) + grace;
     const bool reserves =
         merge_memory_reserves((enum store_policy)c->maxmemory_policy, c->database_rules.protected_databases);
     const uint64_t limit = shares ? merge_limit(m, u, u->home_bytes) : most;
@@ -202,7 +203,7 @@ static void limit_merges(const struct node_memory *m, const struct usage *u, boo
                                         .protected_databases = c->database_rules.protected_databases,
                                         .merged_bytes_max = most + grace / 2,
                                         .safe_bytes = safe,
-                                        .fatal_bytes = larger(safe, merge_part(u, memory_budget_fatal(&m->budget)))};
+                                        .fatal_bytes = max_u64(safe, merge_part(u, memory_budget_fatal(&m->budget)))};
 
     merging_set_memory(node_merging(m->node), &memory);
 }
@@ -238,11 +239,11 @@ static void limit_group(struct node_memory *m, unsigned i, uint64_t share, uint6
     const uint64_t to_come = (m->least.expected_bytes - m->least.credit_bytes) / node_groups(m->node);
 
     g->limit_bytes = less_holes(m, i, is_default || (tiers && m->is_shared) ? share : each);
-    const uint64_t limit = smaller(g->limit_bytes + g->credit_bytes, most);
-    c->maxmemory_of_group[i] = tiers ? smaller(limit + to_come, most) : limit;
+    const uint64_t limit = min_u64(g->limit_bytes + g->credit_bytes, most);
+    c->maxmemory_of_group[i] = tiers ? min_u64(limit + to_come, most) : limit;
     executor_set_maxmemory(group_executor(group), limit, grace, (enum store_policy)c->maxmemory_policy);
     const bool evicts = c->maxmemory_policy != STORE_NOEVICTION;
-    store_search_set_peak(group_store(group), evicts ? larger(limit, share + g->credit_bytes) + grace : limit,
+    store_search_set_peak(group_store(group), evicts ? max_u64(limit, share + g->credit_bytes) + grace : limit,
                           g->credit_bytes != 0 && limit < most);
     store_search_set_limit(group_store(group), limit);
 }
@@ -252,7 +253,7 @@ static void limit_groups(struct node_memory *m)
     const struct config *c = node_config(m->node);
     const bool shares = m->is_shared && c->maxmemory == 0;
     const uint64_t each = shares ? c->maxmemory_safe : memory_limit_of(c);
-    const uint64_t in_memory = m->least.bound.tier_bytes != 0 ? smaller(each, c->maxmemory_safe) : each;
+    const uint64_t in_memory = m->least.bound.tier_bytes != 0 ? min_u64(each, c->maxmemory_safe) : each;
     const uint64_t grace = m->is_shared ? memory_budget_grace(in_memory, c->maxmemory_safe) : each / 4;
     const struct usage usage = usage_of(m);
 
@@ -268,9 +269,10 @@ static void limit_groups(struct node_memory *m)
 static uint64_t clients_left(const struct node_memory *m)
 {
     const uint64_t planned = memory_budget_clients_left(&m->budget, m->held_bytes);
-    const uint64_t left = less(m->account.limit_bytes, less(m->account.used_bytes, client_bytes(m)));
+    const uint64_t left =
+        saturating_sub(m->account.limit_bytes, saturating_sub(m->account.used_bytes, client_bytes(m)));
 
-    return left < planned ? larger(left, m->budget.bytes / 16) : planned;
+    return left < planned ? max_u64(left, m->budget.bytes / 16) : planned;
 }
 
 void node_memory_enforce(struct node_memory *m)
@@ -345,7 +347,8 @@ static void measure(struct node_memory *m, unsigned i)
         return;
     }
     store_footprint(group_store(group), &footprint);
-    const uint64_t resident = less(store_charged_memory(group_store(group)), store_cold_memory(group_store(group)));
+    const uint64_t resident =
+        saturating_sub(store_charged_memory(group_store(group)), store_cold_memory(group_store(group)));
     g->held_bytes = footprint.bytes + (m->budget.counts_mappings ? store_mapped_holes(group_store(group)) : 0);
     const uint64_t used = resident + footprint.overhead_bytes + footprint.spare_bytes;
     g->hole_bytes = g->held_bytes > used ? g->held_bytes - used : 0;
@@ -400,16 +403,17 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
 static void set_capacity(const struct node_memory *m, struct group *group, const struct member_data *data)
 {
     const struct member_least *least = &m->least;
-    const uint64_t now = larger(store_resident_memory(group_store(group), least->is_tiered), 1);
-    const uint64_t disk = less(least->bound.tier_bytes, data->spillable_bytes) / data->n_groups;
+    const uint64_t now = max_u64(store_resident_memory(group_store(group), least->is_tiered), 1);
+    const uint64_t disk = saturating_sub(least->bound.tier_bytes, data->spillable_bytes) / data->n_groups;
     const uint64_t limit = least->bound.bytes + least->credit_bytes;
 
-    executor_set_capacity(group_executor(group),
-                          &(struct executor_capacity){
-                              .resident_bytes = now + least->resident_free / data->n_groups,
-                              .peak_bytes = now + least->peak_free,
-                              .is_tiered = least->is_tiered,
-                              .cold_bytes = data->maxmemory != 0 ? smaller(disk, less(data->maxmemory, limit)) : disk});
+    executor_set_capacity(
+        group_executor(group),
+        &(struct executor_capacity){
+            .resident_bytes = now + least->resident_free / data->n_groups,
+            .peak_bytes = now + least->peak_free,
+            .is_tiered = least->is_tiered,
+            .cold_bytes = data->maxmemory != 0 ? min_u64(disk, saturating_sub(data->maxmemory, limit)) : disk});
 }
 
 void node_memory_follow(struct node_memory *m)
@@ -422,10 +426,10 @@ void node_memory_follow(struct node_memory *m)
         if (is_measurable(node_group(m->node, i))) { /* not as of the last tick: a snapshot may just have been loaded */
             const struct store *store = group_store(node_group(m->node, i));
             g->spillable_bytes = store_spillable_memory(store);
-            g->fixed_bytes = less(store_charged_memory(store), g->spillable_bytes);
+            g->fixed_bytes = saturating_sub(store_charged_memory(store), g->spillable_bytes);
             /* Copies of a collection share their memory only until the next snapshot is loaded. */
             g->overhead_bytes =
-                larger(g->overhead_bytes, store_resident_memory(store, false) - store_charged_memory(store));
+                max_u64(g->overhead_bytes, store_resident_memory(store, false) - store_charged_memory(store));
         }
         data.spillable_bytes += g->spillable_bytes;
         data.fixed_bytes += g->fixed_bytes + g->overhead_bytes;
@@ -438,7 +442,7 @@ void node_memory_follow(struct node_memory *m)
         struct group_memory *g = &m->groups[i];
         const double part = data.spillable_bytes > 0 ? (double)g->spillable_bytes / (double)data.spillable_bytes : 0;
         g->credit_bytes = (uint64_t)(part * (double)m->least.credit_bytes);
-        g->logical_bytes = less(g->fixed_bytes + g->spillable_bytes, g->credit_bytes);
+        g->logical_bytes = saturating_sub(g->fixed_bytes + g->spillable_bytes, g->credit_bytes);
         set_capacity(m, node_group(m->node, i), &data);
     }
     c->maxmemory_safe = m->least.bound.bytes;

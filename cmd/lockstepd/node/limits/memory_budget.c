@@ -1,6 +1,6 @@
 #include "cmd/lockstepd/node/limits/memory_budget.h"
 
-#include "store/amounts.h"
+#include "base/number.h"
 
 #define DATA_PERCENT 70u
 /* The program, its threads, and the buffers of snapshot files. */
@@ -19,7 +19,7 @@ static uint64_t without_stacks(const struct memory_budget *b)
     const uint64_t stacks =
         b->counts_mappings ? STACKS_BYTES + b->n_groups * GROUP_STACKS_BYTES + b->n_io_threads * IO_THREAD_BYTES : 0;
 
-    return b->bytes - smaller(stacks, b->bytes / 2);
+    return b->bytes - min_u64(stacks, b->bytes / 2);
 }
 
 /* What is left for data and clients. A small node never has all its buffers full at once. */
@@ -27,13 +27,13 @@ static uint64_t usable(const struct memory_budget *b)
 {
     const uint64_t bytes = without_stacks(b);
 
-    return bytes - smaller(BASE_BYTES + b->n_groups * b->buffer_bytes, bytes / 4);
+    return bytes - min_u64(BASE_BYTES + b->n_groups * b->buffer_bytes, bytes / 4);
 }
 
 /* The memory that is reserved for clients and their largest writes. */
 static uint64_t client_reserve(const struct memory_budget *b)
 {
-    return larger(b->bytes / 8, smaller(ENTRY_COPIES * b->entry_bytes, b->bytes / 4));
+    return max_u64(b->bytes / 8, min_u64(ENTRY_COPIES * b->entry_bytes, b->bytes / 4));
 }
 
 uint64_t memory_budget_most(const struct memory_budget *b)
@@ -48,18 +48,18 @@ uint64_t memory_budget_fatal(const struct memory_budget *b)
 
 uint64_t memory_budget_backlog(const struct memory_budget *b, uint64_t held)
 {
-    return less(without_stacks(b), BASE_BYTES + client_reserve(b) + held) / b->n_groups;
+    return saturating_sub(without_stacks(b), BASE_BYTES + client_reserve(b) + held) / b->n_groups;
 }
 
 uint64_t memory_budget_data(const struct memory_budget *b)
 {
-    return larger(smaller(b->bytes * DATA_PERCENT / 100, memory_budget_most(b)), 1);
+    return max_u64(min_u64(b->bytes * DATA_PERCENT / 100, memory_budget_most(b)), 1);
 }
 
 uint64_t memory_budget_data_twice(uint64_t bytes, uint64_t buffers)
 {
     /* Each copy may be a quarter above the limit: 2 * 1.25 = 5 / 2. */
-    return larger((bytes - smaller(buffers, bytes / 4)) / 5 * 2, 1);
+    return max_u64((bytes - min_u64(buffers, bytes / 4)) / 5 * 2, 1);
 }
 
 /* If the data fits, the limit is `room` less the overhead. Otherwise data and overhead shrink in proportion. */
@@ -72,29 +72,29 @@ uint64_t memory_budget_fitting(uint64_t room, uint64_t logical, uint64_t overhea
 
 uint64_t memory_budget_less_overhead(uint64_t data, uint64_t logical, uint64_t overhead)
 {
-    return larger(smaller(data, memory_budget_fitting(data + data / 14, logical, overhead)), 1);
+    return max_u64(min_u64(data, memory_budget_fitting(data + data / 14, logical, overhead)), 1);
 }
 
 uint64_t memory_budget_grace(uint64_t limit, uint64_t safe)
 {
-    return limit <= safe ? smaller(limit / 4, safe + safe / 16 - limit) : limit / 4;
+    return limit <= safe ? min_u64(limit / 4, safe + safe / 16 - limit) : limit / 4;
 }
 
 uint64_t memory_budget_account(const struct memory_budget *b, uint64_t held, uint64_t idle)
 {
-    const uint64_t margin = larger(b->bytes / 16, smaller(ENTRY_COPIES * b->entry_bytes, b->bytes / 8));
+    const uint64_t margin = max_u64(b->bytes / 16, min_u64(ENTRY_COPIES * b->entry_bytes, b->bytes / 8));
 
-    return larger(b->bytes - margin, smaller(held + idle + b->bytes / 16, b->bytes - b->bytes / 16));
+    return max_u64(b->bytes - margin, min_u64(held + idle + b->bytes / 16, b->bytes - b->bytes / 16));
 }
 
 uint64_t memory_budget_clients(uint64_t bytes, uint64_t client_bytes)
 {
-    return smaller(larger(bytes / 8, client_bytes), bytes / 4);
+    return min_u64(max_u64(bytes / 8, client_bytes), bytes / 4);
 }
 
 uint64_t memory_budget_clients_left(const struct memory_budget *b, uint64_t held)
 {
-    return larger(less(usable(b) - b->bytes / 16, held), b->bytes / 16);
+    return max_u64(saturating_sub(usable(b) - b->bytes / 16, held), b->bytes / 16);
 }
 
 bool memory_budget_is_short(const struct memory_budget *b, uint64_t held)
@@ -116,7 +116,8 @@ uint64_t memory_budget_group(uint64_t data, unsigned n_groups, uint64_t own, uin
 
 uint64_t memory_budget_alike(uint64_t data, unsigned n_groups, unsigned n_alike, uint64_t others)
 {
-    const uint64_t small = less(data, others) / n_alike, large = less(data - data / 16, others) / n_alike;
+    const uint64_t small = saturating_sub(data, others) / n_alike,
+                   large = saturating_sub(data - data / 16, others) / n_alike;
 
-    return larger(larger(large, smaller(small, data / n_groups)), 1);
+    return max_u64(max_u64(large, min_u64(small, data / n_groups)), 1);
 }

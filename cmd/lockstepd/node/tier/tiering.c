@@ -3,10 +3,10 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "cmd/lockstepd/node/limits/member_memory.h"
 #include "cmd/lockstepd/node/node.h"
 #include "consensus/health/health.h"
-#include "store/amounts.h"
 
 /* Percentages of the memory for data: see struct store_tier_limits. Between the first two, spilling has time to catch
  * up. A leader admits writes up to 100, so only a node that it does not wait for can reach the last. */
@@ -29,16 +29,17 @@ static struct store_tier_limits limits_of(const struct memory_budget *budget, ui
                                           uint64_t fixed_bytes)
 {
     /* On a small node, leaders admit more than leaves enough for buffers, since earlier versions did. */
-    const uint64_t data_bytes = smaller(admitted_bytes, memory_budget_data(budget)), n_groups = budget->n_groups;
+    const uint64_t data_bytes = min_u64(admitted_bytes, memory_budget_data(budget)), n_groups = budget->n_groups;
     const uint64_t step = data_bytes / STEP_PART;
     struct store_tier_limits limits = {
-        .keep_bytes = larger(less(data_bytes / 100 * KEEP_PERCENT, fixed_bytes), step),
-        .buffer_bytes = smaller(larger(data_bytes / BUFFER_PART / n_groups, BUFFER_BYTES_MIN), BUFFER_BYTES_MAX)};
+        .keep_bytes = max_u64(saturating_sub(data_bytes / 100 * KEEP_PERCENT, fixed_bytes), step),
+        .buffer_bytes = min_u64(max_u64(data_bytes / BUFFER_PART / n_groups, BUFFER_BYTES_MIN), BUFFER_BYTES_MAX)};
 
     /* An entry may add two buffers to wait_bytes. */
-    limits.wait_bytes =
-        larger(less(data_bytes / 100 * WAIT_PERCENT, fixed_bytes + 2 * limits.buffer_bytes), limits.keep_bytes + step);
-    limits.stop_bytes = larger(less(admitted_bytes / 100 * STOP_PERCENT, fixed_bytes), limits.wait_bytes + step);
+    limits.wait_bytes = max_u64(saturating_sub(data_bytes / 100 * WAIT_PERCENT, fixed_bytes + 2 * limits.buffer_bytes),
+                                limits.keep_bytes + step);
+    limits.stop_bytes =
+        max_u64(saturating_sub(admitted_bytes / 100 * STOP_PERCENT, fixed_bytes), limits.wait_bytes + step);
     return limits;
 }
 
@@ -59,10 +60,10 @@ static struct store_tier_limits divide(struct store_tier_limits limits, uint64_t
 /* The capacity never falls below what is cold already, or the leader would evict that. */
 static void find_capacity(struct tiering *t, const struct config *c, uint64_t data_bytes, uint64_t cold_bytes)
 {
-    const uint64_t present = smaller(cold_bytes + data_bytes / MEMBER_WARM_PART, tiering_capacity(c->tier_bytes));
+    const uint64_t present = min_u64(cold_bytes + data_bytes / MEMBER_WARM_PART, tiering_capacity(c->tier_bytes));
     const uint64_t file_bytes = t->disk.error == ENOSPC ? t->disk.used_bytes : t->disk.usable_bytes;
 
-    t->capacity_bytes = larger(tiering_capacity(file_bytes), present);
+    t->capacity_bytes = max_u64(tiering_capacity(file_bytes), present);
     t->own_capacity_bytes = t->disk.error != 0 || t->disk.stall_ms >= STALL_MS ? present : t->capacity_bytes;
 }
 
@@ -134,11 +135,12 @@ void tiering_tick(struct tiering *t, struct node *node, uint64_t data_bytes, uin
     find_capacity(t, c, data_bytes, cold);
     t->state = state_of(&t->disk, c, cold);
     log_failure(t, node);
-    struct store_tier_limits all = limits_of(node_budget(node), data_bytes, less(used_bytes, warm));
-    const uint64_t fixed_max = less(data_bytes, less(used_bytes, warm + fixed)); /* less indexes and overhead */
+    struct store_tier_limits all = limits_of(node_budget(node), data_bytes, saturating_sub(used_bytes, warm));
+    const uint64_t fixed_max =
+        saturating_sub(data_bytes, saturating_sub(used_bytes, warm + fixed)); /* less indexes and overhead */
     all.is_space_short = t->disk.used_bytes > t->disk.usable_bytes / 100 * SHORT_SPACE_PERCENT;
     /* A full disk is no fault of health: all nodes may have one, and the leader refuses what they can't hold. */
-    const uint32_t stall_ms = (uint32_t)larger(t->disk.stall_ms, t->disk.error != ENOSPC ? t->disk.failing_ms : 0);
+    const uint32_t stall_ms = (uint32_t)max_u64(t->disk.stall_ms, t->disk.error != ENOSPC ? t->disk.failing_ms : 0);
     for (unsigned i = 0; i < n; i++) {
         struct group *group = node_group(node, i);
         struct store_tier_stats stats;
