@@ -4,7 +4,8 @@
 #
 # tarball build/package/lockstep-VERSION-linux-PROCESSOR.tar.gz for x86_64 and aarch64, with static
 #         programs that run on any Linux. It needs apt with Debian's archive, from which it takes the
-#         libraries, but no root. They are kept in build/tarball/ for a week; delete it to get newer ones.
+#         libraries. They are kept in build/tarball/ for a week; delete it to get newer ones.
+#         It needs root or sudo to install missing build tools.
 # test-tarball
 #         makes them, runs clusters from them in an empty root, and mixes both processors. It needs root.
 # deb     build/package/lockstep_VERSION_ARCHITECTURE.deb, and lockstep-sync_... with the connector,
