@@ -38,9 +38,10 @@ def in_site(path: Path) -> str:
 
 
 def navigation() -> list[Any]:
-    """A section for each heading of the index. A table row that begins without a link is a subsection."""
-    sections: list[Any] = [{"Overview": "README.md"}, {"All pages": in_site(INDEX)}]
-    listed = {"README.md"}
+    """The pages under the index's first heading, then a section for each other heading. A table row that begins without
+    a link is a subsection."""
+    sections: list[Any] = []
+    listed: set[str] = set()
 
     def entries(text: str) -> list[Any]:
         links = [(name.replace("`", "") if "`" in name else name[0].upper() + name[1:], in_site(INDEX.parent / link))
@@ -57,7 +58,8 @@ def navigation() -> list[Any]:
             found = entries(line)
             pages += [{topic[1][0].upper() + topic[1][1:]: found}] if topic and found else found
         sections.append({title: pages})
-    return sections
+    (first_pages,) = sections[0].values()
+    return [*first_pages, {"All pages": in_site(INDEX)}, *sections[1:]]
 
 
 def github_anchor(heading: str, _separator: str) -> str:

@@ -103,7 +103,8 @@ def install(machines, topology="one group"):
         shutil.copy(package(), machine.home)
     if topology != "one group":
         return set_up(topology, machines, package())
-    return run_page(read("docs/guides/install.md"), machines, lambda block: block.section not in (*OTHER_WAY, TARBALL))
+    skipped = (*OTHER_WAY, TARBALL, "Uninstall")
+    return run_page(read("docs/guides/install.md"), machines, lambda block: block.section not in skipped)
 
 
 def run_guide(name, count=3, killed=(), before="", after="", topology="one group"):
@@ -183,7 +184,23 @@ def install_from_source_with_certificates():
         for variable, error in (("LOCKSTEP_CACERT", "TLS"), ("LOCKSTEP_PASSWORD", "NOAUTH")):
             printed, _ = machines[0].run("env -u %s lockstep cli --addr 10.0.0.1 GET k\n" % variable)
             expect(error in printed, "without %s: %s", variable, printed)
+        run_page(read("docs/guides/install.md"), machines, lambda block: block.section == "Uninstall")
+        expect_equal(succeed(machines[0], "find /usr/local/{bin,lib/systemd,share} -name '*lockstep*'"), "", "files left")
         return "%d blocks run" % sum(counts)
+
+
+@test
+def guide_operate():
+    """A key survives a backup, a restore and the replacement of a dead node."""
+    page, last = read("docs/guides/operate.md"), "Replace a lost host"
+    with Machines(4) as machines:
+        install(machines)
+        run_page(page, machines, lambda block: block.section != last)
+        succeed(machines[0], "until lockstep status --addr 10.0.0.1; do sleep 0.05; done")
+        succeed(machines[2], KILL)
+        succeed(machines[3], "apt-get install -y ~/lockstep_*.deb")
+        run_page(page, machines, lambda block: block.section == last)
+        expect_equal(succeed(machines[0], "lockstep cli --addr 10.0.0.4 GET greeting"), '"hello"\n', "the key")
 
 
 @test

@@ -23,7 +23,8 @@ HELM = "helm upgrade lockstep %s --reuse-values --set " % CHART
 EXEC = "kubectl exec lockstep-0 -- lockstep "
 LIKE_IT = "needs Kubernetes; ./dev kubernetes does the like in one, in %s()"
 LEFT_OUT = [  # the page, how the block begins, and why test_docs.py does not run it
-    ("README.md", "./dev demo", "readme() runs the first line, and the second one runs these tests"),
+    ("README.md", "./dev demo", "readme() runs it"),
+    ("README.md", "./dev test", "it runs these tests"),
     ("docs/guides/balance.md", "livenessProbe:", "no command; these are the probes of the chart"),
     ("docs/guides/feed.md", 'position = "$"', "needs redis-py; example_in_python() runs it"),
     ("docs/guides/install.md", "docker compose", "needs a container engine; ./dev machine runs it without --build"),
