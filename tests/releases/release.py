@@ -99,7 +99,7 @@ def version_of(programs):
 
 
 def can_go_back(old):
-    """0.1.0 needs its files moved back by hand: docs/guides/upgrade.md."""
+    """0.1.0 needs its files moved back by hand: docs/reference/older-versions.md."""
     return version_of(old) != "0.1.0"
 
 
