@@ -14,5 +14,7 @@ dev_site() {
     *) die "unknown argument '$1'; see ./dev site --help" ;;
     esac
     run_command deps site
+    # The theme warns that its support ends in May 2027. It is pinned with all that it needs, so the site still builds then.
+    export NO_MKDOCS_2_WARNING=1
     exec "$DEPS_ROOT/mkdocs/bin/mkdocs" "${command[@]}" --config-file "$ROOT/scripts/manual/mkdocs.yml"
 }

@@ -4,6 +4,7 @@ The site has README.md and all that its links lead to, under the paths of the re
 a page links to gets a generated page.
 """
 
+import itertools
 import re
 import sys
 from pathlib import Path
@@ -138,3 +139,13 @@ def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
     elif page.file.src_uri.startswith(FOUND_LAST):
         page.meta["search"] = {"boost": 0.3}
     return "".join(captioned(part) if number % 2 else translated(part) for number, part in enumerate(FENCE.split(markdown)))
+
+
+def on_page_content(html: str, **_: Any) -> str:
+    """Gives each cell of a table the heading of its column, which site.css shows on a narrow screen."""
+    def labelled(table: re.Match[str]) -> str:
+        headings = re.findall(r"<th\b[^>]*>(.*?)</th>", table[0])
+        labels = itertools.cycle(re.sub(r"<[^>]*>", "", heading).replace('"', "&quot;") for heading in headings)
+        return re.sub(r"<td\b", lambda _: f'<td data-label="{next(labels)}"', table[0])
+
+    return re.sub(r"(?s)<table>.*?</table>", labelled, html)
