@@ -205,3 +205,12 @@ def a_large_write_is_refused_if_too_few_keys_can_be_evicted(cluster):
         client.write_all([("SET", n, "v" * 100, "EX", 3600) for n in range(20000)])
         expect_error(client, "OOM", "COPY", "large", "copy")
         expect_equal(client.call("SET", "small", 1), "OK", "a later write")
+
+
+@cluster_test(1, flags=["--maxmemory", "16mb"])
+def a_key_that_a_refused_del_leaves_is_measured(cluster):
+    with cluster.nodes[0].client() as client:
+        client.pipeline([("SETRANGE", "large", MIB, "x"), ("LEDGER.OPEN", "books", "a", "NOFLOOR"),
+                         ("LEDGER.OPEN", "books", "b"), ("LEDGER.TRANSFER", "books", "t", "a", "b", 5)])
+        reply = transaction(client, [("DEL", "large", "books"), *(("COPY", "large", n) for n in range(30))])
+        expect(is_oom(reply), "the reply is %.100r", reply)
