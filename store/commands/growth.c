@@ -321,13 +321,13 @@ static uint64_t growth_of(struct store_growth *g, const struct store_request *r)
         g->loose_bytes += merge_growth(g->store, r, g->loose_bytes - loose);
         return bytes + merge_growth(g->store, r, bytes);
     }
-    if (bytes == 0 || g->store->search == NULL) {
+    if (g->store->search == NULL) {
         return bytes;
     }
-    const struct key *moved =
-        r->command->growth == growth_rename ? keyspace_find_header(g->store, g->database, r->argv[1]) : NULL;
-    g->loose_bytes += g->loose_bytes > loose ? search_growth(g->store, r, g->loose_bytes - loose) : 0;
-    return bytes + search_growth(g->store, r, moved != NULL ? key_value_bytes(moved) : bytes);
+    const bool moves = r->command->growth == growth_rename || r->command->growth == growth_move;
+    const uint64_t more = moves ? STORE_VALUE_BYTES_MAX : g->loose_bytes - loose;
+    g->loose_bytes += more > 0 ? search_growth(g->store, r, more) : 0;
+    return bytes > 0 ? bytes + search_growth(g->store, r, bytes) : 0;
 }
 
 static void note_access_cb(void *accesses, struct iovec key, unsigned use)

@@ -183,10 +183,18 @@ __attribute__((noinline)) static void region_open(struct memory *memory)
     struct mapping *reused = region_reuse(memory, REGION_BYTES);
     struct region *region = (struct region *)(reused != NULL ? reused : mapping_new_aligned(REGION_BYTES, true));
     *region = (struct region){.mapping.bytes = REGION_BYTES};
-    region->free_pages = UINT64_MAX;
+    /* Each search index has an allocator. So where address space counts, an allocator's first regions are short. */
+    size_t n = memory->keeps_region ? REGION_PAGES : memory->grain_bytes / PAGE_BYTES;
+    while (n < REGION_PAGES && n < 4 + memory->n_pages / 2) {
+        n *= 2;
+    }
+    region->free_pages = UINT64_MAX >> (REGION_PAGES - n);
+    if (n < REGION_PAGES) {
+        mapping_add_gap(&region->mapping, ~region->free_pages);
+    }
     list_add(&memory->open, &region->mapping.link);
-    memory->n_free_pages += REGION_PAGES;
-    memory->n_pages += REGION_PAGES;
+    memory->n_free_pages += n;
+    memory->n_pages += n;
 }
 
 /* Move a region to the right list after its free or warm pages have changed. */

@@ -6,7 +6,7 @@
 #include <xxhash.h>
 
 #include "store/arg.h"
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 
 #define SLOTS_FIRST 32u
 #define SLOTS_KEPT 8192u
@@ -57,11 +57,8 @@ static void grow(struct name_set *names)
 {
     names->n_slots = names->n_slots == 0 ? SLOTS_FIRST : 2 * names->n_slots;
     free(names->slots);
-    names->slots = calloc(names->n_slots, sizeof *names->slots);
-    names->at = realloc(names->at, names->n_slots / 2 * sizeof *names->at);
-    if (names->slots == NULL || names->at == NULL) {
-        memory_exhausted(names->n_slots * sizeof *names->at);
-    }
+    names->slots = must_calloc(names->n_slots, sizeof *names->slots);
+    names->at = must_realloc(names->at, names->n_slots / 2 * sizeof *names->at);
     for (uint32_t i = 0; i < names->n; i++) {
         struct name *name = &names->at[i];
         name->slot = slot_of(names, name->hash, name->group, name_set_at(names, i));

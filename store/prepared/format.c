@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "store/arg.h"
+#include "store/entry/allocate.h"
 #include "store/entry/format.h"
-#include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/state.h"
 #include "store/plant.h"
 #include "store/slots/table.h"
@@ -163,10 +163,7 @@ static bool head_decode(struct prepared *prepared, const uint8_t *payload)
     prepared->batch = (struct store_prepared){.id = head.ids.last,
                                               .locks = head.locks,
                                               .growth = head.growth,
-                                              .effects = {malloc(head.effects_len), head.effects_len}};
-    if (!prepared_has_batch(prepared)) {
-        memory_exhausted(head.effects_len);
-    }
+                                              .effects = {must_malloc(head.effects_len), head.effects_len}};
     return true;
 }
 

@@ -112,7 +112,9 @@ static bool admits_cb(void *ctx, uint64_t bytes, uint64_t working_bytes)
                allocated >= b->allocated_reserved + SCRIPT_RESERVE_BYTES_MIN) {
         b->peak_reserved = peak;
         b->allocated_reserved = allocated;
-        (void)ask_host(s, SCRIPT_RESERVE_BYTES_MIN + more / 2);
+        /* The apply also holds the earlier results that the overlay has freed. */
+        const uint64_t freed = saturating_sub(min_u64(b->now.resident_bytes, o->elsewhere.resident_bytes), evicted);
+        (void)ask_host(s, SCRIPT_RESERVE_BYTES_MIN + (more + freed) / 2);
     }
     return s->ended == NULL;
 }
@@ -132,12 +134,26 @@ static void check_growth(struct store_scripts *s, const struct store_command *ro
     }
 }
 
+/* Estimates the postings or cells for what a write has added, or for the whole value if it has brought one. */
+static uint64_t estimate_derived(const struct store_scripts *s, const struct store_request *r, uint64_t net_before)
+{
+    const struct overlay *o = &s->overlay;
+    if (s->store->search == NULL && s->store->merge == NULL) {
+        return 0;
+    }
+    const int64_t added = (int64_t)(store_memory(o->store) - o->copied - net_before);
+    const bool is_whole =
+        r->command->cross == CROSS_COPY || o->event == STORE_EVENT_RESTORE || o->event == STORE_EVENT_MOVE_TO;
+    const uint64_t bytes = is_whole ? o->event_bytes : added > 0 ? (uint64_t)added : 0;
+    return bytes > 0 ? search_growth(s->store, r, bytes) + merge_growth(s->store, r, bytes) : 0;
+}
+
 void budget_run(struct store_scripts *s, const struct store_request *r, const struct store_command *row,
                 struct store_reply *reply)
 {
     struct overlay *o = &s->overlay;
     struct budget *b = &s->budget;
-    const uint64_t changes = o->changes;
+    const uint64_t changes = o->changes, net_before = store_memory(o->store) - o->copied;
     b->now = store_speculation_growth(s);
     b->working = b->peak_reserved = b->allocated_reserved = 0;
     o->view.admits = admits_cb;
@@ -146,9 +162,7 @@ void budget_run(struct store_scripts *s, const struct store_request *r, const st
     o->view.admits = NULL;
     o->reserve = NULL;
     if (!s->runs_plain && (o->changes != changes || o->source_bytes > 0)) {
-        const bool derives = s->store->search != NULL || s->store->merge != NULL;
-        const uint64_t bytes = derives ? saturating_sub(store_speculation_growth(s).bytes, b->now.bytes) : 0;
-        const uint64_t derived = bytes > 0 ? search_growth(s->store, r, bytes) + merge_growth(s->store, r, bytes) : 0;
+        const uint64_t derived = o->changes != changes ? estimate_derived(s, r, net_before) : 0;
         o->elsewhere.bytes += derived;
         o->elsewhere.resident_bytes += derived;
         check_growth(s, row);

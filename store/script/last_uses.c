@@ -4,6 +4,8 @@
 
 #include "base/number.h"
 #include "store/command.h"
+#include "store/commands/growth.h"
+#include "store/idmp.h"
 
 #define HASHES_MAX (UINT64_C(1) << 20)
 
@@ -38,12 +40,17 @@ void last_uses_forget(struct last_uses *uses, struct overlay *overlay, const str
                       unsigned at)
 {
     if (uses->n_hashes == 0) {
+        const bool keeps_replies = store_request_has_idmp(transaction);
         uses->n_hashes = min_u64(store_request_bytes(transaction), HASHES_MAX);
         uses->by_hash = calloc(uses->n_hashes, sizeof *uses->by_hash);
         for (unsigned i = at; i < transaction->n_commands && uses->by_hash != NULL; i++) {
             const struct store_request r = store_request_at(transaction, i);
-            const bool names_all =
-                store_command_keys(r.command, r.argv, r.argc, note_cb, &(struct visit){uses, overlay, i, 0});
+            /* Most reads don't run, and EXPIRE adds less than its own record, whether or not it finds the key. */
+            const bool is_skipped =
+                !keeps_replies && ((r.command->flags & COMMAND_READ) != 0 ? !growth_reads_many(&r)
+                                                                          : r.command->growth == growth_deadline);
+            const bool names_all = is_skipped || store_command_keys(r.command, r.argv, r.argc, note_cb,
+                                                                    &(struct visit){uses, overlay, i, 0});
             uses->last_unnamed = names_all ? uses->last_unnamed : i;
         }
     }

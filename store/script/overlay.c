@@ -379,13 +379,13 @@ static bool may_write_long(const struct touching *t, struct iovec name)
     return key != NULL && key_value_bytes(key) > QUICK_VALUE_BYTES;
 }
 
-/* DEL and UNLINK fail as a whole if another of their keys is a ledger that holds money, or by the rules of merge keys.
- */
+/* DEL, UNLINK and MSET fail as a whole for a ledger that holds money, a missing value, or the rules of merge keys. */
 static bool deletes_surely(const struct touching *t)
 {
     const struct store *store = t->overlay->store;
     return (t->command->flags & COMMAND_IGNORES_VALUES) != 0 && t->command->cross == CROSS_SPLIT &&
-           store->merge == NULL && (t->words->argc == 2 || keyspace_protected(store, store->selected) == 0);
+           (t->words->argc - 1) % (unsigned)t->command->keys[0].step == 0 && store->merge == NULL &&
+           (t->words->argc == 2 || keyspace_protected(store, store->selected) == 0);
 }
 
 static void touch_key_cb(void *ctx, struct iovec name, unsigned use)
@@ -398,7 +398,7 @@ static void touch_key_cb(void *ctx, struct iovec name, unsigned use)
     }
     const bool borrows = (use & KEY_RO) != 0 && store_command_has(t->command, TRAIT_BORROWS);
     const bool ignores = (t->command->flags & COMMAND_IGNORES_VALUES) != 0;
-    const bool removes = o->only_measures && (use & KEY_RM) != 0 && deletes_surely(t);
+    const bool removes = o->only_measures && (use & (KEY_RM | KEY_OW)) != 0 && deletes_surely(t);
     const struct key *lent = borrows || removes ? find_beneath(o, name) : NULL;
     if (lent != NULL && borrows && key_type(lent) == KEYSPACE_STRING) {
         lend(o, lent);
@@ -514,6 +514,7 @@ static void changed_cb(void *ctx, const struct store_change *change)
     }
     o->changes++;
     o->event = change->event;
+    o->event_bytes = change->key != NULL ? key_value_bytes(change->key) : 0;
     note_lifespan(o, change->key);
     if (change->event == STORE_EVENT_PUBLISH || change->event == STORE_EVENT_SPUBLISH) {
         return; /* an effect without a key */

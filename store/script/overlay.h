@@ -45,6 +45,7 @@ struct overlay {
     uint64_t source_bytes;     /* with `is_tiered`: what it must load if all its values are cold */
     uint64_t target_bytes;     /* with `only_measures`: the size of the keys that it may replace */
     enum store_event event;    /* of the last change */
+    uint64_t event_bytes;      /* the size of its value */
     bool has_hidden;           /* with `only_measures`: a command has deleted a key without seeing it */
     bool ahead;       /* a guard named a revision that the log has not reached yet (guard_names_future_revision) */
     bool conflicts;   /* a command depends on an unapplied entry; no further command is executed */

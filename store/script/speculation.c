@@ -267,14 +267,6 @@ static void run_transaction(struct store_scripts *s, const struct store_request 
     }
 }
 
-static void forget_effects(struct store_scripts *s)
-{
-    if (s->effects.count > 0 || s->effects_lost) {
-        budget_discard(s);
-    }
-    effects_clear(s);
-}
-
 /* Discards the request's effects and reply, and replies with this error instead. */
 static void refuse(struct store_scripts *s, struct reply_record *replies, size_t begin, const char *error)
 {
@@ -282,7 +274,10 @@ static void refuse(struct store_scripts *s, struct reply_record *replies, size_t
     replies->max = 0;
     replies->failed = false;
     replies->reply.ops->error(&replies->reply, error, strlen(error));
-    forget_effects(s);
+    if (s->effects.count > 0 || s->effects_lost) {
+        budget_discard(s);
+    }
+    effects_clear(s);
 }
 
 static bool is_here(const struct store_scripts *s, const struct store_request *request)

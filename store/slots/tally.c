@@ -5,10 +5,10 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "store/entry/allocate.h"
 #include "store/keyspace/digest/digest.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/pause.h"
-#include "store/keyspace/shortage/exhausted.h"
 #include "store/merge/merged.h"
 #include "store/slots/table.h"
 #include "store/value/value.h"
@@ -38,10 +38,7 @@ static struct tally tally_of(const struct key *key, uint64_t checksum, uint64_t 
 static struct tally *tally_at(struct slots *slots, unsigned database, unsigned slot)
 {
     if (slots->tallies[database] == NULL) {
-        slots->tallies[database] = calloc(KEY_SLOTS, sizeof(struct tally));
-        if (slots->tallies[database] == NULL) {
-            memory_exhausted(KEY_SLOTS * sizeof(struct tally));
-        }
+        slots->tallies[database] = must_calloc(KEY_SLOTS, sizeof(struct tally));
         slots->tallies_end = database < slots->tallies_end ? slots->tallies_end : database + 1;
     }
     slot_set_add(&slots->tallied, slot);

@@ -53,15 +53,18 @@ def copies_of_a_sorted_set_still_fit_when_a_snapshot_is_loaded():
 
 @test
 def indexes_that_exhaust_the_memory_are_discarded_until_there_is_room():
-    """Each takes megabytes of address space for its first document."""
+    """Each takes a page of address space for each size of its blocks."""
     with small(1) as cluster, cluster.nodes[0].client() as client:
         for n in range(64):
             client.call("FT.CREATE", n, "SCHEMA", "t", "TAG")
             client.call("FT.SEARCH", n, "*")
         expect_equal(client.call("HSET", "document", "t", "x"), 1, "the reply")
+        expect_equal({client.call("FT.SEARCH", n, "*", "LIMIT", 0, 0)[0] for n in range(64)}, {1}, "the small indexes")
+        sizes = [int(16 * 1.04 ** n) for n in range(120)]
+        expect_equal(len(transaction(client, [("HSET", "k" * size, "t", "y") for size in sizes])), 120, "the replies")
         replies = client.pipeline([("FT.SEARCH", n, "@t:{x}", "NOCONTENT") for n in range(64)])
         discarded = [n for n, reply in enumerate(replies) if is_oom(reply)]
-        expect(0 < len(discarded) < 50, "%d indexes are discarded", len(discarded))
+        expect(0 < len(discarded) < 64, "%d indexes are discarded", len(discarded))
         client.pipeline([("FT.DROPINDEX", n) for n in range(64) if n != discarded[0]])
         wait_for(lambda: client.call("FT.SEARCH", discarded[0], "@t:{x}", "NOCONTENT") == [1, b"document"])
 
@@ -183,7 +186,8 @@ def a_measured_transaction_may_name_more_cold_values_than_fit():
             client.call("SETRANGE", n, 200000, "x")
         client.call("WATCH", *keys)
         expect_equal(transaction(client, [copy]), [1], "with watched keys")
-        expect_equal(transaction(client, [*(("EXPIRE", n, 3600) for n in keys), copy]), [1] * 1001, "with changed keys")
+        expect_equal(transaction(client, [*(("EXPIRE", n, 3600) for n in keys), copy, ("DBSIZE",)]),
+                     [1] * 1001 + [1002], "with changed keys")
         swapped = [("SWAPDB", 0, 1), ("SELECT", 1), ("MGET", *keys), ("SELECT", 0)]
         expect(is_oom(transaction(client, swapped)), "a read of all values was executed")
         expect_equal(transaction(client, [("DEL", *keys), copy]), [1000, 1], "with deleted keys")
@@ -214,3 +218,26 @@ def a_key_that_a_refused_del_leaves_is_measured(cluster):
                          ("LEDGER.OPEN", "books", "b"), ("LEDGER.TRANSFER", "books", "t", "a", "b", 5)])
         reply = transaction(client, [("DEL", "large", "books"), *(("COPY", "large", n) for n in range(30))])
         expect(is_oom(reply), "the reply is %.100r", reply)
+
+
+@cluster_test(1, flags=["--maxmemory", "8mb"])
+def postings_count_after_a_deletion_and_for_a_renamed_key(cluster):
+    text = " ".join("w%d" % n for n in range(4000))
+    with cluster.nodes[0].client() as client:
+        client.pipeline([("FT.CREATE", n, "PREFIX", 1, "doc:", "SCHEMA", "t", "TEXT") for n in range(4)])
+        client.pipeline([("SETRANGE", "large", 6 * MIB, "x"), ("HSET", "text", "t", text)])
+        copies = [("COPY", "text", "doc:%d" % n) for n in range(200)]
+        expect(is_oom(transaction(client, [("DEL", "large"), *copies])), "the copies were made")
+        client.call("DEL", "large")
+        renames = [each for n in range(200) for each in (("COPY", "text", "new"), ("RENAME", "new", "doc:%d" % n))]
+        expect(is_oom(transaction(client, renames)), "the keys were renamed")
+
+
+@test
+def working_memory_must_fit_beside_the_earlier_results_of_its_transaction():
+    with small(1) as cluster, cluster.nodes[0].client() as client:
+        client.pipeline([("RPUSH", "list", *[1] * 10000)] * 220)
+        client.call("SETRANGE", "string", MIB, "x")
+        sort = ("SORT", "list", "LIMIT", 0, 1, "STORE", "sorted")
+        expect(is_oom(transaction(client, [*(("COPY", "string", n) for n in range(45)), sort])), "it was executed")
+        expect_equal(client.call(*sort), 1, "SORT by itself")

@@ -4,7 +4,7 @@
 
 #include "base/number.h"
 #include "store/commands/collections/collection.h"
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 
 static void seek_end(const struct value *list, bool head, struct cursor *cursor)
 {
@@ -76,10 +76,7 @@ static bool parse_end(struct store_call *call, struct iovec arg, bool *head)
 
 static struct iovec copy_of(struct iovec element)
 {
-    struct iovec copy = {.iov_base = malloc(element.iov_len + 1), .iov_len = element.iov_len};
-    if (copy.iov_base == NULL) {
-        memory_exhausted(element.iov_len + 1);
-    }
+    struct iovec copy = {.iov_base = must_malloc(element.iov_len + 1), .iov_len = element.iov_len};
     return memcpy(copy.iov_base, element.iov_base, element.iov_len), copy;
 }
 

@@ -8,6 +8,7 @@
 #include "store/commands/merge_sort.h"
 #include "store/commands/number.h"
 #include "store/commands/repeats.h"
+#include "store/entry/allocate.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/keyspace.h"
 #include "store/value/set.h"
@@ -351,10 +352,7 @@ static bool sort_sources(struct algebra *algebra)
 {
     const struct merge_sort by = {.item_bytes = sizeof *algebra->sources, .compare = compare_sources};
     const size_t bytes = algebra->n * sizeof *algebra->sources;
-    void *arrays[2] = {algebra->sources, malloc(bytes)};
-    if (arrays[1] == NULL) {
-        memory_exhausted(bytes);
-    }
+    void *arrays[2] = {algebra->sources, must_malloc(bytes)};
     const bool goes_on = merge_sort(algebra->call->store, arrays, algebra->n, &by);
     algebra->sources = arrays[0];
     free(arrays[1]);

@@ -4,7 +4,7 @@
 
 #include "store/commands/repeats.h"
 #include "store/commands/strings/bits.h"
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 #include "store/value/vector.h"
 
 /* Bytes to process between two checks of whether to pause. */
@@ -358,11 +358,8 @@ static void store_combined(struct store_call *call, enum bit_operation operation
     if (!keyspace_admits(call->store, len, bytes)) {
         return;
     }
-    struct combination result = {.bytes = calloc(bytes, 1)};
+    struct combination result = {.bytes = must_calloc(bytes, 1)};
     size_t kept = len; /* bytes from here on stay zero, so the work is bounded by the strings' lengths */
-    if (result.bytes == NULL) {
-        memory_exhausted(bytes);
-    }
     result.seen = result.bytes + len;
     /* The first string comes last, when the union of the others is known. */
     for (unsigned i = call->argc - 1; i >= 3; i--) {

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "store/entry/allocate.h"
-#include "store/keyspace/shortage/exhausted.h"
 
 struct id_page *id_set_make_page(struct id_set *set, uint32_t id)
 {
@@ -19,10 +18,7 @@ struct id_page *id_set_make_page(struct id_set *set, uint32_t id)
         }
     }
     if (set->pages[i] == NULL) {
-        set->pages[i] = calloc(1, bytes);
-        if (set->pages[i] == NULL) {
-            memory_exhausted(bytes);
-        }
+        set->pages[i] = must_calloc(1, bytes);
         set->bytes += bytes;
     }
     return set->pages[i];

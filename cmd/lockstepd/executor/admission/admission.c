@@ -271,19 +271,6 @@ static bool reserve_admits(struct executor *ex, const struct store_request *in, 
     return is_for_reserve(ex, in) && reserve_fits(ex, bound, leaves_idmp_record(in));
 }
 
-static uint64_t argument_bytes(const struct store_request *in)
-{
-    uint64_t bytes = 0;
-
-    for (unsigned i = 0; i < store_request_count(in); i++) {
-        const struct store_request one = store_request_at(in, i);
-        for (unsigned word = 0; word < one.argc; word++) {
-            bytes += one.argv[word].iov_len;
-        }
-    }
-    return bytes;
-}
-
 static struct store_growth growth_of(const struct executor *ex, const struct store_request *in)
 {
     struct store_growth g = {.store = ex->config.store,
@@ -348,7 +335,7 @@ static enum error_code evict_for_write(struct executor *ex, const struct store_r
  * freed first, as for other writes. False: the script has to wait for that. */
 static bool evict_for_script(struct executor *ex, const struct store_request *in)
 {
-    const uint64_t bytes = argument_bytes(in);
+    const uint64_t bytes = store_request_bytes(in);
 
     return eviction_free_memory(ex, bytes) == EVICTION_DONE || admission_excess(ex, bytes) <= headroom(ex) ||
            writes_are_idle(ex);
@@ -365,7 +352,7 @@ static bool is_batch_of_move(const struct store_request *in)
 static bool awaits_buffers(const struct executor *ex, const struct store_request *in)
 {
     const uint64_t copied = ex->writes.queue_bytes + ex->writes.admission.proposed_bytes;
-    const uint64_t bytes = copied >= ACCOUNT_LARGE_BYTES ? argument_bytes(in) : 0;
+    const uint64_t bytes = copied >= ACCOUNT_LARGE_BYTES ? store_request_bytes(in) : 0;
 
     return bytes >= ACCOUNT_LARGE_BYTES && 2 * copied >= bytes && !account_grants(ex->config.account, 0, 2 * bytes);
 }
@@ -428,7 +415,7 @@ enum error_code admission_check(struct executor *ex, const struct store_request 
         return ERROR_CODE(ERROR_TRYAGAIN);
     }
     admitted->refusal = ex->eviction.limits.limited != 0
-                            ? database_limits_check(ex, in, max_u64(argument_bytes(in), admitted->needed_bytes))
+                            ? database_limits_check(ex, in, max_u64(store_request_bytes(in), admitted->needed_bytes))
                             : NULL;
     if (admitted->refusal != NULL && !is_for_reserve(ex, in)) {
         return ERROR_CODE(ERROR_DATABASE_OOM);
@@ -463,9 +450,8 @@ static uint64_t left_max(const struct executor *ex)
 static uint64_t left_for_scripts(const struct executor *ex)
 {
     const uint64_t limit = ex->writes.admission.limit_bytes, most = left_max(ex);
-    const uint64_t allowed = limit == 0 || evicts_later(ex, 0) ? most : free_below(ex, limit);
 
-    return allowed < most ? allowed : most;
+    return limit == 0 || evicts_later(ex, 0) ? most : min_u64(most, free_below(ex, limit));
 }
 
 void admission_limit_speculation(const struct executor *ex, struct store_speculation *s)

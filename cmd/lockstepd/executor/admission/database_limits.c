@@ -26,8 +26,7 @@ uint64_t database_limits_excess(const struct executor *ex, unsigned database)
         return 0;
     }
     store_database(ex->config.store, database, &now);
-    const uint64_t allowed = limit + ex->eviction.limits.evicting_bytes[database];
-    return now.bytes > allowed ? now.bytes - allowed : 0;
+    return saturating_sub(now.bytes, limit + ex->eviction.limits.evicting_bytes[database]);
 }
 
 static bool is_full(const struct executor *ex, unsigned database)
