@@ -134,18 +134,14 @@ static void check_growth(struct store_scripts *s, const struct store_command *ro
     }
 }
 
-/* Estimates the postings or cells for what a write has added, or for the whole value if it has brought one. */
-static uint64_t estimate_derived(const struct store_scripts *s, const struct store_request *r, uint64_t net_before)
+/* Estimates the postings or cells for what a write has added. A document that is renamed takes its postings along. */
+static uint64_t estimate_derived(const struct store_scripts *s, const struct store_request *r)
 {
-    const struct overlay *o = &s->overlay;
-    if (s->store->search == NULL && s->store->merge == NULL) {
+    const uint64_t bytes = s->overlay.grown_bytes;
+    if (bytes == 0 || (s->overlay.event == STORE_EVENT_RENAME_TO && search_key_bytes(s->store, r->argv[1]) > 0)) {
         return 0;
     }
-    const int64_t added = (int64_t)(store_memory(o->store) - o->copied - net_before);
-    const bool is_whole =
-        r->command->cross == CROSS_COPY || o->event == STORE_EVENT_RESTORE || o->event == STORE_EVENT_MOVE_TO;
-    const uint64_t bytes = is_whole ? o->event_bytes : added > 0 ? (uint64_t)added : 0;
-    return bytes > 0 ? search_growth(s->store, r, bytes) + merge_growth(s->store, r, bytes) : 0;
+    return search_growth(s->store, r, bytes) + merge_growth(s->store, r, bytes);
 }
 
 void budget_run(struct store_scripts *s, const struct store_request *r, const struct store_command *row,
@@ -153,7 +149,7 @@ void budget_run(struct store_scripts *s, const struct store_request *r, const st
 {
     struct overlay *o = &s->overlay;
     struct budget *b = &s->budget;
-    const uint64_t changes = o->changes, net_before = store_memory(o->store) - o->copied;
+    const uint64_t changes = o->changes;
     b->now = store_speculation_growth(s);
     b->working = b->peak_reserved = b->allocated_reserved = 0;
     o->view.admits = admits_cb;
@@ -162,7 +158,7 @@ void budget_run(struct store_scripts *s, const struct store_request *r, const st
     o->view.admits = NULL;
     o->reserve = NULL;
     if (!s->runs_plain && (o->changes != changes || o->source_bytes > 0)) {
-        const uint64_t derived = o->changes != changes ? estimate_derived(s, r, net_before) : 0;
+        const uint64_t derived = estimate_derived(s, r);
         o->elsewhere.bytes += derived;
         o->elsewhere.resident_bytes += derived;
         check_growth(s, row);

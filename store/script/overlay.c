@@ -215,6 +215,16 @@ static const struct key *open_beneath(struct overlay *o, unsigned database, uint
     return opened;
 }
 
+/* The size of a value in the selected database, as far as postings or cells may be made of it. `key` may be NULL. */
+static uint64_t deriving_bytes(const struct overlay *o, const struct key *key)
+{
+    if (key == NULL || (o->beneath->merge == NULL && (o->beneath->search == NULL || o->store->selected != 0))) {
+        return 0;
+    }
+    const bool is_document = key_type(key) == KEYSPACE_HASH || key_type(key) == KEYSPACE_JSON;
+    return is_document || o->beneath->merge != NULL ? key_value_bytes(key) : 0;
+}
+
 /* Copies in the key if it is live beneath. From now on, only the overlay decides whether a key of this name exists. */
 static struct overlay_name *take_over(struct overlay *o, struct iovec name)
 {
@@ -237,6 +247,7 @@ static struct overlay_name *take_over(struct overlay *o, struct iovec name)
             o->has_pages = true;
         }
         copy_in(o, opened, touched->pages != NULL);
+        touched->largest_bytes = key_type(key) != KEYSPACE_STRING ? deriving_bytes(o, opened) : 0;
         tier_close(o->beneath, key, opened);
         if (o->store->merge != NULL) {
             copy_cells(o, name);
@@ -514,7 +525,6 @@ static void changed_cb(void *ctx, const struct store_change *change)
     }
     o->changes++;
     o->event = change->event;
-    o->event_bytes = change->key != NULL ? key_value_bytes(change->key) : 0;
     note_lifespan(o, change->key);
     if (change->event == STORE_EVENT_PUBLISH || change->event == STORE_EVENT_SPUBLISH) {
         return; /* an effect without a key */
@@ -538,7 +548,11 @@ static void changed_cb(void *ctx, const struct store_change *change)
             o->names[i].changed = o->names[i].changed || o->flushed[o->names[i].database];
         }
     } else if (change->name.iov_base != NULL) { /* events without a name are not about keys */
-        overlay_names_touch(o, o->origins[change->database], change->name, &is_new)->changed = true;
+        struct overlay_name *name = overlay_names_touch(o, o->origins[change->database], change->name, &is_new);
+        const uint64_t more = saturating_sub(deriving_bytes(o, change->key), name->largest_bytes);
+        name->changed = true;
+        name->largest_bytes += more;
+        o->grown_bytes += more;
     }
 }
 
@@ -646,7 +660,7 @@ void overlay_run(struct overlay *o, const struct store_command *command, const s
     unsigned databases[COMMAND_DATABASES];
     struct store_queued behind = *words;
     o->is_refused = false;
-    o->source_bytes = o->target_bytes = 0;
+    o->source_bytes = o->target_bytes = o->grown_bytes = 0;
     if ((command->flags & COMMAND_GUARD) != 0) {
         command = touch_guards(o, command, &behind);
     }
