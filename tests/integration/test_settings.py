@@ -74,6 +74,7 @@ def leases_are_turned_off_everywhere():
         transfer(cluster)
         wait_for(lambda: all(node.info("lockstep")["local_reads"] == "0" for node in cluster.nodes),
                  what="no reads from memory")
+        cluster.wait_leader().call("SET", "k", 1)  # until its first commit, the reason is the new term
         expect_equal(cluster.wait_leader().info("lockstep")["local_reads_off"], "config", "the reason")
         cluster.nodes[0].call("CONFIG", "SET", "leases", "yes")
         wait_for(lambda: all(node.info("lockstep")["local_reads"] == "1" for node in cluster.nodes),
