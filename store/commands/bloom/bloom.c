@@ -6,7 +6,6 @@
 
 #include "store/commands/bloom/insertion.h"
 #include "store/commands/collections/collection.h"
-#include "store/keyspace/state.h"
 
 #define NOT_FOUND "ERR not found"
 #define BAD_DATA "ERR received bad data"
