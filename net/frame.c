@@ -6,9 +6,9 @@
 #include <xxhash.h>
 #if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
 #include <xxh_x86dispatch.h> /* the same hashes, with the CPU's widest vectors */
+#endif
 
 #include "base/number.h"
-#endif
 
 #define MAGIC_0 'L'
 #define MAGIC_1 'K'
