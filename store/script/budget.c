@@ -7,6 +7,7 @@
 #include "store/keyspace/state.h"
 #include "store/merge/hooks.h"
 #include "store/script/engine.h"
+#include "store/script/overlay_names.h"
 #include "store/search/hooks.h"
 
 /* A script's commands that are allowed when memory is full, such as EXPIRE, may pass `memory_max` by so much. */
@@ -134,14 +135,21 @@ static void check_growth(struct store_scripts *s, const struct store_command *ro
     }
 }
 
-/* Estimates the postings or cells for what a write has added. A document that is renamed takes its postings along. */
-static uint64_t estimate_derived(const struct store_scripts *s, const struct store_request *r)
+/* Estimates the postings and cells of a write. A renamed document takes its postings along; cells are made anew. */
+static uint64_t estimate_derived(struct store_scripts *s, const struct store_request *r, uint64_t net_before)
 {
-    const uint64_t bytes = s->overlay.grown_bytes;
-    if (bytes == 0 || (s->overlay.event == STORE_EVENT_RENAME_TO && search_key_bytes(s->store, r->argv[1]) > 0)) {
-        return 0;
+    struct overlay *o = &s->overlay;
+    uint64_t postings = o->grown_bytes > 0 ? search_growth(s->store, r, o->grown_bytes) : 0;
+    if (postings > 0 && o->event == STORE_EVENT_RENAME_TO && search_key_bytes(s->store, r->argv[1]) > 0) {
+        bool is_new;
+        overlay_names_touch(o, o->origins[o->store->selected], r->argv[1], &is_new)->largest_bytes = 0;
+        postings = 0;
     }
-    return search_growth(s->store, r, bytes) + merge_growth(s->store, r, bytes);
+    const int64_t added = (int64_t)(store_memory(o->store) - o->copied - net_before);
+    const bool is_whole =
+        r->command->cross == CROSS_COPY || o->event == STORE_EVENT_RESTORE || o->event == STORE_EVENT_MOVE_TO;
+    const uint64_t bytes = is_whole ? o->event_bytes : added > 0 ? (uint64_t)added : 0;
+    return postings + (bytes > 0 ? merge_growth(s->store, r, bytes) : 0);
 }
 
 void budget_run(struct store_scripts *s, const struct store_request *r, const struct store_command *row,
@@ -149,7 +157,7 @@ void budget_run(struct store_scripts *s, const struct store_request *r, const st
 {
     struct overlay *o = &s->overlay;
     struct budget *b = &s->budget;
-    const uint64_t changes = o->changes;
+    const uint64_t changes = o->changes, net_before = store_memory(o->store) - o->copied;
     b->now = store_speculation_growth(s);
     b->working = b->peak_reserved = b->allocated_reserved = 0;
     o->view.admits = admits_cb;
@@ -158,7 +166,7 @@ void budget_run(struct store_scripts *s, const struct store_request *r, const st
     o->view.admits = NULL;
     o->reserve = NULL;
     if (!s->runs_plain && (o->changes != changes || o->source_bytes > 0)) {
-        const uint64_t derived = estimate_derived(s, r);
+        const uint64_t derived = o->changes != changes ? estimate_derived(s, r, net_before) : 0;
         o->elsewhere.bytes += derived;
         o->elsewhere.resident_bytes += derived;
         check_growth(s, row);

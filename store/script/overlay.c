@@ -215,14 +215,13 @@ static const struct key *open_beneath(struct overlay *o, unsigned database, uint
     return opened;
 }
 
-/* The size of a value in the selected database, as far as postings or cells may be made of it. `key` may be NULL. */
+/* The size of a value in the selected database, as far as postings may be made of it. `key` may be NULL. */
 static uint64_t deriving_bytes(const struct overlay *o, const struct key *key)
 {
-    if (key == NULL || (o->beneath->merge == NULL && (o->beneath->search == NULL || o->store->selected != 0))) {
+    if (key == NULL || o->beneath->search == NULL || o->store->selected != 0) {
         return 0;
     }
-    const bool is_document = key_type(key) == KEYSPACE_HASH || key_type(key) == KEYSPACE_JSON;
-    return is_document || o->beneath->merge != NULL ? key_value_bytes(key) : 0;
+    return key_type(key) == KEYSPACE_HASH || key_type(key) == KEYSPACE_JSON ? key_value_bytes(key) : 0;
 }
 
 /* Copies in the key if it is live beneath. From now on, only the overlay decides whether a key of this name exists. */
@@ -525,6 +524,7 @@ static void changed_cb(void *ctx, const struct store_change *change)
     }
     o->changes++;
     o->event = change->event;
+    o->event_bytes = change->key != NULL ? key_value_bytes(change->key) : 0;
     note_lifespan(o, change->key);
     if (change->event == STORE_EVENT_PUBLISH || change->event == STORE_EVENT_SPUBLISH) {
         return; /* an effect without a key */

@@ -26,7 +26,7 @@ struct overlay_name {
     uint64_t hash;
     size_t at; /* offset in the overlay's `bytes`, plus one; 0: this table slot is free */
     size_t len;
-    uint64_t largest_bytes; /* of its values that get postings or cells: so much has them, or is counted */
+    uint64_t largest_bytes; /* of its values that get postings: so much has them, or is counted */
     unsigned database;
     bool changed;                /* by a command, since it was copied in */
     struct overlay_pages *pages; /* of a long string; NULL: all of the value is here */
@@ -46,6 +46,7 @@ struct overlay {
     uint64_t source_bytes;     /* with `is_tiered`: what it must load if all its values are cold */
     uint64_t target_bytes;     /* with `only_measures`: the size of the keys that it may replace */
     enum store_event event;    /* of the last change */
+    uint64_t event_bytes;      /* the size of its value */
     uint64_t grown_bytes;      /* what the last command has added to `largest_bytes` of its keys */
     bool has_hidden;           /* with `only_measures`: a command has deleted a key without seeing it */
     bool ahead;       /* a guard named a revision that the log has not reached yet (guard_names_future_revision) */

@@ -231,8 +231,14 @@ def postings_count_after_a_deletion_and_for_a_renamed_key(cluster):
         client.call("DEL", "large")
         renames = [each for n in range(200) for each in (("COPY", "text", "new"), ("RENAME", "new", "doc:%d" % n))]
         expect(is_oom(transaction(client, renames)), "the keys were renamed")
+        client.call("HSET", "doc:new", "t", "a")
+        stage = ("COPY", "text", "doc:new", "REPLACE")
+        renames = [each for n in range(200) for each in (stage, ("RENAME", "doc:new", "doc:%d" % n))]
+        expect(is_oom(transaction(client, renames)), "the keys were renamed from an indexed name")
         rewrite = "for i = 1, 200 do redis.call('DEL', 'doc:0') redis.call('COPY', 'text', 'doc:0') end return 1"
         expect_equal(client.call("EVAL", rewrite, 0), 1, "one document that is replaced many times")
+        back = transaction(client, [("RENAME", "doc:0", "away"), ("RENAME", "away", "doc:0")] * 200)
+        expect_equal(back, ["OK"] * 400, "one document that leaves the index and returns")
         client.call("SETRANGE", "large", 3 * MIB, "x")
         expect_equal(client.pipeline([("RENAME", "large", "doc:s"), ("MOVE", "doc:s", 1)]), ["OK", 1], "a string")
 

@@ -117,3 +117,15 @@ def full_caches_evict_to_merge():
         cluster.heal()
         wait_for(lambda: len({tuple(node.call("MGET", *keys)) for node in cluster.nodes}) == 1, interval=0.2,
                  what="equal keys in all regions")
+
+
+@test
+def cells_count_when_many_elements_replace_a_large_one():
+    with Merged("m:", regions=("eu", "us"), flags=["--maxmemory", 32 << 20]) as cluster:
+        eu, keys = cluster.nodes[0], ["m:%d" % n for n in range(100)]
+        eu.call("SADD", "m:set", *range(20000))
+        for key in keys:
+            eu.call("HSET", key, "f", "x" * 115000)
+        with eu.client() as client:
+            reply = client.pipeline([("MULTI",), *(("COPY", "m:set", key, "REPLACE") for key in keys), ("EXEC",)])[-1]
+        expect(isinstance(reply, RespError) and "OOM " in str(reply), "the reply is %.100r", reply)
