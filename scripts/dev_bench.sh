@@ -6,7 +6,7 @@
 # about ten minutes; --quick takes one. It needs Valkey 9.1 and Redis 8.8, and says how to get them.
 #
 # --report adds the long parts (profile, memory-limit, expiry, shards, move, merge, sync, cloud, transactions,
-# json, search, neighbours), and writes all tables into docs/BENCHMARKS.md and README.md.
+# json, search, neighbours), and rewrites the tables of docs/BENCHMARKS.md and README.md.
 # With --parts, such as --parts main, it rewrites only those.
 # It measures the build of the packages (./dev build pgo).
 # ./dev bench --options lists all options, parts and scenarios.

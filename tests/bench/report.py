@@ -4,6 +4,7 @@ usage: report.py [--check]
 
 Rewrites the plots in docs/benchmarks/ from results.json there, and the parts of the pages that stand
 between `<!-- measured: NAME -->` and `<!-- end -->`. --check changes nothing, and exits with 1 if a file differs.
+The pages leave out results of versions before OLDEST_SHOWN. A table without such marks is only printed by its run.
 """
 
 import json
@@ -25,7 +26,7 @@ GET, SET, KILL = "GET", "SET", "the leader is killed (`kill -9`)"  # what the RE
 PEERS = ("valkey", "redis")
 BUSY_MAX = 0.15
 LOAD_PARTS = ("loads", "sizes", "threads", "tail")
-NOT_MEASURED = "Not measured yet.\n"
+OLDEST_SHOWN = (0, 6)  # raise it when a release has been measured
 
 CPU_BESIDE = {"GET, pipelined": "valkey", GET: "floor", "SET, pipelined": "valkey", SET: "valkey",
               "SET, one connection": "valkey"}  # load -> the other system
@@ -47,6 +48,12 @@ def only(data: Data, parts: tuple[str, ...]) -> Data:
     """The results and conditions of these parts. What is made of them can't take a version from another run."""
     present = [part for part in parts if part in data["conditions"]]
     return {part: data[part] for part in present} | {"conditions": {part: data["conditions"][part] for part in present}}
+
+
+def current(data: Data) -> Data:
+    """Without the parts that were last measured with a version before OLDEST_SHOWN."""
+    return only(data, tuple(part for part, each in data["conditions"].items()
+                            if tuple(map(int, each["versions"]["lockstep"].split(".")[:2])) >= OLDEST_SHOWN))
 
 
 def program_name(system: str) -> str:
@@ -577,7 +584,9 @@ def label(data: Data) -> str:
 def labelled(section: Section, data: Data) -> str:
     own = only(data, section.parts)
     made = section.make(own)
-    return made + "\n" + label(own) if made else NOT_MEASURED
+    if not made:
+        return f"There are no current figures. `./dev bench --parts {','.join(section.parts)}` measures them.\n"
+    return made + "\n" + label(own)
 
 
 def text(data: Data) -> str:
@@ -602,19 +611,13 @@ def plots(data: Data) -> dict[str, str]:
                                    ("Lockstep needs less", "Lockstep needs more"), series, of_loads("cpu"))}
 
 
-def misses_plot(data: Data) -> str:
-    return plot.ratios("Misses of allkeys-lfu, relative to other policies with as many keys",
-                       ("Lockstep misses less", "Lockstep misses more"),
-                       ["÷ S3-FIFO", f"÷ the better policy of {name_of(data, 'valkey')}"],
-                       {trace: miss_ratios(run) for trace, run in data["misses"].items() if all(miss_ratios(run))})
-
-
 def files(data: Data) -> dict[Path, str]:
     """What the pages and plots must hold."""
+    data = current(data)
     made = {section.make.__name__: labelled(section, data) for section in SECTIONS} | {"conditions": conditions(data)}
     pages = {ROOT / page: PART.sub(lambda match: match[1] + made[match[2]] + match[3],
                                    (ROOT / page).read_text(encoding="utf-8")) for page in PAGES}
-    svgs = plots(only(data, ("loads",))) | {"misses.svg": misses_plot(only(data, ("misses",)))}
+    svgs = plots(only(data, ("loads",)))
     return pages | {RESULTS.parent / name: svg for name, svg in svgs.items()}
 
 
