@@ -6,7 +6,7 @@
 #include "store/command.h"
 #include "store/commands/number.h"
 #include "store/idmp.h"
-#include "store/script/engine.h"
+#include "store/speculation/speculation.h"
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
 

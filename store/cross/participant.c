@@ -6,7 +6,7 @@
 #include "store/keyspace/keyspace.h"
 #include "store/plant.h"
 #include "store/prefixes.h"
-#include "store/script/engine.h"
+#include "store/speculation/speculation.h"
 
 static void lock_slot(struct store_scripts *s, unsigned slot)
 {

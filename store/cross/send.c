@@ -1,6 +1,6 @@
 /* LEDGER.SEND between ledgers of two shards. */
 #include "store/commands/ledger/send.h"
-#include "store/script/engine.h"
+#include "store/speculation/speculation.h"
 
 static void send_to_owner(const struct cross_call *call, enum operation_kind kind, const struct send_command *command,
                           unsigned flags)

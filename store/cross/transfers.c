@@ -4,7 +4,7 @@
 #include "store/arg.h"
 #include "store/command.h"
 #include "store/commands/ledger/idmp_lookup.h"
-#include "store/script/engine.h"
+#include "store/speculation/speculation.h"
 
 void cross_lookup_transfers(struct store_scripts *s, const struct store_request *recall, struct store_reply *reply)
 {

@@ -1,4 +1,4 @@
-/* Inside store/: how an overlay (store/script/overlay.h) sees the keys that it has not copied from its base store.
+/* Inside store/: how an overlay (store/speculation/overlay.h) sees the keys that it has not copied from its base store.
  * Commands that count or scan all keys see them in addition to the overlay's own. All refers to the selected
  * database. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_OVERLAY_BASE_H

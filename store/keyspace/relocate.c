@@ -9,7 +9,7 @@
 
 #define CHUNK_BYTES (4 * MAPPING_PAGE_BYTES)
 
-/* Most of a long string in a speculation is never copied in (store/script/overlay.c), and must not become resident
+/* Most of a long string in a speculation is never copied in (store/speculation/overlay.c), and must not become resident
  * here. */
 static void copy_chunk(struct store *store, uint8_t *to, const uint8_t *from, size_t len)
 {

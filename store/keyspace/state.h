@@ -76,7 +76,7 @@ struct store {
     uint64_t slot_digests;             /* what the table adds to the digest of the dataset */
     uint64_t hidden_keys;              /* of other shards, in all databases */
     struct store_migration *migration; /* NULL: there is none; not replicated */
-    bool is_speculative;               /* this store is a speculation's overlay (store/script/overlay.h) */
+    bool is_speculative;               /* this store is a speculation's overlay (store/speculation/overlay.h) */
     uint64_t base_revision;            /* the revision of the overlay's base store */
     bool is_part;                  /* has only a part of the cluster's keys, even without prefixes: keyspace_is_whole */
     struct merge *merge;           /* store/merge/state.h; NULL: the store does not merge */

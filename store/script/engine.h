@@ -1,11 +1,5 @@
-/* Inside store/: the parts of the script engine, and what they share.
+/* Inside store/: the parts of the Lua engine. Their state is in struct store_scripts.
  *
- *   speculation  runs requests on the overlay
- *   budget       keeps them within the memory
- *   measure      runs requests without scripts, to learn what they add
- *   last_uses    frees the keys that such a request no longer needs
- *   effects      what the log gets of a request
- *   reach        which slots a request may use
  *   eval         the commands of clients: EVAL, EVALSHA, SCRIPT
  *   shebang      the first line of a script, with its flags
  *   interpreter  the life of the Lua state, its limits, and how a script is run
@@ -21,13 +15,7 @@
 #include <lauxlib.h>
 #include <lua.h>
 
-#include "store/cross/coordinator.h"
-#include "store/database_rules.h"
-#include "store/entry/prefetch.h"
-#include "store/script.h"
-#include "store/script/last_uses.h"
-#include "store/script/overlay.h"
-#include "store/script/texts.h"
+#include "store/speculation/speculation.h"
 
 /* The memory limit of one engine, for the live data of scripts and for compiled scripts. */
 #define SCRIPT_MEMORY_MAX ((size_t)256 * 1024 * 1024)
@@ -35,149 +23,6 @@
  * SCRIPT_SHORT_BYTES: one instruction may compare two strings of that length. */
 #define SCRIPT_INSTRUCTIONS_PER_POLL 10000
 #define SCRIPT_SHORT_BYTES ((size_t)4096)
-
-/* A cache entry: the SHA-1 of a script's text, found by a cheaper hash. */
-struct script_sum {
-    uint64_t hash;
-    char sha[SCRIPT_SHA_BYTES];
-};
-#define SCRIPT_SUMS 64u
-
-struct budget {
-    struct store_added before, now; /* the growth when the running request began, and when its command did */
-    bool is_discarded;              /* the overlay has changes that won't be logged, so `before` counts */
-    bool is_host_full;              /* the host has refused memory */
-    uint64_t reserved;              /* the overlay's memory when the host was last asked for more */
-    uint64_t working;               /* the running command's working memory */
-    uint64_t peak_reserved, allocated_reserved; /* its peak and its allocations when the host was last asked */
-    uint64_t needed;                            /* the largest growth during the running request */
-};
-
-struct store_scripts {
-    struct store *store;
-    struct store_script_host host;
-    struct overlay overlay;
-    /* State of the current speculation. */
-    struct store_speculation speculation;
-    struct prefetch ahead;      /* used only if speculation.data is set */
-    bool spoiled;               /* the overlay may differ from what applying the log will give: no script may use it */
-    bool has_used_variables;    /* a function with upvalues was called, whose changes nothing can undo */
-    bool runs_plain;            /* the running request is logged as it is, not as effects */
-    bool texts_flushed;         /* the speculation has flushed the store's scripts */
-    bool libraries_copied;      /* the overlay's libraries are in use, not the store's */
-    struct store_batch effects; /* of the running request */
-    unsigned n_incidental;      /* effects that are expiry ops, lockstep.origin, or overlay.has_only_demanded */
-    uint32_t checksum;          /* of the replies to `effects` */
-    bool effects_lost;          /* the effects have exceeded their size limit */
-    struct budget budget;
-    unsigned limited;                       /* bit mask: the databases that have a limit (store/database_rules.h) */
-    uint64_t bytes_before[STORE_DATABASES]; /* of those, when the running request began */
-    const struct store_measure *measure;    /* NULL: the running request is not measured */
-    struct last_uses last_uses;             /* of that request */
-    bool has_run;                           /* that request has passed its guards */
-    bool lacks_deletions;                   /* it deletes the documents of an index, which the overlay can't do */
-    struct store_script_caller caller;
-    unsigned slot;                       /* store_request_slot of the request that runs, in a sharded store */
-    bool has_written;                    /* the request that runs has executed a write command */
-    bool has_read_time;                  /* the running request has executed TIME */
-    struct script_sum sums[SCRIPT_SUMS]; /* memoized SHA-1s of recent EVAL texts */
-    /* The interpreter. */
-    lua_State *lua;         /* NULL: the next script creates it */
-    size_t lua_bytes, work; /* bytes in use; bytes allocated and freed since the host was last polled */
-    size_t longest;         /* an upper bound on the bytes of any Lua string */
-    lua_State *current;     /* the coroutine that runs */
-    bool closing;           /* the engine is being freed, so the host is not polled */
-    unsigned n_compiled;
-    uint64_t n_calls, n_compared;
-    uint64_t functions_digest; /* of the libraries that are loaded; 0: none were */
-    size_t n_functions;        /* in the loaded libraries */
-    /* The running script. */
-    const struct store_queued *fcall; /* the FCALL command; NULL if the script is not a function */
-    const char *ended;                /* why the script must end: its error reply. Scripts can't catch this */
-    const char *refusal;              /* its last error for exceeding a limit that Redis does not have; NULL: none */
-    bool read_only;                   /* it may not write */
-    unsigned database;                /* selected by the script */
-    uint64_t random;                  /* state of math.random */
-    bool allows_oom;                  /* it may add data above the memory limit */
-    int proto;                        /* the RESP version in which the script gets replies */
-    struct reply_record reply;        /* of the command that the script calls */
-    /* Across shards. */
-    enum store_reach reach;
-    unsigned request, n_requests; /* the running request's number, and how many have begun */
-    struct store_failure failure;
-    bool writes;              /* a request of the speculation has effects, or may get some in another shard */
-    struct cross cross;       /* at the coordinator */
-    bool serves;              /* the speculation runs frames for a coordinator */
-    struct slot_set locks;    /* the slots that a participant's speculation has used */
-    uint32_t served_checksum; /* of the effects of all its requests */
-};
-
-/* --- speculation -------------------------------------------------------------------------------------------------- */
-
-/* Execute a command on the overlay, and note its effects. */
-void speculation_command(struct store_scripts *s, const struct store_command *command, const struct store_queued *words,
-                         struct store_reply *reply);
-/* Clears the reason for which the last request was aborted. */
-void speculation_resume(struct store_scripts *s);
-/* The steps of a request, whose reply begins at `begin`. If one gives false, it can't run in this speculation. */
-bool speculation_next(struct store_scripts *s, const struct store_request *request);
-bool speculation_execute(struct store_scripts *s, const struct store_request *request, struct reply_record *replies);
-enum store_speculation_result speculation_answer(struct store_scripts *s, struct store_batch *to,
-                                                 struct reply_record *replies, size_t begin);
-/* True if a command that is logged as it is may change other keys in the store than on the overlay. */
-bool speculation_may_differ(const struct store_scripts *s, const struct store_request *command);
-/* Executes a command of a measured request. */
-void measure_command(struct store_scripts *s, const struct store_command *command, const struct store_queued *words,
-                     bool has_idmp, struct reply_record *reply);
-
-/* --- budget ------------------------------------------------------------------------------------------------------- */
-
-void budget_begin(struct store_scripts *s);
-void budget_begin_request(struct store_scripts *s);
-/* Executes a command, whose row or subcommand is `row`, on the overlay. If it passes a limit, `ended` is set. */
-void budget_run(struct store_scripts *s, const struct store_request *command, const struct store_command *row,
-                struct store_reply *reply);
-/* Asks the host for more memory if the overlay has grown. If there is none, `ended` is set. */
-void budget_check_copies(struct store_scripts *s);
-/* The running request's changes will not be logged, so no later request may use the overlay. */
-void budget_discard(struct store_scripts *s);
-/* True if a command that adds `bytes` must be refused. Never once the request has written: it would stay half done. */
-bool speculation_is_full(struct store_scripts *s, uint64_t bytes);
-/* The error if the command adds to a full database (store/database_rules.h), and is no retry. Otherwise NULL. */
-const char *speculation_database_refusal(const struct store_scripts *s, const struct store_request *request);
-/* Call after a command. Ends its request if that has added more to a database than its limit, or has taken a full
- * database beyond the grace. A request that frees as much as it adds always passes. */
-void speculation_check_database(struct store_scripts *s, const struct store_request *request);
-size_t speculation_argument_bytes(const struct iovec *argv, unsigned argc);
-extern const char speculation_reads_too_much[];
-
-/* --- effects ------------------------------------------------------------------------------------------------------ */
-
-/* Adds a command to the effects, with the hash of its reply (store/entry/checksum.h). */
-void effects_log(struct store_scripts *s, const struct store_request *command, uint64_t reply_hash);
-/* As effects_log, for a command that must reply OK. */
-void effects_log_ok(struct store_scripts *s, const struct store_request *command);
-void effects_clear(struct store_scripts *s);
-/* Appends the request's effects to an entry as one record, as store_batch_add_effects does. */
-enum store_status effects_add_to(const struct store_scripts *s, struct store_batch *to,
-                                 const struct store_pause *pause);
-/* The callback overlay.expire_due; `ctx` is the engine. */
-void effects_expire_due_cb(void *ctx, const struct key *key, struct iovec name);
-
-/* --- reach -------------------------------------------------------------------------------------------------------- */
-
-/* These abort the running request, and fail the speculation. The first failure of the earliest request counts. For a
- * refusal, the error is in `ended`. */
-void speculation_fail(struct store_scripts *s, enum store_failure_kind kind);
-void speculation_fail_at(struct store_scripts *s, enum store_failure_kind kind, unsigned slot);
-void speculation_fail_with(struct store_scripts *s, const struct store_failure *failure);
-/* Aborts the running request without effects; earlier requests stand. No other shard may have got a part of it. */
-void speculation_postpone(struct store_scripts *s);
-/* Whether the slot is open here and not locked; whether another shard serves it. If neither, requests must wait. */
-bool speculation_may_use(const struct store_scripts *s, unsigned slot);
-bool speculation_is_foreign(const struct store_scripts *s, unsigned slot);
-/* Checks a command that the script calls. Returns an error that it can catch, or NULL. May fail the speculation. */
-const char *speculation_check_call(struct store_scripts *s, const struct store_request *call);
 
 struct script_run;
 

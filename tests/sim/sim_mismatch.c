@@ -8,7 +8,7 @@
 static unsigned n_pending;
 static bool is_injected;
 
-/* The linker puts the second in the place of effects_log (store/script/engine.h). */
+/* The linker puts the second in the place of effects_log (store/speculation/speculation.h). */
 void real_effects_log(struct store_scripts *s, const struct store_request *command,
                       uint64_t reply_hash) __asm__("__real_effects_log");
 void wrap_effects_log(struct store_scripts *s, const struct store_request *command,

@@ -4,7 +4,7 @@
  *
  * The first and the last step are budgeted work, and don't change the reply to a retry. The middle one does, so it
  * is one assignment, made before any budgeted work of the same instant. A script's speculation
- * (store/script/overlay.c) and the log entry with its effects thus agree on which ids are remembered, although their
+ * (store/speculation/overlay.c) and the log entry with its effects thus agree on which ids are remembered, although their
  * budgets differ. */
 #include "store/value/ledger/ledger_retention.h"
 

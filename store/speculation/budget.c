@@ -6,8 +6,8 @@
 #include "store/growth.h"
 #include "store/keyspace/state.h"
 #include "store/merge/hooks.h"
-#include "store/script/engine.h"
-#include "store/script/overlay_names.h"
+#include "store/speculation/speculation.h"
+#include "store/speculation/overlay_names.h"
 #include "store/search/hooks.h"
 
 /* A script's commands that are allowed when memory is full, such as EXPIRE, may pass `memory_max` by so much. */

@@ -1,4 +1,4 @@
-#include "store/script/overlay_names.h"
+#include "store/speculation/overlay_names.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "store/script/last_uses.h"
+#include "store/speculation/last_uses.h"
 
 #include <stdlib.h>
 

@@ -1,4 +1,4 @@
-#include "store/script/overlay.h"
+#include "store/speculation/overlay.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -17,8 +17,8 @@
 #include "store/merge/hooks.h"
 #include "store/overdue/expire.h"
 #include "store/plant.h"
-#include "store/script/overlay_names.h"
-#include "store/script/ranges.h"
+#include "store/speculation/overlay_names.h"
+#include "store/speculation/ranges.h"
 #include "store/slots/table.h"
 #include "store/tier/lookup.h"
 #include "store/tier/stub.h"

@@ -1,7 +1,7 @@
 /* Inside store/: which bytes of a long string a command reads or changes, known before it runs. The overlay copies only
  * those. Pure. */
-#ifndef LOCKSTEP_STORE_SCRIPT_RANGES_H
-#define LOCKSTEP_STORE_SCRIPT_RANGES_H
+#ifndef LOCKSTEP_STORE_SPECULATION_RANGES_H
+#define LOCKSTEP_STORE_SPECULATION_RANGES_H
 
 #include "store/store.h"
 

@@ -3,7 +3,7 @@
 #include "store/keyspace/state.h"
 #include "store/prefixes.h"
 #include "store/prepared.h"
-#include "store/script/engine.h"
+#include "store/speculation/speculation.h"
 #include "store/slots/table.h"
 
 /* Used if a request may span slots. The host's text, store_speculation.other_group, would then wrongly blame slots. */

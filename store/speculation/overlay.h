@@ -7,8 +7,8 @@
  * - A large collection shares its tree with the store beneath.
  * - Of a long string only the pages are copied that commands use (ranges.h).
  * - Commands on all keys, such as SCAN, and keyspace_borrow read the store beneath (store/keyspace/overlay_base.h). */
-#ifndef LOCKSTEP_STORE_SCRIPT_OVERLAY_H
-#define LOCKSTEP_STORE_SCRIPT_OVERLAY_H
+#ifndef LOCKSTEP_STORE_SPECULATION_OVERLAY_H
+#define LOCKSTEP_STORE_SPECULATION_OVERLAY_H
 
 #include "store/growth.h"
 #include "store/keyspace/overlay_base.h"

@@ -9,7 +9,7 @@
 #include "store/cross/value.h"
 #include "store/keyspace/state.h"
 #include "store/reply_discard.h"
-#include "store/script/engine.h"
+#include "store/speculation/speculation.h"
 
 /* A result is logged if it has at most one byte for so many nanoseconds of work, and the work is not tiny. */
 #define WORK_NS_PER_BYTE 100u

@@ -1,8 +1,8 @@
-/* Inside store/script/: the hash table of the names that an overlay has touched. */
-#ifndef LOCKSTEP_STORE_SCRIPT_OVERLAY_NAMES_H
-#define LOCKSTEP_STORE_SCRIPT_OVERLAY_NAMES_H
+/* Inside store/speculation/: the hash table of the names that an overlay has touched. */
+#ifndef LOCKSTEP_STORE_SPECULATION_OVERLAY_NAMES_H
+#define LOCKSTEP_STORE_SPECULATION_OVERLAY_NAMES_H
 
-#include "store/script/overlay.h"
+#include "store/speculation/overlay.h"
 
 /* A table with a larger capacity is freed when it is cleared. */
 #define OVERLAY_NAMES_KEPT 4096u

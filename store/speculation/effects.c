@@ -12,7 +12,7 @@
 #include "store/overdue/expire.h"
 #include "store/plant.h"
 #include "store/prepared.h"
-#include "store/script/engine.h"
+#include "store/speculation/speculation.h"
 #include "store/value/value.h"
 
 /* --- Collecting --------------------------------------------------------------------------------------------------- */

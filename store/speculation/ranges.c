@@ -1,4 +1,4 @@
-#include "store/script/ranges.h"
+#include "store/speculation/ranges.h"
 
 #include <string.h>
 

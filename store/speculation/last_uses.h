@@ -1,9 +1,9 @@
 /* Inside store/: frees the overlay's copy of a key after the last command of a transaction that names it. So a
  * transaction can be measured although its values don't fit into memory together. */
-#ifndef LOCKSTEP_STORE_SCRIPT_LAST_USES_H
-#define LOCKSTEP_STORE_SCRIPT_LAST_USES_H
+#ifndef LOCKSTEP_STORE_SPECULATION_LAST_USES_H
+#define LOCKSTEP_STORE_SPECULATION_LAST_USES_H
 
-#include "store/script/overlay.h"
+#include "store/speculation/overlay.h"
 
 /* Starts as zeros, for each transaction. */
 struct last_uses {
