@@ -26,10 +26,11 @@ struct apply_mark {
     struct apply_point reached; /* the furthest point of all earlier processes: what precedes it may be acknowledged */
     struct apply_point fatal;   /* the point of the last death */
     uint64_t deaths;            /* in a row, in the entry of `fatal` */
-    uint64_t stalled;           /* the entry of the last stall: a leader may have logged a drop of it */
+    uint64_t stalled;           /* the last entry with too many deaths: a leader may log a drop of it */
 };
 
-/* Call at a start, before the replica gets the mark: notes how the last process has ended. */
-void apply_mark_restart(struct apply_mark *mark);
+/* Call at a start: notes how the last process has ended. `is_current` is false if changes of the mark may be lost, as
+ * in a power cut. The owner makes the result durable before the replica gets the mark. */
+void apply_mark_restart(struct apply_mark *mark, bool is_current);
 
 #endif

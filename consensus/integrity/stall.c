@@ -11,8 +11,12 @@
 
 /* --- The mark ----------------------------------------------------------------------------------------------------- */
 
-void apply_mark_restart(struct apply_mark *mark)
+void apply_mark_restart(struct apply_mark *mark, bool is_current)
 {
+    if (!is_current) {
+        *mark = (struct apply_mark){.reached.index = APPLY_INDEX_UNKNOWN, .stalled = mark->stalled};
+        return;
+    }
     const struct apply_point now = mark->now, fatal = mark->fatal;
 
     if (now.index > mark->reached.index || (now.index == mark->reached.index && now.records > mark->reached.records)) {
@@ -23,6 +27,7 @@ void apply_mark_restart(struct apply_mark *mark)
         mark->deaths = is_again ? mark->deaths + 1 : 1;
         mark->fatal = now;
         mark->fatal.user = is_again && now.records == fatal.records ? fatal.user : now.user; /* a replay has no users */
+        mark->stalled = mark->deaths >= APPLY_DEATHS_MAX ? now.index : mark->stalled;
     }
     mark->now = (struct apply_point){0};
 }
@@ -55,7 +60,7 @@ void replica_stall_begin(struct replica *r, const void *data, size_t len)
 {
     struct replica_stall *s = &r->stall;
 
-    s->mark->stalled = s->index = r->apply.index + 1;
+    s->index = r->apply.index + 1;
     s->mark->deaths = APPLY_DEATHS_MAX - 1; /* the next start tries once more */
     r->config.fsm->describe(data, len, s->mark->fatal.records, &s->cause);
     replica_apply_stop(r);

@@ -16,6 +16,7 @@ import atexit
 import contextlib
 import ctypes
 import fcntl
+import glob
 import json
 import os
 import random
@@ -465,6 +466,16 @@ def group_folder(directory):
     return os.path.join(directory, "group-1")
 
 
+def remove_mark_pages(directory):
+    """Killed nodes leave their apply marks in /dev/shm, under the inode of their group's folder."""
+    for folder, _, files in os.walk(directory):
+        if "failures" in files:
+            with contextlib.suppress(OSError):
+                found = os.stat(folder)
+                for page in glob.glob("/dev/shm/lockstep-*-%x" % (found.st_dev << 40 ^ found.st_ino)):
+                    os.remove(page)
+
+
 class Node:
     """One member: its addresses, its data directory, and the process when it runs."""
 
@@ -759,5 +770,6 @@ class Cluster:
         self.kill_all()
         if self.own_ports:
             release_ports(self.ports)
+        remove_mark_pages(self.dir)
         if remove:
             shutil.rmtree(self.dir, ignore_errors=True)

@@ -397,7 +397,7 @@ def stall_drop_is_not_undone_by_another_shard():
 
 
 @test
-def stall_mark_holds_up_no_read_on_a_frozen_file_system():
+def stall_mark_holds_up_no_node_on_a_frozen_file_system():
     privileges.require(privileges.FREEZE)
     with tempfile.TemporaryDirectory() as mount:
         def sh(script):
@@ -405,15 +405,43 @@ def stall_mark_holds_up_no_read_on_a_frozen_file_system():
 
         sh(privileges.MOUNT_IMAGE)
         try:
-            cluster = Cluster(1)
-            node = cluster.nodes[0]
-            node.dir = mount + "/node"
-            with cluster, node.client(timeout=30) as client:
-                client.call("RPUSH", "list", *range(300000))
+            cluster = Cluster(3)
+            frozen, other = cluster.nodes[:2]
+            frozen.dir = mount + "/node"
+            with cluster, frozen.client(timeout=30) as client:
+                if cluster.leader() is frozen:
+                    frozen.call("LOCKSTEP", "TRANSFER", other.id)
+                wait_for(lambda: cluster.leader() is not frozen, what="another leader")
                 sh('fsfreeze --freeze "$0"')
                 try:
-                    expect_equal(client.once("SORT_RO", "list", "LIMIT", 0, 1), [b"0"], "a read that pauses")
+                    expect_equal([client.call("INCR", "n") for _ in range(100)][-1], 100, "writes at the frozen node")
+                    expect_equal(client.call("GET", "n"), b"100", "a read there")
                 finally:
                     sh('fsfreeze --unfreeze "$0"')
         finally:
             sh('umount "$0"')
+
+
+def pages(node):
+    with open("/proc/%d/maps" % node.process.pid, encoding="utf-8") as maps:
+        return re.findall(r"/dev/shm/lockstep-[0-9a-f]{16}-\S+", maps.read())
+
+
+@cluster_test(1, flags=DEBUG)
+def stall_needs_no_page_that_outlives_the_process(cluster):
+    """As in a container that gets a new /dev/shm at each start."""
+    node = cluster.nodes[0]
+    page, = pages(node)
+    node.restart()
+    cluster.wait_serving()
+    expect(not os.path.exists(page), "the page of a stopped node is still there")
+    page, = pages(node)
+    node.kill()
+    os.remove(page)
+    node.start()
+    cluster.wait_serving()
+    expect_equal(pages(node), [], "the pages after one was lost")
+    with poison(node, "n"):
+        expect_equal(stall([node]), [2], "deaths")
+    drop_as_advised(node)
+    expect_equal(node.call("INCR", "n"), 1, "a write after the drop")

@@ -255,7 +255,10 @@ enum replica_status tap_replica_open(struct env *env, const struct replica_confi
     own.fsm = &node->fsm;
     node->mark.now.is_running = node->dies;
     node->dies = false;
-    apply_mark_restart(&node->mark);
+    node->mark = node->has_lost_mark ? node->durable_mark : node->mark;
+    apply_mark_restart(&node->mark, !node->has_lost_mark);
+    node->durable_mark = node->mark;
+    node->has_lost_mark = false;
     own.mark = &node->mark;
     own.changed = changed_cb;
     own.is_alone = node->net->config.n_nodes == 1; /* simulated links store no known nodes */

@@ -93,7 +93,8 @@ struct sim_node {
     uint64_t refused_by;                       /* a member that knows an earlier disk of this node; 0: none */
     uint64_t fatal_index; /* the first entry with commands from here on ends the process; 0: none does */
     bool dies;            /* it has reached that entry, so the scenario must crash it */
-    struct apply_mark mark;
+    struct apply_mark mark, durable_mark;
+    bool has_lost_mark; /* in a power cut: the next start finds `durable_mark` */
     /* set by the cluster and the process */
     struct sim_witness *witness;
     struct process_group *group;

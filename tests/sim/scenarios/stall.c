@@ -144,7 +144,7 @@ static void split(struct sim_cluster *cluster, unsigned side)
 
 /* Only the leader has the drop when a member restarts with a mended program. The next leader reaches only that member,
  * so the first one may still return and commit the drop. */
-static void stall_retry(struct sim_cluster *cluster)
+static void retry_beside_drop(struct sim_cluster *cluster, bool loses_power)
 {
     poison(cluster, 0, next_index(cluster));
     (void)supervise(cluster);
@@ -155,12 +155,23 @@ static void stall_retry(struct sim_cluster *cluster)
     split(cluster, 1u << leader);
     step_require(cluster, drop(cluster, false), "the drop is proposed");
     mended->fatal_index = 0;
+    mended->has_lost_mark = loses_power;
     restart(mended);
     step_require(cluster, sim_cluster_run_until(cluster, other_is_elected, &leader, 20 * SECOND), "an election");
     split(cluster, 1u << leader | 1u << mended->position);
     (void)supervise(cluster);
     split(cluster, 0);
     step_expect_write(cluster, 20 * SECOND, "writes go on");
+}
+
+static void stall_retry(struct sim_cluster *cluster)
+{
+    retry_beside_drop(cluster, false);
+}
+
+static void stall_power_cut(struct sim_cluster *cluster)
+{
+    retry_beside_drop(cluster, true);
 }
 
 /* A member that has stalled at an earlier entry confirms no drop: with a snapshot it may get through the later one. */
@@ -192,6 +203,7 @@ const struct sim_scenario sim_scenarios_stall[] = {
     {"stall-drop", "an entry ends all nodes and is dropped, while the leader crashes", 3, 0, stall_drop},
     {"stall-absent", "an entry is dropped while a member is down", 3, 0, stall_absent},
     {"stall-retry", "a member could apply the entry while the fate of its drop is open", 5, 0, stall_retry},
+    {"stall-power-cut", "as stall-retry, after a power cut of that member", 5, 0, stall_power_cut},
     {"stall-earlier", "a member stalls at an earlier entry than the others", 3, 0, stall_earlier},
     {0},
 };

@@ -94,7 +94,7 @@ static bool ask_cb(void *ctx)
 static bool run(struct executor *ex, enum work_kind kind, void (*function)(void *ctx))
 {
     struct work *w = &ex->work;
-    /* A store to the mark waits while its file system is frozen, so a read leaves it alone. */
+    /* A store to a mark in the data directory waits while that is frozen, so a read leaves it alone. */
     volatile uint32_t *is_running = kind == WORK_ENTRY ? &w->point->is_running : &(uint32_t){0};
 
     w->kind = kind;

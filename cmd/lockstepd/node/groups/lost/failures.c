@@ -3,12 +3,14 @@
 #include <assert.h>
 #include <errno.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stddef.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 
 #include "cmd/lockstepd/node/folder.h"
+#include "cmd/lockstepd/node/groups/lost/mark_page.h"
 #include "cmd/lockstepd/util/disk_work.h"
 
 #define STACK_BYTES (64u * 1024)     /* the signal handler's own stack, since the crash may be a stack overflow */
@@ -17,14 +19,16 @@
 static const char file_name[] = "failures";
 static_assert(sizeof(struct failures_record) == 32, "this is on disk");
 
-/* The kernel keeps what a dying process has written to the mapping, but a power cut leaves some earlier state. */
+/* The kernel keeps what a dying process has written to a mapping, but a power cut leaves some earlier state. */
 struct failures_file {
     struct failures_record record;
     char boot[16];                  /* the beginning of the kernel's boot id, or `closed` */
     uint64_t program, memory_bytes; /* of the last process */
-    struct apply_mark mark;
+    struct apply_mark mark;         /* while there is a page, as it was at the start */
+    uint64_t page;                  /* its number (mark_page.h); 0: the process changes `mark` itself */
+    uint64_t loses_pages;           /* 1: a page has vanished with its process, so no later one is used */
 };
-static_assert(sizeof(struct failures_file) == 176, "this is on disk, within one sector");
+static_assert(sizeof(struct failures_file) == 192, "this is on disk, within one sector");
 static const char closed[16] = "closed";
 
 static struct list mapped = {&mapped, &mapped};
@@ -72,24 +76,26 @@ bool failures_open(struct failures *f, const char *dir)
     return is_intact;
 }
 
-struct apply_mark *failures_map_mark(struct failures *f, uint64_t memory_bytes)
+/* Brings the file's mark up to date with the end of the last process. `boot` is the present boot id. */
+static void restart_mark(struct failures *f, const char *boot)
 {
-    struct failures_file *file = f->file = folder_map_record(f->dir, file_name, sizeof *file);
-    char boot[sizeof file->boot];
-    struct stat exe;
+    struct failures_file *file = f->file;
+    bool is_current = memcmp(file->boot, closed, sizeof closed) == 0;
 
-    if (file == NULL) {
-        return NULL;
+    if (boot[0] != '\0' && memcmp(file->boot, boot, sizeof file->boot) == 0) {
+        is_current = file->page == 0 || mark_page_read(f->dir, file->page, &file->mark);
+        file->loses_pages |= !is_current;
     }
-    list_push(&mapped, &f->link);
-    folder_read_record("/proc/sys/kernel/random", "boot_id", boot, sizeof boot);
-    const bool was_closed = memcmp(file->boot, closed, sizeof closed) == 0;
-    if (!was_closed && (boot[0] == '\0' || memcmp(file->boot, boot, sizeof boot) != 0)) {
-        file->mark = (struct apply_mark){.reached.index = APPLY_INDEX_UNKNOWN};
-    }
-    apply_mark_restart(&file->mark);
+    apply_mark_restart(&file->mark, is_current);
+}
+
+static void note_program(struct failures *f, uint64_t memory_bytes)
+{
+    struct failures_file *file = f->file;
+    struct stat exe;
     const uint64_t program =
         stat("/proc/self/exe", &exe) == 0 ? (uint64_t)exe.st_mtime << 32 ^ (uint64_t)exe.st_size : 0;
+
     if (file->mark.deaths >= APPLY_DEATHS_MAX) {
         const bool may_succeed = program != file->program || memory_bytes > file->memory_bytes + MORE_MEMORY_BYTES;
         file->mark.deaths = APPLY_DEATHS_MAX - may_succeed;
@@ -97,19 +103,46 @@ struct apply_mark *failures_map_mark(struct failures *f, uint64_t memory_bytes)
     }
     file->program = program;
     file->memory_bytes = memory_bytes;
-    memcpy(file->boot, boot, sizeof boot);
-    if (was_closed) {
-        (void)msync(file, sizeof *file, MS_SYNC); /* or the mark would pass for current after a power cut */
+}
+
+struct apply_mark *failures_map_mark(struct failures *f, uint64_t memory_bytes)
+{
+    struct failures_file *file = f->file = folder_map_record(f->dir, file_name, sizeof *file);
+    char boot[sizeof file->boot];
+
+    if (file == NULL) {
+        return NULL;
     }
-    return &file->mark;
+    f->mark = &file->mark;
+    list_push(&mapped, &f->link);
+    folder_read_record("/proc/sys/kernel/random", "boot_id", boot, sizeof boot);
+    const uint64_t old_page = file->page;
+    restart_mark(f, boot);
+    note_program(f, memory_bytes);
+    struct apply_mark *page = file->loses_pages == 0 ? mark_page_new(f->dir, &f->page, &file->mark) : NULL;
+    file->page = f->page = page != NULL ? f->page : 0;
+    f->mark = page != NULL ? page : f->mark;
+    memcpy(file->boot, boot, sizeof boot);
+    mark_page_remove(f->dir, old_page);
+    /* After a power cut, the file must not pass for closed, and must still name the entry of a stall. */
+    if (msync(file, sizeof *file, MS_SYNC) != 0) {
+        f->mark->reached.index = APPLY_INDEX_UNKNOWN; /* so this node confirms no drop */
+    }
+    return f->mark;
 }
 
 void failures_close(struct failures *f)
 {
     if (f->file != NULL) {
+        f->file->mark = *f->mark;
+        atomic_signal_fence(memory_order_seq_cst); /* a kill must not leave a closed file with an old mark */
         memcpy(f->file->boot, closed, sizeof closed);
         list_remove(&f->link);
         (void)munmap(f->file, sizeof *f->file);
+    }
+    if (f->page != 0) {
+        (void)munmap(f->mark, sizeof *f->mark);
+        mark_page_remove(f->dir, f->page);
     }
     blamed = blamed == f ? NULL : blamed;
     *f = (struct failures){0};
@@ -179,21 +212,26 @@ void failures_blame(struct failures *f)
     blamed = f;
 }
 
+/* True if the fault is in this mapping, whose file was truncated or can't be written. It becomes ordinary memory. */
+static bool replace_mapping(void *mapping, size_t bytes, const void *fault)
+{
+    return (uintptr_t)fault - (uintptr_t)mapping < bytes &&
+           mmap(mapping, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0) == mapping;
+}
+
 /* The signal's default action has been restored. A fault would recur by itself, but not the SIGABRT of a watchdog. */
 static void crashed(int signal, siginfo_t *info, void *context)
 {
     (void)context;
     for (struct list *link = mapped.next; link != &mapped; link = link->next) {
-        struct failures_file *file = LIST_OWNER(link, struct failures, link)->file;
-        /* If the file was truncated or can't be written, the node goes on with a mark in ordinary memory. */
-        if (signal == SIGBUS && (uintptr_t)info->si_addr - (uintptr_t)file < sizeof *file &&
-            mmap(file, sizeof *file, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0) == file) {
-            file->mark.reached.index = APPLY_INDEX_UNKNOWN;
+        const struct failures *f = LIST_OWNER(link, struct failures, link);
+        if (signal != SIGBUS) {
+            f->mark->now.signal = (uint32_t)signal;
+        } else if (replace_mapping(f->file, sizeof *f->file, info->si_addr) ||
+                   replace_mapping(f->mark, sizeof *f->mark, info->si_addr)) {
+            f->mark->reached.index = APPLY_INDEX_UNKNOWN;
             failures_watch();
             return;
-        }
-        if (signal != SIGBUS) {
-            file->mark.now.signal = (uint32_t)signal;
         }
     }
     if (blamed != NULL) {

@@ -48,6 +48,8 @@ struct failures {
     const char *dir; /* NULL: not open */
     struct failures_record record;
     struct failures_file *file; /* mapped; NULL: it is not */
+    struct apply_mark *mark;    /* in the page, or else in `file` */
+    uint64_t page;              /* the number of the page (mark_page.h); 0: there is none */
     struct list link;           /* among those with a mapping */
 };
 
