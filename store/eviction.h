@@ -54,5 +54,7 @@ struct store_victim {
 bool store_choose_victim(struct store *store, bool again, struct store_victim *victim);
 /* The same, among the databases of a bit mask. Neither chooses a key of a protected database (database_rules.h). */
 bool store_choose_victim_in(struct store *store, unsigned databases, bool again, struct store_victim *victim);
+/* The most that evictions could take from store_charged_memory under the present policy. */
+uint64_t store_evictable_bytes(const struct store *store);
 
 #endif

@@ -325,9 +325,9 @@ static uint64_t growth_of(struct store_growth *g, const struct store_request *r)
         return bytes;
     }
     const bool moves = r->command->growth == growth_rename || r->command->growth == growth_move;
-    const uint64_t more = moves ? STORE_VALUE_BYTES_MAX : g->loose_bytes - loose;
-    g->loose_bytes += more > 0 ? search_growth(g->store, r, more) : 0;
-    return bytes > 0 ? bytes + search_growth(g->store, r, bytes) : 0;
+    const uint64_t indexed = moves ? STORE_VALUE_BYTES_MAX : bytes + g->loose_bytes - loose;
+    g->loose_bytes += indexed > 0 ? search_growth(g->store, r, indexed) : 0;
+    return bytes;
 }
 
 static void note_access_cb(void *accesses, struct iovec key, unsigned use)

@@ -57,6 +57,16 @@ void mutation_count(struct store *store, const struct key *key, uint64_t by)
     }
 }
 
+/* `by` is as for mutation_count. */
+static inline void count_bytes(struct store *store, const struct key *key, uint64_t by)
+{
+    const uint64_t bytes = by * mutation_logical_bytes(key);
+    store->logical_bytes += bytes;
+    if (key_deadline_get(key) != KEYSPACE_NO_DEADLINE) {
+        store->deadlines.volatile_bytes += bytes;
+    }
+}
+
 static uint64_t next_revision(struct store *store)
 {
     assert(store->revision < KEY_REVISION_MAX);
@@ -147,7 +157,7 @@ void mutation_join(struct mutation *m, const struct key *key)
     }
     store->key_digests -= digest;
     mutation_count(store, key, UINT64_MAX);
-    store->logical_bytes -= mutation_logical_bytes(key);
+    count_bytes(store, key, UINT64_MAX);
 }
 
 static void begin(struct mutation *m, struct store *store, const struct key *key, bool by_sum)
@@ -217,7 +227,7 @@ void mutation_end(struct mutation *m, struct key *key, uint64_t deadline_ms, enu
     const uint64_t digest = digest_of(m, key);
     store->key_digests += digest;
     mutation_count(store, key, 1);
-    store->logical_bytes += mutation_logical_bytes(key);
+    count_bytes(store, key, 1);
     if (store->search != NULL) {
         search_key_changed(store, key_name(key), key, event);
     }

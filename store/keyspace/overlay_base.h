@@ -7,6 +7,8 @@
 #include "store/keyspace/databases/deadline.h"
 #include "store/keyspace/databases/table.h"
 
+struct search_definition;
+
 struct overlay_base {
     /* Returns the base table (NULL: none), which has the overlay's seed, and the number of its keys not hidden. */
     const struct table *(*table)(void *ctx, uint64_t *n_keys);
@@ -16,6 +18,8 @@ struct overlay_base {
     /* `find` gives a live key that is not shadowed, or NULL. `open` loads a cold one, for tier_close_copy. */
     const struct key *(*find)(void *ctx, struct iovec name);
     const struct key *(*open)(void *ctx, const struct key *key);
+    /* For FT.DROPINDEX. NULL: the overlay has no definitions of indexes, so no command may change them. */
+    void (*delete_documents)(void *ctx, const struct search_definition *definition);
     void *ctx;
     const struct store *store; /* for its prefixes and slots */
     /* Set while a command runs that the speculation may still refuse: see keyspace_admits. */

@@ -1,16 +1,18 @@
 /* What indexes add to the memory of a store. */
+#include "base/number.h"
 #include "store/command.h"
 #include "store/keyspace/state.h"
 #include "store/search/catalog.h"
 #include "store/search/distance.h"
 #include "store/search/hooks.h"
 
-/* For estimates: the charge for a record and for each field, and for each byte of a text or of another value. */
+/* For search_growth: the charge for a record, for each field, and for each byte of short words, of short tags, and of
+ * other values. */
 #define RECORD_BYTES 64u
 #define FIELD_BYTES 72u
-#define TEXT_FACTOR 8u
+#define TEXT_FACTOR 24u
+#define TAG_FACTOR 6u
 #define VALUE_FACTOR 2u
-#define NEW_WORDS_BYTES 512u /* in the dictionary */
 
 void store_search_set_reserve(struct store *store, store_search_reserve *reserve, void *ctx)
 {
@@ -81,9 +83,10 @@ static uint64_t estimate(const struct search_definition *d, uint64_t n_keys, uin
     uint64_t fixed = RECORD_BYTES, factor = VALUE_FACTOR;
     for (unsigned i = 0; i < d->n_fields; i++) {
         fixed += FIELD_BYTES + distance_stride(&d->fields[i]) * sizeof(float);
-        factor = d->fields[i].type == SEARCH_TEXT ? TEXT_FACTOR : factor;
+        factor = max_u64(factor, d->fields[i].type == SEARCH_TEXT  ? TEXT_FACTOR
+                                 : d->fields[i].type == SEARCH_TAG ? TAG_FACTOR
+                                                                   : 0);
     }
-    fixed += factor == TEXT_FACTOR ? NEW_WORDS_BYTES : 0;
     return n_keys * fixed + factor * (bytes < n_keys * DRAFT_BYTES_MAX ? bytes : n_keys * DRAFT_BYTES_MAX);
 }
 

@@ -41,7 +41,8 @@ uint64_t search_sum_memory(const struct store *store, size_t (*measure)(const st
 bool search_compact(struct store *store, unsigned budget);
 /* What the postings of a key of database 0 add to store_charged_memory. */
 uint64_t search_key_bytes(const struct store *store, struct iovec name);
-/* An estimate of what a write adds to the postings, if it brings `bytes` into its keys. */
+/* A high estimate of what a write adds to the postings, if it brings `bytes` into its keys. It decides only whether
+ * the write is measured (measure.h). */
 uint64_t search_growth(const struct store *store, const struct store_request *write, uint64_t bytes);
 
 #endif

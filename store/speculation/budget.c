@@ -7,8 +7,7 @@
 #include "store/keyspace/state.h"
 #include "store/merge/hooks.h"
 #include "store/speculation/speculation.h"
-#include "store/speculation/overlay_names.h"
-#include "store/search/hooks.h"
+#include "store/speculation/overlay_indexes.h"
 
 /* A script's commands that are allowed when memory is full, such as EXPIRE, may pass `memory_max` by so much. */
 #define MEMORY_SLACK ((uint64_t)1024 * 1024)
@@ -59,20 +58,16 @@ struct store_added store_speculation_growth(const struct store_scripts *s)
     if (s->budget.is_discarded) {
         return s->budget.before;
     }
+    const uint64_t postings = overlay_indexes_growth(o);
     return (struct store_added){
-        saturating_sub(store_memory(o->store) + o->elsewhere.bytes, o->copied),
-        saturating_sub(store_resident_memory(o->store, o->is_tiered) + o->elsewhere.resident_bytes,
+        saturating_sub(store_memory(o->store) + o->elsewhere.bytes + postings, o->copied),
+        saturating_sub(store_resident_memory(o->store, o->is_tiered) + o->elsewhere.resident_bytes + postings,
                        o->copied_resident)};
 }
 
 void budget_discard(struct store_scripts *s)
 {
     s->spoiled = s->budget.is_discarded = true;
-}
-
-static bool exceeds(uint64_t bytes, uint64_t limit)
-{
-    return limit != 0 && bytes > limit;
 }
 
 static void refuse(struct store_scripts *s)
@@ -100,14 +95,15 @@ static bool admits_cb(void *ctx, uint64_t bytes, uint64_t working_bytes)
     const bool is_exact =
         s->measure != NULL && (o->store->running->command->categories & (CATEGORY_JSON | CATEGORY_BLOOM)) == 0;
     const uint64_t slack = is_exact ? o->target_bytes : STORE_GROWTH_WORKING_BYTES + o->copied;
-    const uint64_t least = saturating_sub(store_memory(o->store) + o->elsewhere.bytes + bytes, o->copied + slack);
+    const uint64_t least = saturating_sub(
+        store_memory(o->store) + o->elsewhere.bytes + overlay_indexes_growth(o) + bytes, o->copied + slack);
     const uint64_t allocated = saturating_sub(memory_bytes(o->store->memory), o->allocated_before);
     const uint64_t more = saturating_sub(bytes, allocated) + saturating_sub(working_bytes, b->working),
                    evicted = note_need(s, least);
     b->working = max_u64(b->working, working_bytes);
     const uint64_t peak = max_u64(allocated, bytes) + b->working + o->source_bytes;
     if (least > max_u64(s->speculation.memory_max, b->now.bytes) ||
-        exceeds(saturating_sub(b->now.resident_bytes + peak, evicted), s->speculation.peak_max)) {
+        budget_exceeds(saturating_sub(b->now.resident_bytes + peak, evicted), s->speculation.peak_max)) {
         refuse(s);
     } else if (peak >= b->peak_reserved + SCRIPT_RESERVE_BYTES_MIN ||
                allocated >= b->allocated_reserved + SCRIPT_RESERVE_BYTES_MIN) {
@@ -129,27 +125,22 @@ static void check_growth(struct store_scripts *s, const struct store_command *ro
     if ((after.bytes > s->budget.now.bytes &&
          saturating_sub(after.bytes, adds || s->measure != NULL ? 0 : MEMORY_SLACK) > s->speculation.memory_max) ||
         (may_pin && after.resident_bytes > s->budget.now.resident_bytes &&
-         exceeds(saturating_sub(after.resident_bytes, evicted), s->speculation.resident_max)) ||
-        ((!s->overlay.reads || s->measure != NULL) && exceeds(s->overlay.source_bytes, s->speculation.peak_max))) {
+         budget_exceeds(saturating_sub(after.resident_bytes, evicted), s->speculation.resident_max)) ||
+        ((!s->overlay.reads || s->measure != NULL) &&
+         budget_exceeds(s->overlay.source_bytes, s->speculation.peak_max))) {
         refuse(s);
     }
 }
 
-/* Estimates the postings and cells of a write. A renamed document takes its postings along; cells are made anew. */
-static uint64_t estimate_derived(struct store_scripts *s, const struct store_request *r, uint64_t net_before)
+/* Estimates the cells of a write in a merge group. Those of a copied or restored value are all made anew. */
+static uint64_t estimate_cells(struct store_scripts *s, const struct store_request *r, uint64_t net_before)
 {
-    struct overlay *o = &s->overlay;
-    uint64_t postings = o->grown_bytes > 0 ? search_growth(s->store, r, o->grown_bytes) : 0;
-    if (postings > 0 && o->event == STORE_EVENT_RENAME_TO && search_key_bytes(s->store, r->argv[1]) > 0) {
-        bool is_new;
-        overlay_names_touch(o, o->origins[o->store->selected], r->argv[1], &is_new)->largest_bytes = 0;
-        postings = 0;
-    }
+    const struct overlay *o = &s->overlay;
     const int64_t added = (int64_t)(store_memory(o->store) - o->copied - net_before);
     const bool is_whole =
         r->command->cross == CROSS_COPY || o->event == STORE_EVENT_RESTORE || o->event == STORE_EVENT_MOVE_TO;
     const uint64_t bytes = is_whole ? o->event_bytes : added > 0 ? (uint64_t)added : 0;
-    return postings + (bytes > 0 ? merge_growth(s->store, r, bytes) : 0);
+    return merge_growth(s->store, r, bytes);
 }
 
 void budget_run(struct store_scripts *s, const struct store_request *r, const struct store_command *row,
@@ -166,9 +157,9 @@ void budget_run(struct store_scripts *s, const struct store_request *r, const st
     o->view.admits = NULL;
     o->reserve = NULL;
     if (!s->runs_plain && (o->changes != changes || o->source_bytes > 0)) {
-        const uint64_t derived = o->changes != changes ? estimate_derived(s, r, net_before) : 0;
-        o->elsewhere.bytes += derived;
-        o->elsewhere.resident_bytes += derived;
+        const uint64_t cells = o->changes != changes && s->store->merge != NULL ? estimate_cells(s, r, net_before) : 0;
+        o->elsewhere.bytes += cells;
+        o->elsewhere.resident_bytes += cells;
         check_growth(s, row);
     }
     budget_check_copies(s);

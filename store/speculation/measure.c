@@ -7,6 +7,7 @@
 #include "store/command.h"
 #include "store/commands/growth.h"
 #include "store/cross/value.h"
+#include "store/idmp.h"
 #include "store/keyspace/state.h"
 #include "store/reply_discard.h"
 #include "store/speculation/speculation.h"
@@ -25,26 +26,52 @@ static bool stores_result(const struct store_command *command)
            (command->categories & (CATEGORY_KEYSPACE | CATEGORY_HYPERLOGLOG)) == 0;
 }
 
+static void run_command(struct store_scripts *s, const struct store_request *r, bool has_idmp,
+                        struct store_reply *reply)
+{
+    if (has_idmp || (r->command->flags & COMMAND_READ) == 0 || (s->store->tier != NULL && growth_reads_many(r))) {
+        speculation_command(s, r->command, &(struct store_queued){r->argv, r->argc, r->database},
+                            reply != NULL ? reply : &(struct store_reply){.ops = &reply_discard_ops});
+        speculation_check_database(s, r);
+        s->spoiled = s->spoiled || speculation_may_differ(s, r);
+    }
+}
+
+/* What a command frees ahead of its turn is no credit, since the commands before it will need their memory earlier. */
+static void run_ahead_cb(void *ctx, unsigned at)
+{
+    struct store_scripts *s = ctx;
+    struct overlay *o = &s->overlay;
+    const struct store_request r = store_request_at(s->caller.request, at);
+    const uint64_t bytes = store_memory(o->store), resident = store_resident_memory(o->store, o->is_tiered);
+    const struct store_added copied = {o->copied, o->copied_resident};
+    const int64_t indexed = o->indexes.document_bytes;
+
+    if (s->ended == NULL) {
+        run_command(s, &r, false, NULL);
+    }
+    const uint64_t freed = saturating_sub(bytes + o->copied, store_memory(o->store) + copied.bytes);
+    o->elsewhere.bytes += freed;
+    o->forgotten_in[o->origins[r.database]] += freed;
+    o->elsewhere.resident_bytes += saturating_sub(
+        resident + o->copied_resident, store_resident_memory(o->store, o->is_tiered) + copied.resident_bytes);
+    o->indexes.document_bytes = indexed > o->indexes.document_bytes ? indexed : o->indexes.document_bytes;
+}
+
 void measure_command(struct store_scripts *s, const struct store_command *command, const struct store_queued *words,
                      bool has_idmp, struct reply_record *reply)
 {
     const struct store_request r = {
         .command = command, .argv = words->argv, .argc = words->argc, .database = words->database};
-    s->has_run = true;
-    if (s->lacks_deletions && command->growth != NULL) {
-        s->ended = "OOM the memory for the writes after FT.DROPINDEX DD is unknown: not executed, send them separately";
-    } else if (has_idmp || (command->flags & COMMAND_READ) == 0 || (s->store->tier != NULL && growth_reads_many(&r))) {
-        const bool replies = has_idmp || stores_result(s->caller.request->command);
-        speculation_command(s, command, words,
-                            replies ? &reply->reply : &(struct store_reply){.ops = &reply_discard_ops});
-        speculation_check_database(s, &r);
-        s->spoiled = s->spoiled || speculation_may_differ(s, &r);
-        s->lacks_deletions |= store_command_has(command, TRAIT_BULK_DELETE) && arg_is(r.argv[r.argc - 1], "DD");
-    }
     const struct store_request *whole = s->caller.request;
+    const unsigned at = whole->command == NULL ? (unsigned)(words - whole->commands) : 0;
+    s->has_run = true;
+    if (!last_uses_ran_ahead(&s->last_uses, at)) {
+        run_command(s, &r, has_idmp, has_idmp || stores_result(whole->command) ? &reply->reply : NULL);
+    }
     if (whole->command == NULL && memory_bytes(s->overlay.store->memory) > OVERLAY_BYTES_KEPT) {
         s->spoiled = true;
-        last_uses_forget(&s->last_uses, &s->overlay, whole, (unsigned)(words - whole->commands));
+        last_uses_forget(&s->last_uses, &s->overlay, whole, at);
     }
 }
 
@@ -109,7 +136,8 @@ static bool fits_unmeasured(struct store_scripts *s, const struct store_request 
     struct store_growth g = {.store = s->store, .is_tiered = limits->is_tiered, .is_next = true};
     store_growth_bound(&g, request);
     const struct store_added added = {g.bytes + g.loose_bytes, g.bytes + g.loose_bytes + g.resident_bytes};
-    if (g.is_unbounded || added.resident_bytes > min_u64(limits->resident_max, limits->peak_max) ||
+    if (g.is_unbounded || budget_exceeds(added.resident_bytes, limits->resident_max) ||
+        budget_exceeds(added.resident_bytes, limits->peak_max) ||
         (s->limited != 0 && (!g.is_next || added.bytes > store_database_grace(0)))) {
         return false;
     }
@@ -141,13 +169,21 @@ static bool execute(struct store_scripts *s, const struct store_request *request
                                                                           : m->most_bytes;
     s->measure = m;
     s->overlay.only_measures = true;
-    s->has_run = s->lacks_deletions = false;
+    s->has_run = false;
     const bool has_begun = speculation_execute(s, request, replies);
     s->measure = NULL;
     s->overlay.only_measures = false;
     last_uses_clear(&s->last_uses);
     s->speculation.memory_max = memory_max;
     return has_begun;
+}
+
+/* True if the overlay has run out of memory for a transaction. A stored reply needs the commands in their order. */
+static bool may_fit_by_key(const struct store_scripts *s, const struct store_request *request,
+                           const struct store_measure *m)
+{
+    return s->budget.is_host_full && request->command == NULL && s->request == 0 && !m->is_admitted &&
+           !s->speculation.is_early && s->failure.kind == STORE_FAILURE_NONE && !store_request_has_idmp(request);
 }
 
 enum store_speculation_result store_speculation_measure(struct store_scripts *s, const struct store_request *request,
@@ -163,6 +199,12 @@ enum store_speculation_result store_speculation_measure(struct store_scripts *s,
     if (!execute(s, request, m, replies)) {
         s->spoiled = true;
         return m->is_admitted ? log_request(s, request, to) : STORE_SPECULATION_LATER;
+    }
+    if (may_fit_by_key(s, request, m)) {
+        speculation_restart(s);
+        replies->len = begin;
+        s->last_uses = (struct last_uses){.run_ahead = run_ahead_cb, .ctx = s};
+        (void)execute(s, request, m, replies);
     }
     if (s->failure.kind != STORE_FAILURE_NONE) {
         return STORE_SPECULATION_FAILED;

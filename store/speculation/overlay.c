@@ -17,6 +17,7 @@
 #include "store/merge/hooks.h"
 #include "store/overdue/expire.h"
 #include "store/plant.h"
+#include "store/speculation/overlay_indexes.h"
 #include "store/speculation/overlay_names.h"
 #include "store/speculation/ranges.h"
 #include "store/slots/table.h"
@@ -68,6 +69,15 @@ static void copy_in(struct overlay *o, const struct key *key, bool is_blank)
 static bool is_alive(const struct overlay *o, const struct key *key)
 {
     return key_deadline_ms(key) > store_time_ms(o->store); /* the overlay has the entry's time */
+}
+
+/* Finds a key beneath, also an expired one, unless the overlay has removed it together with many others. */
+static const struct key *look_beneath(const struct overlay *o, unsigned database, uint64_t hash, struct iovec name)
+{
+    const struct table *table = database_table(o->beneath, database);
+    const struct key *key =
+        !o->flushed[database] && table->n_keys > 0 ? table_find(table, hash, name.iov_base, name.iov_len) : NULL;
+    return key != NULL && o->indexes.deleted != NULL && overlay_indexes_hide(o, database, key) ? NULL : key;
 }
 
 static struct overlay_pages *pages_new(struct iovec source)
@@ -215,25 +225,13 @@ static const struct key *open_beneath(struct overlay *o, unsigned database, uint
     return opened;
 }
 
-/* The size of a value in the selected database, as far as postings may be made of it. `key` may be NULL. */
-static uint64_t deriving_bytes(const struct overlay *o, const struct key *key)
-{
-    if (key == NULL || o->beneath->search == NULL || o->store->selected != 0) {
-        return 0;
-    }
-    return key_type(key) == KEYSPACE_HASH || key_type(key) == KEYSPACE_JSON ? key_value_bytes(key) : 0;
-}
-
 /* Copies in the key if it is live beneath. From now on, only the overlay decides whether a key of this name exists. */
 static struct overlay_name *take_over(struct overlay *o, struct iovec name)
 {
     bool is_new;
     const unsigned database = o->origins[o->store->selected];
     struct overlay_name *touched = overlay_names_touch(o, database, name, &is_new);
-    const struct table *table = database_table(o->beneath, database);
-    const struct key *key = is_new && !o->flushed[database] && table->n_keys > 0
-                                ? table_find(table, touched->hash - database, name.iov_base, name.iov_len)
-                                : NULL;
+    const struct key *key = is_new ? look_beneath(o, database, touched->hash - database, name) : NULL;
     o->hidden[database] += key != NULL;
     o->conflicts = o->conflicts || (o->is_pending != NULL && o->is_pending(o->pending_ctx, touched->hash - database));
     if (key != NULL && key_has_deadline(key)) {
@@ -246,7 +244,6 @@ static struct overlay_name *take_over(struct overlay *o, struct iovec name)
             o->has_pages = true;
         }
         copy_in(o, opened, touched->pages != NULL);
-        touched->largest_bytes = key_type(key) != KEYSPACE_STRING ? deriving_bytes(o, opened) : 0;
         tier_close(o->beneath, key, opened);
         if (o->store->merge != NULL) {
             copy_cells(o, name);
@@ -259,12 +256,9 @@ static struct overlay_name *take_over(struct overlay *o, struct iovec name)
 static const struct key *find_beneath(const struct overlay *o, struct iovec name)
 {
     const unsigned database = o->origins[o->store->selected];
-    const struct table *table = database_table(o->beneath, database);
     const uint64_t hash = store_key_hash(o->beneath, name);
     const bool is_touched = o->n_names > 0 && overlay_names_slot(o, hash + database, database, name)->at != 0;
-    return is_touched || o->flushed[database] || table->n_keys == 0
-               ? NULL
-               : table_find(table, hash, name.iov_base, name.iov_len);
+    return is_touched ? NULL : look_beneath(o, database, hash, name);
 }
 
 /* In place of take_over, for a key beneath that the command will only borrow. */
@@ -298,7 +292,7 @@ void overlay_forget(struct overlay *o, unsigned database, struct iovec name)
     const uint64_t before = store_memory(o->store), resident = store_resident_memory(o->store, o->is_tiered);
     database_select(o->store, database);
     struct key *key = keyspace_find(o->store, name);
-    if (key != NULL) {
+    if (key != NULL && key_type(key) != KEYSPACE_LEDGER) { /* a ledger can make a DEL of other keys fail */
         o->copying = true;
         keyspace_delete(o->store, key, STORE_EVENT_DEL);
         o->copying = false;
@@ -549,10 +543,10 @@ static void changed_cb(void *ctx, const struct store_change *change)
         }
     } else if (change->name.iov_base != NULL) { /* events without a name are not about keys */
         struct overlay_name *name = overlay_names_touch(o, o->origins[change->database], change->name, &is_new);
-        const uint64_t more = saturating_sub(deriving_bytes(o, change->key), name->largest_bytes);
+        if (change->database == 0) {
+            overlay_indexes_changed(o, name, change);
+        }
         name->changed = true;
-        name->largest_bytes += more;
-        o->grown_bytes += more;
     }
 }
 
@@ -660,11 +654,14 @@ void overlay_run(struct overlay *o, const struct store_command *command, const s
     unsigned databases[COMMAND_DATABASES];
     struct store_queued behind = *words;
     o->is_refused = false;
-    o->source_bytes = o->target_bytes = o->grown_bytes = 0;
+    o->source_bytes = o->target_bytes = 0;
     if ((command->flags & COMMAND_GUARD) != 0) {
         command = touch_guards(o, command, &behind);
     }
     o->reads = (command->flags & (COMMAND_WRITE | COMMAND_LOGGED)) == 0;
+    if (o->only_measures && !o->reads && (command->categories & CATEGORY_SEARCH) != 0) {
+        overlay_indexes_copy(o);
+    }
     if ((command->flags & COMMAND_ALL_KEYS) != 0) {
         overlay_depends_on(o, store_next_deadline_ms(o->beneath));
         note_expiry(o, store_next_deadline_ms(o->beneath));
@@ -848,6 +845,7 @@ void overlay_end(struct overlay *o)
         table_reserve(&o->store->table, o->n_names < OVERLAY_NAMES_KEPT ? o->n_names : OVERLAY_NAMES_KEPT);
     }
     o->store->slots_beneath = NULL;
+    overlay_indexes_clear(o);
     script_texts_fini(&o->store->scripts);
     tokens_fini(&o->store->tokens);
     settings_fini(&o->store->settings);

@@ -14,11 +14,13 @@
 #include "store/keyspace/overlay_base.h"
 #include "store/keyspace/locks/tokens.h"
 #include "store/lifespan.h"
+#include "store/search/measure.h"
 #include "store/store.h"
 
 /* Allocations below this size need no call of store_script_host.reserve. */
 #define SCRIPT_RESERVE_BYTES_MIN ((size_t)1024 * 1024)
 
+struct buffer;
 struct overlay_pages;
 
 /* A name that was touched. Whether the key exists, and its value, are in the overlay's own store. */
@@ -26,10 +28,17 @@ struct overlay_name {
     uint64_t hash;
     size_t at; /* offset in the overlay's `bytes`, plus one; 0: this table slot is free */
     size_t len;
-    uint64_t largest_bytes; /* of its values that get postings: so much has them, or is counted */
+    uint64_t indexed_bytes; /* once it is changed: search_measure_key */
     unsigned database;
     bool changed;                /* by a command, since it was copied in */
     struct overlay_pages *pages; /* of a long string; NULL: all of the value is here */
+};
+
+struct overlay_indexes {
+    struct search_measure measure;
+    int64_t document_bytes; /* by how much the changes have raised search_key_bytes */
+    struct buffer
+        *deleted; /* by FT.DROPINDEX: for each prefix the database beneath, the type of keys, and the prefix */
 };
 
 struct guard;
@@ -47,7 +56,6 @@ struct overlay {
     uint64_t target_bytes;     /* with `only_measures`: the size of the keys that it may replace */
     enum store_event event;    /* of the last change */
     uint64_t event_bytes;      /* the size of its value */
-    uint64_t grown_bytes;      /* what the last command has added to `largest_bytes` of its keys */
     bool has_hidden;           /* with `only_measures`: a command has deleted a key without seeing it */
     bool ahead;       /* a guard named a revision that the log has not reached yet (guard_names_future_revision) */
     bool conflicts;   /* a command depends on an unapplied entry; no further command is executed */
@@ -56,7 +64,7 @@ struct overlay {
     /* public */
     bool is_tiered;     /* see store_resident_memory */
     bool only_measures; /* the replies of the running request are not used */
-    /* What the changes add outside `store`: forgotten keys, and estimates for the indexes or cells beneath. */
+    /* What the changes add outside `store`: forgotten keys, and estimates for the cells beneath. */
     struct store_added elsewhere;
     /* Called before a key of the selected database is used that has expiry ops due (store/overdue.h). `key` is borrowed
      * until the first overlay_run_expiry_op. NULL, as after overlay_begin: keys are used as they are. */
@@ -76,6 +84,7 @@ struct overlay {
     struct store *beneath; /* the overlay changes only its record of key accesses */
     struct overlay_base view;
     struct store_observer observer;
+    struct overlay_indexes indexes;
     bool copying;   /* a key is being copied in, so mutations don't count as changes */
     bool shares;    /* the overlay shares large collections with the store beneath */
     bool has_pages; /* some name has had `pages` */
@@ -112,7 +121,7 @@ void overlay_run(struct overlay *overlay, const struct store_command *command, c
 bool overlay_run_expiry_op(struct overlay *overlay, const struct store_request *step, struct store_reply *reply);
 /* Copies in what a guard reads (store/guards/guard.h): the keys of its conditions, and its idempotency record. */
 void overlay_touch_guard(struct overlay *overlay, const struct guard *guard);
-/* Frees a key, which still counts with its size. No command may use it afterwards. */
+/* Frees a key other than a ledger. It still counts with its size. No command may use it afterwards. */
 void overlay_forget(struct overlay *overlay, unsigned database, struct iovec name);
 /* True if the key has not changed since the client's WATCH. */
 bool overlay_is_unchanged(struct overlay *overlay, const struct store_watch *watch, unsigned level);

@@ -296,7 +296,7 @@ static bool has_only_pending_key(const struct store_scripts *s, const struct sto
            command->keys[1].use == 0 && s->host.is_pending(s->host.ctx, store_key_hash(s->store, request->argv[1]));
 }
 
-/* The overlay has no indexes. And expiry may release the last hold of a ledger for which it has refused a flush. */
+/* The overlay has no postings. And expiry may release the last hold of a ledger for which it has refused a flush. */
 bool speculation_may_differ(const struct store_scripts *s, const struct store_request *r)
 {
     const struct store_command *row = store_command_measured(r->command, r->argv, r->argc);
@@ -493,6 +493,15 @@ static void begin_overlay(struct store_scripts *s)
     s->overlay.store->origin_ms =
         s->speculation.origin_ms != store_time_ms(s->overlay.store) ? s->speculation.origin_ms : 0;
     budget_begin(s);
+}
+
+void speculation_restart(struct store_scripts *s)
+{
+    assert(s->request == 0);
+    overlay_end(&s->overlay);
+    speculation_resume(s);
+    s->spoiled = false;
+    begin_overlay(s);
 }
 
 void store_speculation_begin(struct store_scripts *s, const struct store_speculation *speculation)

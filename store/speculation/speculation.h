@@ -56,18 +56,17 @@ struct store_scripts {
     const struct store_measure *measure;    /* NULL: the running request is not measured */
     struct last_uses last_uses;             /* of that request */
     bool has_run;                           /* that request has passed its guards */
-    bool lacks_deletions;                   /* it deletes the documents of an index, which the overlay can't do */
     struct store_script_caller caller;
     unsigned slot;                       /* store_request_slot of the request that runs, in a sharded store */
     bool has_written;                    /* the request that runs has executed a write command */
     bool has_read_time;                  /* the running request has executed TIME */
     struct script_sum sums[SCRIPT_SUMS]; /* memoized SHA-1s of recent EVAL texts */
     /* The interpreter. */
-    struct lua_State *lua;         /* NULL: the next script creates it */
-    size_t lua_bytes, work; /* bytes in use; bytes allocated and freed since the host was last polled */
-    size_t longest;         /* an upper bound on the bytes of any Lua string */
-    struct lua_State *current;     /* the coroutine that runs */
-    bool closing;           /* the engine is being freed, so the host is not polled */
+    struct lua_State *lua;     /* NULL: the next script creates it */
+    size_t lua_bytes, work;    /* bytes in use; bytes allocated and freed since the host was last polled */
+    size_t longest;            /* an upper bound on the bytes of any Lua string */
+    struct lua_State *current; /* the coroutine that runs */
+    bool closing;              /* the engine is being freed, so the host is not polled */
     unsigned n_compiled;
     uint64_t n_calls, n_compared;
     uint64_t functions_digest; /* of the libraries that are loaded; 0: none were */
@@ -100,6 +99,8 @@ void speculation_command(struct store_scripts *s, const struct store_command *co
                          struct store_reply *reply);
 /* Clears the reason for which the last request was aborted. */
 void speculation_resume(struct store_scripts *s);
+/* Discards all that the speculation has done. Only during its first request. */
+void speculation_restart(struct store_scripts *s);
 /* The steps of a request, whose reply begins at `begin`. If one gives false, it can't run in this speculation. */
 bool speculation_next(struct store_scripts *s, const struct store_request *request);
 bool speculation_execute(struct store_scripts *s, const struct store_request *request, struct reply_record *replies);
@@ -112,6 +113,12 @@ void measure_command(struct store_scripts *s, const struct store_command *comman
                      bool has_idmp, struct reply_record *reply);
 
 /* --- budget ------------------------------------------------------------------------------------------------------- */
+
+/* A `limit` of 0 is none. */
+static inline bool budget_exceeds(uint64_t bytes, uint64_t limit)
+{
+    return limit != 0 && bytes > limit;
+}
 
 void budget_begin(struct store_scripts *s);
 void budget_begin_request(struct store_scripts *s);

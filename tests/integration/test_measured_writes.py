@@ -194,6 +194,21 @@ def a_measured_transaction_may_name_more_cold_values_than_fit():
 
 
 @test
+def a_measured_transaction_may_change_all_its_cold_values_twice():
+    copy, keys = ("COPY", "small", "copy", "REPLACE"), range(1000)
+    with tiered(1, limits=LIMITS) as cluster, cluster.nodes[0].client() as client:
+        client.call("SET", "small", 1)
+        for n in keys:
+            client.call("SETRANGE", n, 200000, "x")
+        appends = [("APPEND", n, "y") for n in keys]
+        expect_equal(transaction(client, [*appends, copy, *appends]), [200002] * 1000 + [1] + [200003] * 1000, "twice")
+        pinned = [("SETRANGE", n, 2 * MIB, "z") for n in keys]
+        for second_pass in pinned, [*pinned, *(("DEL", n) for n in keys)]:
+            expect(is_oom(transaction(client, [*appends, copy, *second_pass])), "the values have outgrown the memory")
+        expect_equal(transaction(client, [*appends, copy, ("DEL", *keys)]), [200004] * 1000 + [1, 1000], "then deleted")
+
+
+@test
 def a_refused_transaction_evicts_nothing_from_a_small_node():
     with small(1, "--maxmemory-policy", "allkeys-lru") as cluster, cluster.nodes[0].client() as client:
         for n in range(40):
@@ -208,7 +223,9 @@ def a_large_write_is_refused_if_too_few_keys_can_be_evicted(cluster):
         client.call("SETRANGE", "large", 10 * MIB, "x")
         client.write_all([("SET", n, "v" * 100, "EX", 3600) for n in range(20000)])
         expect_error(client, "OOM", "COPY", "large", "copy")
-        expect_equal(client.call("SET", "small", 1), "OK", "a later write")
+        expect_error(client, "OOM", "SET", "other", "v" * (8 * MIB))
+        expect_equal(client.call("DBSIZE"), 20001, "the keys after the refusals")
+        expect_equal(client.call("SETRANGE", "other", 5 * MIB, "x"), 5 * MIB + 1, "a write for which enough keys have a TTL")
 
 
 @cluster_test(1, flags=["--maxmemory", "16mb"])
@@ -241,6 +258,62 @@ def postings_count_after_a_deletion_and_for_a_renamed_key(cluster):
         expect_equal(back, ["OK"] * 400, "one document that leaves the index and returns")
         client.call("SETRANGE", "large", 3 * MIB, "x")
         expect_equal(client.pipeline([("RENAME", "large", "doc:s"), ("MOVE", "doc:s", 1)]), ["OK", 1], "a string")
+
+
+def used_bytes(node):
+    return int(node.info()["mem_logical"])
+
+
+@cluster_test(1, flags=["--maxmemory", "32mb"])
+def fields_outside_the_schema_need_no_postings(cluster):
+    with cluster.nodes[0].client() as client:
+        client.call("FT.CREATE", "i", "PREFIX", 1, "doc:", "SCHEMA", "t", "TEXT")
+        client.pipeline([("HSET", "new:%d" % n, "t", "title", "blob", "b" * 8000) for n in range(700)])
+        move = "for i = 0, 699 do redis.call('RENAME', 'new:' .. i, 'doc:' .. i) end return 1"
+        expect_equal(client.call("EVAL", move, 0), 1, "the script")
+        expect_equal(client.call("HSET", "doc:large", "blob", "b" * (8 * MIB)), 1, "a large field")
+
+
+@cluster_test(1, flags=["--maxmemory", "16mb"])
+def postings_stay_within_maxmemory(cluster):
+    """Each transaction would add 20 to 40 MB, and fits if it has a quarter of its commands."""
+    def words(n, separator):
+        return separator.join("%x" % (n * 2000 + i) for i in range(2000))
+
+    node = cluster.nodes[0]
+    kinds = {"unique tags": [("HSET", "a:%d" % n, "g", words(n, ",")) for n in range(400)],
+             "words in two documents": [("HSET", "a:%d" % n, "t", words(n // 2, " ")) for n in range(240)],
+             "text in place of a larger field": [each for n in range(100) for each in (
+                 ("HSET", "a:%d" % n, "blob", "b" * 20000), ("DEL", "a:%d" % n),
+                 ("HSET", "a:%d" % n, "t", words(n, " "), "g", words(n, ",")), ("COPY", "a:%d" % n, "a:c%d" % n))],
+             "a rename into more indexes": [each for n in range(100) for each in (
+                 ("HSET", "a:%d" % n, "g", words(n, ",")), ("RENAME", "a:%d" % n, "a:wide:%d" % n))]}
+    with node.client() as client:
+        for kind, commands in kinds.items():
+            client.call("FLUSHALL")
+            schema = ["g", "TAG", *(["t", "TEXT"] if kind != "unique tags" else [])]
+            client.pipeline([("FT.CREATE", n, "PREFIX", 1, "a:wide:" if n else "a:", "SCHEMA", *schema)
+                             for n in range(5)] + [("FT.SEARCH", n, "*") for n in range(5)])
+            expect(is_oom(transaction(client, commands)), "%s: the data takes %d bytes", kind, used_bytes(node))
+            expect(not is_oom(transaction(client, commands[:len(commands) // 4])), "%s: a quarter was refused", kind)
+
+
+@cluster_test(1, flags=["--maxmemory", "16mb"])
+def writes_after_a_dropped_index_are_measured_without_its_documents(cluster):
+    create = ("FT.CREATE", "i", "PREFIX", 1, "doc:", "SCHEMA", "t", "TAG")
+    drop, documents = ("FT.DROPINDEX", "i", "DD"), [("HSET", "doc:%d" % n, "t", "x") for n in range(30)]
+    copies = [("COPY", "large", "doc:%d" % n) for n in range(30)]
+    with cluster.nodes[0].client() as client:
+        client.pipeline([("SETRANGE", "large", MIB, "x"), *documents])
+        expect_equal(transaction(client, [drop, *copies])[1:], [0] * 30, "copies onto keys that no index has")
+        expect(is_oom(transaction(client, [create, drop, *copies])), "copies after a new index was dropped")
+        client.call(*create)
+        for before in [], documents, [("FT.ALIASADD", "alias", "i"), ("FT.DROPINDEX", "alias", "DD")]:
+            expect(is_oom(transaction(client, [*before, drop, *copies])), "copies after %.50r", before)
+        swap = [("FT.DROPINDEX", "i"), ("SWAPDB", 0, 1), ("SELECT", 1)]
+        expect(is_oom(transaction(client, [*swap, *(("COPY", "large", n) for n in range(30)), ("SELECT", 0)])), "SWAPDB")
+        expect_equal(transaction(client, [drop, create, *copies[:3]]), ["OK", "OK", 1, 1, 1], "copies that fit")
+        expect_equal(client.call("DBSIZE"), 4, "the keys")
 
 
 @test

@@ -2,6 +2,7 @@
 #include "store/commands/call.h"
 #include "store/commands/merge_sort.h"
 #include "store/commands/search/search.h"
+#include "store/keyspace/overlay_base.h"
 #include "store/keyspace/pause.h"
 #include "store/search/aggregate/aggregate.h"
 #include "store/search/backfill.h"
@@ -15,10 +16,14 @@
 
 bool search_is_allowed(struct store_call *call)
 {
-    if (call->store->is_speculative) {
+    const struct overlay_base *base = call->store->beneath;
+    const bool is_allowed = !call->store->is_speculative || (base != NULL && base->delete_documents != NULL &&
+                                                             (call->command->flags & COMMAND_READ) == 0);
+
+    if (!is_allowed) {
         reply_error(call, "ERR search commands can't run in scripts, or in transactions with scripts or across shards");
     }
-    return !call->store->is_speculative;
+    return is_allowed;
 }
 
 void search_reply_outcome(struct store_call *call, const struct search_error *error)
@@ -33,6 +38,7 @@ void search_reply_outcome(struct store_call *call, const struct search_error *er
 /* `is_alone`: the client's node knows of no other group, though it may lag. NULL: the error has been replied. */
 static struct search_index *find_index(struct store_call *call, bool is_alone)
 {
+    const struct store *owner = call->store->beneath != NULL ? call->store->beneath->store : call->store;
     struct iovec group;
     unsigned cursor = 0;
 
@@ -46,7 +52,7 @@ static struct search_index *find_index(struct store_call *call, bool is_alone)
         reply_error(call, STORE_INDEX_UNKNOWN ": %.*s: no such index", SEARCH_QUOTED(call->argv[1]));
     } else if (index == NULL) {
         reply_error(call, STORE_INDEX_UNKNOWN);
-    } else if (is_alone && search_next_assigned_group(call->store, &index->definition.about, &cursor, &group)) {
+    } else if (is_alone && search_next_assigned_group(owner, &index->definition.about, &cursor, &group)) {
         reply_error(call, STORE_INDEX_LACKS_GROUP);
         return NULL;
     }
@@ -139,7 +145,9 @@ void cmd_ft_dropindex(struct store_call *call)
     if (index == NULL) {
         return;
     }
-    if (deletes) {
+    if (deletes && call->store->beneath != NULL) {
+        call->store->beneath->delete_documents(call->store->beneath->ctx, &index->definition);
+    } else if (deletes) {
         search_index_clear(index, call->store->memory);
         slots_interrupt(call->store); /* as a flush does: a move could otherwise bring deleted documents back */
         search_delete_documents(call->store, &index->definition);

@@ -22,6 +22,7 @@ struct deadline_tier {
 struct deadlines {
     /* public */
     uint32_t n;
+    uint64_t volatile_bytes; /* kept by mutation.c: the logical bytes of the keys with a deadline of their own */
     /* private */
     unsigned n_tiers;
     struct memory *memory; /* borrowed */

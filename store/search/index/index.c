@@ -188,12 +188,27 @@ const struct search_record *search_index_postponed(const struct search_index *in
 /* --- Sizes -------------------------------------------------------------------------------------------------------- */
 
 /* The postings of a record take about as much memory as the record. */
+static uint64_t charge_of(const struct search_record *record)
+{
+    return 2 * (uint64_t)record->bytes + WORD_CHARGE * (uint64_t)record->n_words;
+}
+
 uint64_t search_index_charge(const struct search_index *index, uint32_t id)
 {
     const struct search_index_data *c = &index->content;
-    uint64_t bytes = 2 * (uint64_t)c->records[id]->bytes + WORD_CHARGE * (uint64_t)c->records[id]->n_words;
+    uint64_t bytes = charge_of(c->records[id]);
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
         bytes += c->vectors[i] != NULL ? sizeof(struct iovec) + c->vectors[i][id].iov_len : 0;
+    }
+    return bytes;
+}
+
+uint64_t search_index_draft_charge(const struct search_index *index)
+{
+    uint64_t bytes = charge_of(index->draft.record);
+    for (unsigned i = 0; i < index->definition.n_fields; i++) {
+        const bool is_vector = index->definition.fields[i].type == SEARCH_VECTOR;
+        bytes += is_vector ? sizeof(struct iovec) + index->draft.vectors[i].iov_len : 0;
     }
     return bytes;
 }

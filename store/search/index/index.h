@@ -115,6 +115,8 @@ bool search_index_postpone(struct search_index *index, struct iovec name, uint64
 const struct search_record *search_index_postponed(const struct search_index *index, uint64_t move);
 /* What a key counts against maxmemory: near its real cost, but a function of the key alone. */
 uint64_t search_index_charge(const struct search_index *index, uint32_t id);
+/* The same for the key of which `draft` was made last. */
+uint64_t search_index_draft_charge(const struct search_index *index);
 /* The sum of search_index_charge over all keys, plus the charge for the dictionary. */
 static inline uint64_t search_index_charged_bytes(const struct search_index *index)
 {

@@ -10,7 +10,6 @@
 #define INLINED (UINT32_C(1) << 31)
 #define FIRST_SHIFT 30u
 #define COUNT_SHIFT 27u
-#define COUNT_MAX 7u
 #define ID_MAX ((UINT32_C(1) << COUNT_SHIFT) - 1)
 
 static struct word **slot_of(struct dictionary *d, uint32_t number)
@@ -30,10 +29,16 @@ uint32_t dictionary_find(const struct dictionary *d, struct iovec term)
                                                                                                 : 0;
 }
 
+bool dictionary_is_inlined(uint32_t value, uint32_t *id)
+{
+    *id = value & ID_MAX;
+    return value >= INLINED;
+}
+
 struct dictionary_entry dictionary_entry(const struct dictionary *d, uint32_t value)
 {
     if (value >= INLINED) {
-        const struct word_posting posting = {value & ID_MAX, value >> COUNT_SHIFT & COUNT_MAX};
+        const struct word_posting posting = {value & ID_MAX, value >> COUNT_SHIFT & DICTIONARY_INLINED_COUNT_MAX};
         return (struct dictionary_entry){word_list_of(posting), 1, value >> FIRST_SHIFT & 1};
     }
     const struct word *word = value != 0 ? dictionary_word(d, value) : NULL;
@@ -87,22 +92,33 @@ static bool is_number(uint32_t value)
     return value != 0 && value < INLINED;
 }
 
+bool dictionary_stem_of(const struct analyzer *analyzer, struct iovec term, struct buffer *stem)
+{
+    const struct iovec text = term_value(term);
+
+    if ((analyzer->unstemmed_fields >> term_field(term) & 1) != 0) {
+        return false;
+    }
+    const struct iovec stemmed = analyzer_stem(analyzer, text);
+    if (arg_equal(stemmed, text)) {
+        return false;
+    }
+    stem->len = 0;
+    buffer_add_fixed(stem, term_head(term_field(term), TERM_STEM), 1);
+    buffer_add(stem, stemmed);
+    return true;
+}
+
 static void analyze(struct dictionary *d, struct nodes *nodes, const struct analyzer *analyzer, struct word *word)
 {
-    const struct iovec text = term_value(word_term(word));
-    const unsigned field = term_field(word_term(word));
+    struct buffer stem = {0};
 
-    word->is_stop = analyzer_is_stop_word(analyzer, text);
-    const struct iovec stem =
-        word->is_stop || (analyzer->unstemmed_fields >> field & 1) != 0 ? text : analyzer_stem(analyzer, text);
-    if (!arg_equal(stem, text)) {
-        struct buffer term = {0};
-        buffer_add_fixed(&term, term_head(field, TERM_STEM), 1);
-        buffer_add(&term, stem);
-        const uint32_t value = dictionary_find(d, buffer_bytes(&term));
-        word->stem = is_number(value) ? value : give_number(d, nodes, buffer_bytes(&term), value);
+    word->is_stop = analyzer_is_stop_word(analyzer, term_value(word_term(word)));
+    if (!word->is_stop && dictionary_stem_of(analyzer, word_term(word), &stem)) {
+        const uint32_t value = dictionary_find(d, buffer_bytes(&stem));
+        word->stem = is_number(value) ? value : give_number(d, nodes, buffer_bytes(&stem), value);
         dictionary_word(d, word->stem)->references++;
-        buffer_fini(&term);
+        buffer_fini(&stem);
     }
 }
 
@@ -156,7 +172,8 @@ void dictionary_release(struct dictionary *d, struct nodes *nodes, uint32_t numb
 
 bool dictionary_can_inline(const struct word *word, struct word_posting posting)
 {
-    return word->references == 1 && !word->is_stop && posting.count <= COUNT_MAX && posting.id <= ID_MAX;
+    return word->references == 1 && !word->is_stop && posting.count <= DICTIONARY_INLINED_COUNT_MAX &&
+           posting.id <= ID_MAX;
 }
 
 void dictionary_inline(struct dictionary *d, struct nodes *nodes, uint32_t number, struct word_posting posting)

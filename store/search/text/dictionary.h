@@ -31,6 +31,9 @@ struct dictionary {
     struct buffer cache; /* numbers by a hash of the term. A miss costs a search of the tree */
 };
 
+/* A word that occurs more often in its document is not inlined. */
+#define DICTIONARY_INLINED_COUNT_MAX 7u
+
 /* All word numbers are below the result. */
 static inline uint32_t dictionary_end(const struct dictionary *d)
 {
@@ -56,6 +59,10 @@ struct dictionary_entry {
 
 /* The value of a term. 0: there is no such term. */
 uint32_t dictionary_find(const struct dictionary *dictionary, struct iovec term);
+/* True if the value is that of an inlined word. `*id` is then its document. */
+bool dictionary_is_inlined(uint32_t value, uint32_t *id);
+/* Replaces `stem` with the term of a word's stem. False: the word is its own stem. */
+bool dictionary_stem_of(const struct analyzer *analyzer, struct iovec term, struct buffer *stem);
 /* The entry of the value 0 is empty. */
 struct dictionary_entry dictionary_entry(const struct dictionary *dictionary, uint32_t value);
 /* The number of a word. Adds the word if it is new, and then the caller gives it its first reference. If the word or

@@ -13,8 +13,6 @@
 /* Bytes charged per word of the dictionary besides twice its length, if it has a number or is inlined. */
 #define WORD_CHARGE 72u
 #define INLINED_WORD_CHARGE 6u
-/* A longer document spells no words. Each of its changes would look them all up again, in one step. */
-#define SPELLING_TOKENS_MAX 8192u
 #define KEPT_BYTES ((size_t)64 * 1024)
 
 enum side { BEFORE, AFTER };
@@ -162,7 +160,7 @@ static void update_statistics(struct texts *t, uint32_t id)
 
 static bool may_spell(const struct texts *t)
 {
-    return t->numbers.len / sizeof(uint32_t) <= SPELLING_TOKENS_MAX;
+    return t->numbers.len / sizeof(uint32_t) <= TEXTS_SPELLING_TOKENS_MAX;
 }
 
 /* Writes the tokens to the scratch, and inlines the words that no other document has. Stems come last, since their
@@ -221,9 +219,14 @@ static void end_change(struct texts *t, struct memory *memory, uint32_t id)
     trim_scratch(t);
 }
 
+uint64_t texts_word_charge(size_t len, bool is_inlined)
+{
+    return (is_inlined ? INLINED_WORD_CHARGE : WORD_CHARGE) + 2 * (uint64_t)len;
+}
+
 static uint64_t charge_of(const struct word *word)
 {
-    return word->n_documents == 0 ? 0 : WORD_CHARGE + 2 * (uint64_t)word->len;
+    return word->n_documents == 0 ? 0 : texts_word_charge(word->len, false);
 }
 
 uint64_t texts_charged_bytes(const struct texts *t)

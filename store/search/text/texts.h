@@ -7,6 +7,9 @@
 
 #include "store/search/text/token.h"
 
+/* A longer document spells no words. Each of its changes would look them all up again, in one step. */
+#define TEXTS_SPELLING_TOKENS_MAX 8192u
+
 /* A document's block begins with two varints: `len` and `top_frequency`. The tokens follow. */
 struct text {
     /* See token.h. Of a deleted document: the numbers of the words and stems that are left to sweep, and 0. */
@@ -40,8 +43,9 @@ uint64_t texts_set(struct texts *texts, struct nodes *nodes, uint32_t id, struct
 /* Marks a document that has tokens as deleted, and removes the words that it spells. Returns the work. */
 uint64_t texts_delete(struct texts *texts, struct nodes *nodes, uint32_t id);
 
-/* For the dictionary. */
+/* For the dictionary, and for one term of `len` bytes in it. */
 uint64_t texts_charged_bytes(const struct texts *texts);
+uint64_t texts_word_charge(size_t len, bool is_inlined);
 
 static inline struct text texts_of(const struct texts *texts, uint32_t id)
 {

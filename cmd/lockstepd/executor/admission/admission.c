@@ -317,12 +317,13 @@ static enum error_code evict_for_write(struct executor *ex, const struct store_r
     if (bound > ex->writes.admission.limit_bytes) {
         return out_of_memory(in); /* evict nothing for a write that can never fit */
     }
-    const enum eviction_result result = eviction_free_memory(ex, above < bound ? above : bound);
     /* If only some keys can be evicted, they may not be enough for a large write. */
-    const bool may_stay =
-        result == EVICTION_PAUSED && bound > HEADROOM_MIN && !eviction_covers_all_keys(ex) && !is_of_node(in);
+    const bool may_lack_keys = bound > HEADROOM_MIN && !eviction_covers_all_keys(ex) && !is_of_node(in);
+    const bool lacks_keys = may_lack_keys && store_evictable_bytes(ex->config.store) < min_u64(above, bound);
+    const enum eviction_result result = lacks_keys ? EVICTION_NO_KEYS : eviction_free_memory(ex, min_u64(above, bound));
+    const bool may_stay = result == EVICTION_PAUSED && may_lack_keys;
     const bool waits = may_stay || (result != EVICTION_DONE && admission_excess(ex, bound) > headroom(ex));
-    if (result == EVICTION_NO_KEYS && (!evicts_later(ex, bound) || (waits && writes_are_idle(ex)))) {
+    if (result == EVICTION_NO_KEYS && (lacks_keys || !evicts_later(ex, bound) || (waits && writes_are_idle(ex)))) {
         /* A burst of a cache must not fail the writes of a protected database: its keys can be evicted once applied. */
         const bool may_fit_later =
             eviction_spares_databases(ex) && !writes_are_idle(ex) && fits_without_pending_writes(ex, bound);
@@ -476,7 +477,8 @@ struct store_measure admission_measure(const struct executor *ex, const struct e
         return (struct store_measure){!write->is_measured, UINT64_MAX, UINT64_MAX, write->needed_bytes};
     }
     const uint64_t limit = a->limit_bytes + (needs_memory(in) ? evicted_later(ex) : a->grace_bytes);
-    const uint64_t own = write->growth.bytes + store_request_bytes(in), now = store_charged_memory(ex->config.store);
+    /* The write's batch has left the queue, so only its reservation is still in the expected size. */
+    const uint64_t own = write->growth.bytes, now = store_charged_memory(ex->config.store);
     const uint64_t free_bytes =
         min_u64(free_below(ex, limit + own), saturating_sub(a->limit_bytes + headroom(ex), now));
     const uint64_t allowed = max_u64(free_bytes, max_u64(write->growth.bytes, write->needed_bytes));

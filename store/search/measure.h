@@ -1,0 +1,24 @@
+/* Inside store/: measures what changes of keys will add to a store's indexes, and changes no index. For the overlay of
+ * a speculation, which has no postings. Never pauses. */
+#ifndef LOCKSTEP_STORE_SEARCH_MEASURE_H
+#define LOCKSTEP_STORE_SEARCH_MEASURE_H
+
+#include "store/keyspace/keyspace.h"
+
+/* Starts as zeros. The store must not change until search_measure_clear. */
+struct search_measure {
+    /* public, read only */
+    uint64_t dictionary_bytes; /* what new words add to the dictionaries; words that go are no credit */
+    uint64_t work;             /* of the last call, in the units of keyspace_should_continue */
+    /* private */
+    struct measured_word *words; /* a hash table of bounded size */
+    uint32_t n_words, capacity;
+    uint16_t pass; /* counts the calls */
+};
+
+/* What search_key_bytes will be if the key of this name in database 0 becomes `key`; NULL: it is removed. */
+uint64_t search_measure_key(struct search_measure *measure, struct store *store, struct iovec name,
+                            const struct key *key, uint64_t time_ms);
+void search_measure_clear(struct search_measure *measure);
+
+#endif

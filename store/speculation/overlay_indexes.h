@@ -1,0 +1,24 @@
+/* Inside store/speculation/: what an overlay knows of search indexes. It has no postings, but measures what its changes
+ * will add to those beneath. A measured request may also create and drop indexes, so it gets copies of their
+ * definitions. These copies are never built. */
+#ifndef LOCKSTEP_STORE_SPECULATION_OVERLAY_INDEXES_H
+#define LOCKSTEP_STORE_SPECULATION_OVERLAY_INDEXES_H
+
+#include "store/speculation/overlay.h"
+
+/* Call after a key of database 0 has changed, and before `touched->changed` is set. */
+void overlay_indexes_changed(struct overlay *o, struct overlay_name *touched, const struct store_change *change);
+/* What the changes add to the indexes beneath. Lost postings are no credit for the growth of keys. */
+static inline uint64_t overlay_indexes_growth(const struct overlay *o)
+{
+    const int64_t bytes = o->indexes.document_bytes + (int64_t)o->indexes.measure.dictionary_bytes;
+    return bytes > 0 ? (uint64_t)bytes : 0;
+}
+/* Call before a command that changes definitions. No later request may use the overlay. */
+void overlay_indexes_copy(struct overlay *o);
+/* Needs `o->indexes.deleted`. True if FT.DROPINDEX has deleted this key beneath, in the database of that number there.
+ */
+bool overlay_indexes_hide(const struct overlay *o, unsigned database, const struct key *key);
+void overlay_indexes_clear(struct overlay *o);
+
+#endif
