@@ -326,7 +326,7 @@ static uint64_t growth_of(struct store_growth *g, const struct store_request *r)
     }
     const bool moves = r->command->growth == growth_rename || r->command->growth == growth_move;
     const uint64_t indexed = moves ? STORE_VALUE_BYTES_MAX : bytes + g->loose_bytes - loose;
-    g->loose_bytes += indexed > 0 ? search_growth(g->store, r, indexed) : 0;
+    g->loose_bytes += search_growth(g->store, r, indexed);
     return bytes;
 }
 

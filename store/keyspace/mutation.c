@@ -35,6 +35,11 @@ uint64_t mutation_due_ms(const struct key *key)
 void mutation_count(struct store *store, const struct key *key, uint64_t by)
 {
     const unsigned type = key_type_exact(key);
+    const uint64_t bytes = by * mutation_logical_bytes(key);
+    store->logical_bytes += bytes;
+    if (key_deadline_get(key) != KEYSPACE_NO_DEADLINE) {
+        store->deadlines.volatile_bytes += bytes;
+    }
     if (type == KEYSPACE_STRING) {
         store->n_chunked += key_is_chunked(key) ? by : 0;
     } else if (key_is_compressed(key)) {
@@ -54,16 +59,6 @@ void mutation_count(struct store *store, const struct key *key, uint64_t by)
         if (key_is_cold(key)) {
             tier_count_stub(store->tier, key, by);
         }
-    }
-}
-
-/* `by` is as for mutation_count. */
-static inline void count_bytes(struct store *store, const struct key *key, uint64_t by)
-{
-    const uint64_t bytes = by * mutation_logical_bytes(key);
-    store->logical_bytes += bytes;
-    if (key_deadline_get(key) != KEYSPACE_NO_DEADLINE) {
-        store->deadlines.volatile_bytes += bytes;
     }
 }
 
@@ -157,7 +152,6 @@ void mutation_join(struct mutation *m, const struct key *key)
     }
     store->key_digests -= digest;
     mutation_count(store, key, UINT64_MAX);
-    count_bytes(store, key, UINT64_MAX);
 }
 
 static void begin(struct mutation *m, struct store *store, const struct key *key, bool by_sum)
@@ -227,7 +221,6 @@ void mutation_end(struct mutation *m, struct key *key, uint64_t deadline_ms, enu
     const uint64_t digest = digest_of(m, key);
     store->key_digests += digest;
     mutation_count(store, key, 1);
-    count_bytes(store, key, 1);
     if (store->search != NULL) {
         search_key_changed(store, key_name(key), key, event);
     }

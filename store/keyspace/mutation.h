@@ -65,7 +65,7 @@ void mutation_notify_done(struct store *store);
 
 /* The key's next deadline: its own, or that of a field. KEYSPACE_NO_DEADLINE: none. */
 uint64_t mutation_due_ms(const struct key *key);
-/* Update the store's per-kind key counters when a key of the selected database is added (`by` 1) or removed (-1). */
+/* Update the store's sizes and counters when a key of the selected database is added (`by` 1) or removed (-1). */
 void mutation_count(struct store *store, const struct key *key, uint64_t by);
 /* What a key counts in store_memory. */
 uint64_t mutation_logical_bytes(const struct key *key);

@@ -42,7 +42,8 @@ bool merge_load(struct store *store);
 /* Call after the store has taken over the keys of `from`, or has dropped all keys if `from` is NULL. */
 void merge_replace(struct store *store, struct store *from);
 
-/* --- Overlays (store/speculation/overlay.h) ---------------------------------------------------------------------------- */
+/* --- Overlays (store/speculation/overlay.h)
+ * ---------------------------------------------------------------------------- */
 
 /* For any store. An overlay refuses what the store beneath would. It keeps cells only for bounded counters, since no
  * other reply depends on them. */

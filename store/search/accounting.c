@@ -1,5 +1,6 @@
 /* What indexes add to the memory of a store. */
 #include "base/number.h"
+#include "store/arg.h"
 #include "store/command.h"
 #include "store/keyspace/state.h"
 #include "store/search/catalog.h"
@@ -67,39 +68,87 @@ uint64_t search_key_bytes(const struct store *store, struct iovec name)
     return bytes;
 }
 
-struct coverage {
-    const struct search_definition *definition;
-    uint64_t n_keys;
-};
-
-static void count_covered_cb(void *ctx, struct iovec key, unsigned use)
+uint64_t search_evictable_bytes(const struct store *store)
 {
-    struct coverage *coverage = ctx;
-    coverage->n_keys += (use & (KEY_INSERT | KEY_UPDATE)) != 0 && search_definition_covers(coverage->definition, key);
+    uint64_t bytes = 0;
+    for (unsigned i = 0; store->search != NULL && !database_is_protected(store, 0) && i < store->search->n; i++) {
+        const struct search_index *index = store->search->indexes[i];
+        const bool has_victims = !store_policy_is_volatile(store->policy) || index->content.deadlines.count > 0;
+        bytes += has_victims ? search_index_charged_bytes(index) : 0;
+    }
+    return bytes;
 }
 
-static uint64_t estimate(const struct search_definition *d, uint64_t n_keys, uint64_t bytes)
+/* --- The estimate ------------------------------------------------------------------------------------------------- */
+
+/* True if the path may select by position or by a filter, so that a small change can make it select other values. */
+static bool selects_by_content(struct iovec path)
 {
-    uint64_t fixed = RECORD_BYTES, factor = VALUE_FACTOR;
-    for (unsigned i = 0; i < d->n_fields; i++) {
-        fixed += FIELD_BYTES + distance_stride(&d->fields[i]) * sizeof(float);
-        factor = max_u64(factor, d->fields[i].type == SEARCH_TEXT  ? TEXT_FACTOR
-                                 : d->fields[i].type == SEARCH_TAG ? TAG_FACTOR
-                                                                   : 0);
+    const char *text = path.iov_base;
+    bool selects = false;
+    for (size_t i = 1; i < path.iov_len; i++) {
+        selects = selects || (text[i - 1] == '[' && text[i] != '*' && text[i] != '"' && text[i] != '\'');
     }
-    return n_keys * fixed + factor * (bytes < n_keys * DRAFT_BYTES_MAX ? bytes : n_keys * DRAFT_BYTES_MAX);
+    return selects;
+}
+
+/* Several fields may read one value: in a hash those with its name, and in a JSON document any. */
+struct search_rates search_rates_of(const struct search_definition *d)
+{
+    static const unsigned factors[SEARCH_VECTOR + 1] = {[SEARCH_TEXT] = TEXT_FACTOR, [SEARCH_TAG] = TAG_FACTOR};
+    struct search_rates rates = {.per_key = RECORD_BYTES};
+
+    for (const struct search_field *field = d->fields; field < d->fields + d->n_fields; field++) {
+        uint64_t per_byte = 0;
+        for (const struct search_field *other = d->fields; other < d->fields + d->n_fields; other++) {
+            if (d->type == KEYSPACE_JSON || arg_equal(field->location.identifier, other->location.identifier)) {
+                per_byte += max_u64(factors[other->type], VALUE_FACTOR);
+            }
+        }
+        rates.per_key += FIELD_BYTES + distance_stride(field) * sizeof(float);
+        rates.per_byte = max_u64(rates.per_byte, per_byte);
+        rates.may_reveal |= d->type == KEYSPACE_JSON && selects_by_content(field->location.identifier);
+    }
+    return rates;
+}
+
+struct coverage {
+    const struct store *store;
+    const struct search_index *index;
+    uint64_t bytes; /* that the write brings */
+    uint64_t n_keys, revealed_bytes;
+};
+
+/* Any write, even a removal, can bring what a key holds already into the index, if that has failed to index it. */
+static void count_covered_cb(void *ctx, struct iovec name, unsigned use)
+{
+    struct coverage *c = ctx;
+    const struct search_index *index = c->index;
+    uint32_t id;
+
+    if ((use & (KEY_RW | KEY_OW)) == 0 || !search_definition_covers(&index->definition, name)) {
+        return;
+    }
+    const bool may_reveal =
+        index->rates.may_reveal ||
+        (index->content.n_failed > 0 && search_index_find(index, name, &id) && index->content.records[id]->has_failed);
+    const struct key *key = may_reveal ? keyspace_find_header(c->store, 0, name) : NULL;
+    c->revealed_bytes += key != NULL ? key_value_bytes(key) : 0;
+    c->n_keys += key != NULL || (c->bytes > 0 && (use & (KEY_INSERT | KEY_UPDATE)) != 0);
 }
 
 uint64_t search_growth(const struct store *store, const struct store_request *write, uint64_t bytes)
 {
     uint64_t sum = 0;
     for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
-        struct coverage coverage = {.definition = &store->search->indexes[i]->definition};
+        const struct search_index *index = store->search->indexes[i];
         const uint32_t writers =
-            CATEGORY_KEYSPACE | (coverage.definition->type == KEYSPACE_HASH ? CATEGORY_HASH : CATEGORY_JSON);
+            CATEGORY_KEYSPACE | (index->definition.type == KEYSPACE_HASH ? CATEGORY_HASH : CATEGORY_JSON);
         if ((write->command->categories & writers) != 0) {
-            (void)store_command_keys(write->command, write->argv, write->argc, count_covered_cb, &coverage);
-            sum += estimate(coverage.definition, coverage.n_keys, bytes);
+            struct coverage c = {.store = store, .index = index, .bytes = bytes};
+            (void)store_command_keys(write->command, write->argv, write->argc, count_covered_cb, &c);
+            sum += c.n_keys * index->rates.per_key +
+                   index->rates.per_byte * min_u64(bytes + c.revealed_bytes, c.n_keys * DRAFT_BYTES_MAX);
         }
     }
     return sum;

@@ -114,6 +114,21 @@ static bool node_has(const struct store *store, uint64_t bytes)
     return store->search_reserve == NULL || store->search_reserve(store->search_reserve_ctx, 0, bytes / 2);
 }
 
+/* Admission leaves writes a quarter of the limit and a little more. It can't see an index that is created in flight. */
+void search_backfill_check_growth(struct store *store, struct search_index *index, uint64_t bytes)
+{
+    struct search_catalog *catalog = store->search;
+    const uint64_t limit = store->search_limit_bytes;
+
+    catalog->excess_bytes = limit != 0 && store_charged_memory(store) > limit ? catalog->excess_bytes + bytes : 0;
+    if (catalog->excess_bytes > limit / 4 + SPARE_BYTES) {
+        catalog->lasting_bytes = catalog->excess_bytes = 0;
+        if (!has_free_memory(store, index, 0)) {
+            discard(store, index, store->memory);
+        }
+    }
+}
+
 void search_backfill_check_memory(struct store *store, struct search_index *index)
 {
     const struct memory *memory = index->content.nodes.memory;

@@ -41,8 +41,10 @@ uint64_t search_sum_memory(const struct store *store, size_t (*measure)(const st
 bool search_compact(struct store *store, unsigned budget);
 /* What the postings of a key of database 0 add to store_charged_memory. */
 uint64_t search_key_bytes(const struct store *store, struct iovec name);
-/* A high estimate of what a write adds to the postings, if it brings `bytes` into its keys. It decides only whether
- * the write is measured (measure.h). */
+/* The most that evictions could take from the postings. */
+uint64_t search_evictable_bytes(const struct store *store);
+/* A high estimate of what a write adds to the postings, if it brings `bytes` into its keys, or none. It decides only
+ * whether the write is measured (measure.h). */
 uint64_t search_growth(const struct store *store, const struct store_request *write, uint64_t bytes);
 
 #endif

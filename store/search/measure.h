@@ -8,11 +8,12 @@
 /* Starts as zeros. The store must not change until search_measure_clear. */
 struct search_measure {
     /* public, read only */
-    uint64_t dictionary_bytes; /* what new words add to the dictionaries; words that go are no credit */
-    uint64_t work;             /* of the last call, in the units of keyspace_should_continue */
+    int64_t dictionary_bytes; /* what the changes add to the dictionaries */
+    uint64_t work;            /* of the last call, in the units of keyspace_should_continue */
     /* private */
-    struct measured_word *words; /* a hash table of bounded size */
-    uint32_t n_words, capacity;
+    struct measured_row *rows; /* a hash table */
+    uint32_t n_rows, capacity;
+    bool is_full;  /* there was no memory for a larger one */
     uint16_t pass; /* counts the calls */
 };
 

@@ -328,7 +328,6 @@ static bool key_link(struct store_loader *loader, const struct ahead *ahead)
     if (key_has_deadline(key)) {
         deadlines_add(&store->deadlines, key, mutation_due_ms(key));
     }
-    store->logical_bytes += mutation_logical_bytes(key);
     store->key_digests += ahead->digest;
     mutation_count(store, key, 1);
     ledger_marks_note(store, key);

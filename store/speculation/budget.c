@@ -132,7 +132,8 @@ static void check_growth(struct store_scripts *s, const struct store_command *ro
     }
 }
 
-/* Estimates the cells of a write in a merge group. Those of a copied or restored value are all made anew. */
+/* Estimates the cells of a write in a merge group. Those of a copied or restored value are all made anew, and
+ * a write that shrinks a value still adds those of its arguments. */
 static uint64_t estimate_cells(struct store_scripts *s, const struct store_request *r, uint64_t net_before)
 {
     const struct overlay *o = &s->overlay;
@@ -140,7 +141,7 @@ static uint64_t estimate_cells(struct store_scripts *s, const struct store_reque
     const bool is_whole =
         r->command->cross == CROSS_COPY || o->event == STORE_EVENT_RESTORE || o->event == STORE_EVENT_MOVE_TO;
     const uint64_t bytes = is_whole ? o->event_bytes : added > 0 ? (uint64_t)added : 0;
-    return merge_growth(s->store, r, bytes);
+    return merge_growth(s->store, r, max_u64(bytes, (r->command->flags & COMMAND_DENYOOM) != 0));
 }
 
 void budget_run(struct store_scripts *s, const struct store_request *r, const struct store_command *row,

@@ -10,6 +10,7 @@
 #include "store/idmp.h"
 #include "store/keyspace/state.h"
 #include "store/reply_discard.h"
+#include "store/speculation/overlay_indexes.h"
 #include "store/speculation/speculation.h"
 
 /* A result is logged if it has at most one byte for so many nanoseconds of work, and the work is not tiny. */
@@ -45,7 +46,7 @@ static void run_ahead_cb(void *ctx, unsigned at)
     const struct store_request r = store_request_at(s->caller.request, at);
     const uint64_t bytes = store_memory(o->store), resident = store_resident_memory(o->store, o->is_tiered);
     const struct store_added copied = {o->copied, o->copied_resident};
-    const int64_t indexed = o->indexes.document_bytes;
+    const int64_t indexed = overlay_indexes_change(o);
 
     if (s->ended == NULL) {
         run_command(s, &r, false, NULL);
@@ -55,7 +56,7 @@ static void run_ahead_cb(void *ctx, unsigned at)
     o->forgotten_in[o->origins[r.database]] += freed;
     o->elsewhere.resident_bytes += saturating_sub(
         resident + o->copied_resident, store_resident_memory(o->store, o->is_tiered) + copied.resident_bytes);
-    o->indexes.document_bytes = indexed > o->indexes.document_bytes ? indexed : o->indexes.document_bytes;
+    o->indexes.document_bytes += indexed > overlay_indexes_change(o) ? indexed - overlay_indexes_change(o) : 0;
 }
 
 void measure_command(struct store_scripts *s, const struct store_command *command, const struct store_queued *words,

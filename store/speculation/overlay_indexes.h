@@ -8,11 +8,15 @@
 
 /* Call after a key of database 0 has changed, and before `touched->changed` is set. */
 void overlay_indexes_changed(struct overlay *o, struct overlay_name *touched, const struct store_change *change);
-/* What the changes add to the indexes beneath. Lost postings are no credit for the growth of keys. */
+/* What the changes add to the indexes beneath. */
+static inline int64_t overlay_indexes_change(const struct overlay *o)
+{
+    return o->indexes.document_bytes + o->indexes.measure.dictionary_bytes;
+}
+/* The same, but lost postings are no credit for the growth of keys. */
 static inline uint64_t overlay_indexes_growth(const struct overlay *o)
 {
-    const int64_t bytes = o->indexes.document_bytes + (int64_t)o->indexes.measure.dictionary_bytes;
-    return bytes > 0 ? (uint64_t)bytes : 0;
+    return overlay_indexes_change(o) > 0 ? (uint64_t)overlay_indexes_change(o) : 0;
 }
 /* Call before a command that changes definitions. No later request may use the overlay. */
 void overlay_indexes_copy(struct overlay *o);

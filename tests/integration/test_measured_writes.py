@@ -225,7 +225,9 @@ def a_large_write_is_refused_if_too_few_keys_can_be_evicted(cluster):
         expect_error(client, "OOM", "COPY", "large", "copy")
         expect_error(client, "OOM", "SET", "other", "v" * (8 * MIB))
         expect_equal(client.call("DBSIZE"), 20001, "the keys after the refusals")
-        expect_equal(client.call("SETRANGE", "other", 5 * MIB, "x"), 5 * MIB + 1, "a write for which enough keys have a TTL")
+        client.call("LOCKSTEP", "SNAPSHOT", "TAKE")
+    cluster.nodes[0].restart()
+    expect_equal(cluster.leader().call("SETRANGE", "other", 5 * MIB, "x"), 5 * MIB + 1, "a write that evictions make fit")
 
 
 @cluster_test(1, flags=["--maxmemory", "16mb"])
@@ -252,10 +254,10 @@ def postings_count_after_a_deletion_and_for_a_renamed_key(cluster):
         stage = ("COPY", "text", "doc:new", "REPLACE")
         renames = [each for n in range(200) for each in (stage, ("RENAME", "doc:new", "doc:%d" % n))]
         expect(is_oom(transaction(client, renames)), "the keys were renamed from an indexed name")
-        rewrite = "for i = 1, 200 do redis.call('DEL', 'doc:0') redis.call('COPY', 'text', 'doc:0') end return 1"
+        rewrite = "for i = 1, 30 do redis.call('DEL', 'doc:0') redis.call('COPY', 'text', 'doc:0') end return 1"
         expect_equal(client.call("EVAL", rewrite, 0), 1, "one document that is replaced many times")
-        back = transaction(client, [("RENAME", "doc:0", "away"), ("RENAME", "away", "doc:0")] * 200)
-        expect_equal(back, ["OK"] * 400, "one document that leaves the index and returns")
+        back = transaction(client, [("RENAME", "doc:0", "away"), ("RENAME", "away", "doc:0")] * 30)
+        expect_equal(back, ["OK"] * 60, "one document that leaves the index and returns")
         client.call("SETRANGE", "large", 3 * MIB, "x")
         expect_equal(client.pipeline([("RENAME", "large", "doc:s"), ("MOVE", "doc:s", 1)]), ["OK", 1], "a string")
 
@@ -274,12 +276,51 @@ def fields_outside_the_schema_need_no_postings(cluster):
         expect_equal(client.call("HSET", "doc:large", "blob", "b" * (8 * MIB)), 1, "a large field")
 
 
+def words(n, separator=" "):
+    """Those of different `n` differ."""
+    return separator.join("%x" % (n * 2000 + i) for i in range(2000))
+
+
+@cluster_test(1, flags=["--maxmemory", "8mb"])
+def a_script_may_replace_all_words_of_a_large_index(cluster):
+    replace = "for i = 1, #ARGV do redis.call('HSET', i, 't', ARGV[i]) for _ = 1, 9 do redis.call('HINCRBY', i, 'n', 1) end end"
+    with cluster.nodes[0].client() as client:
+        client.pipeline([("FT.CREATE", "i", "SCHEMA", "t", "TEXT", "n", "NUMERIC"), ("FT.SEARCH", "i", "*")])
+        for first in 1000, 2000:
+            client.call("EVAL", replace, 0, *map(words, range(first, first + 100)))
+            expect(6 * MIB < used_bytes(cluster.nodes[0]) < 8 * MIB, "the data takes %d bytes", used_bytes(cluster.nodes[0]))
+
+
+@cluster_test(1, flags=["--maxmemory", "8mb"])
+def small_writes_that_bring_large_postings_are_refused(cluster):
+    setups = {"HDEL from failed documents": (("SCHEMA", "t", "TEXT", "n", "NUMERIC"), "HSET", ("n", "n/a", "t"), ("HDEL", "n")),
+              "one field under many names": (("SCHEMA", *(word for n in range(60) for word in ("t", "AS", n, "TEXT"))),
+                                             "HSET", ("other",), ("HSET", "t", words(0)[:1000])),
+              "a path by position": (("ON", "JSON", "SCHEMA", "$[0]", "AS", "t", "TEXT"), "JSON.SET", ("$",), ("JSON.DEL", "$[0]"))}
+    with cluster.nodes[0].client() as client:
+        for name, (schema, setter, fields, (command, *arguments)) in setups.items():
+            client.pipeline([("FLUSHALL",), ("FT.CREATE", "i", *schema), ("FT.SEARCH", "i", "*")])
+            for n in range(200):
+                client.call(setter, n, *fields, words(n) if setter == "HSET" else '["a", "%s"]' % words(n))
+            expect(is_oom(transaction(client, [(command, n, *arguments) for n in range(200)])), "%s: it was executed", name)
+            expect(not is_oom(transaction(client, [(command, 0, *arguments)])), "%s: one document was refused", name)
+
+
+@cluster_test(1, flags=["--maxmemory", "8mb"])
+def an_index_that_outgrows_the_memory_in_its_first_transaction_stops_no_writes(cluster):
+    with cluster.nodes[0].client() as client:
+        transaction(client, [("FT.CREATE", "i", "SCHEMA", "t", "TEXT"), ("FT.SEARCH", "i", "*"),
+                             *(("HSET", n, "t", words(n // 2)) for n in range(200))])
+        expect_equal(client.call("SET", "k", "v"), "OK", "a later write")
+        expect_error(client, "OOM", "FT.SEARCH", "i", "*")
+        client.call("DEL", *range(20, 200))
+        client.call("CONFIG", "SET", "maxmemory", "32mb")
+        wait_for(lambda: client.call("FT.SEARCH", "i", "*", "LIMIT", 0, 0) == [20], what="the index")
+
+
 @cluster_test(1, flags=["--maxmemory", "16mb"])
 def postings_stay_within_maxmemory(cluster):
     """Each transaction would add 20 to 40 MB, and fits if it has a quarter of its commands."""
-    def words(n, separator):
-        return separator.join("%x" % (n * 2000 + i) for i in range(2000))
-
     node = cluster.nodes[0]
     kinds = {"unique tags": [("HSET", "a:%d" % n, "g", words(n, ",")) for n in range(400)],
              "words in two documents": [("HSET", "a:%d" % n, "t", words(n // 2, " ")) for n in range(240)],

@@ -317,10 +317,10 @@ bool store_choose_victim_in(struct store *store, unsigned databases, bool again,
     return choice.best != NULL;
 }
 
-/* Any of the postings and cells may belong to the victims. */
+/* Any of the cells may belong to the victims. */
 uint64_t store_evictable_bytes(const struct store *store)
 {
-    uint64_t bytes = store_charged_memory(store) - store_memory(store) + database_bytes(store, DATABASE_CELLS);
+    uint64_t bytes = search_evictable_bytes(store) + database_bytes(store, DATABASE_CELLS);
     for (unsigned i = 0; i < STORE_DATABASES && store->policy != STORE_NOEVICTION; i++) {
         if (!database_is_protected(store, i)) {
             bytes += store_policy_is_volatile(store->policy) ? database_deadlines(store, i)->volatile_bytes

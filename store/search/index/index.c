@@ -21,6 +21,7 @@ struct search_index *search_index_new(struct iovec stored, uint64_t secret_seed,
         free(index);
         return NULL;
     }
+    index->rates = search_rates_of(&index->definition);
     analyzer_init(&index->analyzer, &index->definition);
     index->draft =
         (struct search_draft){.definition = &index->definition, .analyzer = &index->analyzer, .seed = secret_seed};

@@ -59,8 +59,16 @@ struct search_size {
     unsigned n_fields;
 };
 
+/* For search_growth: what a write may add to an index. */
+struct search_rates {
+    uint64_t per_key, per_byte;
+    bool may_reveal; /* a write may bring values into the index that its key holds already */
+};
+struct search_rates search_rates_of(const struct search_definition *definition);
+
 struct search_index {
     struct search_definition definition;
+    struct search_rates rates;
     struct analyzer analyzer;
     struct search_draft draft;
     struct search_index_data content;

@@ -4,8 +4,8 @@
  *
  * The first and the last step are budgeted work, and don't change the reply to a retry. The middle one does, so it
  * is one assignment, made before any budgeted work of the same instant. A script's speculation
- * (store/speculation/overlay.c) and the log entry with its effects thus agree on which ids are remembered, although their
- * budgets differ. */
+ * (store/speculation/overlay.c) and the log entry with its effects thus agree on which ids are remembered, although
+ * their budgets differ. */
 #include "store/value/ledger/ledger_retention.h"
 
 #include "base/number.h"

@@ -27,8 +27,9 @@ struct failures_file {
     struct apply_mark mark;         /* while there is a page, as it was at the start */
     uint64_t page;                  /* its number (mark_page.h); 0: the process changes `mark` itself */
     uint64_t loses_pages;           /* 1: a page has vanished with its process, so no later one is used */
+    uint64_t folder;                /* mark_page_folder of the last process */
 };
-static_assert(sizeof(struct failures_file) == 192, "this is on disk, within one sector");
+static_assert(sizeof(struct failures_file) == 200, "this is on disk, within one sector");
 static const char closed[16] = "closed";
 
 static struct list mapped = {&mapped, &mapped};
@@ -84,8 +85,9 @@ static void restart_mark(struct failures *f, const char *boot)
 
     if (boot[0] != '\0' && memcmp(file->boot, boot, sizeof file->boot) == 0) {
         is_current = file->page == 0 || mark_page_read(f->dir, file->page, &file->mark);
-        file->loses_pages |= !is_current;
+        file->loses_pages |= !is_current && file->folder == mark_page_folder(f->dir); /* a copy has no page */
     }
+    file->folder = mark_page_folder(f->dir);
     apply_mark_restart(&file->mark, is_current);
 }
 

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/random.h>
 #include <sys/stat.h>
@@ -13,13 +14,19 @@ struct page_path {
     char text[64];
 };
 
+uint64_t mark_page_folder(const char *dir)
+{
+    struct stat folder;
+
+    return stat(dir, &folder) == 0 ? (uint64_t)folder.st_dev << 40 ^ (uint64_t)folder.st_ino : 0;
+}
+
 static struct page_path path_of(const char *dir, uint64_t number)
 {
     struct page_path path;
-    struct stat folder;
 
     (void)snprintf(path.text, sizeof path.text, "/dev/shm/lockstep-%016" PRIx64 "-%" PRIx64, number,
-                   stat(dir, &folder) == 0 ? (uint64_t)folder.st_dev << 40 ^ (uint64_t)folder.st_ino : 0);
+                   mark_page_folder(dir));
     return path;
 }
 
@@ -43,7 +50,10 @@ bool mark_page_read(const char *dir, uint64_t number, struct apply_mark *mark)
 /* A container gets a new /dev/shm at each start, except that Kubernetes keeps one for the whole pod. */
 static bool outlives_process(void)
 {
-    return getpid() != 1 || getenv("KUBERNETES_SERVICE_HOST") != NULL;
+    const char *launcher = getenv("LOCKSTEP_LAUNCHER");
+
+    return getenv("KUBERNETES_SERVICE_HOST") != NULL ||
+           (getpid() != 1 && (launcher == NULL || strcmp(launcher, "container") != 0));
 }
 
 struct apply_mark *mark_page_new(const char *dir, uint64_t *number, const struct apply_mark *mark)

@@ -7,6 +7,7 @@
 #include "consensus/integrity/apply_mark.h"
 
 /* A page is named by a random number and by the group's folder `dir`, so a copy of the folder does not share it. */
+uint64_t mark_page_folder(const char *dir);
 
 /* Reads the page that an earlier process has left. False: it is gone. */
 bool mark_page_read(const char *dir, uint64_t number, struct apply_mark *mark);
