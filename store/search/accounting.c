@@ -82,7 +82,7 @@ uint64_t search_evictable_bytes(const struct store *store)
 /* --- The estimate ------------------------------------------------------------------------------------------------- */
 
 /* True if the path may select by position or by a filter, so that a small change can make it select other values. */
-static bool selects_by_content(struct iovec path)
+static bool may_select_others(struct iovec path)
 {
     const char *text = path.iov_base;
     bool selects = false;
@@ -107,7 +107,7 @@ struct search_rates search_rates_of(const struct search_definition *d)
         }
         rates.per_key += FIELD_BYTES + distance_stride(field) * sizeof(float);
         rates.per_byte = max_u64(rates.per_byte, per_byte);
-        rates.may_reveal |= d->type == KEYSPACE_JSON && selects_by_content(field->location.identifier);
+        rates.may_reveal |= d->type == KEYSPACE_JSON && may_select_others(field->location.identifier);
     }
     return rates;
 }

@@ -99,6 +99,7 @@ static void discard(struct store *store, struct search_index *index, struct memo
     const double progress = search_backfill_progress(index);
     index->needed_bytes =
         (uint64_t)(1.1 * (double)search_index_charged_bytes(index) / (progress > 0.5 ? progress : 0.5));
+    index->keys_bytes = database_bytes(store, 0);
     search_index_clear(index, recipient);
     index->state = SEARCH_DISCARDED;
     index->before = (struct search_size){0};
@@ -114,15 +115,16 @@ static bool node_has(const struct store *store, uint64_t bytes)
     return store->search_reserve == NULL || store->search_reserve(store->search_reserve_ctx, 0, bytes / 2);
 }
 
-/* Admission leaves writes a quarter of the limit and a little more. It can't see an index that is created in flight. */
-void search_backfill_check_growth(struct store *store, struct search_index *index, uint64_t bytes)
+/* Admission leaves writes a quarter of the limit and a little more. It can't see an index that is created in flight.
+ * After the limit was lowered, the store may be as far above it without any fault of the index. */
+void search_backfill_check_growth(struct store *store, struct search_index *index, int64_t bytes)
 {
-    struct search_catalog *catalog = store->search;
-    const uint64_t limit = store->search_limit_bytes;
+    const uint64_t limit = store->search_limit_bytes, all = store_charged_memory(store);
 
-    catalog->excess_bytes = limit != 0 && store_charged_memory(store) > limit ? catalog->excess_bytes + bytes : 0;
-    if (catalog->excess_bytes > limit / 4 + SPARE_BYTES) {
-        catalog->lasting_bytes = catalog->excess_bytes = 0;
+    index->excess_bytes = limit != 0 && all > limit ? index->excess_bytes + bytes : 0;
+    if (index->excess_bytes > (int64_t)(limit / OVERSHOOT_PART) && all > limit + limit / 4 + SPARE_BYTES) {
+        index->excess_bytes = 0;
+        store->search->lasting_bytes = 0;
         if (!has_free_memory(store, index, 0)) {
             discard(store, index, store->memory);
         }
@@ -161,13 +163,23 @@ static const struct search_record *first_outdated(const struct store *store, con
     return expired != NULL ? expired : search_index_postponed(index, search_arrival(store));
 }
 
+/* A discarded index is taken to shrink with the keys of its database. */
+static uint64_t needed_now(const struct store *store, const struct search_index *index)
+{
+    const uint64_t bytes = database_bytes(store, 0);
+
+    return bytes < index->keys_bytes
+               ? (uint64_t)((double)index->needed_bytes * (double)bytes / (double)index->keys_bytes)
+               : index->needed_bytes;
+}
+
 bool search_backfill_is_due(const struct store *store, const struct search_index *index)
 {
     if (index->state == SEARCH_READY) {
         return first_outdated(store, index) != NULL;
     }
     return index->state != SEARCH_DISCARDED ||
-           (index->lacked_bytes == 0 && has_free_memory(store, index, index->needed_bytes));
+           (index->lacked_bytes == 0 && has_free_memory(store, index, needed_now(store, index)));
 }
 
 static uint64_t refresh(const struct store *store, struct search_index *index, const struct search_record *record)

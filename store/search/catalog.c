@@ -245,8 +245,8 @@ static void update(struct store *store, struct search_index *index, struct iovec
         const uint64_t work = search_index_update(index, name, key, store->time_ms);
         if (search_index_charged_bytes(index) > charged) { /* the index can't reuse memory that keys have freed */
             (void)memory_give_back(store->memory, 2 * (search_index_charged_bytes(index) - charged));
-            search_backfill_check_growth(store, index, search_index_charged_bytes(index) - charged);
         }
+        search_backfill_check_growth(store, index, (int64_t)(search_index_charged_bytes(index) - charged));
         store->work += work;
         index->written_work += store->applying ? work : 0;
     }

@@ -17,7 +17,6 @@ struct search_catalog {
     uint64_t peak_bytes;     /* this and the next: store_search_set_peak; 0 until the first tick */
     bool is_tiered;
     uint64_t lasting_bytes; /* search_estimate_lasting in this tick, and what was built since; 0: not known */
-    uint64_t excess_bytes;  /* what writes have added to indexes while the store was above its limit */
     struct search_error warning, taken_warning;
 };
 

@@ -199,7 +199,7 @@ static void replace_words(struct document *d, struct text old, struct iovec word
 /* --- Documents ---------------------------------------------------------------------------------------------------- */
 
 /* False: the document has the words that it has in the index. Otherwise `*last` says which ones were counted last. */
-static bool recall_text(const struct document *d, struct search_record *last)
+static bool find_text(const struct document *d, struct search_record *last)
 {
     const struct measured_row *row = text_row(d, d->owner);
 
@@ -228,7 +228,7 @@ static uint64_t measure_in(struct document *d, struct search_index *index, struc
     struct search_draft *draft = &index->draft;
     struct search_record last;
     uint32_t id;
-    const bool has_new_text = recall_text(d, &last), is_indexed = !has_new_text && search_index_find(index, name, &id);
+    const bool has_new_text = find_text(d, &last), is_indexed = !has_new_text && search_index_find(index, name, &id);
     const struct search_record *old = has_new_text ? &last : is_indexed ? index->content.records[id] : NULL;
     const bool is_there = key != NULL && search_draft_make(draft, key, time_ms, old);
 

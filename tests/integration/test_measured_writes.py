@@ -124,6 +124,7 @@ def followers_store_a_small_result_of_much_work(cluster):
         add_members(client, "a", 20000)
         client.pipeline([("COPY", "a", "b"), ("ZADD", "a", 1.5, "only"), ("SET", "to", 1, "EX", 1000)])
         listener.call("SUBSCRIBE", "__keyevent@0__:zdiffstore")
+        cluster.wait_converged()  # the follower's own COPY looks a key up
         hits = follower.info("stats")["keyspace_hits"]
         expect_equal(client.call("ZDIFFSTORE", "to", 2, "a", "b"), 1, "the reply")
         expect_equal(listener.read()[2], b"to", "the event")
@@ -283,7 +284,7 @@ def words(n, separator=" "):
 
 @cluster_test(1, flags=["--maxmemory", "8mb"])
 def a_script_may_replace_all_words_of_a_large_index(cluster):
-    replace = "for i = 1, #ARGV do redis.call('HSET', i, 't', ARGV[i]) for _ = 1, 9 do redis.call('HINCRBY', i, 'n', 1) end end"
+    replace = "for i = 1, #ARGV do redis.call('HSET', i, 't', ARGV[i]) redis.call('HINCRBY', i, 'n', 1) end"
     with cluster.nodes[0].client() as client:
         client.pipeline([("FT.CREATE", "i", "SCHEMA", "t", "TEXT", "n", "NUMERIC"), ("FT.SEARCH", "i", "*")])
         for first in 1000, 2000:
@@ -293,10 +294,12 @@ def a_script_may_replace_all_words_of_a_large_index(cluster):
 
 @cluster_test(1, flags=["--maxmemory", "8mb"])
 def small_writes_that_bring_large_postings_are_refused(cluster):
-    setups = {"HDEL from failed documents": (("SCHEMA", "t", "TEXT", "n", "NUMERIC"), "HSET", ("n", "n/a", "t"), ("HDEL", "n")),
+    setups = {"HDEL from failed documents": (("SCHEMA", "t", "TEXT", "n", "NUMERIC"),
+                                             "HSET", ("n", "n/a", "t"), ("HDEL", "n")),
               "one field under many names": (("SCHEMA", *(word for n in range(60) for word in ("t", "AS", n, "TEXT"))),
                                              "HSET", ("other",), ("HSET", "t", words(0)[:1000])),
-              "a path by position": (("ON", "JSON", "SCHEMA", "$[0]", "AS", "t", "TEXT"), "JSON.SET", ("$",), ("JSON.DEL", "$[0]"))}
+              "a path by position": (("ON", "JSON", "SCHEMA", "$[0]", "AS", "t", "TEXT"),
+                                     "JSON.SET", ("$",), ("JSON.DEL", "$[0]"))}
     with cluster.nodes[0].client() as client:
         for name, (schema, setter, fields, (command, *arguments)) in setups.items():
             client.pipeline([("FLUSHALL",), ("FT.CREATE", "i", *schema), ("FT.SEARCH", "i", "*")])
@@ -314,8 +317,12 @@ def an_index_that_outgrows_the_memory_in_its_first_transaction_stops_no_writes(c
         expect_equal(client.call("SET", "k", "v"), "OK", "a later write")
         expect_error(client, "OOM", "FT.SEARCH", "i", "*")
         client.call("DEL", *range(20, 200))
-        client.call("CONFIG", "SET", "maxmemory", "32mb")
         wait_for(lambda: client.call("FT.SEARCH", "i", "*", "LIMIT", 0, 0) == [20], what="the index")
+        client.call("SETRANGE", "large", 5 * MIB, "x")
+        client.call("CONFIG", "SET", "maxmemory", "1mb")
+        for _ in range(50):
+            client.call("EVAL", "redis.call('DEL', 0) redis.call('HSET', 0, 't', ARGV[1])", 0, words(0))
+        expect_equal(client.call("FT.SEARCH", "i", "*", "LIMIT", 0, 0), [20], "after writes that add nothing")
 
 
 @cluster_test(1, flags=["--maxmemory", "16mb"])

@@ -56,7 +56,7 @@ def check_limits(client):
     expect_error(client, "ERR", "FT.SEARCH", "i", "|".join(f"%%%w{i}%%%" for i in range(1000, 1020)))
     client.call("CONFIG", "SET", "maxmemory", "4mb", "maxmemory-policy", "noeviction")
     words = " ".join("%x" % i for i in range(1000))  # the keys would fit, but not their postings
-    expect_error(client, "OOM", "EVAL", "for i = 1, 500 do redis.call('HSET', 'k' .. i, 't', ARGV[1]) end", 0, words)
+    expect_error(client, "OOM", "EVAL", "for i = 1, 700 do redis.call('HSET', 'k' .. i, 't', ARGV[1]) end", 0, words)
     client.call("CONFIG", "SET", "search-budget", 20000, "maxmemory", "1mb", "maxmemory-policy", "noeviction")
     expect_error(client, "OOM", "HSET", "k", "n", 1)  # the keys alone take a quarter of that
     client.call("DEL", "x")

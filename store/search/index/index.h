@@ -74,7 +74,8 @@ struct search_index {
     struct search_index_data content;
     enum search_state state;
     uint64_t cursor;                      /* in the table of keys: of the backfill, and then of the verification */
-    uint64_t needed_bytes;                /* of a discarded index: an estimate of its full size */
+    uint64_t needed_bytes, keys_bytes;    /* when it was discarded: an estimate of its size, and that of database 0 */
+    int64_t excess_bytes;                 /* what writes have added to it while the store was above its limit */
     uint64_t checked_bytes, lacked_bytes; /* its real memory at the last check, and when that was too much */
     struct search_size before; /* while it is built after FT.ALTER: the size of the last index that was ready */
     uint64_t written_work;     /* of updates by writes, since search_follow_expiry */
