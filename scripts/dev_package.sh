@@ -1,11 +1,12 @@
 # package: makes the tarballs, the Debian packages and a container image
 #
-# usage: ./dev package [tarball | test-tarball | deb | image | test]...
+# usage: ./dev package [--processor x86_64 | aarch64] [tarball | test-tarball | deb | image | test]...
 #
 # tarball build/package/lockstep-VERSION-linux-PROCESSOR.tar.gz for x86_64 and aarch64, with static
 #         programs that run on any Linux. It needs apt with Debian's archive, from which it takes the
 #         libraries. They are kept in build/tarball/ for a week; delete it to get newer ones.
-#         It needs root or sudo to install missing build tools.
+#         It needs root or sudo to install missing build tools. --processor makes only that tarball.
+#         The programs of this machine's processor are always built, since they write the manual pages.
 # test-tarball
 #         makes them, runs clusters from them in an empty root, and mixes both processors. It needs root.
 # deb     build/package/lockstep_VERSION_ARCHITECTURE.deb, and lockstep-sync_... with the connector,
@@ -81,19 +82,33 @@ package_test_tarball() {
 }
 
 dev_package() {
-    local part name sync tarball='' debs='' image=''
+    local name sync parts=() processors=(x86_64 aarch64) tarball='' debs='' image=''
     [ $# -gt 0 ] || set -- image
-    for part in "$@"; do
-        case $part in
+    while [ $# -gt 0 ]; do
+        case $1 in
+        --processor)
+            case ${2:-} in
+            x86_64 | amd64) processors=(x86_64) ;;
+            aarch64 | arm64) processors=(aarch64) ;;
+            *) die "--processor takes x86_64 or aarch64, not '${2:-}'" ;;
+            esac
+            shift
+            ;;
         tarball | test-tarball) tarball=1 ;;
         deb) debs=1 ;;
         image | test) debs=1 image=1 ;;
-        *) die "unknown argument '$part'; see ./dev package --help" ;;
+        *) die "unknown argument '$1'; see ./dev package --help" ;;
         esac
+        parts+=("$1")
+        shift
     done
+    set -- "${parts[@]}"
+    if [ ${#processors[@]} -eq 1 ] && [[ -z $tarball || " $* " == *" test-tarball "* ]]; then
+        die "--processor goes with tarball. test-tarball needs both processors, and packages are for this machine's."
+    fi
     SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$ROOT" log -1 --format=%ct 2>/dev/null || echo 0)}
     export SOURCE_DATE_EPOCH
-    [ -z "$tarball" ] || tarball_make "$PACKAGES"
+    [ -z "$tarball" ] || tarball_make "$PACKAGES" "${processors[@]}"
     case " $* " in *" test-tarball "*) package_test_tarball ;; esac
     [ -n "$debs" ] || return 0
     run_command deps sync package

@@ -11,8 +11,10 @@ sysroot_unpack() { # SYSROOT APT-DIRECTORY
     local deb name packages
     # Lua comes from the pinned sources, and the other two from sysroot_build.
     mapfile -t packages < <(packages_of build | grep -e '-dev$' | grep -v 'lua\|libcurl\|libcbor')
+    say "sysroot: downloading ${#packages[@]} libraries and what they depend on"
     debian_apt "$2" install --download-only --yes --no-install-recommends "${packages[@]}" "${SYSROOT_PACKAGES[@]}"
     mkdir -p "$1/contents"
+    say "sysroot: unpacking $(find "$2/cache/archives" -name '*.deb' | wc -l) packages"
     for deb in "$2"/cache/archives/*.deb; do
         name=$1/contents/$(dpkg-deb --field "$deb" Package)
         dpkg-deb --field "$deb" >"$name.control"
@@ -27,6 +29,7 @@ sysroot_build() { # SYSROOT APT-DIRECTORY SOURCE-PACKAGE/[FOLDER] CMAKE-OPTION..
     local work=$apt/$package log=$apt/$package.log
     shift 3
     mkdir "$work"
+    say "sysroot: building $package from its source (log: ${log#"$ROOT"/})"
     (cd "$work" && debian_apt "$apt" source "$package")
     source=$(echo "$work/$package"-*/)
     {
@@ -75,6 +78,7 @@ sysroot_make() { # DEBIAN-ARCHITECTURE
     say "making the sysroot for $LOCKSTEP_PROCESSOR, from Debian $SYSROOT_SUITE (some minutes)"
     rm -rf "${sysroot%/*}" # with the objects that were compiled from the old one
     for type in deb deb-src; do sources+=("$type $main $SYSROOT_SUITE" "$type $security $SYSROOT_SUITE-security"); done
+    say "sysroot: reading the archive's lists of packages"
     debian_apt_open "$apt" "$1" "${sources[@]}"
     sysroot_unpack "$sysroot" "$apt"
     sysroot_leave_out_p11_kit "$sysroot"

@@ -16,11 +16,11 @@ tarball_check_symbols() { # BUILD-DIRECTORY
     [ -z "$shared" ] || die "Lockstep and a library both define: ${shared//$'\n'/ }. Rename them in CMakeLists.txt."
 }
 
-tarball_build() { # PROCESSOR DEBIAN-ARCHITECTURE
+tarball_build() { # PROCESSOR
     local dir=$TARBALLS/$1/build log=$TARBALLS/$1/configure.log targets=(lockstepd lockstep)
     local -x LOCKSTEP_PROCESSOR=$1 LOCKSTEP_SYSROOT=$TARBALLS/$1/sysroot
     [ "$1" != "$(uname -m)" ] || targets+=(manual)
-    sysroot_make "$2"
+    if [ "$1" = x86_64 ]; then sysroot_make amd64; else sysroot_make arm64; fi
     say "building for $1 in ${dir#"$ROOT"/}/"
     # ccache can make the sysroot's path relative, and CMake would then mistake the compiler's own directories.
     CCACHE_DISABLE=1 cmake -S "$ROOT" -B "$dir" -G Ninja --toolchain "$ROOT/cmake/tarball-toolchain.cmake" \
@@ -62,11 +62,12 @@ tarball_pack() ( # PROCESSOR OUTPUT-DIRECTORY
     say "made ${2#"$ROOT"/}/$name.tar.gz"
 )
 
-tarball_make() { # OUTPUT-DIRECTORY
+tarball_make() { # OUTPUT-DIRECTORY PROCESSOR...
+    local out=$1 processor
+    shift
     case $(uname -m) in x86_64 | aarch64) ;; *) die "the tarballs can be made only on x86-64 or arm64" ;; esac
     run_command deps raft tarball
-    tarball_build x86_64 amd64
-    tarball_build aarch64 arm64
-    tarball_pack x86_64 "$1"
-    tarball_pack aarch64 "$1"
+    # This machine's own programs write the manual pages of each tarball.
+    for processor in $(printf '%s\n' "$(uname -m)" "$@" | sort -u); do tarball_build "$processor"; done
+    for processor in "$@"; do tarball_pack "$processor" "$out"; done
 }
