@@ -2,6 +2,7 @@
 #
 # usage: ./dev releases upgrade [--from VERSION]... [--topology NAME]... [--programs DIR]...
 #        ./dev releases walk [--programs DIR]
+#        ./dev releases habits [--from VERSION] [--programs DIR]
 #        ./dev releases secured [--programs DIR]
 #        ./dev releases repository [--programs DIR]
 #        ./dev releases ledger [--programs DIR]
@@ -23,6 +24,9 @@
 #
 # walk takes three nodes of the last release through an upgrade, three regions, merge prefixes, two
 # shards, a cut, a backup and a restore, under writes. Counters must be exact, and no stock oversold.
+#
+# habits upgrades the last release, or the one before, beside clients that send and close, and clients
+# that shut down their sending side behind a proxy. What the release gives them, each step must give.
 #
 # secured upgrades two shards of 0.4.0 with a password, certificates and spares under writes. Then
 # each shard replaces a node, and the new nodes must ask for the password.

@@ -15,6 +15,7 @@ sys.path.insert(0, str(HERE.parent / "integration"))
 import behaviour  # noqa: E402
 import damage_formats  # noqa: E402
 import differences  # noqa: E402
+import habits  # noqa: E402
 import ledger_upgrade  # noqa: E402
 import offers  # noqa: E402
 import padded_log  # noqa: E402
@@ -151,8 +152,10 @@ def main():
     comparing.add_argument("--part", default="1/1", metavar="K/N")
     comparing.add_argument("--jobs", default=str(min(3 * len(os.sched_getaffinity(0)), 12)), metavar="N")
     comparing.add_argument("-k", action="append", default=[], metavar="WORD")
-    others = ("walk", "secured", "repository", "ledger", "log", "damage", "topology")
-    for action in (recording, upgrading, comparing, *map(actions.add_parser, others)):
+    trying = actions.add_parser("habits")
+    trying.add_argument("--from", dest="version", choices=recorded()[-2:], default=recorded()[-1])
+    others = ("build", "walk", "secured", "repository", "ledger", "log", "damage", "topology")
+    for action in (recording, upgrading, comparing, trying, *map(actions.add_parser, others)):
         action.add_argument("--programs", action="append", default=[], metavar="DIR")
     args = parser.parse_args()
     prebuilt = {version_of(path): os.path.abspath(path) for path in args.programs}
@@ -160,6 +163,10 @@ def main():
         record(args.commit, prebuilt)
     elif args.action == "behaviour":
         sys.exit(compare(prebuilt, args))
+    elif args.action == "build":
+        programs_of(prebuilt, recorded()[-1], "lockstep-sync")
+    elif args.action == "habits":
+        print(f"ok   from {args.version}: {habits.upgrade(programs_of(prebuilt, args.version))}")
     elif args.action == "walk":
         version = recorded()[-1]
         print(f"ok   from {version}: {walk.walk(programs_of(prebuilt, version), lambda line: print(line, flush=True))}")
