@@ -347,6 +347,7 @@ def percent_of_misses(n_protected):
             for at in range(0, n_protected, 9000):
                 app.call("EVAL", "for i = ARGV[1] + 1, ARGV[1] + 9000 do redis.call('SET', 'k' .. i, 1) end", 0, at)
             cache.write_all([("SET", "k%05d" % (n_keys + i), value) for i in range(room)])
+            cluster.wait_converged()  # INFO shows only what the follower has applied
             limit = usage(node, 0)["bytes"] + usage(node, 1)["bytes"]
             # Eviction keeps 1/256 of maxmemory free: the cache must get the same room in both runs.
             configure(node, "maxmemory", limit * 256 // 255)

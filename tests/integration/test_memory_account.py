@@ -185,7 +185,10 @@ def survive_mix(cluster: Cluster) -> str:
         node, kind = plan[number]
         if done.is_set():
             return "skipped"
-        outcome = send(node, *requests[kind])
+        try:
+            outcome = send(node, *requests[kind])
+        except TimeoutError:
+            raise AssertionError(f"{node} has left the request {kind!r} waiting (seed {SEED})") from None
         send(node, *encode(add_filler(f"refill:{number}")))  # keeps the nodes full
         return outcome
 
