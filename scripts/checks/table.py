@@ -1,4 +1,7 @@
-"""All checks. ./dev check runs every row, and .ci/run those with gate=True. A row should take ten minutes at most."""
+"""All checks. ./dev check runs every row, and .ci/run those with gate=True. A row should take ten minutes at most.
+
+The row `slow` takes longer: in parts, each would end with a few long tests on idle cores.
+"""
 
 import re
 from pathlib import Path
@@ -18,6 +21,10 @@ NEW_GO = Need("Go 1.26", "cd deploy/operator && go list -f {{context.ReleaseTags
 DEBIAN = Need("Debian on x86-64", '[ "$(uname -m)" = x86_64 ] && grep -qx ID=debian /etc/os-release')
 MICROMAMBA = Need("micromamba", "command -v micromamba")
 HISTORY = Need("the releases' commits (git fetch --unshallow)", "git rev-list --no-walk $(cat tests/releases/*/commit) --")
+BASE = '"${LOCKSTEP_BASE:-$(cat .ci/linted)}"'  # what a change is compared with: see .ci/run
+BUILD_FILES = ("'*CMakeLists.txt' CMakePresets.json cmake dev scripts/packages.txt scripts/bare scripts/debian.sh "
+               "scripts/dev_{bare,build,demo,deps}.sh")
+NEW_BUILD = Need("a change of the build or its packages", f"! git diff --quiet --merge-base {BASE} -- {BUILD_FILES}")
 
 # Inputs begin with all files and leave out what is known not to matter, so that a new folder counts.
 ALL = ("*",)
@@ -46,6 +53,10 @@ MEMCACHED_STREAMS = "python3 tests/conformance/memcached.py --requests 30000"
 # With a sanitizer, the gate builds only the server and the command line. These tests need no other program.
 SANITIZED_PART = ("LOCKSTEPD=$PWD/build/asan/lockstepd python3 tests/integration/run.py --quick --jobs 4 -k kill_leader "
                   "-k restart_goes_on -k removed_node -k scripts_run -k tls_nodes -k plain_clients -k plain_writes")
+# The threads of tiering, of the disk and of the sockets at once.
+THREADED_PART = (f'{SPILL_ALL}" --io-threads 3 --io-threads-always-active yes" LOCKSTEPD=$PWD/build/tsan/lockstepd '
+                 "TSAN_OPTIONS=suppressions=$PWD/tests/tsan.supp python3 tests/integration/run.py --quick --jobs 2 "
+                 "-k kill_leader -k restart_goes_on -k snapshot -k scripts_run -k tls_nodes -k plain_clients")
 
 
 def names_in(pattern: str, files: str) -> list[str]:
@@ -61,10 +72,10 @@ def seeds(name: str, options: str, numbers: range, in_gate: int, per_row: int) -
                   SIMULATOR, gate=row is rows[0], after="build/release", computes=True) for row in rows]
 
 
-def clusters(name: str, options: str, preset: str, parts: int, in_gate: int = 0) -> list[Check]:
+def clusters(name: str, options: str, preset: str, parts: int) -> list[Check]:
     """The integration tests, cut into parts."""
     return [Check(f"{name}/{part}", f"./dev test {options} --part {part}/{parts} integration", CLUSTERS,
-                  gate=part <= in_gate, after=f"build/{preset}") for part in range(1, parts + 1)]
+                  after=f"build/{preset}") for part in range(1, parts + 1)]
 
 
 def fault_run(name: str, arguments: str, gate: bool = False) -> Check:
@@ -100,17 +111,18 @@ def machine_run(name: str, *needs: Need) -> Check:
 
 
 def release_run(name: str, arguments: str, gate: bool = False) -> Check:
-    return Check(f"releases/{name}", f"./dev releases {arguments}", UPGRADES, gate=gate, needs=(HISTORY,))
+    return Check(f"releases/{name}", f"./dev releases {arguments}", UPGRADES, gate=gate, needs=(HISTORY,),
+                 after="build/last-release" if gate else "")
 
 
 def behaviour_run(name: str, options: str, gate: bool = False) -> Check:
     """The release's guides install today's build, with the files of deploy/."""
     return Check(f"releases/behaviour/{name}", f"./dev releases behaviour {options}", (*UPGRADES, "deploy/*"), gate=gate,
-                 after="build/release", needs=(HISTORY,))
+                 after="build/last-release" if gate else "build/release", needs=(HISTORY,))
 
 
-def bare_run(name: str, arguments: str, gate: bool = False) -> Check:
-    return Check(f"bare/{name}", f"./dev bare {arguments}", TESTS, gate=gate, needs=(NAMESPACES,))
+def bare_run(name: str, arguments: str) -> Check:
+    return Check(f"bare/{name}", f"./dev bare {arguments}", TESTS, needs=(NAMESPACES,))
 
 
 CHECKS = [
@@ -120,10 +132,13 @@ CHECKS = [
           needs=(NEW_GO,)),
     Check("lint/site", "./dev site", ALL, gate=True),
     Check("test", "./dev test", TESTS, gate=True, after="build/release"),
-    *clusters("slow", "--slow", "release", parts=6, in_gate=1),
-    Check("memory-limit/short", DRAWN_WRITES, CLUSTERS, gate=True, after="build/release"),
+    Check("slow", "./dev test --slow integration", CLUSTERS, gate=True, after="build/release"),
     Check("slow/sim", "./dev test --slow sim", (*SIMULATOR, *CTEST), after="build/release"),
 
+    # Other checks wait for these two builds, so they are the first to get the time that tests leave.
+    Check("build/last-release", "python3 tests/releases/release.py build", UPGRADES, gate=True, needs=(HISTORY,),
+          computes=True),
+    Check("build/asan-server", "./dev build asan lockstepd lockstep", PROGRAMS, gate=True, computes=True),
     *seeds("random", "", range(1, 301), in_gate=40, per_row=300),
     *seeds("shards", "--shards 3 --time 5", range(1, 61), in_gate=10, per_row=60),
     *seeds("transactions", "--transactions", range(21, 121), in_gate=10, per_row=100),
@@ -139,11 +154,10 @@ CHECKS = [
     # slow/sim has the seeds before these.
     *seeds("scenarios", "--scenario all", range(3, 16), in_gate=1, per_row=4),
     *seeds("planted", "--planted all", range(5, 21), in_gate=1, per_row=5),
-    Check("lint/changed", './dev lint --built "${LOCKSTEP_BASE:-$(cat .ci/linted)}"', ALL, gate=True, after="build/release",
-          computes=True),
+    Check("lint/changed", f"./dev lint --built {BASE}", ALL, gate=True, after="build/release", computes=True),
     Check("lint/all", "./dev lint --built", ALL, after="build/release", computes=True),  # continues from its own cache
 
-    Check("model/quick", "./dev model", MODELS, gate=True),
+    Check("model/quick", "./dev model", MODELS, gate=True, computes=True),
     Check("faults/checkers", "./dev jepsen test", FAULTS, gate=True),
     fault_run("one-group", "--workload register --nemesis kill,partition --time 30 --seed 1", gate=True),
     fault_run("two-shards", "--shards 2 --workload append --time 20 --rate 300 --seed 1", gate=True),
@@ -153,13 +167,10 @@ CHECKS = [
     fault_run("memcached", "--shards 2 --workload memcached --time 20 --rate 300 --seed 1", gate=True),
     release_run("last", f"upgrade --from {RELEASES[-1]} --topology plain", gate=True),
     behaviour_run("quick", "--suite server --suite cli --quick --part 1/6", gate=True),
-    Check("releases/abbreviations", "python3 tests/integration/run.py -k releases_abbreviations_are_kept", UPGRADES,
-          gate=True, after="build/release"),
-    Check("build/asan-server", "./dev build asan lockstepd lockstep", PROGRAMS, gate=True),
+    release_run("habits", "habits", gate=True),
     Check("asan/server", SANITIZED_PART, CLUSTERS, gate=True, after="build/asan-server"),
-    bare_run("13-demo", "demo", gate=True),
+    Check("bare/new-build", "./dev bare demo", TESTS, gate=True, needs=(NAMESPACES, NEW_BUILD)),
 
-    # No build runs beside other checks: its writes would hold up the tests of the disk.
     *(Check(f"build/{preset}", f"./dev build {preset}", CODE) for preset in ("clang", "debug", "asan", "tsan")),
     Check("build/fuzz", "./dev build fuzz $(basename -s .c tests/fuzz/fuzz_*.c)", CODE),
     Check("asan/unit", "./dev test --preset asan unit fuzz conformance", TESTS, after="build/asan"),
@@ -198,7 +209,7 @@ CHECKS = [
     machine_run("upgrade", HISTORY),
     machine_run("compose", MICROMAMBA),
 
-    bare_run("13-test", "test unprivileged container"),  # in one row, they share a root and a build
+    bare_run("13-test", "demo test unprivileged container"),  # in one row, they share a root and a build
     bare_run("12", "--debian 12 --user demo test"),
     bare_run("dockerfile", "dockerfile"),
     Check("tarball", "./dev package test-tarball", CLUSTERS, after="build/release", needs=(NAMESPACES,)),
@@ -206,6 +217,7 @@ CHECKS = [
     Check("pgo", f"{WITHOUT_CCACHE} ./dev test --preset pgo", CLUSTERS, after="build/pgo"),
     Check("package", f"{WITHOUT_CCACHE} ./dev package test", CLUSTERS, after="build/pgo", needs=(NAMESPACES, KUBERNETES)),
 
+    Check("tsan/threads", THREADED_PART, CLUSTERS, after="build/tsan"),
     Check("tsan/unit", "./dev test --preset tsan unit conformance", TESTS, after="build/tsan"),
     *clusters("tsan/quick", "--preset tsan", "tsan", parts=4),
     *clusters("tsan/slow", "--preset tsan --slow", "tsan", parts=9),

@@ -25,6 +25,10 @@ class Table(unittest.TestCase):
         self.assertIn("./dev test", (table.ROOT / "README.md").read_text(encoding="utf-8"))
         self.assertIn("./dev test", [check.command for check in table.CHECKS if check.gate])
 
+    def test_the_gate_runs_every_integration_test(self) -> None:
+        commands = {check.command for check in table.CHECKS if check.gate and not check.needs}
+        self.assertEqual({"./dev test", "./dev test --slow integration"} - commands, set())
+
     def test_every_preset_is_built(self) -> None:
         presets = json.loads((table.ROOT / "CMakePresets.json").read_text(encoding="utf-8"))["configurePresets"]
         wanted = {f"build/{preset['name']}" for preset in presets if not preset.get("hidden")}
