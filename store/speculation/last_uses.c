@@ -1,6 +1,5 @@
 #include "store/speculation/last_uses.h"
 
-#include <limits.h>
 #include <stdlib.h>
 
 #include "base/number.h"
@@ -9,124 +8,154 @@
 #include "store/idmp.h"
 
 #define HASHES_MAX (UINT64_C(1) << 20)
-#define HAS_RUN UINT_MAX
 
-/* The commands that name the keys of one hash. */
-struct key_uses {
-    unsigned last;  /* the last one that must run in its turn */
-    unsigned first; /* of the list of those that may run ahead; 0: none */
+struct use_link {
+    unsigned at, next;
 };
 
+/* A visit of the keys of the command at `at`. */
 struct visit {
     struct last_uses *uses;
     struct overlay *overlay;
-    unsigned at, database;
+    const struct store_request *transaction;
+    unsigned at;
+    const struct run_ahead *ahead;
     bool is_optional; /* the command needs no value, so it is no reason to keep a key that nothing else uses */
-    unsigned n_keys;
-    struct key_uses *of_key;
+    bool is_ready;    /* no earlier command on its keys is left */
 };
 
-static struct key_uses *uses_of(const struct visit *v, struct iovec name)
+/* False: the command may use keys that it does not name. */
+static bool visit_keys(struct visit *v, void (*each)(void *ctx, struct iovec name, unsigned use))
 {
-    return &v->uses->by_hash[store_key_hash(v->overlay->store, name) % v->uses->n_hashes];
+    const struct store_request r = store_request_at(v->transaction, v->at);
+    return store_command_keys(r.command, r.argv, r.argc, each, v);
 }
 
-static void count_cb(void *ctx, struct iovec name, unsigned use)
+static unsigned *list_of(const struct visit *v, struct iovec name)
 {
-    struct visit *v = ctx;
-    (void)use;
-    v->n_keys++;
-    v->of_key = uses_of(v, name);
+    return &v->uses->first_by_hash[store_key_hash(v->overlay->store, name) % v->uses->n_hashes];
 }
+
+/* --- The lists ---------------------------------------------------------------------------------------------------- */
 
 static void note_cb(void *ctx, struct iovec name, unsigned use)
 {
     const struct visit *v = ctx;
-    struct key_uses *key = uses_of(v, name);
+    struct last_uses *uses = v->uses;
+    unsigned *first = list_of(v, name);
     (void)use;
-    if (key->last == 0 && (!v->is_optional || key->first != 0)) {
-        key->last = v->at;
+    if (*first != 0 ? uses->links[*first].at != v->at : !v->is_optional) {
+        uses->links[++uses->n_links] = (struct use_link){v->at, *first};
+        *first = uses->n_links;
     }
 }
 
 /* Call for the commands from the last to the first. */
-static void note_command(struct visit *v, const struct store_request *r)
+static void note_command(struct visit *v, bool keeps_replies)
 {
     struct last_uses *uses = v->uses;
+    const struct store_request r = store_request_at(v->transaction, v->at);
+    /* Most reads don't run, and EXPIRE adds less than its own record, whether or not it finds the key. A flush needs no
+     * key that no later command names. */
+    const bool is_skipped = (r.command->flags & COMMAND_READ) != 0 ? !keeps_replies && !growth_reads_many(&r)
+                            : uses->is_by_key ? store_command_has(r.command, TRAIT_BULK_DELETE) && uses->n_links == 0
+                                              : !keeps_replies && r.command->growth == growth_deadline;
 
-    if (!store_command_keys(r->command, r->argv, r->argc, count_cb, v)) {
-        uses->last_unnamed = uses->last_unnamed != 0 ? uses->last_unnamed : v->at;
-    } else if (uses->next != NULL && v->n_keys == 1 && v->of_key->last == 0) {
-        uses->next[v->at] = v->of_key->first;
-        v->of_key->first = v->at;
-    } else {
-        v->is_optional =
-            uses->next != NULL && r->command->cross == CROSS_SPLIT && (r->command->flags & COMMAND_IGNORES_VALUES) != 0;
-        (void)store_command_keys(r->command, r->argv, r->argc, note_cb, v);
+    v->is_optional =
+        uses->is_by_key && r.command->cross == CROSS_SPLIT && (r.command->flags & COMMAND_IGNORES_VALUES) != 0;
+    if (!is_skipped && !visit_keys(v, note_cb) && uses->last_unnamed == 0) {
+        uses->last_unnamed = v->at;
     }
 }
 
-static void note_commands(struct last_uses *uses, struct overlay *overlay, const struct store_request *transaction,
-                          unsigned at)
+static void make_lists(struct visit v)
 {
-    const bool keeps_replies = store_request_has_idmp(transaction);
+    struct last_uses *uses = v.uses;
+    const unsigned n = v.transaction->n_commands, now = v.at;
+    const bool keeps_replies = store_request_has_idmp(v.transaction);
+    size_t n_arguments = 1;
 
-    uses->n_hashes = min_u64(store_request_bytes(transaction), HASHES_MAX);
-    uses->by_hash = calloc(uses->n_hashes, sizeof *uses->by_hash);
-    uses->next = uses->run_ahead != NULL ? calloc(transaction->n_commands, sizeof *uses->next) : NULL;
-    for (unsigned i = transaction->n_commands - 1; i > at && uses->by_hash != NULL; i--) {
-        const struct store_request r = store_request_at(transaction, i);
-        /* Most reads don't run, and EXPIRE adds less than its own record, whether or not it finds the key. */
-        const bool is_skipped = (r.command->flags & COMMAND_READ) != 0
-                                    ? !growth_reads_many(&r)
-                                    : r.command->growth == growth_deadline && uses->next == NULL;
-        if (keeps_replies || !is_skipped) {
-            note_command(&(struct visit){.uses = uses, .overlay = overlay, .at = i}, &r);
-        }
+    for (unsigned i = now + 1; i < n; i++) {
+        n_arguments += v.transaction->commands[i].argc;
     }
+    uses->n_hashes = min_u64(store_request_bytes(v.transaction), HASHES_MAX);
+    uses->first_by_hash = calloc(uses->n_hashes, sizeof *uses->first_by_hash);
+    uses->links = calloc(n_arguments, sizeof *uses->links);
+    uses->queue = calloc(n, sizeof *uses->queue);
+    if (uses->first_by_hash != NULL && uses->links != NULL && uses->queue != NULL) {
+        uses->has_run_ahead = calloc(n, sizeof *uses->has_run_ahead);
+    }
+    for (v.at = n - 1; v.at > now && uses->has_run_ahead != NULL; v.at--) {
+        note_command(&v, keeps_replies);
+    }
+}
+
+/* The first command that names the key and has not run; 0: there is none. */
+static unsigned next_use(const struct visit *v, struct iovec name)
+{
+    const struct last_uses *uses = v->uses;
+    unsigned *first = list_of(v, name);
+
+    while (*first != 0 && (uses->links[*first].at < uses->next || uses->has_run_ahead[uses->links[*first].at])) {
+        *first = uses->links[*first].next;
+    }
+    return uses->links[*first].at;
+}
+
+/* --- Freeing keys ------------------------------------------------------------------------------------------------- */
+
+static void check_ready_cb(void *ctx, struct iovec name, unsigned use)
+{
+    struct visit *v = ctx;
+    const unsigned at = next_use(v, name);
+    (void)use;
+    v->is_ready = v->is_ready && (at == 0 || at >= v->at);
 }
 
 static void forget_cb(void *ctx, struct iovec name, unsigned use)
 {
     const struct visit *v = ctx;
     struct last_uses *uses = v->uses;
-    struct key_uses *key = uses_of(v, name);
+    struct visit next = {uses, v->overlay, v->transaction, next_use(v, name), .is_ready = true};
     (void)use;
-    if (key->last > v->at) {
-        return;
+    if (next.at == 0) {
+        overlay_forget(v->overlay, v->transaction->commands[v->at].database, name);
+    } else if (uses->is_by_key && visit_keys(&next, check_ready_cb) && next.is_ready) {
+        v->ahead->run(v->ahead->ctx, next.at);
+        uses->has_run_ahead[next.at] = true;
+        uses->queue[uses->n_run++] = next.at;
     }
-    while (key->first != 0) {
-        const unsigned at = key->first;
-        key->first = uses->next[at];
-        if (at > v->at) {
-            uses->run_ahead(uses->ctx, at);
-            uses->next[at] = HAS_RUN;
-        }
-    }
-    overlay_forget(v->overlay, v->database, name);
 }
 
 void last_uses_forget(struct last_uses *uses, struct overlay *overlay, const struct store_request *transaction,
-                      unsigned at)
+                      unsigned at, const struct run_ahead *ahead)
 {
+    struct visit v = {.uses = uses, .overlay = overlay, .transaction = transaction, .at = at, .ahead = ahead};
+
     if (uses->n_hashes == 0) {
-        note_commands(uses, overlay, transaction, at);
+        make_lists(v);
     }
-    for (; uses->by_hash != NULL && at >= uses->last_unnamed && uses->n_done <= at; uses->n_done++) {
-        const struct store_request r = store_request_at(transaction, uses->n_done);
-        (void)store_command_keys(r.command, r.argv, r.argc, forget_cb,
-                                 &(struct visit){.uses = uses, .overlay = overlay, .at = at, .database = r.database});
+    for (; uses->has_run_ahead != NULL && uses->next <= at; uses->next++) {
+        if (!uses->has_run_ahead[uses->next]) {
+            uses->queue[uses->n_run++] = uses->next;
+        }
+    }
+    while (at >= uses->last_unnamed && uses->n_done < uses->n_run) {
+        v.at = uses->queue[uses->n_done++];
+        (void)visit_keys(&v, forget_cb);
     }
 }
 
 bool last_uses_ran_ahead(const struct last_uses *uses, unsigned at)
 {
-    return uses->next != NULL && uses->next[at] == HAS_RUN;
+    return uses->has_run_ahead != NULL && uses->has_run_ahead[at];
 }
 
 void last_uses_clear(struct last_uses *uses)
 {
-    free(uses->by_hash);
-    free(uses->next);
+    free(uses->first_by_hash);
+    free(uses->links);
+    free(uses->has_run_ahead);
+    free(uses->queue);
     *uses = (struct last_uses){0};
 }

@@ -7,7 +7,6 @@
 #include "store/command.h"
 #include "store/commands/growth.h"
 #include "store/cross/value.h"
-#include "store/idmp.h"
 #include "store/keyspace/state.h"
 #include "store/reply_discard.h"
 #include "store/speculation/overlay_indexes.h"
@@ -38,10 +37,18 @@ static void run_command(struct store_scripts *s, const struct store_request *r, 
     }
 }
 
+/* A measured request's reply is not sent, so the order of its parts does not matter. */
+struct ahead {
+    struct store_scripts *scripts;
+    bool has_idmp;
+    struct store_reply *reply;
+};
+
 /* What a command frees ahead of its turn is no credit, since the commands before it will need their memory earlier. */
 static void run_ahead_cb(void *ctx, unsigned at)
 {
-    struct store_scripts *s = ctx;
+    const struct ahead *ahead = ctx;
+    struct store_scripts *s = ahead->scripts;
     struct overlay *o = &s->overlay;
     const struct store_request r = store_request_at(s->caller.request, at);
     const uint64_t bytes = store_memory(o->store), resident = store_resident_memory(o->store, o->is_tiered);
@@ -49,7 +56,7 @@ static void run_ahead_cb(void *ctx, unsigned at)
     const int64_t indexed = overlay_indexes_change(o);
 
     if (s->ended == NULL) {
-        run_command(s, &r, false, NULL);
+        run_command(s, &r, ahead->has_idmp, ahead->reply);
     }
     const uint64_t freed = saturating_sub(bytes + o->copied, store_memory(o->store) + copied.bytes);
     o->elsewhere.bytes += freed;
@@ -66,13 +73,14 @@ void measure_command(struct store_scripts *s, const struct store_command *comman
         .command = command, .argv = words->argv, .argc = words->argc, .database = words->database};
     const struct store_request *whole = s->caller.request;
     const unsigned at = whole->command == NULL ? (unsigned)(words - whole->commands) : 0;
+    struct ahead ahead = {s, has_idmp, has_idmp || stores_result(whole->command) ? &reply->reply : NULL};
     s->has_run = true;
     if (!last_uses_ran_ahead(&s->last_uses, at)) {
-        run_command(s, &r, has_idmp, has_idmp || stores_result(whole->command) ? &reply->reply : NULL);
+        run_command(s, &r, has_idmp, ahead.reply);
     }
     if (whole->command == NULL && memory_bytes(s->overlay.store->memory) > OVERLAY_BYTES_KEPT) {
         s->spoiled = true;
-        last_uses_forget(&s->last_uses, &s->overlay, whole, at);
+        last_uses_forget(&s->last_uses, &s->overlay, whole, at, &(struct run_ahead){run_ahead_cb, &ahead});
     }
 }
 
@@ -179,12 +187,12 @@ static bool execute(struct store_scripts *s, const struct store_request *request
     return has_begun;
 }
 
-/* True if the overlay has run out of memory for a transaction. A stored reply needs the commands in their order. */
+/* True if the overlay has run out of memory for a transaction. */
 static bool may_fit_by_key(const struct store_scripts *s, const struct store_request *request,
                            const struct store_measure *m)
 {
     return s->budget.is_host_full && request->command == NULL && s->request == 0 && !m->is_admitted &&
-           !s->speculation.is_early && s->failure.kind == STORE_FAILURE_NONE && !store_request_has_idmp(request);
+           !s->speculation.is_early && s->failure.kind == STORE_FAILURE_NONE;
 }
 
 enum store_speculation_result store_speculation_measure(struct store_scripts *s, const struct store_request *request,
@@ -204,7 +212,7 @@ enum store_speculation_result store_speculation_measure(struct store_scripts *s,
     if (may_fit_by_key(s, request, m)) {
         speculation_restart(s);
         replies->len = begin;
-        s->last_uses = (struct last_uses){.run_ahead = run_ahead_cb, .ctx = s};
+        s->last_uses.is_by_key = true;
         (void)execute(s, request, m, replies);
     }
     if (s->failure.kind != STORE_FAILURE_NONE) {

@@ -206,7 +206,12 @@ def a_measured_transaction_may_change_all_its_cold_values_twice():
         pinned = [("SETRANGE", n, 2 * MIB, "z") for n in keys]
         for second_pass in pinned, [*pinned, *(("DEL", n) for n in keys)]:
             expect(is_oom(transaction(client, [*appends, copy, *second_pass])), "the values have outgrown the memory")
-        expect_equal(transaction(client, [*appends, copy, ("DEL", *keys)]), [200004] * 1000 + [1, 1000], "then deleted")
+        renames = [("RENAME", n, "new:%d" % n) for n in keys]
+        replies = transaction(client, [("IDMP", "test", 1), *appends, copy, *renames])
+        expect_equal(replies[-2001:], [200004] * 1000 + [1] + ["OK"] * 1000, "then renamed")
+        appends = [("APPEND", "new:%d" % n, "y") for n in keys]
+        replies = transaction(client, [*appends, copy, ("DEL", *(append[1] for append in appends)), ("FLUSHALL",)])
+        expect_equal(replies, [200005] * 1000 + [1, 1000, "OK"], "then deleted")
 
 
 @test
