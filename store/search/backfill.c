@@ -122,12 +122,20 @@ void search_backfill_check_growth(struct store *store, struct search_index *inde
     const uint64_t limit = store->search_limit_bytes, all = store_charged_memory(store);
 
     index->excess_bytes = limit != 0 && all > limit ? index->excess_bytes + bytes : 0;
-    if (index->excess_bytes > (int64_t)(limit / OVERSHOOT_PART) && all > limit + limit / 4 + SPARE_BYTES) {
-        index->excess_bytes = 0;
+    if (bytes <= 0 || index->excess_bytes <= 0 || all <= limit + limit / 4 + SPARE_BYTES) {
+        return;
+    }
+    int64_t excess = 0;
+    for (unsigned i = 0; i < store->search->n; i++) {
+        excess += store->search->indexes[i]->excess_bytes;
+    }
+    for (unsigned i = 0; excess > (int64_t)(limit / OVERSHOOT_PART) && i < store->search->n; i++) {
+        struct search_index *grown = store->search->indexes[i];
         store->search->lasting_bytes = 0;
-        if (!has_free_memory(store, index, 0)) {
-            discard(store, index, store->memory);
+        if (grown->excess_bytes > 0 && grown->state != SEARCH_DISCARDED && !has_free_memory(store, grown, 0)) {
+            discard(store, grown, store->memory);
         }
+        grown->excess_bytes = 0;
     }
 }
 

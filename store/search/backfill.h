@@ -25,7 +25,7 @@ struct search_size search_backfill_known_size(const struct search_index *index);
 /* What altered indexes lack of the sizes that they had. */
 uint64_t search_backfill_reserved_bytes(const struct store *store);
 
-/* Call after a write has changed the index's size. Discards it if writes have taken it far beyond the limit. */
+/* Call after a write has changed the index's size. Discards the indexes that have grown far beyond the limit. */
 void search_backfill_check_growth(struct store *store, struct search_index *index, int64_t bytes);
 
 #endif

@@ -102,6 +102,7 @@ static bool admits_cb(void *ctx, uint64_t bytes, uint64_t working_bytes)
                    evicted = note_need(s, least);
     b->working = max_u64(b->working, working_bytes);
     const uint64_t peak = max_u64(allocated, bytes) + b->working + o->source_bytes;
+    b->peak = max_u64(b->peak, peak);
     if (least > max_u64(s->speculation.memory_max, b->now.bytes) ||
         budget_exceeds(saturating_sub(b->now.resident_bytes + peak, evicted), s->speculation.peak_max)) {
         refuse(s);
@@ -151,7 +152,7 @@ void budget_run(struct store_scripts *s, const struct store_request *r, const st
     struct budget *b = &s->budget;
     const uint64_t changes = o->changes, net_before = store_memory(o->store) - o->copied;
     b->now = store_speculation_growth(s);
-    b->working = b->peak_reserved = b->allocated_reserved = 0;
+    b->working = b->peak = b->peak_reserved = b->allocated_reserved = 0;
     o->view.admits = admits_cb;
     o->reserve = reserve_cb;
     overlay_run(o, r->command, &(struct store_queued){r->argv, r->argc, r->database}, s->speculation.level, reply);

@@ -44,7 +44,8 @@ struct ahead {
     struct store_reply *reply;
 };
 
-/* What a command frees ahead of its turn is no credit, since the commands before it will need their memory earlier. */
+/* What a command frees ahead of its turn is no credit, since the commands before it will need their memory earlier.
+ * And its working memory must fit beside what those add, so it stays counted. */
 static void run_ahead_cb(void *ctx, unsigned at)
 {
     const struct ahead *ahead = ctx;
@@ -63,6 +64,8 @@ static void run_ahead_cb(void *ctx, unsigned at)
     o->forgotten_in[o->origins[r.database]] += freed;
     o->elsewhere.resident_bytes += saturating_sub(
         resident + o->copied_resident, store_resident_memory(o->store, o->is_tiered) + copied.resident_bytes);
+    o->elsewhere.resident_bytes += saturating_sub(s->budget.peak, s->budget.peak_ahead);
+    s->budget.peak_ahead = max_u64(s->budget.peak, s->budget.peak_ahead);
     o->indexes.document_bytes += indexed > overlay_indexes_change(o) ? indexed - overlay_indexes_change(o) : 0;
 }
 

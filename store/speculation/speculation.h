@@ -31,7 +31,8 @@ struct budget {
     uint64_t reserved;              /* the overlay's memory when the host was last asked for more */
     uint64_t working;               /* the running command's working memory */
     uint64_t peak_reserved, allocated_reserved; /* its peak and its allocations when the host was last asked */
-    uint64_t needed;                            /* the largest growth during the running request */
+    uint64_t peak, peak_ahead; /* the running command's; the largest of those that ran ahead of their turn */
+    uint64_t needed;           /* the largest growth during the running request */
 };
 
 struct store_scripts {

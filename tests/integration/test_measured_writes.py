@@ -328,6 +328,11 @@ def an_index_that_outgrows_the_memory_in_its_first_transaction_stops_no_writes(c
         for _ in range(50):
             client.call("EVAL", "redis.call('DEL', 0) redis.call('HSET', 0, 't', ARGV[1])", 0, words(0))
         expect_equal(client.call("FT.SEARCH", "i", "*", "LIMIT", 0, 0), [20], "after writes that add nothing")
+        client.pipeline([("FLUSHALL",), ("CONFIG", "SET", "maxmemory", "8mb")])
+        many = [each for n in range(60) for each in (("FT.CREATE", n, "PREFIX", 1, "%d:" % n, "SCHEMA", "t", "TEXT"),
+                                                     ("FT.SEARCH", n, "*"))]
+        transaction(client, [*many, *(("HSET", "%d:%d" % (n % 60, n), "t", words(1000 + n)) for n in range(340))])
+        expect(used_bytes(cluster.nodes[0]) <= 14 * MIB, "many small indexes take %d bytes", used_bytes(cluster.nodes[0]))
 
 
 @cluster_test(1, flags=["--maxmemory", "16mb"])
