@@ -87,6 +87,7 @@ dev_package() {
     while [ $# -gt 0 ]; do
         case $1 in
         --processor)
+            [ ${#processors[@]} -gt 1 ] || die "give --processor once, or leave it out for both processors"
             case ${2:-} in
             x86_64 | amd64) processors=(x86_64) ;;
             aarch64 | arm64) processors=(aarch64) ;;
@@ -103,8 +104,8 @@ dev_package() {
         shift
     done
     set -- "${parts[@]}"
-    if [ ${#processors[@]} -eq 1 ] && [[ -z $tarball || " $* " == *" test-tarball "* ]]; then
-        die "--processor goes with tarball. test-tarball needs both processors, and packages are for this machine's."
+    if [ ${#processors[@]} -eq 1 ] && [[ -n $debs || -z $tarball || " $* " == *" test-tarball "* ]]; then
+        die "--processor goes with tarball alone. test-tarball needs both processors, and packages are for this machine's."
     fi
     SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$ROOT" log -1 --format=%ct 2>/dev/null || echo 0)}
     export SOURCE_DATE_EPOCH

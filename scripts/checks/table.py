@@ -157,7 +157,7 @@ CHECKS = [
     Check("lint/changed", f"./dev lint --built {BASE}", ALL, gate=True, after="build/release", computes=True),
     Check("lint/all", "./dev lint --built", ALL, after="build/release", computes=True),  # continues from its own cache
 
-    Check("model/quick", "./dev model", MODELS, gate=True, computes=True),
+    Check("model/quick", "./dev model", MODELS, gate=True),
     Check("faults/checkers", "./dev jepsen test", FAULTS, gate=True),
     fault_run("one-group", "--workload register --nemesis kill,partition --time 30 --seed 1", gate=True),
     fault_run("two-shards", "--shards 2 --workload append --time 20 --rate 300 --seed 1", gate=True),

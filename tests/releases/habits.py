@@ -1,7 +1,7 @@
 """Habits of clients that no reply shows, before, during and after a rolling upgrade.
 
-A habit that the release serves must be served at every step. One that the release fails itself is only reported, so an
-older release may be the better yardstick: --from names it."""
+A habit that the release serves must be served at every step. After the upgrade, all habits must be served that STILL_FAILED
+does not name."""
 
 import contextlib
 import os
@@ -11,7 +11,7 @@ import threading
 from collections.abc import Callable, Iterator
 
 import offers
-from cluster import CALM, HOST, PATIENCE, Client, Cluster, Node, lockstepd_path, wait_for
+from cluster import CALM, HOST, PATIENCE, Client, Cluster, Node, RespError, lockstepd_path, wait_for
 from harness import expect
 
 CONNECTIONS = 200
@@ -109,11 +109,9 @@ def send_and_half_close(client: Client, commands: list[tuple]) -> None:
 
 def gets_replies(client: Client, count: int) -> bool:
     try:
-        for _ in range(count):
-            client.read()
+        return not any(isinstance(client.read(), RespError) for _ in range(count))
     except (EOFError, OSError):
         return False
-    return True
 
 
 def a_half_closed_client_gets_all_replies(cluster: Cluster) -> bool:
@@ -147,27 +145,31 @@ def a_half_closed_client_gets_the_reply_to_a_slow_query(cluster: Cluster) -> boo
 
 HABITS = (writes_of_closed_connections_are_executed, a_later_delete_overtakes_no_write_of_a_closed_connection,
           a_half_closed_client_gets_all_replies, a_half_closed_client_gets_the_reply_to_a_slow_query)
+FAILED_BY = {"0.6.0": {a_later_delete_overtakes_no_write_of_a_closed_connection,
+                       a_half_closed_client_gets_the_reply_to_a_slow_query}}
+STILL_FAILED = FAILED_BY["0.6.0"]  # by today's programs
 
 
-def upgrade(old: str) -> str:
+def upgrade(old: str, version: str) -> str:
+    def check(step: str, excused: set) -> None:
+        failed = [habit.__name__ for habit in HABITS if habit not in excused and not habit(cluster)]
+        expect(not failed, "not served %s: %s", step, ", ".join(failed))
+
+    excused = FAILED_BY.get(version, set())
     with Cluster(3, flags=CALM, binary=os.path.join(old, "lockstepd")) as cluster:
         for user in "web", "jobs":
             cluster.leader().call("ACL", "SETUSER", user, "on", ">password", "~*", "+@all")
         cluster.leader().call("FT.CREATE", "index", "PREFIX", 1, "document:", "SCHEMA", "text", "TEXT")
         cluster.wait_converged()
-        served = [habit for habit in HABITS if habit(cluster)]
-        expect(served, "the release serves no habit, so this test shows nothing")
-
-        def check(step: str) -> None:
-            lost = [habit.__name__ for habit in served if not habit(cluster)]
-            expect(not lost, "lost %s: %s", step, ", ".join(lost))
-
+        check("by the release itself", excused)
         cluster.binary = lockstepd_path()
         for node in cluster.nodes:
             node.restart()
             cluster.wait_serving()
-            check(f"with {node.id} upgraded nodes")
+            check(f"with {node.id} upgraded nodes", excused)
         offers.run(os.path.dirname(cluster.binary), "lockstep", "upgrade", "--addr", f"{HOST}:{cluster.nodes[0].port}")
-        check("at the new feature level")
-    return f"{len(served)} habits are kept" + "".join(
-        f"; the release itself fails {habit.__name__}" for habit in HABITS if habit not in served)
+        check("at the new feature level", excused & STILL_FAILED)
+    for habit in HABITS:
+        if habit in excused & STILL_FAILED:
+            print(f"skipped: {habit.__name__}: {version} and today's programs fail it")
+    return f"{len(HABITS) - len(excused & STILL_FAILED)} habits are served"

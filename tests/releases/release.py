@@ -166,7 +166,7 @@ def main():
     elif args.action == "build":
         programs_of(prebuilt, recorded()[-1], "lockstep-sync")
     elif args.action == "habits":
-        print(f"ok   from {args.version}: {habits.upgrade(programs_of(prebuilt, args.version))}")
+        print(f"ok   from {args.version}: {habits.upgrade(programs_of(prebuilt, args.version), args.version)}")
     elif args.action == "walk":
         version = recorded()[-1]
         print(f"ok   from {version}: {walk.walk(programs_of(prebuilt, version), lambda line: print(line, flush=True))}")
