@@ -19,6 +19,7 @@ class Check:
     command: str  # for bash, in the root of the working tree
     inputs: tuple[str, ...]  # the files that can change its result: see inputs.select
     gate: bool = False  # .ci/run runs it, too
+    gate_needs: tuple[Need, ...] = ()  # .ci/run skips it without these, too
     after: str = ""  # the build that it uses: an earlier check, which runs first even if it has passed before
     needs: tuple[Need, ...] = ()
     computes: bool = False  # it has no time limits, so it runs beside the other checks, at idle priority

@@ -122,6 +122,8 @@ def main(table: list[Check], root: Path) -> int:
     args = parser.parse_intermixed_args()
     began = time.monotonic() - args.packages_s
     os.chdir(root)
+    if args.gate:
+        table = [dataclasses.replace(check, needs=check.needs + check.gate_needs) for check in table]
     selected = select([check for check in table if check.gate or not args.gate], args.names)
     records = Records(Path(os.environ["DEPS_ROOT"], "checks"), Snapshot(root))
     if args.list:

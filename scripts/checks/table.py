@@ -24,7 +24,6 @@ HISTORY = Need("the releases' commits (git fetch --unshallow)", "git rev-list --
 BASE = '"${LOCKSTEP_BASE:-$(cat .ci/linted)}"'  # what a change is compared with: see .ci/run
 BUILD_FILES = ("'*CMakeLists.txt' CMakePresets.json cmake dev scripts/packages.txt scripts/bare scripts/debian.sh "
                "scripts/dev_{bare,build,demo,deps}.sh")
-NEW_BUILD = Need("a change of the build or its packages", f"! git diff --quiet --merge-base {BASE} -- {BUILD_FILES}")
 
 # Inputs begin with all files and leave out what is known not to matter, so that a new folder counts.
 ALL = ("*",)
@@ -57,6 +56,10 @@ SANITIZED_PART = ("LOCKSTEPD=$PWD/build/asan/lockstepd python3 tests/integration
 THREADED_PART = (f'{SPILL_ALL}" --io-threads 3 --io-threads-always-active yes" LOCKSTEPD=$PWD/build/tsan/lockstepd '
                  "TSAN_OPTIONS=suppressions=$PWD/tests/tsan.supp python3 tests/integration/run.py --quick --jobs 2 "
                  "-k kill_leader -k restart_goes_on -k snapshot -k scripts_run -k tls_nodes -k plain_clients")
+
+
+def change_of(what: str, paths: str) -> tuple[Need]:
+    return (Need(f"a change of {what}", f"! git diff --quiet --merge-base {BASE} -- {paths}"),)
 
 
 def names_in(pattern: str, files: str) -> list[str]:
@@ -129,7 +132,7 @@ CHECKS = [
     Check("build/release", "./dev build", TESTS, gate=True),
     Check("lint/go", "python3 scripts/lint_tools.py", ALL, gate=True),  # at idle priority, its downloads can time out
     Check("lint/operator", "cd deploy/operator && CGO_ENABLED=0 go vet ./...", ("deploy/operator/*",), gate=True,
-          needs=(NEW_GO,)),
+          needs=(NEW_GO,), gate_needs=change_of("the operator", "deploy/operator")),  # it compiles Kubernetes's libraries
     Check("lint/site", "./dev site", ALL, gate=True),
     Check("test", "./dev test", TESTS, gate=True, after="build/release"),
     Check("slow", "./dev test --slow integration", CLUSTERS, gate=True, after="build/release"),
@@ -169,7 +172,8 @@ CHECKS = [
     behaviour_run("quick", "--suite server --suite cli --quick --part 1/6", gate=True),
     release_run("habits", "habits", gate=True),
     Check("asan/server", SANITIZED_PART, CLUSTERS, gate=True, after="build/asan-server"),
-    Check("bare/new-build", "./dev bare demo", TESTS, gate=True, needs=(NAMESPACES, NEW_BUILD)),
+    Check("bare/13-demo", "./dev bare demo", TESTS, gate=True, needs=(NAMESPACES,),
+          gate_needs=change_of("the build or its packages", BUILD_FILES)),
 
     *(Check(f"build/{preset}", f"./dev build {preset}", CODE) for preset in ("clang", "debug", "asan", "tsan")),
     Check("build/fuzz", "./dev build fuzz $(basename -s .c tests/fuzz/fuzz_*.c)", CODE),
@@ -209,7 +213,7 @@ CHECKS = [
     machine_run("upgrade", HISTORY),
     machine_run("compose", MICROMAMBA),
 
-    bare_run("13-test", "demo test unprivileged container"),  # in one row, they share a root and a build
+    bare_run("13-test", "test unprivileged container"),  # in one row, they share a root and a build
     bare_run("12", "--debian 12 --user demo test"),
     bare_run("dockerfile", "dockerfile"),
     Check("tarball", "./dev package test-tarball", CLUSTERS, after="build/release", needs=(NAMESPACES,)),

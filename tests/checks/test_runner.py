@@ -122,6 +122,11 @@ class Runner(unittest.TestCase):
         self.expect_run("a b")
         self.expect_run("a", "--gate")
 
+    def test_only_the_gate_skips_a_check_without_its_gate_needs(self) -> None:
+        self.table = [row("a", more="gate=True"), row("b", more="gate=True, gate_needs=(Need('a change', 'false'),)")]
+        self.expect_run("a", "--gate")
+        self.expect_run("b")
+
     def test_names_and_prefixes_select_checks_with_their_build(self) -> None:
         self.table = [row("build"), row("x/1", more="after='build', computes=True"), row("x/10"), row("y")]
         self.expect_run("build", "build")

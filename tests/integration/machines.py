@@ -30,6 +30,7 @@ done
 # The machine below may install packages meanwhile. dpkg's notes of what it is doing would get in each other's way.
 mkdir /mnt/updates
 mount --bind /mnt/updates /var/lib/dpkg/updates
+rm -f /var/lib/man-db/auto-update # or each installation would index all manual pages
 mkdir /mnt/backup
 mount --bind "%(shared)s" /mnt/backup
 mount -t tmpfs none /usr/local
