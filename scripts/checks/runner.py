@@ -1,4 +1,4 @@
-"""Selects checks and runs them in the order of the table: one at a time, and beside it one that only computes."""
+"""Selects checks and runs them in the order of the table: two at a time, of which at least one only computes."""
 
 import argparse
 import dataclasses
@@ -42,7 +42,9 @@ class Run:
         self.results = {name: result for name, result in self.results.items() if name not in due}
 
     def start_next(self, computes: bool) -> None:
-        if any(job.check.computes == computes for job in self.jobs):
+        running = [job.check for job in self.jobs]
+        only_computing_is_left = all(check.computes for check in running + self.waiting)
+        if sum(check.computes == computes for check in running) > only_computing_is_left:
             return
         for check in [check for check in self.waiting if check.computes == computes]:
             build = self.results.get(check.after) if check.after else Result()

@@ -140,6 +140,11 @@ class Runner(unittest.TestCase):
         runner = self.start()
         self.assertTrue(runner.communicate(timeout=TIMEOUT_S)[0].endswith("\n2 passed, 0 failed\n"))
 
+    def test_two_checks_that_compute_run_together_at_the_end(self) -> None:
+        os.mkfifo(self.base / "meeting")
+        self.table = [row("a", "cat ../meeting", "computes=True"), row("b", "echo >../meeting", "computes=True")]
+        self.assertTrue(self.start().communicate(timeout=TIMEOUT_S)[0].endswith("\n2 passed, 0 failed\n"))
+
     def read_soon(self, descriptor: int) -> bytes:
         self.assertTrue(select.select([descriptor], [], [], TIMEOUT_S)[0])
         return os.read(descriptor, 100)
