@@ -55,7 +55,7 @@ SANITIZED_PART = ("LOCKSTEPD=$PWD/build/asan/lockstepd python3 tests/integration
 # The threads of tiering, of the disk and of the sockets at once.
 THREADED_PART = (f'{SPILL_ALL}" --io-threads 3 --io-threads-always-active yes" LOCKSTEPD=$PWD/build/tsan/lockstepd '
                  "TSAN_OPTIONS=suppressions=$PWD/tests/tsan.supp python3 tests/integration/run.py --quick --jobs 2 "
-                 "-k kill_leader -k restart_goes_on -k snapshot -k scripts_run -k tls_nodes -k plain_clients")
+                 "-k kill_leader -k restart_goes_on -k removed_node -k scripts_run -k tls_nodes -k plain_clients")
 
 
 def change_of(what: str, paths: str) -> tuple[Need]:
