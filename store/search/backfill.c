@@ -115,6 +115,18 @@ static bool node_has(const struct store *store, uint64_t bytes)
     return store->search_reserve == NULL || store->search_reserve(store->search_reserve_ctx, 0, bytes / 2);
 }
 
+/* NULL: no index has grown above the limit. */
+static struct search_index *most_grown(const struct store *store)
+{
+    struct search_index *most = NULL;
+
+    for (unsigned i = 0; i < store->search->n; i++) {
+        struct search_index *index = store->search->indexes[i];
+        most = index->excess_bytes > (most != NULL ? most->excess_bytes : 0) ? index : most;
+    }
+    return most;
+}
+
 /* Admission leaves writes a quarter of the limit and a little more. It can't see an index that is created in flight.
  * After the limit was lowered, the store may be as far above it without any fault of the index. */
 void search_backfill_check_growth(struct store *store, struct search_index *index, int64_t bytes)
@@ -127,12 +139,12 @@ void search_backfill_check_growth(struct store *store, struct search_index *inde
     }
     int64_t excess = 0;
     for (unsigned i = 0; i < store->search->n; i++) {
-        excess += store->search->indexes[i]->excess_bytes;
+        excess += store->search->indexes[i]->excess_bytes > 0 ? store->search->indexes[i]->excess_bytes : 0;
     }
-    for (unsigned i = 0; excess > (int64_t)(limit / OVERSHOOT_PART) && i < store->search->n; i++) {
-        struct search_index *grown = store->search->indexes[i];
+    for (struct search_index *grown;
+         excess > (int64_t)(limit / OVERSHOOT_PART) && (grown = most_grown(store)) != NULL;) {
         store->search->lasting_bytes = 0;
-        if (grown->excess_bytes > 0 && grown->state != SEARCH_DISCARDED && !has_free_memory(store, grown, 0)) {
+        if (grown->state != SEARCH_DISCARDED && !has_free_memory(store, grown, 0)) {
             discard(store, grown, store->memory);
         }
         grown->excess_bytes = 0;

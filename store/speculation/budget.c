@@ -102,16 +102,18 @@ static bool admits_cb(void *ctx, uint64_t bytes, uint64_t working_bytes)
                    evicted = note_need(s, least);
     b->working = max_u64(b->working, working_bytes);
     const uint64_t peak = max_u64(allocated, bytes) + b->working + o->source_bytes;
+    const uint64_t counted = min_u64(peak, b->peak_ahead); /* in the resident size already */
     b->peak = max_u64(b->peak, peak);
     if (least > max_u64(s->speculation.memory_max, b->now.bytes) ||
-        budget_exceeds(saturating_sub(b->now.resident_bytes + peak, evicted), s->speculation.peak_max)) {
+        budget_exceeds(saturating_sub(b->now.resident_bytes + peak, evicted + counted), s->speculation.peak_max)) {
         refuse(s);
     } else if (peak >= b->peak_reserved + SCRIPT_RESERVE_BYTES_MIN ||
                allocated >= b->allocated_reserved + SCRIPT_RESERVE_BYTES_MIN) {
         b->peak_reserved = peak;
         b->allocated_reserved = allocated;
         /* The apply also holds the earlier results that the overlay has freed. */
-        const uint64_t freed = saturating_sub(min_u64(b->now.resident_bytes, o->elsewhere.resident_bytes), evicted);
+        const uint64_t freed =
+            saturating_sub(min_u64(b->now.resident_bytes, o->elsewhere.resident_bytes), evicted + counted);
         (void)ask_host(s, SCRIPT_RESERVE_BYTES_MIN + (more + freed) / 2);
     }
     return s->ended == NULL;
