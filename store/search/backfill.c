@@ -132,14 +132,16 @@ static struct search_index *most_grown(const struct store *store)
 void search_backfill_check_growth(struct store *store, struct search_index *index, int64_t bytes)
 {
     const uint64_t limit = store->search_limit_bytes, all = store_charged_memory(store);
-
-    index->excess_bytes = limit != 0 && all > limit ? index->excess_bytes + bytes : 0;
-    if (bytes <= 0 || index->excess_bytes <= 0 || all <= limit + limit / 4 + SPARE_BYTES) {
-        return;
-    }
     int64_t excess = 0;
+
+    index->excess_bytes += bytes;
     for (unsigned i = 0; i < store->search->n; i++) {
-        excess += store->search->indexes[i]->excess_bytes > 0 ? store->search->indexes[i]->excess_bytes : 0;
+        struct search_index *each = store->search->indexes[i];
+        each->excess_bytes = limit != 0 && all > limit ? each->excess_bytes : 0;
+        excess += each->excess_bytes;
+    }
+    if (bytes <= 0 || all <= limit + limit / 4 + SPARE_BYTES) {
+        return;
     }
     for (struct search_index *grown;
          excess > (int64_t)(limit / OVERSHOOT_PART) && (grown = most_grown(store)) != NULL;) {

@@ -102,7 +102,7 @@ static bool admits_cb(void *ctx, uint64_t bytes, uint64_t working_bytes)
                    evicted = note_need(s, least);
     b->working = max_u64(b->working, working_bytes);
     const uint64_t peak = max_u64(allocated, bytes) + b->working + o->source_bytes;
-    const uint64_t counted = min_u64(peak, b->peak_ahead); /* in the resident size already */
+    const uint64_t counted = min_u64(b->working, b->peak_ahead); /* in the resident size already */
     b->peak = max_u64(b->peak, peak);
     if (least > max_u64(s->speculation.memory_max, b->now.bytes) ||
         budget_exceeds(saturating_sub(b->now.resident_bytes + peak, evicted + counted), s->speculation.peak_max)) {
