@@ -21,7 +21,7 @@ from test_memory import MIB, peak_bytes
 
 LIMIT = 1024 * MIB
 CLIENTS = 200
-REQUESTS = 2  # of each client of a single node
+REQUESTS = 2  # of each client
 TIMEOUT_S = 300
 VALUE_BYTES = 16 * MIB - 4096  # nearly max-entry-size
 SEED = int(os.environ.get("LOCKSTEP_TEST_SEED", "1"))
@@ -179,9 +179,7 @@ def expect_within_limit(node: Node) -> None:
 def survive_mix(cluster: Cluster) -> str:
     requests = {kind: encode(commands) for kind, commands in largest_requests().items()}
     rng, done = random.Random(SEED), threading.Event()
-    # Several nodes take several times as long, and a large write may wait for all that come after it.
-    count = CLIENTS * (REQUESTS if len(cluster.nodes) == 1 else 1)
-    plan = [(rng.choice(cluster.nodes), rng.choice(list(requests))) for _ in range(count)]
+    plan = [(rng.choice(cluster.nodes), rng.choice(list(requests))) for _ in range(CLIENTS * REQUESTS)]
 
     def run(number: int) -> str:
         node, kind = plan[number]
