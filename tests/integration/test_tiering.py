@@ -294,3 +294,12 @@ def sort_takes_more_cold_weights_than_fit_into_memory():
         script = "return redis.call('SORT', 'list', 'BY', 'v:*', 'ALPHA', 'STORE', 'sorted')"
         expect_equal(client.call("EVAL", script, 0), 240, "the same in a script")
         expect_equal(client.call("LRANGE", "sorted", 0, -1), order, "the order")
+        reads = int(cluster.nodes[0].info("tiering")["tier_reads"])
+        expect(reads <= 4 * 240, "%d reads for 240 weights in at most four runs", reads)
+        alike = [b"x" * 500000 + value(n, 500000) for n in range(20)]  # no prefix tells these apart
+        for n, weight in enumerate(alike):
+            client.call("SET", "v:%d" % n, weight)
+        for n in range(20, 80):  # makes the others cold
+            client.call("SET", "v:%d" % n, value(n, 1000000))
+        order = [b"%d" % n for n in sorted(range(240), key=lambda n: alike[n] if n < 20 else value(n, 16))]
+        expect_equal(client.call("SORT", "list", "BY", "v:*", "ALPHA"), order, "the order of weights that begin alike")

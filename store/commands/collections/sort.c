@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "store/commands/collections/collection.h"
 #include "store/commands/collections/sort_options.h"
 #include "store/commands/merge_sort.h"
@@ -20,10 +21,15 @@
 
 /* Marks a compressed weight. It is expanded for each comparison, since all of them might not fit into memory. */
 #define WEIGHT_COMPRESSED UINT32_MAX
-/* Weights that are only lent (keyspace_borrow) are copied, up to so many bytes in all. WEIGHT_LENT marks the others,
- * which are looked up for each comparison. */
-#define COPIES_BYTES ((size_t)4 * 1024 * 1024)
+/* Weights that are only lent (keyspace_borrow) are copied whole, up to WHOLE_BYTES in all. Of further ones the first
+ * PREFIX_BYTES are copied, up to COPIES_BYTES. WEIGHT_LENT marks those. They are looked up for each comparison that
+ * their prefix does not decide. */
+#define WHOLE_BYTES ((size_t)4 * 1024 * 1024)
+#define COPIES_BYTES ((size_t)5 * 1024 * 1024)
+#define PREFIX_BYTES ((size_t)64)
 #define WEIGHT_LENT (UINT32_MAX - 1)
+
+static const char no_prefix[] = "";
 
 /* Element and weight are borrowed from the dataset. There may be millions of items, so their lengths, which are below
  * 512 MiB, take 4 bytes. */
@@ -160,15 +166,18 @@ static bool parse_score(struct iovec text, double *score)
 
 static void keep_lent_weight(struct sort *sort, struct sort_item *item, struct iovec weight)
 {
+    const bool is_whole = weight.iov_len <= PREFIX_BYTES || sort->copied_bytes + weight.iov_len <= WHOLE_BYTES;
+    const size_t len = is_whole ? weight.iov_len : PREFIX_BYTES;
+
     sort->copies = sort->copies != NULL ? sort->copies : malloc(COPIES_BYTES);
-    if (sort->copies == NULL || weight.iov_len > COPIES_BYTES - sort->copied_bytes) {
-        item->weight = "";
+    if (sort->copies == NULL || len > COPIES_BYTES - sort->copied_bytes) {
+        item->weight = no_prefix;
         item->weight_len = WEIGHT_LENT;
         return;
     }
-    item->weight = memcpy(sort->copies + sort->copied_bytes, weight.iov_base, weight.iov_len);
-    item->weight_len = (uint32_t)weight.iov_len;
-    sort->copied_bytes += weight.iov_len;
+    item->weight = memcpy(sort->copies + sort->copied_bytes, weight.iov_base, len);
+    item->weight_len = is_whole ? (uint32_t)len : WEIGHT_LENT;
+    sort->copied_bytes += len;
 }
 
 /* Loads the weight that each item is sorted by. False: the error has been replied. */
@@ -208,8 +217,23 @@ static bool load_weights(struct sort *sort)
     return true;
 }
 
+/* How many bytes at the start of the weight can be read at `item->weight`. */
+static size_t known_bytes(const struct sort_item *item)
+{
+    if (item->weight_len == WEIGHT_LENT) {
+        return item->weight == no_prefix ? 0 : PREFIX_BYTES;
+    }
+    return item->weight_len == WEIGHT_COMPRESSED ? 0 : item->weight_len;
+}
+
 static int compare_weights(struct sort *sort, const struct sort_item *left, const struct sort_item *right)
 {
+    if (left->weight_len == WEIGHT_LENT || right->weight_len == WEIGHT_LENT) {
+        const int order = memcmp(left->weight, right->weight, (size_t)min_u64(known_bytes(left), known_bytes(right)));
+        if (order != 0) {
+            return order < 0 ? -1 : 1;
+        }
+    }
     const struct plain a = item_weight(sort, &sort->finder, left);
     const struct plain b = item_weight(sort, &sort->second, right);
     const int order = zset_compare_names(a.bytes, b.bytes);
