@@ -283,7 +283,8 @@ void replica_announce_commits(struct replica *replica);
  */
 bool replica_accepts_growth(const struct replica *replica);
 /* A node with a slow disk continues while the others commit, and keeps what it has not stored in memory. Say how much
- * memory is free for that; at first there is no such limit. inflight_bytes_max may wait for the disk in any case. */
+ * memory is free for that; at first there is no such limit. A follower may pass it by one message, and a leader may
+ * have inflight_bytes_max waiting for the disk in any case. */
 void replica_set_backlog_memory(struct replica *replica, uint64_t bytes);
 
 /* Leader: confirm leadership for the reads that have arrived by now (ReadIndex, Raft thesis, section 6.4). Reads

@@ -61,6 +61,7 @@ static void failed_cb(void *ctx, enum env_status status)
 
 void replica_log_init(struct replica *r)
 {
+    r->log.backlog_bytes_max = UINT64_MAX;
     log_tail_init(&r->log.tail, 1);
 }
 
@@ -298,24 +299,25 @@ void replica_log_unannounce(struct replica *r)
 
 void replica_set_backlog_memory(struct replica *r, uint64_t bytes)
 {
-    /* Each entry takes memory twice, in the tail and in the WAL's buffers. The last proposal may exceed the limit. */
-    const uint64_t fits = bytes / 2, least = r->config.inflight_bytes_max, entry = r->config.entry_bytes_max;
-
-    r->log.backlog_bytes_max = fits > least + entry ? fits - entry : least;
+    r->log.backlog_bytes_max = bytes / 2; /* each entry takes memory twice, in the tail and in the WAL's buffers */
 }
 
 bool replica_log_fills_memory(const struct replica *r)
 {
-    return r->log.backlog_bytes_max != 0 &&
-           wal_pending_bytes(r->log.wal) > r->log.backlog_bytes_max + r->config.entry_bytes_max;
+    return wal_pending_bytes(r->log.wal) > r->log.backlog_bytes_max;
 }
 
 bool replica_log_is_stuck(const struct replica *r)
 {
     const uint64_t pending = wal_pending_bytes(r->log.wal);
+    const uint64_t inflight = r->config.inflight_bytes_max, entry = r->config.entry_bytes_max;
 
-    return pending > STUCK_TIMES * r->config.inflight_bytes_max + r->config.entry_bytes_max ||
-           (r->log.backlog_bytes_max != 0 && pending > r->log.backlog_bytes_max);
+    if (pending > STUCK_TIMES * inflight + entry) {
+        return true;
+    }
+    /* A leader may always have so much in flight. Its last proposal may exceed the limit. */
+    return replica_leads(r) ? pending > inflight && pending + entry > r->log.backlog_bytes_max
+                            : replica_log_fills_memory(r);
 }
 
 bool replica_log_hangs(const struct replica *r)

@@ -25,7 +25,7 @@ struct replica_log {
     uint64_t stored;      /* last durable index reported to libraft */
     uint64_t unannounced; /* newest entry that was not announced to the state machine (fsm->received): recovered, or
                            * proposed here */
-    /* Memory available for entries that are not durable yet. 0: no limit was set. */
+    /* Memory available for entries that are not durable yet. */
     uint64_t backlog_bytes_max;
     /* public: changed by messages/receive_append.c */
     struct {
@@ -62,8 +62,7 @@ bool replica_log_is_stuck(const struct replica *r);
 bool replica_log_hangs(const struct replica *r);
 /* True if the log can't be written at present: the disk hangs, or term and vote are being saved. */
 bool replica_log_is_stalled(const struct replica *r);
-/* True if this follower has no memory for more entries until its disk has caught up. The limit is one entry above a
- * leader's, which is what a leader may have in flight to a healthy disk. */
+/* True if this follower has no memory for more entries until its disk has caught up. */
 bool replica_log_fills_memory(const struct replica *r);
 /* The end of a loop iteration: start writing what was appended. */
 void replica_log_iteration_end(struct replica *r, uint64_t now_us);

@@ -400,9 +400,8 @@ static bool thread_start(struct env_uv *env, struct disk_thread *thread, enum di
     if (pthread_attr_init(&attributes) != 0) {
         return false;
     }
-    if (class != DISK_WORK) { /* the others only make system calls, and stacks count against ulimit -v and -d */
-        (void)pthread_attr_setstacksize(&attributes, (size_t)1024 * 1024);
-    }
+    /* Stacks count against ulimit -v and -d. No thread runs commands or scripts. */
+    (void)pthread_attr_setstacksize(&attributes, (size_t)1024 * 1024);
     const int error = pthread_create(&thread->thread, &attributes, thread_main, thread);
     (void)pthread_attr_destroy(&attributes);
     return error == 0;

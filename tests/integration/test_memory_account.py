@@ -16,6 +16,7 @@ from typing import Any
 import privileges
 from cluster import Client, Cluster, Node, RespError, lockstepd_path, sanitizer, wait_for
 from harness import Skip, cluster_test, expect, expect_equal, expect_error, expect_same_content, test
+from merge import Merged
 from shards import ShardedCluster, sharded_test
 from test_memory import MIB, peak_bytes
 
@@ -326,3 +327,20 @@ def a_full_node_survives_the_largest_requests() -> str:
 def three_full_nodes_survive_the_largest_requests() -> str:
     with full_cluster(3) as cluster:
         return survive_mix(cluster)
+
+
+@test
+def merge_groups_stay_within_a_small_address_space() -> None:
+    """The stacks of four groups take more than half of this limit, and each region's writes are stored twice."""
+    need_real_sizes()
+    with limited(Merged("m:", regions=("eu", "us"), flags=CALM), "ulimit -d 160000; exec") as cluster:
+        with cluster.nodes[0].client() as client:
+            replies = [client.pipeline([("SADD", "m:s%d" % n, *range(5000)), ("HSET", "m:h%d" % n, *range(4000)),
+                                        ("SET", "m:k%d" % n, "x" * (3 * MIB if n % 4 == 3 else 300000))])
+                       for n in range(40)]
+        errors = {str(reply) for three in replies for reply in three if isinstance(reply, RespError)}
+        expect(errors and all(re.match("OOM |TRYAGAIN out of memory", error) for error in errors), "errors: %r", errors)
+        stored = [n for n, three in enumerate(replies) if three[2] == "OK"]
+        expect(len(stored) >= 4, "only the values %r were stored", stored)
+        with cluster.nodes[1].client() as client:
+            wait_for(lambda: client.call("EXISTS", *("m:k%d" % n for n in stored)) == len(stored), what="the merge")

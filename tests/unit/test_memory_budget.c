@@ -173,6 +173,20 @@ START_TEST(data_gets_70_percent_and_everything_fits)
 }
 END_TEST
 
+START_TEST(stacks_and_backlogs_leave_the_data_its_part)
+{
+    struct memory_budget *mapped = BUDGET(160 * MIB);
+
+    mapped->counts_mappings = true;
+    ck_assert_uint_eq(memory_budget_mapped(mapped, 0), 45 * MIB);
+    ck_assert_uint_eq(memory_budget_mapped(mapped, 80 * MIB), 45 * MIB);
+    ck_assert_uint_eq(memory_budget_mapped(mapped, 100 * MIB), 25 * MIB);
+    ck_assert_uint_eq(memory_budget_mapped(mapped, 150 * MIB), 5 * MIB);
+    ck_assert_uint_eq(memory_budget_backlog(BUDGET(64 * MIB), 0), 8 * MIB);
+    ck_assert_uint_eq(memory_budget_backlog(BUDGET(2000 * MIB), 0), (2000 - 16 - 250 - 1400) * MIB);
+}
+END_TEST
+
 START_TEST(old_versions_get_two_fifths_of_what_buffers_leave)
 {
     ck_assert_uint_eq(memory_budget_clients(16000 * MIB, 256 * MIB), 2000 * MIB);
@@ -198,6 +212,7 @@ int main(void)
     tcase_add_test(tc, io_threads_leave_one_core);
     tcase_add_test(tc, a_resource_limit_counts_without_what_is_used);
     tcase_add_test(tc, data_gets_70_percent_and_everything_fits);
+    tcase_add_test(tc, stacks_and_backlogs_leave_the_data_its_part);
     tcase_add_test(tc, old_versions_get_two_fifths_of_what_buffers_leave);
     suite_add_tcase(suite, tc);
     return suite_run(suite);

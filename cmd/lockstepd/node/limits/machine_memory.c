@@ -2,6 +2,8 @@
 
 #include <malloc.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -86,6 +88,28 @@ uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t data_b
     }
     const uint64_t mapped = (budget->rlimit_is_data ? u.data : u.address_space) * page;
     return mapped - min_u64(mapped, budget->rlimit_used);
+}
+
+uint64_t machine_memory_untouched(const struct memory_budget *budget)
+{
+    /* statm would count the stacks of coroutines as data, which ulimit -d does not. */
+    const char *mapped_name = budget->rlimit_is_data ? "VmData:" : "VmSize:", *resident_name = "RssAnon:";
+    FILE *file = budget->counts_mappings ? fopen("/proc/self/status", "re") : NULL;
+    uint64_t mapped = 0, resident = 0;
+    char line[128];
+
+    if (file == NULL) {
+        return 0;
+    }
+    while (fgets(line, sizeof line, file) != NULL) {
+        if (strncmp(line, mapped_name, strlen(mapped_name)) == 0) {
+            mapped = strtoull(line + strlen(mapped_name), NULL, 10) * 1024;
+        } else if (strncmp(line, resident_name, strlen(resident_name)) == 0) {
+            resident = strtoull(line + strlen(resident_name), NULL, 10) * 1024;
+        }
+    }
+    (void)fclose(file);
+    return saturating_sub(mapped, resident + budget->rlimit_used);
 }
 
 void machine_memory_trim(void)

@@ -13,6 +13,8 @@ bool machine_memory_refresh(struct memory_budget *budget, const char *root);
 /* Bytes of the process that count against the budget now. Without /proc, or a free file descriptor: `data_bytes` and
  * the C library's heap. */
 uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t data_bytes);
+/* Bytes that count against the budget although they are not resident, such as most of each thread's stack. */
+uint64_t machine_memory_untouched(const struct memory_budget *budget);
 /* Gives the free memory of the C library's heap back to the system. */
 void machine_memory_trim(void);
 

@@ -75,6 +75,10 @@ static void tick_account(struct node_memory *m)
     account_tick(&m->account, memory_budget_account(&m->budget, m->held_bytes, m->idle_bytes), m->held_bytes);
     if (m->account.claimed_bytes == 0 && client_bytes(m) < m->budget.bytes / IDLE_CLIENTS_PART) {
         m->idle_bytes = saturating_sub(m->account.used_bytes, m->held_bytes);
+        m->stack_bytes = machine_memory_untouched(&m->budget);
+        for (unsigned i = 0; i < m->budget.n_groups; i++) {
+            m->stack_bytes = saturating_sub(m->stack_bytes, m->groups[i].hole_bytes);
+        }
     }
 }
 
@@ -130,6 +134,7 @@ static bool still_merges(struct group *group)
 
 /* Memory used by the node's groups. Merge groups converge, so each is counted at the size of the largest. */
 struct usage {
+    uint64_t logical_bytes;            /* the sum over all groups */
     uint64_t home_bytes, home_counted; /* the sum over all groups that are not merge groups */
     uint64_t merge_bytes;
     uint64_t merge_claims; /* what silent regions may add, to all merge groups together */
@@ -143,6 +148,7 @@ static struct usage usage_of(struct node_memory *m)
 
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         const uint64_t bytes = logical_bytes(m, i), counted = counted_bytes(&m->groups[i]);
+        u.logical_bytes += bytes;
         if (still_merges(node_group(m->node, i))) {
             u.merge_bytes = max_u64(u.merge_bytes, bytes);
             u.merge_claims += counted - bytes;
@@ -174,10 +180,25 @@ static uint64_t share_of(const struct node_memory *m, const struct usage *u, uns
     return memory_budget_group(node_config(m->node)->maxmemory_default, node_groups(m->node), own, all);
 }
 
-/* The limit of each merge group, if `taken` bytes of the budget are not available to them. */
-static uint64_t merge_limit(const struct node_memory *m, const struct usage *u, uint64_t taken)
+/* The limit of each merge group, if all groups share `data`, of which `taken` is not available to merge groups. */
+static uint64_t merge_limit(const struct node_memory *m, const struct usage *u, uint64_t data, uint64_t taken)
 {
-    return memory_budget_alike(node_config(m->node)->maxmemory_default, node_groups(m->node), u->n_merging, taken);
+    return memory_budget_alike(data, node_groups(m->node), u->n_merging, taken);
+}
+
+/* The data of all groups for which stacks, and holes that compaction has not freed, leave enough address space. */
+static uint64_t mappable_data(const struct node_memory *m, const struct usage *u)
+{
+    const struct config *c = node_config(m->node);
+    uint64_t waste = 0;
+
+    if (!m->budget.counts_mappings || (c->maxmemory > c->maxmemory_safe && m->least.bound.tier_bytes == 0)) {
+        return UINT64_MAX;
+    }
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        waste += m->groups[i].overhead_bytes + m->groups[i].hole_bytes;
+    }
+    return memory_budget_fitting(memory_budget_mapped(&m->budget, m->stack_bytes), u->logical_bytes, waste);
 }
 
 /* The limit of a group without what tiering adds. */
@@ -194,8 +215,10 @@ static void limit_merges(const struct node_memory *m, const struct usage *u, boo
     const uint64_t safe = max_u64(part, most) + grace;
     const bool reserves =
         merge_memory_reserves((enum store_policy)c->maxmemory_policy, c->database_rules.protected_databases);
-    const uint64_t limit = shares ? merge_limit(m, u, u->home_bytes) : most;
-    const uint64_t unclaimed = shares ? merge_limit(m, u, u->home_counted + (reserves ? u->other_claims : 0)) : most;
+    const uint64_t data = min_u64(shares ? c->maxmemory_default : UINT64_MAX, mappable_data(m, u));
+    const uint64_t taken = shares ? u->home_counted + (reserves ? u->other_claims : 0) : u->home_bytes;
+    const uint64_t limit = min_u64(merge_limit(m, u, data, u->home_bytes), most);
+    const uint64_t unclaimed = min_u64(merge_limit(m, u, data, taken), most);
     const struct merge_memory memory = {.limit_bytes = limit,
                                         .claimed_bytes = limit - unclaimed,
                                         .grace_bytes = grace,
@@ -208,27 +231,8 @@ static void limit_merges(const struct node_memory *m, const struct usage *u, boo
     merging_set_memory(node_merging(m->node), &memory);
 }
 
-/* Lowers a group's limit if holes that compaction has not freed leave too little address space for it. */
-static uint64_t less_holes(const struct node_memory *m, unsigned group, uint64_t limit)
-{
-    const struct config *c = node_config(m->node);
-    uint64_t logical = 0, waste = 0;
-
-    if (!m->budget.counts_mappings || (c->maxmemory > c->maxmemory_safe && m->least.bound.tier_bytes == 0)) {
-        return limit;
-    }
-    for (unsigned i = 0; i < node_groups(m->node); i++) {
-        logical += m->groups[i].logical_bytes;
-        waste += m->groups[i].overhead_bytes + m->groups[i].hole_bytes;
-    }
-    const uint64_t room = (memory_budget_most(&m->budget) + memory_budget_fatal(&m->budget)) / 2;
-    const uint64_t fits = memory_budget_group(memory_budget_fitting(room, logical, waste), node_groups(m->node),
-                                              m->groups[group].logical_bytes, logical);
-    return fits < limit ? fits : limit;
-}
-
 /* If the least voter has tiering, `maxmemory` can only lower the limit: how much is safe depends on the data. */
-static void limit_group(struct node_memory *m, unsigned i, uint64_t share, uint64_t each, uint64_t grace)
+static void limit_group(struct node_memory *m, const struct usage *u, unsigned i, uint64_t each, uint64_t grace)
 {
     struct config *c = node_config(m->node);
     struct group *group = node_group(m->node, i);
@@ -237,8 +241,13 @@ static void limit_group(struct node_memory *m, unsigned i, uint64_t share, uint6
     const bool tiers = m->least.bound.tier_bytes != 0 && !still_merges(group);
     const uint64_t most = tiers && c->maxmemory != 0 ? c->maxmemory : UINT64_MAX;
     const uint64_t to_come = (m->least.expected_bytes - m->least.credit_bytes) / node_groups(m->node);
+    const uint64_t share = share_of(m, u, i), mappable = mappable_data(m, u);
 
-    g->limit_bytes = less_holes(m, i, is_default || (tiers && m->is_shared) ? share : each);
+    g->limit_bytes = is_default || (tiers && m->is_shared) ? share : each;
+    if (mappable != UINT64_MAX) {
+        g->limit_bytes = min_u64(
+            g->limit_bytes, memory_budget_group(mappable, node_groups(m->node), g->logical_bytes, u->logical_bytes));
+    }
     const uint64_t limit = min_u64(g->limit_bytes + g->credit_bytes, most);
     c->maxmemory_of_group[i] = tiers ? min_u64(limit + to_come, most) : limit;
     executor_set_maxmemory(group_executor(group), limit, grace, (enum store_policy)c->maxmemory_policy);
@@ -258,7 +267,7 @@ static void limit_groups(struct node_memory *m)
     const struct usage usage = usage_of(m);
 
     for (unsigned i = 0; i < node_groups(m->node); i++) {
-        limit_group(m, i, share_of(m, &usage, i), each, grace);
+        limit_group(m, &usage, i, each, grace);
     }
     if (usage.n_merging > 0) {
         limit_merges(m, &usage, shares, grace);

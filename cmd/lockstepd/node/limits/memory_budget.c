@@ -41,6 +41,13 @@ uint64_t memory_budget_most(const struct memory_budget *b)
     return usable(b) - client_reserve(b);
 }
 
+uint64_t memory_budget_mapped(const struct memory_budget *b, uint64_t stacks)
+{
+    const uint64_t unplanned = saturating_sub(stacks, b->bytes - without_stacks(b));
+
+    return max_u64(saturating_sub((memory_budget_most(b) + memory_budget_fatal(b)) / 2, unplanned), b->bytes / 32);
+}
+
 uint64_t memory_budget_fatal(const struct memory_budget *b)
 {
     return usable(b) - b->bytes / 16;
@@ -48,7 +55,10 @@ uint64_t memory_budget_fatal(const struct memory_budget *b)
 
 uint64_t memory_budget_backlog(const struct memory_budget *b, uint64_t held)
 {
-    return saturating_sub(without_stacks(b), BASE_BYTES + client_reserve(b) + held) / b->n_groups;
+    const uint64_t data = max_u64(held, memory_budget_data(b));
+
+    return max_u64(saturating_sub(without_stacks(b), BASE_BYTES + client_reserve(b) + data), b->bytes / 8) /
+           b->n_groups;
 }
 
 uint64_t memory_budget_data(const struct memory_budget *b)

@@ -40,6 +40,9 @@ uint64_t memory_budget_fitting(uint64_t room, uint64_t logical, uint64_t overhea
 uint64_t memory_budget_most(const struct memory_budget *budget);
 /* Like memory_budget_most, if clients get only their guaranteed minimum. */
 uint64_t memory_budget_fatal(const struct memory_budget *budget);
+/* The most address space that data and its holes can take under a resource limit, of which stacks and other untouched
+ * mappings take `stacks` bytes. */
+uint64_t memory_budget_mapped(const struct memory_budget *budget, uint64_t stacks);
 /* By how much the data may pass `limit` (executor/admission/admission.h), if a limit of `safe` is what fits. */
 uint64_t memory_budget_grace(uint64_t limit, uint64_t safe);
 /* The limit of the node's account (util/account.h) while the stores hold `held` bytes of real memory. The rest of the
@@ -50,7 +53,8 @@ uint64_t memory_budget_account(const struct memory_budget *budget, uint64_t held
 uint64_t memory_budget_clients(uint64_t bytes, uint64_t client_bytes);
 /* How much memory is left for clients while the stores hold `held` bytes of real memory. */
 uint64_t memory_budget_clients_left(const struct memory_budget *budget, uint64_t held);
-/* How much is left in each group for entries that wait for a slow disk, while the stores hold `held` bytes. */
+/* How much is left in each group for entries that wait for a slow disk, while the stores hold `held` bytes. The data's
+ * part is never lent: a node that catches up fills it within moments, and the heap does not shrink as fast. */
 uint64_t memory_budget_backlog(const struct memory_budget *budget, uint64_t held);
 bool memory_budget_is_short(const struct memory_budget *budget, uint64_t held);
 /* The limit of a group that holds `own`, if all groups share the limit `data`, and hold `all` together. */
