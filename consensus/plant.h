@@ -161,6 +161,10 @@ enum plant {
     PLANT_VOTE_FLOOR_FORGOTTEN,     /* a damaged node forgets its vote floor when it restarts */
     PLANT_VOTE_FLOOR_ENDS_EARLY,    /* the vote floor is lifted by any entry of its term, even an earlier one */
     PLANT_VOTE_FLOOR_STANDS,        /* a node campaigns before its damaged log is repaired */
+    PLANT_LOSER_VOTES,              /* a node that is seen to have lost entries gets no vote floor */
+    PLANT_COMMITTED_DISCARDED,      /* a node does not compare the leader's log with its own committed entries */
+    PLANT_NO_BACKOFF,               /* elections are repeated after the same time, however often they fail */
+    PLANT_STUCK_LEADER_STAYS,       /* a leader that can neither commit nor hand over keeps leading */
     PLANT_TOKEN_WITHOUT_UUID        /* a session's revision counts in any group (tests/unit/test_session_plants.c) */
 };
 

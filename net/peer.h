@@ -29,13 +29,12 @@ struct peers_config {
      * waits. */
     uint64_t queue_bytes_max;
     /* Time between attempts to connect: begins with the first value, doubles with each failure, and ends with the
-     * second. Default 20 and 1000. Each attempt is given up after backoff_max_ms, so this must exceed the round trip to
-     * the farthest peer. */
+     * second. Default 20 and 1000. Most attempts are given up after backoff_max_ms, and some after half of idle_ms. */
     uint32_t backoff_min_ms, backoff_max_ms;
     uint32_t idle_ms; /* a link on which nothing arrives for so long is dropped; default 10000. Links send pings */
     /* A link is dropped, and connected again, when the peer's machine has not acknowledged data for so long. Otherwise
      * TCP would repeat the data at ever longer intervals, and the link would stay dead for seconds after a partition.
-     * Default 2000; must exceed a few round trips. */
+     * Default 2000, or three times as long as connecting took. */
     uint32_t unacked_ms;
     /* Most peers; default 64. Above that, each peer takes two connections more than PEERS_CONNECTIONS_MAX says. */
     uint32_t links_max;

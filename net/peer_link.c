@@ -7,13 +7,14 @@
  *         |                    v                                      v
  *         +-----------------(failed)<--------- close callback ----- CLOSING
  *
- * One timer serves all states that wait (link_timer_cb). An attempt to connect ends when the next one is due, so
- * attempts begin at most backoff_max_ms apart. A removed link ends in CLOSING. It is freed when its timer, its socket
+ * One timer serves all states that wait (link_timer_cb). Most attempts to connect end when the next one is due,
+ * after backoff_max_ms at most. A removed link ends in CLOSING. It is freed when its timer, its socket
  * and its name look-up have all closed.
  *
  * A large frame on an idle link is written at once. Other frames are copied once, into chunks. At the end of a loop
  * iteration, one system call writes all frames of that iteration. If the socket does not take all of them, uv_write
  * sends the rest. It does so in pieces of WRITE_BYTES_MAX, so that the memory of sent chunks is freed early. */
+#include "base/number.h"
 #include "net/peer_private.h"
 #include "net/tls_stream.h"
 
@@ -31,6 +32,10 @@
 #define WRITE_BYTES_MAX (1024u * 1024)
 /* Bytes of frames that are encrypted at a time. */
 #define SEAL_BYTES (256u * 1024)
+
+/* Most attempts to connect end soon, since a new one is faster than TCP's repetitions. One in so many waits longer, in
+ * case the round trip is long. */
+#define PATIENT_EVERY 4u
 
 /* A buffer of frames in their wire format. */
 struct chunk {
@@ -54,6 +59,7 @@ struct link {
     bool was_up;  /* the owner knows it as up */
     bool refused; /* by the peer, at the last attempt: the next one comes after backoff_max_ms */
     bool no_memory;
+    bool was_poked; /* since the link was last up, link_poke has ended a handshake */
     bool plain; /* the next attempt is made without TLS, if that is allowed: the last one with TLS has failed */
     struct sockaddr_in6 tried; /* the address of `host` that was dialled last, of either family */
     bool tried_in_vain;
@@ -497,6 +503,7 @@ static void link_hello_received(struct link *link, const void *hello, size_t len
     }
     link->state = LINK_UP;
     link->was_up = true;
+    link->was_poked = false;
     link->refused = false;
     link->reason[0] = '\0';
     link->up_ms = link_now(link);
@@ -633,7 +640,8 @@ static void link_socket_options(struct link *link)
 {
     uv_os_fd_t fd;
     const int on = 1;
-    const unsigned unacked_ms = link->peers->config.unacked_ms;
+    const uint64_t round_trips_ms = min_u64(3 * (link_now(link) - link->dialled_ms), link->peers->config.idle_ms);
+    const unsigned unacked_ms = (unsigned)max_u64(link->peers->config.unacked_ms, round_trips_ms);
     socket_options(&link->tcp, PEER_KEEPALIVE_S);
     if (uv_fileno((uv_handle_t *)&link->tcp, &fd) == 0) {
         (void)setsockopt(fd, IPPROTO_TCP, TCP_THIN_LINEAR_TIMEOUTS, &on, sizeof(on));
@@ -672,7 +680,8 @@ static void link_connect(struct link *link, const struct sockaddr *address)
     assert(status == 0); /* creates no socket yet */
     link->tcp.data = link;
     link->pending++;
-    link_timer_set(link, link->dialled_ms + config->backoff_max_ms);
+    const bool is_patient = link->failures % PATIENT_EVERY == PATIENT_EVERY - 1;
+    link_timer_set(link, link->dialled_ms + (is_patient ? config->idle_ms / 2 : config->backoff_max_ms));
     status = uv_tcp_connect(&link->connect, &link->tcp, address, link_connect_cb);
     if (status != 0) {
         link_drop(link, uv_strerror(status));
@@ -866,7 +875,10 @@ void link_readdress(struct link *link, const char *host, unsigned port)
 void link_poke(struct link *link)
 {
     const uint64_t now = link_now(link);
-    if (link->state == LINK_HANDSHAKE && now - link->heard_ms >= link->peers->config.backoff_max_ms) {
+    /* Only once: over a slow network each new attempt of this node would end the peer's, and the other way round. */
+    if (link->state == LINK_HANDSHAKE && now - link->heard_ms >= link->peers->config.backoff_max_ms &&
+        !link->was_poked) {
+        link->was_poked = true;
         link_drop(link, "no hello, and the peer has connected to this node again");
         return;
     }

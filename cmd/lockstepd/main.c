@@ -183,7 +183,7 @@ static void program_stop(struct program *program)
     if (program->stopping) {
         return;
     }
-    program->stopping = true;
+    program->stopping = program->sessions->is_stopping = true;
     if (sessions_restarts(program->sessions) || program->becomes_spare) {
         systemd_restarting();
     } else {

@@ -86,7 +86,7 @@ static bool can_commit(const struct replica_report *r, const struct replica_repo
 static bool is_returning(const struct replica_report *r)
 {
     return r->status != NULL && (has_role(r, "loading") || r->status->is_restarting ||
-                                 (node_repair_has_vote_floor(r->repair) && r->repair != REPAIR_STUCK));
+                                 (node_repair_has_vote_floor(r->repair) && r->repair < REPAIR_STUCK));
 }
 
 /* Without regions, a node has one group, named "". */
@@ -138,7 +138,7 @@ static bool may_elect(const struct cluster_view *view, const char *name, const s
 
     for (const uint64_t *id = voters.ids; id < voters.ids + voters.n; id++) {
         const struct replica_report r = report_of(cluster_view_node(view, *id), name);
-        able += r.status != NULL && !node_status_has_hung_disk(r.status) && r.repair != REPAIR_STUCK;
+        able += r.status != NULL && !node_status_has_hung_disk(r.status) && r.repair < REPAIR_STUCK;
     }
     return voters.n == 0 || able > voters.n / 2;
 }

@@ -2,6 +2,7 @@
 
 #include <xxhash.h>
 
+#include "base/number.h"
 #include "consensus/members/founding.h"
 #include "consensus/replica/core_step.h"
 
@@ -9,6 +10,9 @@
 #define STEPS 10u
 /* A voter whose disk is full waits this many election timeouts longer than others do. */
 #define YIELD_TIMEOUTS 2u
+
+/* Elections back off from the third term in a row without a commit, up to 2^10 election timeouts. */
+#define BACKOFF_SHIFT_MAX 9u
 
 /* A learner gives up a silent leader after this many election timeouts. */
 #define TOUCH_TIMEOUTS 2u
@@ -66,6 +70,7 @@ void replica_election_leader_contact(struct replica *r)
     r->election.yields_until_us = 0;
     r->election.out_of_touch = false;
     r->election.gives_way_until_us = 0;
+    r->election.backoff_until_us = 0;
     if (replica_settings_newest(r)->placement.home[0] != '\0') {
         core_raft(r)->follower_state.randomized_election_timeout = wait_limit_ms(r, r->core.leader);
     }
@@ -193,30 +198,36 @@ static bool yields(struct replica *r, uint64_t now_us)
 
 void replica_election_lead_begins(struct replica *r)
 {
-    r->election.led_since_ms = core_raft(r)->election_timer_start;
+    struct replica_election *e = &r->election;
+    const uint64_t now_us = replica_now_us(r);
+
+    e->led_since_ms = core_raft(r)->election_timer_start;
+    /* The first responses may take as long as the votes did. */
+    e->backoff_until_us = 0;
+    e->grace_until_us = e->voted_term == r->core.term ? now_us + 2 * (now_us - e->voted_us) : 0;
 }
 
 /* At each heartbeat libraft considers a peer unreachable if nothing has arrived from it since an earlier heartbeat, and
  * then sends it new entries only with heartbeats. Replies from another region take longer than that, so extend the
- * window to one election timeout. */
+ * window to one election timeout. libraft steps down only if the window is that long. */
 static void extend_contact_window(struct replica *r, uint64_t now_us)
 {
     struct raft *raft = core_raft(r);
     const uint64_t since_ms = r->election.led_since_ms, now_ms = now_us / 1000;
 
     if (replica_leads(r)) {
-        raft->election_timer_start =
-            now_ms > since_ms + raft->election_timeout ? now_ms - raft->election_timeout : since_ms;
+        const uint64_t window_ms = raft->election_timeout - (now_us < r->election.grace_until_us);
+        raft->election_timer_start = now_ms > since_ms + window_ms ? now_ms - window_ms : since_ms;
     }
 }
 
-/* Make a candidate retry with a pre-vote. libraft would raise the term at each retry, so with the short waits of
- * ask_again_soon a candidate that can't win would depose each new leader. */
-static void ask_gently(struct replica *r)
+/* The earliest time at which this node may campaign, whatever libraft's timer says. */
+static uint64_t campaign_us(const struct replica *r)
 {
-    if (r->core.role == CORE_CANDIDATE && replica_settings_newest(r)->placement.home[0] != '\0') {
-        core_raft(r)->candidate_state.in_pre_vote = true;
-    }
+    const struct replica_election *e = &r->election;
+    const uint64_t gives_way_us = r->core.role == CORE_FOLLOWER ? e->gives_way_until_us : 0;
+
+    return replica_leads(r) ? 0 : max_u64(max_u64(e->no_campaign_until_us, e->backoff_until_us), gives_way_us);
 }
 
 static void timer_cb(struct env_timer *timer)
@@ -241,12 +252,8 @@ static void timer_cb(struct env_timer *timer)
         replica_election_advance(r);
         return;
     }
-    if (!replica_leads(r) && now_us < r->election.no_campaign_until_us) {
-        r->env->ops->timer_set(r->env, &r->election.timer, r->election.no_campaign_until_us);
-        return;
-    }
-    if (r->core.role == CORE_FOLLOWER && now_us < r->election.gives_way_until_us) {
-        r->env->ops->timer_set(r->env, &r->election.timer, r->election.gives_way_until_us);
+    if (now_us < campaign_us(r)) {
+        r->env->ops->timer_set(r->env, &r->election.timer, campaign_us(r));
         return;
     }
     if (replica_founding_is_blocked(r) || (!replica_leads(r) && replica_votes_are_saving(r))) {
@@ -259,7 +266,9 @@ static void timer_cb(struct env_timer *timer)
     }
     replica_leases_watch(r);
     extend_contact_window(r, now_us);
-    ask_gently(r);
+    if (r->core.role == CORE_CANDIDATE) { /* libraft would raise the term at each retry, without a pre-vote */
+        core_raft(r)->candidate_state.in_pre_vote = true;
+    }
     if (replica_is_repairing(r) && !PLANT(PLANT_VOTE_FLOOR_STANDS)) {
         replica_append_nothing(r, 0);
     } else if (r->members.n_voters == 1 && r->members.is_voter && r->core.role == CORE_FOLLOWER) {
@@ -284,11 +293,31 @@ void replica_election_leader_lost(struct replica *r, uint64_t leader)
     replica_advance(r); /* sets the timer */
 }
 
-/* The wait for votes, or for the winner, begins only now. Otherwise slow disks would use it up in every term. */
+void replica_election_voted(struct replica *r)
+{
+    struct replica_election *e = &r->election;
+
+    if (e->voted_term != r->core.term) {
+        e->failed_terms = e->voted_term != 0 && e->voted_commit == r->log.commit ? e->failed_terms + 1 : 0;
+        e->voted_term = r->core.term;
+        e->voted_us = replica_now_us(r);
+        e->voted_commit = r->log.commit;
+    }
+}
+
+/* The wait for votes, or for the winner, begins only now. Otherwise slow disks would use it up in every term. If
+ * candidates hear of each other only after that wait, they split the votes in every term. So the wait doubles. */
 void replica_election_vote_saved(struct replica *r)
 {
-    if (!replica_leads(r) && r->core.leader == 0 && r->votes.state.vote != 0) {
-        core_raft(r)->election_timer_start = replica_now_us(r) / 1000;
+    struct replica_election *e = &r->election;
+
+    if (replica_leads(r) || r->core.leader != 0 || r->votes.state.vote == 0) {
+        return;
+    }
+    core_raft(r)->election_timer_start = replica_now_us(r) / 1000;
+    if (e->failed_terms > 1 && !PLANT(PLANT_NO_BACKOFF)) {
+        const uint64_t least_us = replica_timeout_us(r) << min_u64(e->failed_terms - 1, BACKOFF_SHIFT_MAX);
+        e->backoff_until_us = replica_now_us(r) + least_us + r->env->ops->random(r->env) % least_us;
     }
 }
 

@@ -1,6 +1,6 @@
 /* Leader election (Raft thesis, section 3.4): when this node may campaign, and when it may vote. libraft draws its own
  * timeouts. This module adds the promises not to vote that leases need (section 6.4.1, and docs/internals/PROOFS.md),
- * and a faster election when a leader has died. */
+ * a faster election when a leader has died, and patience with slow disks and links. */
 #ifndef LOCKSTEP_CONSENSUS_ELECTION_ELECTION_H
 #define LOCKSTEP_CONSENSUS_ELECTION_ELECTION_H
 
@@ -8,6 +8,11 @@
 #include "consensus/messages/message.h"
 
 struct replica_peer;
+
+struct peer_election {
+    /* private */
+    uint64_t vote_term; /* the last term in which it has voted for this node */
+};
 
 struct replica_election {
     /* private */
@@ -25,6 +30,11 @@ struct replica_election {
     bool abroad;                 /* this node is not in the home region */
     uint64_t gives_way_until_us; /* don't campaign before this time, since another node is about to win; 0: no pre-vote
                                     since the last contact with a leader */
+    /* The last term in which this node has voted, when it did, and the commit index then. */
+    uint64_t voted_term, voted_us, voted_commit;
+    unsigned failed_terms;     /* terms before that one in which it has voted, since the last commit */
+    uint64_t backoff_until_us; /* without a leader, this node does not campaign before this instant */
+    uint64_t grace_until_us;   /* leader: until then it does not step down for lack of responses */
     bool out_of_touch;           /* learner: no recent contact with a leader */
 };
 
@@ -56,6 +66,8 @@ void replica_election_guard(struct replica *r, uint64_t until_us);
 void replica_election_deposed(struct replica *r, uint64_t until_us);
 /* This node has granted a pre-vote: delay its own campaign, so that the other node can win. */
 void replica_election_gives_way(struct replica *r);
+/* This node has voted in its present term, perhaps for itself, and begins to save that. */
+void replica_election_voted(struct replica *r);
 /* Term and vote are durable, and the messages that waited for that were sent. */
 void replica_election_vote_saved(struct replica *r);
 /* The link to the leader broke. */

@@ -78,6 +78,29 @@ void replica_vote_receive(struct replica *r, struct replica_peer *peer, const st
     receive_as_voter(r, &message);
 }
 
+/* A candidate that asks for the next term can still win the present one, whose votes may have waited for slow disks.
+ * libraft forgets them during a pre-vote. So when they are a majority, it gets them all once more. */
+static void count_late_votes(struct replica *r, const struct raft_message *vote)
+{
+    unsigned votes = 1;
+
+    for (const struct replica_peer *peer = r->peers.list; peer < r->peers.list + r->peers.n; peer++) {
+        votes += peer->id != 0 && peer->voter && peer->election.vote_term == r->core.term;
+    }
+    if (votes <= r->members.n_voters / 2 || replica_core_vote(r) != r->config.id) {
+        return;
+    }
+    core_raft(r)->candidate_state.in_pre_vote = false;
+    for (unsigned i = 0; i < r->peers.n && r->core.role == CORE_CANDIDATE && !r->dead; i++) {
+        const struct replica_peer *peer = &r->peers.list[i];
+        struct raft_message again = *vote;
+        again.server_id = peer->id;
+        if (peer->id != 0 && peer->voter && peer->election.vote_term == r->core.term) {
+            receive(r, &again);
+        }
+    }
+}
+
 void replica_vote_result_receive(struct replica *r, struct replica_peer *peer, const struct message *m)
 {
     struct raft_message message = {
@@ -98,7 +121,13 @@ void replica_vote_result_receive(struct replica *r, struct replica_peer *peer, c
                                                                     .pre_vote = m->vote_result.pre_vote,
                                                                     .features = m->vote_result.features,
                                                                     .capacity = m->vote_result.capacity};
-    receive(r, &message);
+    const bool is_vote = m->vote_result.granted && !m->vote_result.pre_vote && m->term == r->core.term;
+    peer->election.vote_term = is_vote ? m->term : peer->election.vote_term;
+    if (is_vote && core_raft(r)->candidate_state.in_pre_vote) {
+        count_late_votes(r, &message);
+    } else {
+        receive(r, &message);
+    }
 }
 
 void replica_timeout_now_receive(struct replica *r, struct replica_peer *peer, const struct message *m)

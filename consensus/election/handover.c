@@ -9,6 +9,8 @@
 #define HOUR_US 3600000000u
 /* A reason that has held this long when an operator's choice takes effect was presumably known to the operator. */
 #define KNOWN_S 2u
+/* Reports arrive at different times, so one second's view may be wrong. */
+#define STUCK_S 2u
 
 /* Bad links have been so for some seconds before they are reported. */
 static const struct {
@@ -139,21 +141,60 @@ static void count_second(struct replica *r, enum choice_reason reason, bool hold
     }
 }
 
+/* True if member `id` reaches a majority of voters whose disks don't hang, itself included. With `is_sure`, links count
+ * only if they are known to work. */
+static bool has_working_majority(struct replica *r, uint64_t id, bool is_sure)
+{
+    const struct replica_monitor *m = &r->monitor;
+    unsigned working = 0, at = 0;
+
+    while (at < m->view.n && m->view.members[at].id != id) {
+        at++;
+    }
+    for (unsigned i = 0; i < m->view.n && at < m->view.n; i++) {
+        const struct replica_server *s = replica_members_find(r, m->view.members[i].id);
+        const enum link_health link = i == at ? LINK_GOOD : m->result.links[at][i].health;
+        working += s != NULL && s->voter && link != LINK_BROKEN && (link != LINK_UNKNOWN || !is_sure) &&
+                   replica_health(r, s->id).health != HEALTH_HUNG_DISK;
+    }
+    return working > r->members.n_voters / 2;
+}
+
 /* No limit applies: such a leader can soon propose nothing. But it can't vote, so the others must be a majority. */
 static void leave_hung_disk(struct replica *r, const struct health_metrics *own)
 {
     const uint64_t successor = replica_transfer_successor_with_space(r);
-    unsigned working = 0;
+    unsigned linked = 0;
 
     for (const struct replica_peer *peer = r->peers.list; peer < r->peers.list + r->peers.n; peer++) {
-        working +=
-            peer->id != 0 && peer->voter && peer->connected && replica_health(r, peer->id).health < HEALTH_HUNG_DISK;
+        linked += peer->id != 0 && peer->voter && peer->connected;
     }
-    if (successor != 0 && working > r->members.n_voters / 2) {
+    if (successor != 0 && linked > r->members.n_voters / 2 && has_working_majority(r, successor, false)) {
         (void)replica_transfer_away(r, successor, HANDOVER_SLOW,
                                     "its disk hangs: no write has ended for %.1f s, and %" PRIu64 " MB wait",
                                     own->stall_ms / 1e3, (uint64_t)wal_pending_bytes(r->log.wal) >> 20);
     }
+}
+
+/* A leader without a working majority can't hand over, since its last entries don't commit. And its heartbeats keep the
+ * others from voting. So it steps down if another voter has such a majority. If none has, it stays, and serves reads. */
+static bool steps_down(struct replica *r)
+{
+    const struct replica_peer *able = NULL;
+
+    for (const struct replica_peer *peer = r->peers.list; peer < r->peers.list + r->peers.n; peer++) {
+        able = peer->id != 0 && peer->voter && has_working_majority(r, peer->id, true) ? peer : able;
+    }
+    const bool is_stuck = replica_leads(r) && able != NULL && !has_working_majority(r, r->config.id, false);
+    r->handovers.stuck_s = is_stuck ? r->handovers.stuck_s + 1 : 0;
+    if (!is_stuck || r->handovers.stuck_s < STUCK_S || PLANT(PLANT_STUCK_LEADER_STAYS)) {
+        return false;
+    }
+    replica_print(r, 1, "this leader steps down: it reaches no majority whose disks work, but node %" PRIu64 " does",
+                  able->id);
+    replica_vote_raise_term(r, able, r->core.term + 1);
+    replica_advance(r);
+    return true;
 }
 
 void replica_handover_tick(struct replica *r)
@@ -167,7 +208,7 @@ void replica_handover_tick(struct replica *r)
     }
     r->handovers.is_excused =
         r->handovers.is_excused && is_inferior(r, 1) && own.broken_links <= r->handovers.excused_broken_links;
-    if (!replica_is_leader(r) || replica_transfer_target(r) != 0) {
+    if (steps_down(r) || !replica_is_leader(r) || replica_transfer_target(r) != 0) {
         return;
     }
     if (replica_health(r, r->config.id).health == HEALTH_HUNG_DISK) {

@@ -1,5 +1,6 @@
 /* Decides when a leader hands over because another voter would serve better (leader_choice.h), or because its own disk
- * hangs. Only voters in the home region are considered for the former.
+ * hangs. Only voters in the home region are considered for the former. A leader that can't commit, and so can't hand
+ * over, steps down.
  *
  * Leadership must not wander. So a reason must have held for some seconds, and a node acts on each kind of reason only
  * a few times an hour. A leader that an operator has chosen ignores its host. If it was worse than another voter then,
@@ -30,6 +31,7 @@ struct replica_handovers {
     } reasons[CHOICE_REASONS];
     struct peer_handover own;
     unsigned shard;
+    unsigned stuck_s;              /* for so long only other voters have had a working majority */
     bool is_excused;               /* it was slow or badly linked when the operator chose it, and still is */
     unsigned excused_broken_links; /* a further one ends the excuse */
     uint64_t chosen_term;          /* an operator has chosen this node to lead in this term */

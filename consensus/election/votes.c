@@ -121,6 +121,9 @@ bool replica_votes_are_saving(const struct replica *r)
 
 bool replica_votes_write(struct replica *r, uint64_t term, uint64_t vote)
 {
+    if (vote != 0) {
+        replica_election_voted(r);
+    }
     r->votes.state.term = term;
     r->votes.state.vote = PLANT(PLANT_VOTE_TWICE) ? 0 : vote;
     return replica_votes_save(r);
@@ -137,7 +140,7 @@ bool replica_votes_start(struct replica *r, bool has_entries, bool sole_voter)
         state->vote = sole_voter ? r->config.id : 0;
     }
     state->starts += has_entries; /* a joining node has not run before it holds an entry */
-    state->log = wal_end(r->log.wal);
+    state->log = replica_log_end(r);
     state->is_checked = r->log.checkpoints != NULL;
     state->is_closed = false;
     state->promise_ms = r->timeouts.promise_ms;
@@ -161,7 +164,7 @@ void replica_votes_lead_ends(struct replica *r)
 void replica_votes_stop(struct replica *r)
 {
     replica_votes_lead_ends(r);
-    r->votes.state.log = wal_end(r->log.wal);
+    r->votes.state.log = replica_log_end(r);
     r->votes.state.is_closed = true;
     if (replica_log_is_stalled(r) || slots_write(r->votes.slots, &r->votes.state) != SLOTS_OK) {
         replica_print(r, 1, "the end of the log can't be recorded: the next start takes this stop for a crash");

@@ -131,6 +131,9 @@ enum replica_status replica_log_open(struct replica *r, const char **error)
                                 .ctx = r};
     const enum wal_status status = replica_floor_open_log(r, &config, error);
 
+    if (status == WAL_OK && config.durable.commit <= wal_last(r->log.wal)) {
+        r->log.recorded_commit = config.durable.commit;
+    }
     if (status == WAL_NO_MEMORY) {
         return replica_open_no_memory(error);
     }
@@ -153,7 +156,7 @@ void replica_log_started(struct replica *r)
     log_tail_init(&r->log.tail, last + 1);
     r->log.stored = last;
     r->log.unannounced = last;
-    const struct wal_end end = wal_end(r->log.wal);
+    const struct wal_end end = replica_log_end(r);
     if (checkpoints_open(r->env, r->votes.state.incarnation, &end, &r->log.checkpoints) != ENV_OK) {
         replica_print(r, 1,
                       "the files checkpoint-* can't be created, so a log that loses its end in a crash may go "
@@ -168,6 +171,23 @@ void replica_log_close(struct replica *r)
     checkpoints_close(r->log.checkpoints);
     free(r->log.drops.list);
     log_tail_fini(&r->log.tail);
+}
+
+uint64_t replica_log_known_commit(const struct replica *r)
+{
+    return r->log.commit > r->log.recorded_commit ? r->log.commit : r->log.recorded_commit;
+}
+
+/* A commit is recorded only with the term in which it was learnt: leaders of earlier terms may lack the entry. */
+struct wal_end replica_log_end(struct replica *r)
+{
+    struct wal_end end = wal_end(r->log.wal);
+
+    if (!replica_votes_are_saving(r)) {
+        r->log.recorded_commit = replica_log_known_commit(r);
+    }
+    end.commit = r->log.recorded_commit < end.last.index ? r->log.recorded_commit : end.last.index;
+    return end;
 }
 
 bool replica_log_contains(const struct replica *r, uint64_t index, uint64_t term)
@@ -351,7 +371,7 @@ static bool quorum_is_ahead(const struct replica *r)
 void replica_log_iteration_end(struct replica *r, uint64_t now_us)
 {
     if (now_us >= r->log.checkpoint_us && r->log.checkpoints != NULL) {
-        const struct wal_end end = wal_end(r->log.wal);
+        const struct wal_end end = replica_log_end(r);
         r->log.checkpoint_us = now_us + CHECKPOINT_INTERVAL_US;
         checkpoints_store(r->log.checkpoints, &end);
     }

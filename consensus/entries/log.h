@@ -25,6 +25,7 @@ struct replica_log {
     uint64_t stored;      /* last durable index reported to libraft */
     uint64_t unannounced; /* newest entry that was not announced to the state machine (fsm->received): recovered, or
                            * proposed here */
+    uint64_t recorded_commit; /* for checkpoints; at the start, what they say */
     /* Memory available for entries that are not durable yet. */
     uint64_t backlog_bytes_max;
     /* public: changed by messages/receive_append.c */
@@ -60,6 +61,10 @@ void replica_log_unannounce(struct replica *r);
 bool replica_log_is_stuck(const struct replica *r);
 /* True if a write has been waiting for the disk for an election timeout. */
 bool replica_log_hangs(const struct replica *r);
+/* The last entry that is known to be committed, also from before this start. */
+uint64_t replica_log_known_commit(const struct replica *r);
+/* Like wal_end, with the commit index. */
+struct wal_end replica_log_end(struct replica *r);
 /* True if the log can't be written at present: the disk hangs, or term and vote are being saved. */
 bool replica_log_is_stalled(const struct replica *r);
 /* True if this follower has no memory for more entries until its disk has caught up. */

@@ -37,7 +37,36 @@ enum env_status env_uv_dir_open(struct env_uv *env, const char *dir)
         return env_status_of_errno(error);
     }
     env->dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    return env->dir_fd < 0 ? env_status_of_errno(errno) : ENV_OK;
+    env->dir_path = env->dir_fd >= 0 ? realpath(dir, NULL) : NULL;
+    return env->dir_path == NULL ? env_status_of_errno(errno) : ENV_OK;
+}
+
+/* Makes the directory again after it was deleted. One that has appeared in its place is taken only if it is empty. */
+static bool remake_dir(const struct env_uv *env)
+{
+    if ((rmdir(env->dir_path) != 0 && errno != ENOENT) || data_dir_make(env->dir_path) != 0) {
+        return false;
+    }
+    const int fd = open(env->dir_path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const bool is_open = fd >= 0 && dup3(fd, env->dir_fd, O_CLOEXEC) >= 0;
+    if (fd >= 0) {
+        close(fd);
+    }
+    return is_open;
+}
+
+/* Creates a file. Without a directory that fails with EACCES, which callers wait out: they may have the last copy of
+ * the data in memory. */
+static int open_new(const struct env_uv *env, const char *name, int flags)
+{
+    flags |= O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW | (env->direct ? O_DIRECT : 0);
+    int fd = openat(env->dir_fd, name, flags, 0600);
+
+    if (fd < 0 && errno == ENOENT) {
+        fd = remake_dir(env) ? openat(env->dir_fd, name, flags, 0600) : -1;
+        errno = fd < 0 ? EACCES : errno;
+    }
+    return fd;
 }
 
 /* Remove what an interrupted creation left. */
@@ -198,8 +227,7 @@ static int fill_zeros(const struct env_uv *env, int fd, uint64_t size, bool is_g
 
 static int make_tmp(const struct env_uv *env, const char *tmp, uint64_t size, bool is_gentle)
 {
-    int flags = O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW | (env->direct ? O_DIRECT : 0);
-    int fd = openat(env->dir_fd, tmp, flags, 0600);
+    int fd = open_new(env, tmp, O_TRUNC);
     if (fd < 0) {
         return errno;
     }
@@ -250,7 +278,7 @@ err_after_open:
     close(fd);
 err:
     unlinkat(env->dir_fd, tmp, 0);
-    return env_status_of_errno(error);
+    return env_status_of_errno(error == ENOENT ? EACCES : error); /* the file was deleted while it was filled */
 }
 
 enum env_status env_uv_file_open(struct env_uv *env, const char *name, struct env_file **out, uint64_t *size)
@@ -288,8 +316,7 @@ static enum env_status bulk_file(int fd, struct env_file **out)
 
 enum env_status env_uv_bulk_create(struct env_uv *env, const char *name, struct env_file **out)
 {
-    int flags = O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW | (env->direct ? O_DIRECT : 0);
-    int fd = openat(env->dir_fd, name, flags, 0600);
+    int fd = open_new(env, name, O_EXCL);
     return fd < 0 ? env_status_of_errno(errno) : bulk_file(fd, out);
 }
 

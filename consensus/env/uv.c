@@ -253,6 +253,7 @@ static void env_free(struct env_uv *env)
     if (env->dir_fd >= 0) {
         close(env->dir_fd);
     }
+    free(env->dir_path);
     free(env);
 }
 

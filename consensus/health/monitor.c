@@ -119,7 +119,7 @@ static bool is_recent(const struct replica *r, uint64_t at_us)
     return at_us != 0 && replica_now_us(r) < at_us + SILENCE_US + replica_timeout_us(r);
 }
 
-static bool has_report(const struct replica *r, const struct replica_peer *peer)
+bool replica_monitor_has_report(const struct replica *r, const struct replica_peer *peer)
 {
     return peer->has_contact && is_recent(r, peer->health.reported_us);
 }
@@ -149,6 +149,8 @@ void replica_monitor_send(struct replica *r, const struct replica_peer *peer, bo
     m.health.send_time = now_us;
     m.health.echo = peer->health.send_time != 0 ? peer->health.send_time + (now_us - peer->health.reported_us) : 0;
     m.health.metrics = own_metrics(r);
+    m.health.is_stopping = r->monitor.flag_us != 0;
+    m.health.sees_flag = peer->health.is_stopping;
     for (unsigned i = 0; i < r->members.n; i++) {
         const struct replica_peer *other = replica_peer_by_id(r, r->members.servers[i].id);
         if (other != NULL) {
@@ -176,6 +178,12 @@ void replica_monitor_receive(struct replica *r, struct replica_peer *peer, const
     h->metrics = report->metrics;
     h->n_links = report->n_links;
     memcpy(h->links, report->links, report->n_links * sizeof h->links[0]);
+    h->flag_seen_us = report->sees_flag ? report->echo : 0;
+    const bool has_raised_flag = report->is_stopping && !h->is_stopping;
+    h->is_stopping = report->is_stopping;
+    if (has_raised_flag) {
+        replica_monitor_send(r, peer, false);
+    }
 }
 
 struct message_delays replica_monitor_delays(const struct replica *r)
@@ -236,7 +244,7 @@ static void view_peer(struct replica *r, const struct replica_peer *peer, unsign
     if (view->self < view->n) {
         view->members[view->self].rtt[i] = own_rtt(r, peer);
     }
-    if (!has_report(r, peer)) {
+    if (!replica_monitor_has_report(r, peer)) {
         return;
     }
     view->members[i].has_metrics = true;
@@ -306,9 +314,9 @@ struct health_status replica_health(struct replica *r, uint64_t id)
 
     /* A peer that was silent is back with its first report. */
     if (peer != NULL && i < m->view.n && m->result.members[i] == HEALTH_UNREACHABLE &&
-        (m->view.members[i].has_metrics || !has_report(r, peer))) {
+        (m->view.members[i].has_metrics || !replica_monitor_has_report(r, peer))) {
         status.health = HEALTH_UNREACHABLE;
-    } else if (id == r->config.id || (peer != NULL && has_report(r, peer))) {
+    } else if (id == r->config.id || (peer != NULL && replica_monitor_has_report(r, peer))) {
         status.metrics = peer != NULL ? peer->health.metrics : own_metrics(r);
         status.health = health_classify_metrics(&status.metrics, replica_election_timeout_ms(r));
     }

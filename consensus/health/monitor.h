@@ -37,6 +37,8 @@ struct peer_health {
     struct message_link links[HEALTH_MEMBERS_MAX];
     unsigned n_links;
     struct health_average rtt;
+    bool is_stopping;      /* its newest report had the flag of stop.h */
+    uint64_t flag_seen_us; /* the echo of that report, if the peer had seen this node's flag; else 0 */
 };
 
 /* A result that changes only after some seconds. */
@@ -51,6 +53,7 @@ struct replica_monitor {
     /* private */
     struct env_timer timer;
     uint64_t started_us, due_us, classify_us, cpu_us;
+    uint64_t flag_us; /* since when this node has its flag up (stop.h); 0: it is down */
     struct health_average write, loop, cpu_wait;
     uint64_t writes, write_us; /* the log's totals at the last measurement */
     uint64_t written_us;       /* when a write last ended */
@@ -69,6 +72,8 @@ void replica_monitor_send(struct replica *r, const struct replica_peer *peer, bo
 /* Nodes of older versions have only two metrics, and report them to the leader in heartbeat responses. */
 struct message_delays replica_monitor_delays(const struct replica *r);
 void replica_monitor_receive_delays(struct replica *r, struct replica_peer *peer, const struct message_delays *delays);
+/* True if the peer's newest report is recent. */
+bool replica_monitor_has_report(const struct replica *r, const struct replica_peer *peer);
 /* True if this member is slow, whether or not it also lags at the moment. */
 bool replica_monitor_is_slow(const struct replica *r, uint64_t id);
 /* True if this peer answers slowly, for lack of CPU time or because of its links. */

@@ -8,10 +8,12 @@
 #include "consensus/lease/cluster_time.h"
 #include "consensus/lease/exposure.h"
 #include "consensus/lease/freshness.h"
+#include "consensus/repair/loss.h"
 #include "consensus/replica.h"
 #include "consensus/messages/heartbeat_ack.h"
 #include "consensus/entries/replicate.h"
 #include "consensus/entries/space.h"
+#include "consensus/election/election.h"
 #include "consensus/election/handover.h"
 #include "consensus/health/monitor.h"
 #include "consensus/election/terms.h"
@@ -43,6 +45,8 @@ struct replica_peer {
     struct peer_space space;
     struct peer_health health;
     struct peer_handover handover;
+    struct peer_election election;
+    struct peer_loss loss;
 };
 
 struct replica_peers {

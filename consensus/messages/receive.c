@@ -58,6 +58,11 @@ static void dispatch(struct replica *r, struct replica_peer *peer, struct messag
     case MESSAGE_STALLED:
         replica_stall_receive(r, peer, &m->stalled);
         break;
+    case MESSAGE_FLOOR:
+        if (replica_follows(r, peer->id, m->term)) {
+            replica_loss_receive(r, m->floor);
+        }
+        break;
     case MESSAGE_TIME:
         if (replica_follows(r, peer->id, m->term)) {
             replica_time_receive(r, &m->time);
@@ -117,7 +122,8 @@ bool replica_receive(struct replica *r, uint64_t from, uint64_t connection, cons
         return true; /* dropped, as the network may */
     }
     r->receive.frames++;
-    if (replica_terms_accept(r, peer, &m)) {
+    const bool takes_part = !replica_is_in_conflict(r) || m.type == MESSAGE_HEALTH || m.type == MESSAGE_REMOVED;
+    if (takes_part && replica_terms_accept(r, peer, &m)) {
         dispatch(r, peer, &m);
     }
     if (!r->dead) {

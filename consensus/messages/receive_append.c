@@ -196,6 +196,19 @@ static unsigned acceptable(struct replica *r, const struct replica_peer *peer, c
     return good > 0 && (wal_free_bytes(r->log.wal) < bytes || replica_log_fills_memory(r)) ? 0 : good;
 }
 
+/* True if appending these entries would discard a committed one. */
+static bool contradicts(const struct replica *r, const struct message_append *append,
+                        const struct message_entry *entries)
+{
+    const uint64_t prev = append->prev_index, committed = replica_log_known_commit(r);
+    bool differs = replica_loss_contradicts(r, (struct log_position){append->prev_term, prev});
+
+    for (unsigned i = 0; i < append->n_entries && prev + i < committed && !differs; i++) {
+        differs = replica_loss_contradicts(r, (struct log_position){entries[i].term, prev + i + 1});
+    }
+    return differs;
+}
+
 void replica_append_receive(struct replica *r, struct replica_peer *peer, struct message *m,
                             const struct message_entry *entries)
 {
@@ -206,6 +219,10 @@ void replica_append_receive(struct replica *r, struct replica_peer *peer, struct
     if (r->core.role == CORE_LEADER && r->core.term == m->term) {
         replica_print(r, 0, "node %llu says that it leads term %llu, which this node leads",
                       (unsigned long long)peer->id, (unsigned long long)m->term);
+        return;
+    }
+    if (contradicts(r, &m->append, entries)) {
+        replica_conflict_begin(r, peer, m->term);
         return;
     }
     entries += skip_compacted(r, m);
@@ -259,7 +276,7 @@ bool replica_append_fetched(struct replica *r, struct log_position prev, const s
         .term = entries[0].term > least ? entries[0].term : least,
         .append = {.prev_index = prev.index, .prev_term = prev.term, .n_entries = acceptable(r, &self, entries, n)}};
 
-    if (r->dead || m.append.n_entries == 0) {
+    if (r->dead || m.append.n_entries == 0 || contradicts(r, &m.append, entries)) {
         return false;
     }
     append_from_self(r, &self, &m, entries);
@@ -279,18 +296,6 @@ static void learners_vote(struct replica *r, bool on)
     }
 }
 
-/* The peer has restarted without entries that it had confirmed: its disk has lost them. libraft never resends confirmed
- * entries. So only a leader of a later term can send them again. */
-static void lead_anew(struct replica *r, const struct replica_peer *peer, uint64_t last, uint64_t match)
-{
-    replica_print(
-        r, 1,
-        "node %llu has lost entries %llu to %llu, which it had stored: check its disk. Another election is held, so "
-        "that it gets them again",
-        (unsigned long long)peer->id, (unsigned long long)last + 1, (unsigned long long)match);
-    replica_vote_raise_term(r, peer, r->core.term + 1);
-}
-
 void replica_append_result_receive(struct replica *r, struct replica_peer *peer, const struct message *m)
 {
     const struct message_append_result *result = &m->append_result;
@@ -307,8 +312,8 @@ void replica_append_result_receive(struct replica *r, struct replica_peer *peer,
     if (is_below && result->rejected > 0) {
         /* Usually the peer has confirmed more since it sent this rejection. libraft would step its progress back below
          * the match index, and never recover. */
-        if (!replica_replicate_has_confirmed(peer) && peer->renewed_term != r->core.term) {
-            lead_anew(r, peer, result->last_index, match);
+        if (!replica_replicate_has_confirmed(peer)) {
+            replica_loss_noticed(r, peer, result->last_index, match);
         }
         return;
     }

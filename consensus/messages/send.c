@@ -82,6 +82,7 @@ static bool needs_durable_state(enum message_type type)
     case MESSAGE_ENTRIES_ASK:
     case MESSAGE_ENTRIES:
     case MESSAGE_STALLED:
+    case MESSAGE_FLOOR:
         break;
     }
     return true;

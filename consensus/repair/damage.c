@@ -58,7 +58,10 @@ void replica_damage_info(const struct replica *r, struct replica_damage_info *in
                                          .recent = was_repaired_within(r, DAMAGE_REPEAT_S) ? r->votes.state.repairs : 0,
                                          .floor = r->votes.state.floor};
     memcpy(info->last, r->damage.last, sizeof info->last);
-    if (replica_is_repairing(r)) {
+    if (replica_is_in_conflict(r)) {
+        info->state = REPAIR_CONFLICT;
+        info->floor = (struct log_position){0};
+    } else if (replica_is_repairing(r)) {
         replica_exchange_info(r, info);
     }
     replica_scrub_info(r, info);

@@ -15,7 +15,8 @@ enum replica_repair_state {
     REPAIR_HEALING,  /* the replica rewrites its files from memory, and serves as usual */
     REPAIR_FETCHING, /* the replica has a vote floor, and gets entries from a leader, a peer or its damaged files */
     REPAIR_WAITING,  /* like FETCHING, but there is no leader, and no reachable node has the next entry */
-    REPAIR_STUCK     /* like WAITING, but all members respond: no intact copy is left, or the loss is unknown */
+    REPAIR_STUCK,    /* like WAITING, but all members respond: no intact copy is left, or the loss is unknown */
+    REPAIR_CONFLICT  /* the replica has committed entries that its leader lacks, and waits for an operator (loss.h) */
 };
 
 struct replica_damage_info {

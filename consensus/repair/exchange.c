@@ -37,7 +37,7 @@ static bool has_stalled(const struct replica *r, unsigned timeouts)
 
 static bool is_wanted(const struct replica *r)
 {
-    return replica_is_repairing(r) || is_fresh(r, r->exchange.floor_contact_us);
+    return (replica_is_repairing(r) || is_fresh(r, r->exchange.floor_contact_us)) && !replica_is_in_conflict(r);
 }
 
 bool replica_exchange_is_on(const struct replica *r)

@@ -13,7 +13,7 @@ struct probe;
  * out of memory. */
 struct probe *probe_open(struct env *env, void (*done)(void *ctx, enum env_status status, const uint8_t *bytes),
                          void *ctx);
-/* `offset` and `len` are multiples of ENV_BLOCK. Copies the name. */
+/* `offset` and `len` are multiples of ENV_BLOCK. With a `len` of 0 the file is only opened. Copies the name. */
 void probe_read(struct probe *probe, const char *name, uint64_t offset, size_t len);
 /* Also during a read; `done` is not called any more. May be NULL. */
 void probe_close(struct probe *probe);

@@ -123,6 +123,8 @@ void replica_fetch_offered(struct replica *r, const struct replica_peer *peer, c
     const enum message_refusal why = check_offer(r, &meta, offer->file_bytes);
     if (why != 0) {
         fetch_answer(r, peer->id, meta.file_id, why, 0);
+    } else if (replica_loss_contradicts(r, (struct log_position){meta.term, meta.index})) {
+        replica_conflict_begin(r, peer, m->term);
     } else if (replica_log_contains(r, meta.index, meta.term) && !replica_rebuild_wants(r, meta.index)) {
         fetch_answer(r, peer->id, meta.file_id, why, 0);
     } else if (r->fetch.phase == FETCH_IDLE || !goes_on(r, peer, offer, &meta)) {

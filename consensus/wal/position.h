@@ -32,6 +32,7 @@ struct wal_end {
     uint32_t salt;            /* of that WAL; means nothing while `seq` is 0 */
     uint64_t seq;             /* of its last durable record */
     struct log_position last; /* its last entry as of that record */
+    uint64_t commit;          /* the entries up to here were known to be committed; not above last.index */
 };
 
 #endif

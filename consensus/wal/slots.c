@@ -68,6 +68,7 @@ enum {
     SLOT_REPAIRS = 140,
     SLOT_REPAIRED = 144,
     SLOT_LED = 152,
+    SLOT_LOG_COMMIT = 168,
     SLOT_CHECK = 504
 };
 enum { FLAG_CHECKED = 1, FLAG_CLOSED = 2, FLAG_SETS_ASIDE = 4 };
@@ -124,6 +125,7 @@ static void slot_encode(uint8_t *block, uint64_t seq, const struct slots_state *
     le_put32(block + SLOT_LOG_SALT, state->log.salt);
     le_put64(block + SLOT_LOG_SEQ, state->log.seq);
     put_position(block + SLOT_LOG_LAST, state->log.last);
+    le_put64(block + SLOT_LOG_COMMIT, state->log.commit);
     put_position(block + SLOT_FLOOR, state->floor);
     put_position(block + SLOT_LED, state->led);
     le_put32(block + SLOT_PROMISE, state->promise_ms);
@@ -169,7 +171,7 @@ static void slot_decode(const uint8_t *block, struct slot *slot)
     slot->state.is_closed = (flags & FLAG_CLOSED) != 0;
     slot->state.sets_aside = (flags & FLAG_SETS_ASIDE) != 0;
     slot->state.log = (struct wal_end){le_get32(block + SLOT_LOG_SALT), le_get64(block + SLOT_LOG_SEQ),
-                                       get_position(block + SLOT_LOG_LAST)};
+                                       get_position(block + SLOT_LOG_LAST), le_get64(block + SLOT_LOG_COMMIT)};
     slot->state.floor = get_position(block + SLOT_FLOOR);
     slot->state.led = get_position(block + SLOT_LED);
     slot->state.promise_ms = le_get32(block + SLOT_PROMISE);

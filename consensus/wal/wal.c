@@ -226,7 +226,8 @@ uint64_t wal_durable(const struct wal *wal)
 
 struct wal_end wal_end(const struct wal *wal)
 {
-    return (struct wal_end){wal->salt, wal->durable_seq, {wal_term_of(wal, wal->durable), wal->durable}};
+    return (struct wal_end){
+        .salt = wal->salt, .seq = wal->durable_seq, .last = {wal_term_of(wal, wal->durable), wal->durable}};
 }
 
 uint64_t wal_term_first(const struct wal *wal, uint64_t index)

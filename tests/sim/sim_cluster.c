@@ -146,6 +146,7 @@ void sim_cluster_init(struct sim_cluster *cluster, const struct sim_options *opt
                       cluster->n_nodes);
     sim_mixer_init(&cluster->mixer, &cluster->workload, cluster->drivers,
                    sim_random_fork(&cluster->world->random, 300 + number));
+    sim_liveness_start(cluster);
     sim_world_log(
         cluster->world, "seed %" PRIu64 ": %u nodes, election timeout %" PRIu64 " ms, segments of %" PRIu64 " KiB",
         options->seed, cluster->n_nodes, cluster->election_timeout_us / 1000, config.replica.segment_bytes / 1024);
@@ -153,6 +154,7 @@ void sim_cluster_init(struct sim_cluster *cluster, const struct sim_options *opt
 
 void sim_cluster_fini(struct sim_cluster *cluster)
 {
+    sim_liveness_stop(cluster);
     for (unsigned i = 0; i < cluster->n_nodes && cluster->processes != NULL; i++) {
         sim_node_crash(&cluster->nodes[i]);
         process_fini(&cluster->processes[i]);

@@ -3,6 +3,7 @@
 #define LOCKSTEP_TESTS_SIM_SIM_CLUSTER_H
 
 #include "tests/sim/sim_clocks.h"
+#include "tests/sim/sim_liveness.h"
 #include "tests/sim/sim_mixer.h"
 #include "tests/sim/sim_workload.h"
 
@@ -41,6 +42,7 @@ struct sim_cluster {
     struct sim_world *world, own_world;
     struct sim_net net;
     struct sim_check check;
+    struct sim_liveness liveness;
     struct sim_witness witness;
     struct sim_history history;
     struct sim_workload workload;

@@ -8,6 +8,7 @@
 #include "tests/sim/apps/apps.h"
 #include "tests/sim/groups/groups.h"
 #include "tests/sim/merge/merged.h"
+#include "tests/sim/scenarios/lasting.h"
 #include "tests/sim/sim_knobs.h"
 #include "tests/sim/sites/scenarios.h"
 #include "tests/sim/shards/sharded.h"
@@ -126,6 +127,9 @@ static void run_random(struct sim_cluster *cluster, struct apps *apps, struct si
     sim_timeouts_stop(&timeouts);
     sim_faults_stop(&faults);
     sim_clocks_stop(&cluster->clocks);
+    if (!cluster->options.wild_clocks && !cluster->world->violated) {
+        lasting_run(cluster);
+    }
     result->faults = faults.inflicted;
     result->tally[SIM_TALLY_SPARES] = spares.done;
     result->tally[SIM_TALLY_MOVES] = regions.moves;

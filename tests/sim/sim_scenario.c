@@ -22,7 +22,7 @@ extern const struct sim_scenario sim_scenarios_crashes[], sim_scenarios_links[],
 #include "tests/sim/transactions/tables.def"
 #undef TABLE
 
-extern const struct sim_scenario sim_scenarios_hung_disks[], sim_scenarios_tiering[];
+extern const struct sim_scenario sim_scenarios_hung_disks[], sim_scenarios_tiering[], sim_scenarios_lasting[];
 extern const struct sim_scenario_options sim_scenario_options_timeouts[], sim_scenario_options_expiry[],
     sim_scenario_options_tiering[];
 
@@ -43,7 +43,7 @@ static const struct sim_scenario *const tables[] = {
 #define TABLE(name) name,
 #include "tests/sim/transactions/tables.def"
 #undef TABLE
-    sim_scenarios_hung_disks,  sim_scenarios_tiering,
+    sim_scenarios_hung_disks,  sim_scenarios_tiering, sim_scenarios_lasting,
 };
 
 const struct sim_scenario *sim_scenario_at(unsigned i)

@@ -5,10 +5,13 @@
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/view/leader.h"
 #include "cmd/lockstep/parallel.h"
+#include "consensus/health/stop.h"
 
 /* A follower that seems to lag gets so long to store what the leader had committed. A number of entries would be no
  * measure: a few may stand for a whole snapshot. */
 #define CATCH_UP_MS 300u
+/* A node asks its peers for the permit for so long at most. */
+#define PERMIT_MS 4000u
 
 static bool is_linked(const struct cluster_view *view, uint64_t id)
 {
@@ -69,6 +72,17 @@ static void hold_cb(void *ctx, unsigned index)
         answer_of(reply).kind != ANSWER_TOO_OLD) {
         node->status.is_restarting = true;
     }
+}
+
+/* A node that gives no status needs no permit, since others don't count on it. Versions before 0.7.0 have none. */
+bool may_stop_take_permit(const struct cluster_view *view, uint64_t id, unsigned timeout_ms)
+{
+    static const char *const words[] = {"LOCKSTEP", "STATUS", "PERMIT"};
+    const struct cluster_node *node = cluster_view_node(view, id);
+    char reply[LEADER_REPLY_MAX];
+
+    return node == NULL || !node->up || node->status.feature_level_max < STOP_FEATURE_LEVEL ||
+           leader_ask(&node->member.address, timeout_ms + PERMIT_MS, 3, words, reply);
 }
 
 enum quorum_result may_stop_ask(struct cluster_view *view, uint64_t id, unsigned timeout_ms)

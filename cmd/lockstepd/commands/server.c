@@ -1,4 +1,4 @@
-/* ROLE READONLY READWRITE TIME DEBUG SHUTDOWN. */
+/* ROLE READONLY READWRITE TIME DEBUG. */
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
@@ -7,7 +7,6 @@
 #include <time.h>
 
 #include "cmd/lockstepd/calls/command.h"
-#include "cmd/lockstepd/console/overview.h"
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/node/primary.h"
 #include "cmd/lockstepd/session/groups/keys.h"
@@ -137,66 +136,4 @@ void run_debug(struct call *call)
     struct timespec rest = {.tv_sec = (time_t)seconds, .tv_nsec = (long)((seconds - floor(seconds)) * 1e9)};
     (void)nanosleep(&rest, NULL);
     call_ok(call);
-}
-
-/* True if this node knows that each group has a majority without it. A connected voter may hang, or still be
- * loading. */
-static bool is_dispensable(struct sessions *owner)
-{
-    struct node *node = owner->node;
-
-    for (unsigned g = 0; g < node_groups(node); g++) {
-        struct replica_info info;
-        unsigned voters = 0, others = 0;
-        replica_info(group_replica(node_group(node, g)), &info);
-        for (unsigned i = 0; i < info.n_servers; i++) {
-            voters += info.servers[i].voter;
-            others += info.servers[i].voter && info.servers[i].id != info.id && info.peers[i].connected &&
-                      overview_can_commit(owner, info.servers[i].id);
-        }
-        if (others <= voters / 2) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* FAILOVER changes nothing: a leader that stops always hands leadership over. */
-void run_shutdown(struct call *call)
-{
-    bool save = false;
-    bool nosave = false;
-    bool safe = false;
-    bool force = false;
-    for (unsigned i = 1; i < call->argc; i++) {
-        save |= arg_is(call->argv[i], "save");
-        nosave |= arg_is(call->argv[i], "nosave");
-        safe |= arg_is(call->argv[i], "safe");
-        force |= arg_is(call->argv[i], "force");
-        if (arg_is(call->argv[i], "abort") && call->argc == 2) {
-            call_error(call, "ERR No shutdown in progress.");
-            return;
-        }
-        bool known = arg_is(call->argv[i], "save") || arg_is(call->argv[i], "nosave") || arg_is(call->argv[i], "now") ||
-                     arg_is(call->argv[i], "force") || arg_is(call->argv[i], "safe") ||
-                     arg_is(call->argv[i], "failover");
-        if (!known) {
-            call_syntax_error(call);
-            return;
-        }
-    }
-    if (save && nosave) {
-        call_syntax_error(call);
-        return;
-    }
-    if (safe && !force && !is_dispensable(call->session->owner)) {
-        call_error(
-            call,
-            "ERR The cluster has no majority without this node. Start the others and let them catch up, or add FORCE");
-        return;
-    }
-    /* No reply: the connection ends with the node. What was acknowledged is durable whatever the option says. */
-    node_log(call->session->owner->node, 1, "SHUTDOWN by %s", conn_peer_name(call->session->conn));
-    session_pause(call->session, SESSION_PAUSE_CLOSING);
-    call->session->owner->hooks.stop(call->session->owner->hooks.stop_ctx);
 }

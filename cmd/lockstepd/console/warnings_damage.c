@@ -6,7 +6,7 @@
 /* What a node reports of the group whose repair is the most serious. */
 static struct state_repair repair_of(const struct state_node *node)
 {
-    if (!node->has_metrics || node->readings[NODE_METRIC_REPAIR] > REPAIR_STUCK) {
+    if (!node->has_metrics || node->readings[NODE_METRIC_REPAIR] > REPAIR_CONFLICT) {
         return (struct state_repair){.state = REPAIR_NONE};
     }
     return (struct state_repair){.state = (enum replica_repair_state)node->readings[NODE_METRIC_REPAIR],
@@ -24,13 +24,18 @@ static struct state_repair repair_in(const struct state_group *group, const stru
                : (struct state_repair){.state = REPAIR_NONE};
 }
 
+static bool awaits_entries(struct state_repair repair)
+{
+    return repair.state >= REPAIR_FETCHING && repair.state != REPAIR_CONFLICT;
+}
+
 /* Other nodes report only their worst group, so any vote floor there is assumed to be in this group. */
 bool finder_awaits_repair(const struct cluster_state *facts, const struct state_group *group)
 {
-    bool has_floor = group->repair.state >= REPAIR_FETCHING;
+    bool has_floor = awaits_entries(group->repair);
 
     for (const struct state_node *node = facts->nodes; node < facts->nodes + facts->n_nodes; node++) {
-        has_floor = has_floor || (!node->is_self && repair_of(node).state >= REPAIR_FETCHING);
+        has_floor = has_floor || (!node->is_self && awaits_entries(repair_of(node)));
     }
     return has_floor && group->leader == 0 && !group->is_retired;
 }
@@ -164,6 +169,9 @@ void finder_check_repair(struct finder *f, const struct state_group *group)
     }
     for (const struct state_node *node = facts->nodes; node < facts->nodes + facts->n_nodes; node++) {
         const struct state_repair repair = repair_in(group, node);
+        if (repair.state == REPAIR_CONFLICT) {
+            return;
+        }
         if (repair.state != worst.state ? repair.state > worst.state : repair.missing_first > worst.missing_first) {
             worst = repair;
             longest = node;
@@ -176,11 +184,29 @@ void finder_check_repair(struct finder *f, const struct state_group *group)
     }
 }
 
+static void warn_of_conflict(struct finder *f, const struct state_node *node)
+{
+    struct warning *w = add(f, WARNING_CRITICAL, "log-conflict", node->id);
+
+    w->hurts = true;
+    title(w, "Node %s has acknowledged writes that the cluster has lost: keep its data directory.", node->name.text);
+    explain(w, "Other nodes came back with older files, and have elected a leader without these writes. The node keeps "
+               "them, and serves nothing. Only you can decide which history counts.");
+    step(w, "Stop the node. Make a cluster of its data elsewhere, and copy what is missing, or go on with that one.",
+         node->host, "lockstep recover %s --to NEWDIR --id %" PRIu64 " --nodes LIST --accept-data-loss",
+         f->facts->launcher == LAUNCHER_SYSTEMD ? "/var/lib/lockstep" : "OLDDIR", node->id);
+    finder_replace_node(f, node, w, "If this cluster goes on, replace the node.");
+}
+
 static void check_progress(struct finder *f, const struct state_node *node)
 {
     const enum replica_repair_state state = repair_of(node).state;
 
     if (state == REPAIR_NONE) {
+        return;
+    }
+    if (state == REPAIR_CONFLICT) {
+        warn_of_conflict(f, node);
         return;
     }
     struct warning *w = add(f, WARNING_NORMAL, "repairing", node->id);

@@ -25,6 +25,7 @@ static void tick_cb(void *ctx)
 void control_iteration_end(struct control *control)
 {
     openings_iteration_end(&control->openings);
+    permit_advance(&control->permit, control->sessions);
 }
 
 void control_follow_new_groups(struct sessions *sessions)
@@ -52,7 +53,7 @@ struct control *control_attach(struct sessions *sessions)
     if (control == NULL) {
         return NULL;
     }
-    *control = (struct control){.node = sessions->node, .module = {.ctx = control, .tick = tick_cb, .free = free}};
+    *control = (struct control){.sessions = sessions, .node = sessions->node, .module = {.ctx = control, .tick = tick_cb, .free = free}};
     openings_init(&control->openings, sessions->node);
     shards_attach(sessions->shards, &control->module);
     for (struct shards *at = sessions->shards; at != NULL; at = shards_next(at)) {

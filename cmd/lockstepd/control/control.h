@@ -3,6 +3,7 @@
 #ifndef LOCKSTEP_LOCKSTEPD_CONTROL_CONTROL_H
 #define LOCKSTEP_LOCKSTEPD_CONTROL_CONTROL_H
 
+#include "cmd/lockstepd/control/permit.h"
 #include "cmd/lockstepd/control/prefixes/opening.h"
 #include "cmd/lockstepd/control/regions/naming.h"
 #include "cmd/lockstepd/session/sessions.h"
@@ -12,7 +13,10 @@ struct control {
     struct mover *movers[CONFIG_GROUPS_MAX]; /* of each group: move/move.h */
     struct balancer *balancer;               /* balancer/balancer.h */
     struct job_runner *jobs;                 /* jobs/runner.h */
+    /* public */
+    struct permit permit;
     /* private */
+    struct sessions *sessions;
     struct node *node;
     struct shards_module module;
     struct naming naming;

@@ -13,6 +13,9 @@ struct services {
     struct overview *overview;             /* of all nodes: console/overview.h */
     struct snapshot_pins *snapshot_pins;   /* snapshots that are pinned while clients read them */
     struct hotkeys_collection *collection; /* of HOTKEYS. NULL: there is none */
+    /* Gives (free) the text of /ready if that fails, else NULL. NULL: there is no health port. */
+    char *(*not_ready)(void *ctx);
+    void *not_ready_ctx;
     bool is_syncing;                       /* SYNC is sending an RDB file to a client */
     bool rewriting;                        /* CONFIG REWRITE is writing the configuration file */
     uint64_t ops_per_second, ops_sampled, ops_sampled_ms;

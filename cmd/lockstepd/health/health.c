@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/console/console.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/health/prometheus.h"
 #include "cmd/lockstepd/health/readiness.h"
 #include "cmd/lockstepd/node/certificates.h"
@@ -146,12 +147,9 @@ static void ignore_if_partitioned(struct health_port *h, unsigned i, uint64_t no
     }
 }
 
-static void timer_cb(uv_timer_t *timer)
+static void observe(struct health_port *h)
 {
-    struct health_port *h = timer->data;
-    const uint64_t now_ms = uv_now(timer->loop);
-
-    follow_certificate(h);
+    const uint64_t now_ms = uv_now(h->timer.loop);
 
     for (unsigned i = 0; i < node_groups(h->node) && i < GROUPS_MAX; i++) {
         struct group *group = node_group(h->node, i);
@@ -170,6 +168,12 @@ static void timer_cb(uv_timer_t *timer)
             group_merges(group) ? !merge_group_is_foreign(h->node, group) : is_home(node_config(h->node), group);
         ignore_if_partitioned(h, i, now_ms);
     }
+}
+
+static void timer_cb(uv_timer_t *timer)
+{
+    follow_certificate(timer->data);
+    observe(timer->data);
 }
 
 /* --- Pages -------------------------------------------------------------------------------------------------------- */
@@ -236,6 +240,18 @@ static struct http_answer ready_page(const struct health_port *h)
         worst = awaits_catching_up(h, i) ? i : worst;
     }
     return service_page(h, worst, &h->groups[worst].member);
+}
+
+static char *not_ready_cb(void *ctx)
+{
+    observe(ctx);
+    const struct http_answer page = ready_page(ctx);
+
+    if (page.status == 200) {
+        free(page.body);
+        return NULL;
+    }
+    return page.body;
 }
 
 /* The group of a prefix. */
@@ -342,6 +358,8 @@ enum start_error health_open(struct node *node, struct sessions *sessions, uv_lo
     }
     h->node = node;
     h->sessions = sessions;
+    sessions->services->not_ready = not_ready_cb;
+    sessions->services->not_ready_ctx = h;
     h->https = https;
     h->certificates = certificates_version(c->certificates);
     (void)uv_timer_init(loop, &h->timer);
@@ -369,6 +387,7 @@ static void closed_cb(uv_handle_t *handle)
 void health_close(struct health_port *h)
 {
     if (h != NULL) {
+        h->sessions->services->not_ready = NULL;
         http_server_close(h->server);
         http_keys_free();
         uv_close((uv_handle_t *)&h->timer, closed_cb);

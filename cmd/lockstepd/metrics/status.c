@@ -1,6 +1,7 @@
 #include "cmd/lockstepd/metrics/status.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cmd/lockstepd/calls/command.h"
@@ -88,13 +89,30 @@ void status_address_write(struct resp_buffer *out, struct sample *s, const struc
     json_address(out, known ? self.host : config->host, known ? self.port : config_client_port(config));
 }
 
-static void member_write(struct resp_buffer *out, const struct replica_info *info, const struct member *m)
+void status_not_ready_write(struct resp_buffer *out, struct sample *s, const struct group_sample *g)
+{
+    const struct services *services = s->owner->services;
+    char *why = services->not_ready != NULL ? services->not_ready(services->not_ready_ctx) : NULL;
+
+    (void)g;
+    if (why != NULL) {
+        why[strcspn(why, "\n")] = '\0';
+        json_text(out, why);
+        free(why);
+    }
+}
+
+static void member_write(struct resp_buffer *out, struct node *node, const struct replica_info *info,
+                         const struct member *m)
 {
     buffer_printf(out, "{\"id\":%" PRIu64 ",\"address\":", m->id);
     json_address(out, m->host, m->port);
     buffer_printf(out, ",\"peer_address\":");
     json_address(out, m->host, m->peer_port);
     buffer_printf(out, ",\"voter\":%s,\"connected\":%s", m->voter ? "true" : "false", m->connected ? "true" : "false");
+    if (node_has_duplicate(node, m->id)) {
+        buffer_printf(out, ",\"duplicate\":true");
+    }
     if (m->self || info->role == REPLICA_LEADER) {
         uint64_t lag = info->last > m->match ? info->last - m->match : 0;
         buffer_printf(out, ",\"match\":%" PRIu64 ",\"lag\":%" PRIu64 ",\"applied\":%" PRIu64, m->match, lag,
@@ -115,7 +133,7 @@ void status_members_write(struct resp_buffer *out, struct sample *s, const struc
     buffer_printf(out, "[");
     for (unsigned i = 0; i < s->n_members; i++) {
         buffer_printf(out, i > 0 ? "," : "");
-        member_write(out, &g->replica, &s->members[i]);
+        member_write(out, s->owner->node, &g->replica, &s->members[i]);
     }
     buffer_printf(out, "]");
 }

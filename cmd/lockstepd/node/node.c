@@ -802,6 +802,11 @@ void node_announce_restart(struct node *node)
     }
 }
 
+bool node_has_duplicate(struct node *node, uint64_t member)
+{
+    return node_links_has_duplicate(groups_links(node->groups, 0), member);
+}
+
 enum lost_data node_lost_data(struct node *node, uint64_t member)
 {
     return node_links_lost_data(groups_links(node->groups, 0), member);

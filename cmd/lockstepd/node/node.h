@@ -127,6 +127,8 @@ void node_config_changed(struct node *node);
 
 /* Returns which end of this node's link to `member`, if any, has lost its data. */
 enum lost_data node_lost_data(struct node *node, uint64_t member);
+/* See node_links_has_duplicate. */
+bool node_has_duplicate(struct node *node, uint64_t member);
 
 struct bootstrap_state *node_bootstrap(struct node *node);
 /* As groups_bootstrap_stage and groups_are_twin. */

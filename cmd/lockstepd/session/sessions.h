@@ -87,6 +87,7 @@ struct sessions {
     struct audit audit;
     struct saves saves;
     uint64_t clients_evicted;
+    bool is_stopping;    /* the node has begun to stop */
     bool restarts;       /* the node stops in order to start again */
     struct list mergers; /* search/merger.h */
     unsigned n_begun_mergers;

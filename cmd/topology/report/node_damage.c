@@ -10,7 +10,8 @@ const char *node_repair_name(enum replica_repair_state repair)
                                         [REPAIR_HEALING] = "healing",
                                         [REPAIR_FETCHING] = "fetching",
                                         [REPAIR_WAITING] = "waiting",
-                                        [REPAIR_STUCK] = "stuck"};
+                                        [REPAIR_STUCK] = "stuck",
+                                        [REPAIR_CONFLICT] = "conflict"};
 
     return names[repair];
 }
@@ -20,7 +21,7 @@ enum replica_repair_state node_repair_read(const json_t *object)
 {
     const char *name = json_string_value(json_object_get(object, "repair"));
 
-    for (enum replica_repair_state state = REPAIR_NONE; state <= REPAIR_STUCK; state++) {
+    for (enum replica_repair_state state = REPAIR_NONE; state <= REPAIR_CONFLICT; state++) {
         if (name == NULL || strcmp(name, node_repair_name(state)) == 0) {
             return state;
         }

@@ -31,6 +31,7 @@ static bool members_read(const json_t *array, struct node_status *status)
         struct node_member *member = &status->members[i];
         member->voter = json_is_true(json_object_get(object, "voter"));
         member->is_linked = json_is_true(json_object_get(object, "connected"));
+        member->has_duplicate = json_is_true(json_object_get(object, "duplicate"));
         if (!get_u64(object, "id", &member->id) || !get_address(object, "address", &member->address)) {
             return false;
         }
@@ -76,6 +77,7 @@ static bool status_read(const json_t *root, struct node_status *status)
     memcpy(status->role, role, strlen(role) + 1);
     reads_read(root, status);
     object_copy_text(root, "refused_why", status->refused_why, sizeof status->refused_why);
+    object_copy_text(root, "not_ready", status->not_ready, sizeof status->not_ready);
     (void)get_u64(root, "refused_by", &status->refused_by);
     object_copy_text(root, "prefix_read_modes", status->prefix_read_modes, sizeof status->prefix_read_modes);
     object_copy_text(root, "cluster", status->cluster, sizeof status->cluster);

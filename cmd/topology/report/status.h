@@ -24,6 +24,7 @@ struct node_member {
     struct address address; /* for clients */
     bool voter;
     bool is_linked; /* it has a link to the node that reports it */
+    bool has_duplicate; /* a second process with a copy of its data directory calls that node */
 };
 
 /* A leadership transfer that the node began by itself. */
@@ -77,6 +78,7 @@ struct node_status {
     uint64_t rehearsal_s, rehearsal_age_s;         /* likewise for the last good test restore */
     uint64_t process;                              /* differs after each restart */
     uint64_t age_ms; /* of its copy in the only or first group, at most; UINT64_MAX: not known */
+    char not_ready[160]; /* the text of /ready if that fails, else "" */
     bool is_restarting;
     bool is_loading;   /* also while it replays its log, when `role` does not say so */
     bool refuses_keys; /* it lacks the group of some prefix */

@@ -9,7 +9,7 @@
 
 static const char magic[8] = {'L', 'S', 'T', 'P', 'C', 'K', 'P', '1'};
 
-enum { AT_SALT = 8, AT_SEQ = 16, AT_TERM = 24, AT_INDEX = 32, AT_CHECK = 40 };
+enum { AT_SALT = 8, AT_SEQ = 16, AT_TERM = 24, AT_INDEX = 32, AT_CHECK = 40, AT_COMMIT = 48, AT_COMMIT_CHECK = 56 };
 
 struct checkpoints {
     struct env *env;
@@ -37,6 +37,10 @@ static void encode(uint8_t *block, uint64_t incarnation, const struct wal_end *e
     le_put64(block + AT_TERM, end->last.term);
     le_put64(block + AT_INDEX, end->last.index);
     le_put64(block + AT_CHECK, XXH3_64bits_withSeed(block, AT_CHECK, incarnation));
+    if (end->commit != 0) {
+        le_put64(block + AT_COMMIT, end->commit);
+        le_put64(block + AT_COMMIT_CHECK, XXH3_64bits_withSeed(block, AT_COMMIT_CHECK, incarnation));
+    }
 }
 
 bool checkpoint_decode(const uint8_t *block, uint64_t incarnation, struct wal_end *end)
@@ -44,6 +48,9 @@ bool checkpoint_decode(const uint8_t *block, uint64_t incarnation, struct wal_en
     *end = (struct wal_end){.salt = le_get32(block + AT_SALT),
                             .seq = le_get64(block + AT_SEQ),
                             .last = {le_get64(block + AT_TERM), le_get64(block + AT_INDEX)}};
+    if (le_get64(block + AT_COMMIT_CHECK) == XXH3_64bits_withSeed(block, AT_COMMIT_CHECK, incarnation)) {
+        end->commit = le_get64(block + AT_COMMIT);
+    }
     return memcmp(block, magic, sizeof magic) == 0 &&
            le_get64(block + AT_CHECK) == XXH3_64bits_withSeed(block, AT_CHECK, incarnation);
 }

@@ -135,6 +135,12 @@ struct bootstrap_links node_links_bootstrap(const struct node_links *links)
     return (struct bootstrap_links){.objects = links->node->refused_by};
 }
 
+bool node_links_has_duplicate(struct node_links *links, uint64_t member)
+{
+    (void)links, (void)member;
+    return false;
+}
+
 enum lost_data node_links_lost_data(const struct node_links *links, uint64_t member)
 {
     (void)links, (void)member;

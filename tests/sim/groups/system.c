@@ -141,6 +141,12 @@ uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t data_b
     return data_bytes;
 }
 
+uint64_t machine_memory_untouched(const struct memory_budget *budget)
+{
+    (void)budget;
+    return 0;
+}
+
 void machine_memory_trim(void)
 {
 }

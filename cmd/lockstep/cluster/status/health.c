@@ -41,6 +41,8 @@ static void node_check(const struct cluster_view *view, const struct cluster_nod
             status->refused_by == 1 ? "" : "s", status->refused_why);
     } else if (node_status_has_hung_disk(status)) {
         add(problems, "node %s: its disk hangs", name.text);
+    } else if (status->damage.repair == REPAIR_CONFLICT) {
+        add(problems, "node %s has acknowledged writes that the cluster has lost: keep its data directory", name.text);
     } else if (status->damage.repair != REPAIR_NONE) {
         add(problems, "node %s repairs damaged files: %s", name.text, node_repair_name(status->damage.repair));
     } else if (status->founding.stage[0] != '\0' && strcmp(status->founding.stage, "electing") != 0) {
@@ -67,6 +69,25 @@ static void node_check(const struct cluster_view *view, const struct cluster_nod
     }
 }
 
+static void duplicate_check(const struct cluster_view *view, const struct cluster_node *node, json_t *problems)
+{
+    char address[ADDRESS_TEXT_MAX];
+
+    for (const struct cluster_node *witness = view->nodes; witness < view->nodes + view->n; witness++) {
+        const struct node_member *members = witness->status.members;
+        for (unsigned i = 0; witness->up && i < witness->status.n_members; i++) {
+            if (members[i].id == node->member.id && members[i].has_duplicate) {
+                address_format(address, &node->member.address);
+                add(problems,
+                    "node %s has a duplicate, which runs with a copy of its data directory. Stop the process that is "
+                    "not at %s: the log of node %s has its address",
+                    NODE_NAME(node->member.id, view->shard), address, NODE_NAME(witness->member.id, view->shard));
+                return;
+            }
+        }
+    }
+}
+
 static void group_check(const struct cluster_view *view, const char *name, json_t *problems)
 {
     const struct cluster_node *end = view->nodes + view->n;
@@ -87,6 +108,11 @@ static void group_check(const struct cluster_view *view, const char *name, json_
                 group != NULL ? group->role
                               : "it has no copy. Unless lockstep job list shows a job that adds the group, repeat its "
                                 "lockstep group add");
+        } else if (node->up && group != NULL && group->n_members == 0 && group->copy > 1) {
+            add(problems,
+                "node %s has an empty copy of group %s. If that lasts, and lockstep job list shows no job for it, run: "
+                "lockstep group repair %s %s",
+                NODE_NAME(node->member.id, view->shard), name, name, NODE_NAME(node->member.id, view->shard));
         }
     }
 }
@@ -103,6 +129,7 @@ static void shard_check_health(const struct cluster_status_shard *shard, json_t 
     }
     for (unsigned i = 0; i < view->n; i++) {
         node_check(view, &view->nodes[i], problems);
+        duplicate_check(view, &view->nodes[i], problems);
     }
     for (unsigned g = 0; g < n && names[0][0] != '\0'; g++) {
         group_check(view, names[g], problems);
@@ -110,6 +137,12 @@ static void shard_check_health(const struct cluster_status_shard *shard, json_t 
     if (quorum_lacks_voter(view)) {
         add(problems, "%s%s lacks a voter until the replacement is finished",
             view->shard[0] != '\0' ? "shard " : "the cluster", view->shard);
+    }
+    const bool is_explained = json_array_size(problems) > before;
+    for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n && !is_explained; node++) {
+        if (node->up && node->status.not_ready[0] != '\0') {
+            add(problems, "node %s is %s", NODE_NAME(node->member.id, view->shard), node->status.not_ready);
+        }
     }
     if (json_array_size(problems) == before && shard->row != NULL && !shard_is(shard->row, "state", "up")) {
         add(problems, "the nodes of shard %s answer here, but the cluster lists it as %s", view->shard,

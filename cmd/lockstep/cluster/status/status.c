@@ -20,6 +20,8 @@ static const char usage_text[] =
     "                          this node, since others are down, lagging or repairing\n"
     "                          their logs, or if that can't be told; else with 0.\n"
     "                          Then stop it within 20 s: jobs wait so long\n"
+    "  --permit                with --may-stop: a yes also gives the node a permit to\n"
+    "                          stop. For 30 s, other nodes get no yes that needs it\n"
     "  --timeout-ms T          timeout to connect and for each reply (default 1000,\n"
     "                          and 10000 for the list of shards)\n"
     "  --json                  print one JSON object; what is unknown is null\n"
@@ -48,20 +50,23 @@ static const char usage_text[] =
     "     don't change that\n"
     "  1  no node answers, or the shard of NODE was not found\n"
     "  2  wrong command line\n"
-    "  3  a node is down, loading, refused, rejoining or repairing damaged files, or refuses\n"
-    "     the keys of a prefix. Or there is no leader, or the shards don't reach each\n"
-    "     other. Or a group has two histories or two leaders, a slot has no owner or two, or\n"
-    "     a node is less protected than others, or is stalled at a log entry\n";
+    "  3  a node is down, loading, refused, rejoining or repairing damaged files, refuses\n"
+    "     the keys of a prefix, or fails its /ready. Or there is no leader, or the shards\n"
+    "     don't reach each other. Or a group has two histories or two leaders, a slot has no\n"
+    "     owner or two, or a node is less protected than others, is stalled at a log entry,\n"
+    "     runs twice, or has writes that the cluster has lost\n";
 
 struct status_options {
     struct seeds seeds;
     uint32_t timeout_ms, list_ms;
     struct node_name may_stop; /* id 0: not asked */
-    bool json, watch;
+    bool json, watch, permit;
 };
 
-static bool may_stop(const struct status_report *report, uint64_t id, unsigned timeout_ms)
+static bool may_stop(const struct status_report *report, const struct status_options *options)
 {
+    const uint64_t id = options->may_stop.id;
+    const unsigned timeout_ms = options->timeout_ms;
     struct cluster_view *view = &report->cluster_status->own->view;
     const enum quorum_result verdict = report->has_twin ? QUORUM_UNKNOWN : may_stop_ask(view, id, timeout_ms);
 
@@ -73,6 +78,10 @@ static bool may_stop(const struct status_report *report, uint64_t id, unsigned t
         fprintf(stderr,
                 "lockstep: can't tell whether a majority needs node %s: see the problems above, and ask again\n",
                 NODE_NAME(id, view->shard));
+    } else if (options->permit && !may_stop_take_permit(view, id, timeout_ms)) {
+        fprintf(stderr, "lockstep: node %s got no permit, since another node is about to stop: ask again\n",
+                NODE_NAME(id, view->shard));
+        return false;
     } else if (cluster_view_node(view, id) == NULL) {
         fprintf(stderr, "lockstep: note: node %s is not a member\n", NODE_NAME(id, view->shard));
     }
@@ -92,7 +101,7 @@ static int show_cluster_status(const struct status_options *options, const struc
     }
     bool well = report.problems != NULL && json_array_size(report.problems) == 0;
     if (options->may_stop.id != 0) {
-        well = may_stop(&report, options->may_stop.id, options->timeout_ms);
+        well = may_stop(&report, options);
         (void)json_object_del(json, "healthy"); /* the other shards were not asked */
         (void)json_object_del(json, "all_nodes");
         (void)json_object_set_new(json, "may_stop", json_boolean(well));
@@ -142,6 +151,7 @@ int command_status(int argc, char **argv)
     struct status_options options = {0};
     const struct option_rule rules[] = {{.name = "addr", .seeds = &options.seeds},
                                         {.name = "may-stop", .take = take_node, .ctx = &options.may_stop},
+                                        {.name = "permit", .flag = &options.permit},
                                         {.name = "watch", .flag = &options.watch},
                                         {.name = "timeout-ms", .u32 = &options.timeout_ms, .min = 1, .max = 3600000},
                                         {.name = "json", .flag = &options.json},
@@ -151,6 +161,10 @@ int command_status(int argc, char **argv)
 
     if (code != OPTIONS_OK) {
         return code;
+    }
+    if (options.permit && options.may_stop.id == 0) {
+        fprintf(stderr, "lockstep: --permit needs --may-stop NODE\n");
+        return EXIT_USAGE;
     }
     options.list_ms = options.timeout_ms != 0 ? options.timeout_ms : CLUSTER_STATUS_LIST_MS;
     options.timeout_ms = options.timeout_ms != 0 ? options.timeout_ms : TIMEOUT_MS_DEFAULT;

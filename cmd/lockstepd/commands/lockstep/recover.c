@@ -246,12 +246,25 @@ static void run_merged(struct call *call)
     }
 }
 
+static void begin_restart(struct call *call, bool uses_installed)
+{
+    struct sessions *owner = call->session->owner;
+
+    call_status(call, "OK this node restarts");
+    permit_restart(&owner->services->control->permit, owner, uses_installed);
+}
+
+static bool is_restarting(const struct sessions *owner)
+{
+    return owner->restarts || permit_restarts(&owner->services->control->permit);
+}
+
 /* True: this node may not begin a restart now, and the call is answered. */
 static bool defers_restart(struct call *call)
 {
     const struct sessions *owner = call->session->owner;
 
-    if (owner->restarts) {
+    if (is_restarting(owner)) {
         call_status(call, "OK nothing to do yet: this node restarts already");
     } else if (hold_defers_restart(&owner->services->control->jobs->hold, uv_now(owner->loop))) {
         call_status(call, "OK nothing to do yet: `lockstep status --may-stop` has just let another node stop");
@@ -275,8 +288,7 @@ static void run_renew(struct call *call)
         call_status(call, "OK nothing to do%s%s", waits != NULL ? " yet: " : "", waits != NULL ? waits : "");
         return;
     case RENEWAL_RESTART:
-        call_status(call, "OK this node restarts");
-        sessions_restart(owner);
+        begin_restart(call, false);
         return;
     case RENEWAL_IO:
         call_error(call, "ERR can't write to the data directory: %s", strerror(errno));
@@ -300,8 +312,7 @@ static void run_copy(struct call *call)
     } else if (!renewal_begin_copy(owner->node, node_number_of(owner->node, call->group), (unsigned)copy)) {
         call_error(call, "ERR can't write to the data directory: %s", strerror(errno));
     } else {
-        call_status(call, "OK this node restarts");
-        sessions_restart(owner);
+        begin_restart(call, false);
     }
 }
 
@@ -350,8 +361,7 @@ static void run_restart(struct call *call)
     if (info.role != REPLICA_LEADER || voters != 1) {
         call_error(call, "ERR this node is not the only voter of the group: LOCKSTEP TRANSFER will do");
     } else if (!defers_restart(call)) {
-        call_status(call, "OK this node restarts");
-        sessions_restart(call->session->owner);
+        begin_restart(call, false);
     }
 }
 
@@ -367,7 +377,7 @@ static void run_claim(struct call *call, const char *token)
     node_stats(owner->node, &stats);
     if (!arg_integer(call->argv[4], &process)) {
         call_error(call, "ERR a process is the number of that name in LOCKSTEP STATUS");
-    } else if (owner->restarts || (uint64_t)process != node_process(&stats) || program_check_result() == NULL) {
+    } else if (is_restarting(owner) || (uint64_t)process != node_process(&stats) || program_check_result() == NULL) {
         call_status(call, OTHER_RESTART);
     } else {
         (void)snprintf(jobs->claim, sizeof jobs->claim, "%s", token);
@@ -418,9 +428,7 @@ static void exec_poll_cb(struct wait *wait)
         call_ok(&call);
     } else if (!defers_exec(&call, exec->token)) {
         node_log(owner->node, 2, "restarting into the installed program");
-        call_status(&call, "OK this node restarts");
-        program_use_installed();
-        sessions_restart(owner);
+        begin_restart(&call, true);
     }
     wait_end(wait);
 }

@@ -1,8 +1,9 @@
 /* LOCKSTEP STATUS. With SHARDS it is LOCKSTEP SHARD STATUS, for users who may not change shards. With HOLD the node
- * promises that no job restarts it soon (control/jobs/hold.h). */
+ * promises that no job restarts it soon (control/jobs/hold.h). With PERMIT it takes its permit to stop. */
 #include "cmd/lockstepd/metrics/status.h"
 
 #include "cmd/lockstepd/calls/command.h"
+#include "cmd/lockstepd/commands/stop.h"
 #include "cmd/lockstepd/control/jobs/runner.h"
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
@@ -15,10 +16,20 @@ static void run_hold(struct call *call)
 {
     const struct sessions *owner = call->session->owner;
 
-    if (!sessions_restarts(owner) && hold_promise(&owner->services->control->jobs->hold, uv_now(owner->loop))) {
+    if (!sessions_restarts(owner) && !permit_is_leaving(&owner->services->control->permit) &&
+        hold_promise(&owner->services->control->jobs->hold, uv_now(owner->loop))) {
         call_ok(call);
     } else {
         call_error(call, ERROR_CHANGE_LATER, "a job is about to restart this node");
+    }
+}
+
+static void permit_reply_cb(struct call *call, bool is_held)
+{
+    if (is_held) {
+        call_ok(call);
+    } else {
+        call_error(call, ERROR_CHANGE_LATER, "another node has the permit to stop");
     }
 }
 
@@ -28,6 +39,8 @@ void run_lockstep_status(struct call *call)
 
     if (call->argc == 3 && arg_is(call->argv[2], "hold")) {
         run_hold(call);
+    } else if (call->argc == 3 && arg_is(call->argv[2], "permit")) {
+        stop_wait_for_permit(call, permit_reply_cb);
     } else if (call->argc != 3 || !arg_is(call->argv[2], "shards")) {
         status_reply(call);
     } else if (owner->permissions->users_unknown || replica_is_loading(group_replica(owner->first_group))) {

@@ -303,7 +303,7 @@ function role(node) {
   if (leads.length) return leads.map(group => el("span", { class: "badge leader" }, group.name ? `leads ${group.name}` : "leader"));
   return el("span", { class: "badge" }, node.now?.troubles & 16 ? "loading" : votes ? "follower" : "learner");
 }
-const REPAIRS = [null, "healing", "repairing", "repair waits", "repair stuck"];
+const REPAIRS = [null, "healing", "repairing", "repair waits", "repair stuck", "conflict"];
 function files(now) {
   const scrub = unknown(now.scrub_age_s) ? "–" : `${span(now.scrub_age_s)} ago`;
   const damage = REPAIRS[now.repair] ?? (now.damaged_files ? `${now.damaged_files} damaged` : now.recent_repairs ? "repaired" : null);

@@ -56,6 +56,7 @@ struct hello handshake_own_hello(const struct link_handshake *g, uint64_t peer)
                                    HELLO_RESTART | HELLO_REPOSITORIES | HELLO_REHEARSALS,
                           .sentinel_port = (uint16_t)config->sentinel_port,
                           .redirect_port = (uint16_t)config_redirect_port(config),
+                          .process = g->process,
                           .history = group_history_id(g->group)->id,
                           .founders = group_history_id(g->group)->founders};
     memcpy(hello.group, group_uuid(g->group), sizeof hello.group);

@@ -32,6 +32,7 @@
 struct link_handshake {
     const struct config *config; /* borrowed, as are the groups */
     struct group *group, *first;
+    uint32_t process; /* for this node's hello */
     bool is_in_further_shard;
     /* True while this node waits for `lockstep init`. Until then an operator may empty the directory of any initial
      * member, so a member's disk is not recorded from its hello alone, but only when its frames arrive. */

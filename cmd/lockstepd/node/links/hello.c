@@ -11,6 +11,7 @@
 #define REDIRECT_PORT_AT (HELLO_HOST_BYTES - sizeof(uint16_t))
 #define FOUNDERS_AT (REDIRECT_PORT_AT - sizeof(uint32_t))
 #define HISTORY_AT (FOUNDERS_AT - sizeof(uint64_t))
+#define PROCESS_AT (HISTORY_AT - sizeof(uint32_t))
 
 struct wire_hello {
     char magic[8];
@@ -52,6 +53,9 @@ void hello_encode(const struct hello *hello, uint8_t bytes[HELLO_BYTES])
         memcpy(w.host + HISTORY_AT, &hello->history, sizeof hello->history);
         memcpy(w.host + FOUNDERS_AT, &hello->founders, sizeof hello->founders);
     }
+    if (strlen(w.host) < PROCESS_AT) {
+        memcpy(w.host + PROCESS_AT, &hello->process, sizeof hello->process);
+    }
     memcpy(bytes, &w, sizeof w);
 }
 
@@ -89,6 +93,9 @@ const char *hello_decode(const void *bytes, size_t len, struct hello *hello)
     if (strlen(w.host) < HISTORY_AT) {
         memcpy(&hello->history, w.host + HISTORY_AT, sizeof hello->history);
         memcpy(&hello->founders, w.host + FOUNDERS_AT, sizeof hello->founders);
+    }
+    if (strlen(w.host) < PROCESS_AT) {
+        memcpy(&hello->process, w.host + PROCESS_AT, sizeof hello->process);
     }
     return NULL;
 }

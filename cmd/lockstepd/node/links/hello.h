@@ -42,6 +42,7 @@ struct hello {
     uint16_t redirect_port; /* that the sender opens once there are shards; 0: it does not say */
     uint64_t history;       /* id and founders of the group's history (consensus/members/history_id.h); 0: unknown */
     uint32_t founders;
+    uint32_t process; /* random, and another after each start; 0: the sender does not say */
 };
 
 void hello_encode(const struct hello *hello, uint8_t bytes[HELLO_BYTES]);

@@ -31,6 +31,9 @@ struct linked {
     uint32_t takes;               /* the channels that `answer` understands: enum hello_channels */
     unsigned sentinel_port;       /* of `answer`; 0: none */
     unsigned redirect_port;       /* of `answer`; 0: none */
+    uint32_t process;             /* of `answer`, while the link is up; 0: unknown */
+    uint64_t other_since_ms;      /* since when another process with its data has called again and again */
+    uint64_t other_ms;            /* when that last called; 0: never */
     bool counts;                  /* frames from `caller` are accepted */
     bool says_lost;               /* it refuses this node, since the group was lost */
     bool was_heard;               /* it has accepted or refused this node */

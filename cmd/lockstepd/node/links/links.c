@@ -53,6 +53,9 @@ struct node_links {
     void *other_ctx;
 };
 
+/* A duplicate of a member is reported once it has called for so long, and until it has not for so long. */
+#define DUPLICATE_MS 2500u
+
 static uint64_t random_cb(void *ctx)
 {
     const struct node_links *l = ctx;
@@ -316,6 +319,29 @@ static void follow_founding(struct node_links *l)
 
 /* --- Events ------------------------------------------------------------------------------------------------------- */
 
+/* True if the caller is not the process that answers at the member's address. It would take over that one's connection.
+ * After a restart this may hold for a moment, until the link to the former process breaks. */
+static bool note_duplicate(struct node_links *l, struct linked *linked, const struct hello *hello)
+{
+    const uint64_t now_ms = uv_now(l->config.loop);
+
+    if (linked->process == 0 || hello->process == 0 || hello->process == linked->process ||
+        hello->incarnation != linked->answer.incarnation) {
+        return false;
+    }
+    linked->other_since_ms = now_ms < linked->other_ms + DUPLICATE_MS ? linked->other_since_ms : now_ms;
+    linked->other_ms = now_ms;
+    return true;
+}
+
+bool node_links_has_duplicate(struct node_links *l, uint64_t member)
+{
+    const struct linked *linked = linked_find(&l->nodes, member);
+
+    return linked != NULL && linked->other_ms >= linked->other_since_ms + DUPLICATE_MS &&
+           uv_now(l->config.loop) < linked->other_ms + DUPLICATE_MS;
+}
+
 static uint64_t check_hello_cb(void *ctx, uint64_t expected_id, const void *bytes, size_t len, const char **why)
 {
     struct node_links *l = ctx;
@@ -343,6 +369,10 @@ static uint64_t check_hello_cb(void *ctx, uint64_t expected_id, const void *byte
         }
         return 0;
     }
+    if (linked != NULL && expected_id == 0 && note_duplicate(l, linked, &hello)) {
+        *why = "another process with a copy of its data directory answers at its address: stop this one";
+        return 0;
+    }
     if (linked == NULL) {
         linked = add_stranger(l, &hello, why);
         if (linked == NULL) {
@@ -351,6 +381,7 @@ static uint64_t check_hello_cb(void *ctx, uint64_t expected_id, const void *byte
     }
     if (expected_id != 0) {
         linked->answer = linked_identity(&hello);
+        linked->process = hello.process;
         linked->feature_level = hello.feature_level;
         linked->takes = hello.takes;
         linked->sentinel_port = hello.sentinel_port;
@@ -447,6 +478,9 @@ static void state_cb(void *ctx, uint64_t peer_id, bool connected)
     struct linked *linked = linked_find(&l->nodes, peer_id);
     char text[64];
 
+    if (linked != NULL && !connected) {
+        linked->process = 0;
+    }
     if (linked != NULL && connected) {
         linked->says_lost = false;
         linked->refusal[0] = '\0';
@@ -628,7 +662,7 @@ struct node_links *node_links_new(const struct node_links_config *config, const 
         return NULL;
     }
     l->config = *config;
-    l->handshake = (struct link_handshake){.config = c,
+    l->handshake = (struct link_handshake){.config = c, .process = (uint32_t)random_cb(l),
                                            .group = config->group,
                                            .first = config->first,
                                            .is_in_further_shard = config->is_in_further_shard};

@@ -82,6 +82,8 @@ unsigned node_links_refusals(const struct node_links *links, const char **why);
 struct bootstrap_links node_links_bootstrap(const struct node_links *links);
 /* Returns which end of the link to this member, if any, has lost its data. */
 enum lost_data node_links_lost_data(const struct node_links *links, uint64_t member);
+/* True if a second process runs with a copy of the member's data directory. */
+bool node_links_has_duplicate(struct node_links *links, uint64_t member);
 /* Send queued frames now, instead of later in this loop iteration. */
 void node_links_flush(struct node_links *links);
 /* `closed` is called when nothing of the links is left on the loop; then call node_links_free. */

@@ -1,0 +1,68 @@
+#include "cmd/lockstepd/control/permit.h"
+
+#include "cmd/lockstepd/control/jobs/program.h"
+#include "cmd/lockstepd/node/node.h"
+#include "cmd/lockstepd/session/sessions.h"
+#include "consensus/health/stop.h"
+
+static void enter(struct permit *p, struct sessions *sessions, enum permit_state state)
+{
+    p->state = state;
+    p->until_ms = uv_now(sessions->loop) + (state == PERMIT_HELD ? STOP_FLAG_MS : PERMIT_ASK_MS);
+    p->restarts = p->restarts && state != PERMIT_NONE;
+    for (unsigned i = 0; i < node_groups(sessions->node); i++) {
+        replica_stop_flag(group_replica(node_group(sessions->node, i)), state != PERMIT_NONE);
+    }
+}
+
+void permit_ask(struct permit *p, struct sessions *sessions)
+{
+    enter(p, sessions, p->state == PERMIT_HELD ? PERMIT_HELD : PERMIT_ASKING);
+    permit_advance(p, sessions);
+}
+
+void permit_restart(struct permit *p, struct sessions *sessions, bool uses_installed)
+{
+    p->restarts = true;
+    p->uses_installed = uses_installed;
+    permit_ask(p, sessions);
+}
+
+void permit_return(struct permit *p, struct sessions *sessions)
+{
+    if (!p->restarts) {
+        enter(p, sessions, PERMIT_NONE);
+    }
+}
+
+static enum stop_verdict verdict_of(struct node *node)
+{
+    enum stop_verdict worst = STOP_CLEAR;
+
+    for (unsigned i = 0; i < node_groups(node); i++) {
+        struct group *group = node_group(node, i);
+        const enum stop_verdict verdict =
+            group_is_retired(group) ? STOP_CLEAR : replica_stop_verdict(group_replica(group));
+        worst = verdict > worst ? verdict : worst;
+    }
+    return worst;
+}
+
+void permit_advance(struct permit *p, struct sessions *sessions)
+{
+    if (p->state == PERMIT_NONE || sessions->is_stopping) {
+        return;
+    }
+    const enum stop_verdict verdict = p->state == PERMIT_ASKING ? verdict_of(sessions->node) : STOP_PENDING;
+    if (verdict == STOP_CLEAR) {
+        enter(p, sessions, PERMIT_HELD);
+    } else if (verdict == STOP_YIELD || uv_now(sessions->loop) >= p->until_ms) {
+        enter(p, sessions, PERMIT_NONE);
+    }
+    if (p->state == PERMIT_HELD && p->restarts && !sessions_restarts(sessions)) {
+        if (p->uses_installed) {
+            program_use_installed();
+        }
+        sessions_restart(sessions);
+    }
+}

@@ -1,0 +1,52 @@
+/* This node's permit to stop. SHUTDOWN SAFE, `lockstep status --may-stop --permit` and the restarts of jobs all take it,
+ * so no two of them stop a majority together (consensus/health/stop.h). Whether the other voters are up is for them to
+ * check. Kept only in memory. Loop thread only.
+ *
+ *          permit_ask            all groups are clear
+ *    NONE ------------> ASKING ----------------------> HELD
+ *      ^                   | another node goes first,    | permit_return, or STOP_FLAG_MS
+ *      +-------------------+ or PERMIT_ASK_MS            | after the last permit_ask
+ *      +-------------------------------------------------+ */
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_PERMIT_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_PERMIT_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Long enough for a peer that has hung to count as silent. */
+#define PERMIT_ASK_MS 4000u
+
+struct sessions;
+
+enum permit_state { PERMIT_NONE, PERMIT_ASKING, PERMIT_HELD };
+
+/* Starts as zeros. */
+struct permit {
+    /* public, read only */
+    enum permit_state state;
+    /* private */
+    uint64_t until_ms;
+    bool restarts;       /* once the permit is held */
+    bool uses_installed; /* it restarts into the installed program (jobs/program.h) */
+};
+
+/* Begins to ask, or extends a permit that is held. Watch `state` for the outcome. */
+void permit_ask(struct permit *permit, struct sessions *sessions);
+/* Like permit_ask, and the node restarts when it has the permit. If it gets none, the job has to ask again. */
+void permit_restart(struct permit *permit, struct sessions *sessions, bool uses_installed);
+void permit_return(struct permit *permit, struct sessions *sessions);
+/* Call it at the end of each loop iteration. */
+void permit_advance(struct permit *permit, struct sessions *sessions);
+
+/* True if the node is about to stop, or may do so at any moment. */
+static inline bool permit_is_leaving(const struct permit *permit)
+{
+    return permit->state == PERMIT_HELD || permit->restarts;
+}
+
+static inline bool permit_restarts(const struct permit *permit)
+{
+    return permit->restarts;
+}
+
+#endif

@@ -1,0 +1,46 @@
+#include "consensus/health/stop.h"
+
+#include "consensus/replica/internal.h"
+
+void replica_stop_flag(struct replica *r, bool is_up)
+{
+    if (is_up == (r->monitor.flag_us != 0)) {
+        return;
+    }
+    r->monitor.flag_us = is_up ? replica_now_us(r) : 0;
+    for (unsigned i = 0; i < r->peers.n && r->started && !r->dead; i++) {
+        if (r->peers.list[i].id != 0) {
+            replica_monitor_send(r, &r->peers.list[i], false);
+        }
+    }
+}
+
+/* True if the peer's newest report was sent after this node raised its flag, or the peer's version has no flag. */
+static bool has_answered(const struct replica *r, const struct replica_peer *peer)
+{
+    return replica_features_shared(r, peer->id) < STOP_FEATURE_LEVEL || peer->health.flag_seen_us >= r->monitor.flag_us;
+}
+
+enum stop_verdict replica_stop_verdict(struct replica *r)
+{
+    unsigned staying = 0, awaited = 0, before = 0, after = 0;
+
+    for (const struct replica_peer *peer = r->peers.list; peer < r->peers.list + r->peers.n; peer++) {
+        const struct peer_health *h = &peer->health;
+        if (peer->id == 0 || !peer->voter) {
+            continue;
+        }
+        if (h->is_stopping && replica_now_us(r) < h->reported_us + STOP_FLAG_MS * UINT64_C(1000)) {
+            before += peer->id < r->config.id || !peer->connected;
+            after += peer->id > r->config.id;
+        } else if (peer->connected && has_answered(r, peer)) {
+            staying += !health_is_failed(replica_health(r, peer->id).health);
+        } else {
+            awaited += replica_monitor_has_report(r, peer);
+        }
+    }
+    if (!r->members.is_voter || staying > r->members.n_voters / 2 || awaited + before + after == 0) {
+        return STOP_CLEAR;
+    }
+    return before > 0 && awaited == 0 ? STOP_YIELD : STOP_PENDING;
+}

@@ -1,0 +1,34 @@
+/* Entries that were lost although no file shows damage, as when a volume is put back to an older snapshot. Only other
+ * nodes can notice that (docs/internals/REPAIR.md, section Lost entries).
+ *
+ * - A leader notices that a follower lacks entries which it has confirmed. It gives that follower a vote floor.
+ * - A follower notices that its leader lacks a committed entry. That is a *conflict*: the follower may have the only
+ *   copy of acknowledged writes. So it keeps its files, and takes no further part in the group, also after a restart.
+ *   A conflict is stored as a vote floor that no log can reach. */
+#ifndef LOCKSTEP_CONSENSUS_REPAIR_LOSS_H
+#define LOCKSTEP_CONSENSUS_REPAIR_LOSS_H
+
+#include "consensus/messages/message.h"
+
+/* Nodes that understand this feature level accept a vote floor from their leader, whatever the level of the cluster. */
+#define LOSS_FEATURE_LEVEL 12u
+
+struct replica;
+struct replica_peer;
+
+struct peer_loss {
+    /* private */
+    uint64_t term, since_us; /* when this node, as leader of that term, first noticed that the peer lacks entries */
+};
+
+/* Leader: the peer's log ends at `last`, although it has confirmed the entries up to `match`. */
+void replica_loss_noticed(struct replica *r, struct replica_peer *peer, uint64_t last, uint64_t match);
+/* Follower: the leader says that this node has lost entries up to `floor`. */
+void replica_loss_receive(struct replica *r, struct log_position floor);
+/* True if another node's log, which has this entry, lacks an entry that this node knows to be committed. */
+bool replica_loss_contradicts(const struct replica *r, struct log_position entry);
+/* The log of `peer`, which leads `term`, contradicts this node's. */
+void replica_conflict_begin(struct replica *r, const struct replica_peer *peer, uint64_t term);
+bool replica_is_in_conflict(const struct replica *r);
+
+#endif
