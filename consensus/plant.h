@@ -59,7 +59,6 @@ enum plant {
     PLANT_DIGEST_FORMULA,        /* digests are compared although their formulas differ */
     PLANT_MAJORITY_IN_REGION,    /* a change may give one region the majority of the voters */
     PLANT_GRANT_ABROAD,          /* writers don't wait for holders of read grants in other regions */
-    PLANT_TIE_UNBROKEN,          /* candidates of equal rank retry without jitter, and keep splitting votes */
     PLANT_RESTLESS_LEADER,       /* a leader hands over as soon as another voter is faster, however often */
     PLANT_CROSS_ORDER, /* a request takes effect before earlier ones of its connection in other groups (jepsen/) */
     PLANT_FEED_GAP, /* the log is compacted before the change feed is durable, and a node overlooks the gap (jepsen/) */

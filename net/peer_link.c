@@ -60,7 +60,7 @@ struct link {
     bool refused; /* by the peer, at the last attempt: the next one comes after backoff_max_ms */
     bool no_memory;
     bool was_poked; /* since the link was last up, link_poke has ended a handshake */
-    bool plain; /* the next attempt is made without TLS, if that is allowed: the last one with TLS has failed */
+    bool plain;     /* the next attempt is made without TLS, if that is allowed: the last one with TLS has failed */
     struct sockaddr_in6 tried; /* the address of `host` that was dialled last, of either family */
     bool tried_in_vain;
     struct peer_tls tls;

@@ -1,7 +1,5 @@
 #include "consensus/election/election.h"
 
-#include <xxhash.h>
-
 #include "base/number.h"
 #include "consensus/members/founding.h"
 #include "consensus/replica/core_step.h"
@@ -11,8 +9,8 @@
 /* A voter whose disk is full waits this many election timeouts longer than others do. */
 #define YIELD_TIMEOUTS 2u
 
-/* Elections back off from the third term in a row without a commit, up to 2^10 election timeouts. */
-#define BACKOFF_SHIFT_MAX 9u
+/* The random wait after failed elections grows to at most 2^12 quarters of an election timeout. */
+#define BACKOFF_SHIFT_MAX 12u
 
 /* A learner gives up a silent leader after this many election timeouts. */
 #define TOUCH_TIMEOUTS 2u
@@ -139,17 +137,6 @@ bool replica_election_was_asked_for(const struct replica *r, uint64_t term)
     return term == r->election.asked_term + 1;
 }
 
-/* Candidates whose configurations or links differ may both take the same rank, and would split the votes
- * again and again. So after two terms without a leader, each adds up to T/2, which differs by node and term. */
-static unsigned jitter_ms(const struct replica *r)
-{
-    const uint64_t draw[] = {r->config.id, r->core.term};
-
-    return r->core.term < wal_term_of(r->log.wal, wal_last(r->log.wal)) + 2 || PLANT(PLANT_TIE_UNBROKEN)
-               ? 0
-               : (unsigned)(XXH3_64bits(draw, sizeof draw) % (core_raft(r)->election_timeout / 2));
-}
-
 /* A candidate that got too few votes asks again. libraft would wait between T and 2T. With a home region the
  * candidates ask again one after the other, the first after little more than T/2. The votes need one round trip, and T
  * is at least four. Two candidates split the votes if they ask within half a round trip of each other, either way. So
@@ -161,8 +148,7 @@ static void ask_again_soon(struct replica *r)
     if (r->core.role == CORE_CANDIDATE && replica_settings_newest(r)->placement.home[0] != '\0') {
         const unsigned timeout_ms = raft->election_timeout, first_ms = timeout_ms / STEPS;
         const unsigned later_ms = wait_limit_ms(r, 0) - timeout_ms - first_ms; /* T/STEPS per earlier candidate */
-        raft->candidate_state.randomized_election_timeout =
-            timeout_ms / 2 + first_ms + later_ms * STEPS / 4 + jitter_ms(r);
+        raft->candidate_state.randomized_election_timeout = timeout_ms / 2 + first_ms + later_ms * STEPS / 4;
     }
 }
 
@@ -306,7 +292,8 @@ void replica_election_voted(struct replica *r)
 }
 
 /* The wait for votes, or for the winner, begins only now. Otherwise slow disks would use it up in every term. If
- * candidates hear of each other only after that wait, they split the votes in every term. So the wait doubles. */
+ * candidates hear of each other only after that wait, or take the same rank, they split the votes in every term. So
+ * each node adds a random time, whose range doubles with each term. */
 void replica_election_vote_saved(struct replica *r)
 {
     struct replica_election *e = &r->election;
@@ -315,9 +302,9 @@ void replica_election_vote_saved(struct replica *r)
         return;
     }
     core_raft(r)->election_timer_start = replica_now_us(r) / 1000;
-    if (e->failed_terms > 1 && !PLANT(PLANT_NO_BACKOFF)) {
-        const uint64_t least_us = replica_timeout_us(r) << min_u64(e->failed_terms - 1, BACKOFF_SHIFT_MAX);
-        e->backoff_until_us = replica_now_us(r) + least_us + r->env->ops->random(r->env) % least_us;
+    if (e->failed_terms > 0 && !PLANT(PLANT_NO_BACKOFF)) {
+        const uint64_t span_us = replica_timeout_us(r) / 4 << min_u64(e->failed_terms, BACKOFF_SHIFT_MAX);
+        e->backoff_until_us = raft_timeout(core_raft(r)) * 1000 + r->env->ops->random(r->env) % span_us;
     }
 }
 

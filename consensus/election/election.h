@@ -35,7 +35,7 @@ struct replica_election {
     unsigned failed_terms;     /* terms before that one in which it has voted, since the last commit */
     uint64_t backoff_until_us; /* without a leader, this node does not campaign before this instant */
     uint64_t grace_until_us;   /* leader: until then it does not step down for lack of responses */
-    bool out_of_touch;           /* learner: no recent contact with a leader */
+    bool out_of_touch;         /* learner: no recent contact with a leader */
 };
 
 bool replica_election_init(struct replica *r); /* false: out of memory */

@@ -177,7 +177,8 @@ static void leave_hung_disk(struct replica *r, const struct health_metrics *own)
 }
 
 /* A leader without a working majority can't hand over, since its last entries don't commit. And its heartbeats keep the
- * others from voting. So it steps down if another voter has such a majority. If none has, it stays, and serves reads. */
+ * others from voting. So it steps down if another voter has such a majority. If none has, it stays, and serves reads.
+ */
 static bool steps_down(struct replica *r)
 {
     const struct replica_peer *able = NULL;

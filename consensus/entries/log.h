@@ -20,11 +20,11 @@ struct replica_log {
     struct checkpoints *checkpoints; /* NULL: libraft has not started, or they could not be created */
     uint64_t checkpoint_us;          /* when the next checkpoint is due */
     struct drops drops;
-    struct log_tail tail; /* the newest entries, in memory */
-    uint64_t commit;      /* commit index at the end of libraft's last step */
-    uint64_t stored;      /* last durable index reported to libraft */
-    uint64_t unannounced; /* newest entry that was not announced to the state machine (fsm->received): recovered, or
-                           * proposed here */
+    struct log_tail tail;     /* the newest entries, in memory */
+    uint64_t commit;          /* commit index at the end of libraft's last step */
+    uint64_t stored;          /* last durable index reported to libraft */
+    uint64_t unannounced;     /* newest entry that was not announced to the state machine (fsm->received): recovered, or
+                               * proposed here */
     uint64_t recorded_commit; /* for checkpoints; at the start, what they say */
     /* Memory available for entries that are not durable yet. */
     uint64_t backlog_bytes_max;

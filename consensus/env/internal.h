@@ -51,7 +51,7 @@ struct env_uv {
     uv_loop_t *loop;
     int dir_fd;
     char *dir_path; /* absolute */
-    bool direct; /* O_DIRECT|O_DSYNC works here; else pwrite and fdatasync */
+    bool direct;    /* O_DIRECT|O_DSYNC works here; else pwrite and fdatasync */
     uint64_t random[4];
     uint8_t *zeros; /* ENV_UV_ZEROS_BYTES, aligned, never written */
 

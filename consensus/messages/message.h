@@ -220,7 +220,7 @@ struct message_health {
     uint64_t send_time; /* on the sender's clock */
     uint64_t echo;      /* send_time of the receiver's newest HEALTH, plus the time since it arrived; 0: none has */
     struct health_metrics metrics;
-    bool is_chosen; /* the sender leads, and an operator has chosen the receiver as its successor */
+    bool is_chosen;   /* the sender leads, and an operator has chosen the receiver as its successor */
     bool is_stopping; /* the sender has raised its flag (health/stop.h) */
     bool sees_flag;   /* the receiver's newest HEALTH had the flag. */
     uint32_t n_links;

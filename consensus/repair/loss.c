@@ -6,6 +6,19 @@
 /* The job that gives a node a new, empty replica also changes the leader, unless it is cancelled. */
 #define RENEWED_TIMEOUTS 20u
 
+/* True if a voter that is still receiving the entries up to `index` could help `loser` to win an election. */
+static bool awaits_voter(const struct replica *r, const struct replica_peer *loser, uint64_t index)
+{
+    bool awaits = false;
+
+    for (const struct replica_peer *peer = r->peers.list; peer < r->peers.list + r->peers.n; peer++) {
+        uint64_t match;
+        awaits = awaits || (peer != loser && peer->voter && peer->connected &&
+                            replica_core_match(r, peer->id, &match) && match < index);
+    }
+    return awaits && !PLANT(PLANT_LOSER_VOTES);
+}
+
 /* libraft never resends confirmed entries, so only a leader of a later term can. The follower asks for that term once
  * its floor is durable. A follower of an older version can't store a floor, so the leader begins the term itself. */
 void replica_loss_noticed(struct replica *r, struct replica_peer *peer, uint64_t last, uint64_t match)
@@ -33,7 +46,7 @@ void replica_loss_noticed(struct replica *r, struct replica_peer *peer, uint64_t
     }
     if (replica_features_shared(r, peer->id) >= LOSS_FEATURE_LEVEL && !PLANT(PLANT_LOSER_VOTES)) {
         (void)replica_send(r, peer->id, &m);
-    } else {
+    } else if (!awaits_voter(r, peer, index)) {
         replica_vote_raise_term(r, peer, r->core.term + 1);
     }
 }

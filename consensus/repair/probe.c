@@ -88,6 +88,6 @@ void probe_read(struct probe *probe, const char *name, uint64_t offset, size_t l
     probe->len = len;
     probe->is_reading = true;
     probe->req = (struct env_disk_req){
-        .op = ENV_DISK_BULK_OPEN, .is_uncached = len > 0, .name = probe->name, .data = probe, .cb = opened_cb};
+        .op = ENV_DISK_BULK_OPEN, .is_uncached = true, .name = probe->name, .data = probe, .cb = opened_cb};
     probe->env->ops->submit(probe->env, &probe->req);
 }

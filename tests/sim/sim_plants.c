@@ -173,8 +173,6 @@ const struct sim_plant sim_plants[] = {
      "member-init"},
     {"terms-apart", PLANT_TERMS_APART, "a node never follows a majority whose terms are far above its own",
      "terms-apart"},
-    {"tie-unbroken", PLANT_TIE_UNBROKEN, "candidates with the same place in the order always retry after the same wait",
-     "region-tie"},
     {"no-backoff", PLANT_NO_BACKOFF, "elections are repeated after the same time, however often they fail",
      "lasting-slow"},
     {"stuck-leader-stays", PLANT_STUCK_LEADER_STAYS, "a leader that can neither commit nor hand over keeps leading",

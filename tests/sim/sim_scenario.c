@@ -43,7 +43,7 @@ static const struct sim_scenario *const tables[] = {
 #define TABLE(name) name,
 #include "tests/sim/transactions/tables.def"
 #undef TABLE
-    sim_scenarios_hung_disks,  sim_scenarios_tiering, sim_scenarios_lasting,
+    sim_scenarios_hung_disks,  sim_scenarios_tiering,       sim_scenarios_lasting,
 };
 
 const struct sim_scenario *sim_scenario_at(unsigned i)

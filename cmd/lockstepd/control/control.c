@@ -53,7 +53,8 @@ struct control *control_attach(struct sessions *sessions)
     if (control == NULL) {
         return NULL;
     }
-    *control = (struct control){.sessions = sessions, .node = sessions->node, .module = {.ctx = control, .tick = tick_cb, .free = free}};
+    *control = (struct control){
+        .sessions = sessions, .node = sessions->node, .module = {.ctx = control, .tick = tick_cb, .free = free}};
     openings_init(&control->openings, sessions->node);
     shards_attach(sessions->shards, &control->module);
     for (struct shards *at = sessions->shards; at != NULL; at = shards_next(at)) {

@@ -1,6 +1,6 @@
-/* This node's permit to stop. SHUTDOWN SAFE, `lockstep status --may-stop --permit` and the restarts of jobs all take it,
- * so no two of them stop a majority together (consensus/health/stop.h). Whether the other voters are up is for them to
- * check. Kept only in memory. Loop thread only.
+/* This node's permit to stop. SHUTDOWN SAFE, `lockstep status --may-stop --permit` and the restarts of jobs all take
+ * it, so no two of them stop a majority together (consensus/health/stop.h). Whether the other voters are up is for them
+ * to check. Kept only in memory. Loop thread only.
  *
  *          permit_ask            all groups are clear
  *    NONE ------------> ASKING ----------------------> HELD

@@ -16,8 +16,8 @@ struct services {
     /* Gives (free) the text of /ready if that fails, else NULL. NULL: there is no health port. */
     char *(*not_ready)(void *ctx);
     void *not_ready_ctx;
-    bool is_syncing;                       /* SYNC is sending an RDB file to a client */
-    bool rewriting;                        /* CONFIG REWRITE is writing the configuration file */
+    bool is_syncing; /* SYNC is sending an RDB file to a client */
+    bool rewriting;  /* CONFIG REWRITE is writing the configuration file */
     uint64_t ops_per_second, ops_sampled, ops_sampled_ms;
     uint64_t memory_peak;
     struct ledgers_scan ledgers[CONFIG_GROUPS_MAX];

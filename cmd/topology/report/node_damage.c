@@ -6,12 +6,9 @@
 
 const char *node_repair_name(enum replica_repair_state repair)
 {
-    static const char *const names[] = {[REPAIR_NONE] = "none",
-                                        [REPAIR_HEALING] = "healing",
-                                        [REPAIR_FETCHING] = "fetching",
-                                        [REPAIR_WAITING] = "waiting",
-                                        [REPAIR_STUCK] = "stuck",
-                                        [REPAIR_CONFLICT] = "conflict"};
+    static const char *const names[] = {
+        [REPAIR_NONE] = "none",       [REPAIR_HEALING] = "healing", [REPAIR_FETCHING] = "fetching",
+        [REPAIR_WAITING] = "waiting", [REPAIR_STUCK] = "stuck",     [REPAIR_CONFLICT] = "conflict"};
 
     return names[repair];
 }

@@ -23,7 +23,7 @@ struct node_member {
     uint64_t id;
     struct address address; /* for clients */
     bool voter;
-    bool is_linked; /* it has a link to the node that reports it */
+    bool is_linked;     /* it has a link to the node that reports it */
     bool has_duplicate; /* a second process with a copy of its data directory calls that node */
 };
 
@@ -77,7 +77,7 @@ struct node_status {
     uint64_t restore_point_s, restore_point_age_s; /* the newest one, since 1970; 0: none is known */
     uint64_t rehearsal_s, rehearsal_age_s;         /* likewise for the last good test restore */
     uint64_t process;                              /* differs after each restart */
-    uint64_t age_ms; /* of its copy in the only or first group, at most; UINT64_MAX: not known */
+    uint64_t age_ms;     /* of its copy in the only or first group, at most; UINT64_MAX: not known */
     char not_ready[160]; /* the text of /ready if that fails, else "" */
     bool is_restarting;
     bool is_loading;   /* also while it replays its log, when `role` does not say so */

@@ -662,7 +662,8 @@ struct node_links *node_links_new(const struct node_links_config *config, const 
         return NULL;
     }
     l->config = *config;
-    l->handshake = (struct link_handshake){.config = c, .process = (uint32_t)random_cb(l),
+    l->handshake = (struct link_handshake){.config = c,
+                                           .process = (uint32_t)random_cb(l),
                                            .group = config->group,
                                            .first = config->first,
                                            .is_in_further_shard = config->is_in_further_shard};
