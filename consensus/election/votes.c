@@ -184,7 +184,16 @@ bool replica_votes_match(const struct replica *r, const uint8_t *bytes)
 /* Without space for a new file, the slots in the old one can still be written. */
 void replica_votes_renew(struct replica *r)
 {
-    if (slots_renew(r->votes.slots, &r->votes.state) != SLOTS_OK) {
+    r->votes.needs_renewal = slots_renew(r->votes.slots, &r->votes.state) != SLOTS_OK;
+    if (r->votes.needs_renewal) {
         (void)replica_votes_save(r);
     }
+}
+
+bool replica_votes_finish_renewal(struct replica *r)
+{
+    if (r->votes.needs_renewal && !r->votes.is_saving) {
+        replica_votes_renew(r);
+    }
+    return !r->votes.needs_renewal;
 }

@@ -14,9 +14,10 @@ struct replica_votes {
     struct slots_state state;
     /* private */
     struct slots *slots;
-    bool is_new;    /* the directory was empty */
-    bool is_saving; /* a write is in flight */
-    bool is_dirty;  /* `state` has changed since that write began */
+    bool is_new;        /* the directory was empty */
+    bool is_saving;     /* a write is in flight */
+    bool is_dirty;      /* `state` has changed since that write began */
+    bool needs_renewal; /* the last replica_votes_renew has failed */
 };
 
 enum replica_status replica_votes_open(struct replica *r, const char **error);
@@ -44,5 +45,7 @@ void replica_votes_stop(struct replica *r);
 uint64_t replica_votes_seq(const struct replica *r);
 bool replica_votes_match(const struct replica *r, const uint8_t *bytes);
 void replica_votes_renew(struct replica *r);
+/* Repeat replica_votes_renew if it has failed. False: the file is still not replaced. */
+bool replica_votes_finish_renewal(struct replica *r);
 
 #endif

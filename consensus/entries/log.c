@@ -368,12 +368,20 @@ static bool quorum_is_ahead(const struct replica *r)
     return quorum_reached(reached, n) > r->log.stored;
 }
 
+void replica_log_checkpoint(struct replica *r)
+{
+    const struct wal_end end = replica_log_end(r);
+
+    r->log.checkpoint_us = replica_now_us(r) + CHECKPOINT_INTERVAL_US;
+    if (r->log.checkpoints != NULL) {
+        checkpoints_store(r->log.checkpoints, &end);
+    }
+}
+
 void replica_log_iteration_end(struct replica *r, uint64_t now_us)
 {
     if (now_us >= r->log.checkpoint_us && r->log.checkpoints != NULL) {
-        const struct wal_end end = replica_log_end(r);
-        r->log.checkpoint_us = now_us + CHECKPOINT_INTERVAL_US;
-        checkpoints_store(r->log.checkpoints, &end);
+        replica_log_checkpoint(r);
     }
     if (PLANT(PLANT_ACK_BEFORE_SYNC) && wal_last(r->log.wal) > r->log.stored) {
         persisted_cb(r, wal_last(r->log.wal), wal_term_of(r->log.wal, wal_last(r->log.wal)));

@@ -65,6 +65,8 @@ bool replica_log_hangs(const struct replica *r);
 uint64_t replica_log_known_commit(const struct replica *r);
 /* Like wal_end, with the commit index. */
 struct wal_end replica_log_end(struct replica *r);
+/* Store a checkpoint now, and create those of its files that are missing. */
+void replica_log_checkpoint(struct replica *r);
 /* True if the log can't be written at present: the disk hangs, or term and vote are being saved. */
 bool replica_log_is_stalled(const struct replica *r);
 /* True if this follower has no memory for more entries until its disk has caught up. */

@@ -140,7 +140,10 @@ void replica_heal_iteration_end(struct replica *r, uint64_t now_us)
         h->state = HEAL_WAITING; /* there is more damage */
     } else if (h->state == HEAL_DROPPING && is_condemned) {
         replica_compaction_drop(r, needed > 0 ? needed : 1);
+    } else if (h->state == HEAL_DROPPING && !replica_votes_finish_renewal(r)) {
+        try_later(r);
     } else if (h->state == HEAL_DROPPING) {
+        replica_log_checkpoint(r);
         replica_print(r, 1, "REPAIRED: the snapshot at entry %llu has replaced the damaged files",
                       (unsigned long long)h->check.file.index);
         snapshot_dir_prune_damaged(r->snapshots.dir);

@@ -86,6 +86,7 @@ static void repair(struct replica *r, enum env_status status)
     } else if (s->stage == SCRUB_CHECKPOINTS) {
         replica_damage_found(r, "%s is %s, and is written anew", checkpoint_name(s->checkpoint), how);
         checkpoints_renew(r->log.checkpoints, s->checkpoint);
+        replica_log_checkpoint(r);
     } else {
         (void)snprintf(what, sizeof what, "%s is %s between the offsets %llu and %llu", s->span.name, how,
                        (unsigned long long)s->span.offset, (unsigned long long)s->span.offset + s->span.len);

@@ -22,6 +22,7 @@ class Proxy:
 
     def __init__(self, port, to_port, rate=None):
         self.to_port = to_port
+        self.greeting_delay = 0  # seconds for which the first bytes of each connection are held, in each direction
         self.rate = rate
         self.lock = threading.Lock()
         self.pairs = []
@@ -46,6 +47,7 @@ class Proxy:
                 threading.Thread(target=self._copy, args=(a, b), daemon=True).start()
 
     def _copy(self, source, to):
+        time.sleep(self.greeting_delay)
         due = time.monotonic()
         try:
             while data := source.recv(65536):

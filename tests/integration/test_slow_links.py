@@ -48,3 +48,18 @@ def large_writes_over_slow_links():
                 value = b"%d" % node.id * (15 * MB)
                 wait_for(lambda: is_taken(client, "large", value), what="%r to take a large write" % node)
                 expect_equal(client.call("STRLEN", "large"), len(value), "length")
+
+
+@test
+def broken_links_come_up_although_a_hello_takes_over_a_second():
+    """Each node gets the other's hello while it waits for the answer to its own."""
+    links = SlowLinks()
+    with links as cluster:
+        for proxy in links.proxies:
+            proxy.greeting_delay = 1.2
+        before = [node.log_text().count(") up") for node in cluster.nodes]
+        for proxy in links.proxies:
+            proxy.cut()
+        wait_for(lambda: all(node.log_text().count(") up") >= n + 2 for node, n in zip(cluster.nodes, before)),
+                 what="all links to come up again")
+        expect_equal(cluster.wait_leader().call("SET", "k", "v"), "OK", "a write")

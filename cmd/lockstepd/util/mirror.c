@@ -25,6 +25,57 @@ static pthread_mutex_t changing = PTHREAD_MUTEX_INITIALIZER;
 /* Set once this process has left a file without a mirror. A missing mirror is then no sign of damage. */
 static atomic_bool has_left_gap;
 
+/* --- Memory ------------------------------------------------------------------------------------------------------- */
+
+/* The text of a file as this process last wrote or read it, in case it is deleted together with its mirror. */
+struct memory {
+    struct memory *next;
+    const struct mirrored_file *file;
+    char *text; /* NULL: this process has removed the file */
+    char dir[];
+};
+static struct memory *memories; /* under `changing` */
+
+static struct memory *memory_of(const char *dir, const struct mirrored_file *file)
+{
+    struct memory *m = memories;
+
+    while (m != NULL && (m->file != file || strcmp(m->dir, dir) != 0)) {
+        m = m->next;
+    }
+    return m;
+}
+
+static void remember(const char *dir, const struct mirrored_file *file, const char *text)
+{
+    struct memory *m = memory_of(dir, file);
+
+    if (m == NULL && (m = malloc(sizeof *m + strlen(dir) + 1)) != NULL) {
+        *m = (struct memory){.next = memories, .file = file};
+        memcpy(m->dir, dir, strlen(dir) + 1);
+        memories = m;
+    }
+    if (m != NULL) {
+        free(m->text);
+        m->text = text != NULL && !file->may_be_removed ? strdup(text) : NULL;
+    }
+}
+
+bool mirror_misses_file(void)
+{
+    bool misses = false;
+
+    (void)pthread_mutex_lock(&changing);
+    for (const struct memory *m = memories; m != NULL && !misses; m = m->next) {
+        const bool is_expected = m->text != NULL;
+        (void)pthread_mutex_unlock(&changing); /* the disk may hang; entries are never freed */
+        misses = is_expected && !small_file_exists(m->dir, m->file->name) && errno == ENOENT;
+        (void)pthread_mutex_lock(&changing);
+    }
+    (void)pthread_mutex_unlock(&changing);
+    return misses;
+}
+
 /* --- Writing ------------------------------------------------------------------------------------------------------ */
 
 struct pair {
@@ -88,6 +139,9 @@ bool mirror_write(const char *dir, const struct mirrored_file *file, const char 
 
     (void)pthread_mutex_lock(&changing);
     const bool ok = write_pair(&p, text);
+    if (ok) {
+        remember(dir, file, text);
+    }
     (void)pthread_mutex_unlock(&changing);
     return ok;
 }
@@ -98,6 +152,7 @@ bool mirror_remove(const char *dir, const struct mirrored_file *file)
 
     (void)pthread_mutex_lock(&changing);
     const bool ok = remove_file(dir, p.mirror_name) && remove_file(dir, file->name);
+    remember(dir, file, NULL);
     (void)pthread_mutex_unlock(&changing);
     return ok;
 }
@@ -272,6 +327,22 @@ static bool repair(const struct pair *p, const struct mirror_rules *rules, const
     return ok;
 }
 
+/* Remembers a file that is intact, or writes one anew that is gone with its mirror. True: it was gone. */
+static bool compare_with_memory(const struct pair *p, const struct comparison *c, int *error)
+{
+    (void)pthread_mutex_lock(&changing);
+    const struct memory *m = memory_of(p->dir, p->file);
+    const bool is_gone = m != NULL && m->text != NULL && c->file.error == ENOENT &&
+                         !small_file_exists(p->dir, p->file->name) && errno == ENOENT;
+    if (is_gone) {
+        *error = write_pair(p, m->text) ? 0 : errno;
+    } else if (m == NULL && c->file.error == 0) {
+        remember(p->dir, p->file, c->file.bytes);
+    }
+    (void)pthread_mutex_unlock(&changing);
+    return is_gone;
+}
+
 enum mirror_finding mirror_check(const char *dir, const struct mirrored_file *file, const struct mirror_rules *rules,
                                  int *error)
 {
@@ -280,14 +351,18 @@ enum mirror_finding mirror_check(const char *dir, const struct mirrored_file *fi
     enum mirror_finding finding = compare(&p, rules, &c);
 
     *error = 0;
+    const bool was_gone = finding == MIRROR_NO_FINDING && rules->creates && compare_with_memory(&p, &c, error);
     comparison_fini(&c);
     if (finding == MIRROR_NO_FINDING) {
-        return finding;
+        return was_gone ? MIRROR_FILE_DAMAGED : finding;
     }
     (void)pthread_mutex_lock(&changing);
     finding = compare(&p, rules, &c); /* the first comparison may have overlapped with a write */
     if (finding != MIRROR_NO_FINDING && !repair(&p, rules, &c, finding)) {
         *error = errno;
+    }
+    if (finding != MIRROR_FILE_DAMAGED && rules->creates && c.file.error == 0) {
+        remember(dir, file, c.file.bytes);
     }
     (void)pthread_mutex_unlock(&changing);
     comparison_fini(&c);

@@ -34,6 +34,9 @@ struct mirror_rules {
  * errno with which the repair has failed. */
 enum mirror_finding mirror_check(const char *dir, const struct mirrored_file *file, const struct mirror_rules *rules,
                                  int *error);
+/* True if a file is gone that this process has written or checked. If its mirror is gone too, and `rules` create
+ * mirrors, mirror_check writes both from memory. */
+bool mirror_misses_file(void);
 /* Asks the kernel to read `dir`/`name` from the disk the next time. */
 void mirror_evict(const char *dir, const char *name);
 

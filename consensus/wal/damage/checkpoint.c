@@ -199,10 +199,13 @@ void checkpoints_store(struct checkpoints *c, const struct wal_end *end)
     if (c->is_writing) {
         return;
     }
+    for (unsigned i = 0; i < CHECKPOINT_FILES; i++) {
+        if (c->files[i] == NULL) {
+            note_result(c, create(c, i, end));
+        }
+    }
     c->turn = (c->turn + 1) % CHECKPOINT_FILES;
-    if (c->files[c->turn] == NULL) {
-        note_result(c, create(c, c->turn, end));
-    } else if (c->seqs[c->turn] < end->seq) {
+    if (c->files[c->turn] != NULL && c->seqs[c->turn] < end->seq) {
         encode(c->block, c->incarnation, end);
         c->req = (struct env_disk_req){.op = ENV_DISK_WRITE,
                                        .is_background = true,

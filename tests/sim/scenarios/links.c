@@ -153,7 +153,7 @@ static bool is_in_term(struct sim_cluster *cluster, unsigned node, uint64_t term
     return cluster->nodes[node].state == SIM_NODE_UP && replica_term(cluster->nodes[node].replica) >= term;
 }
 
-/* Two of three nodes are left. One has the later term: it stood for election twice, lost its voter and was restarted.
+/* Two of three nodes are left. One has the later term: it was in two elections, lost its voter and was restarted.
  * The other one has the more complete log. Neither could ever lead if the second one did not learn the term from the
  * first one's refusal. */
 static void link_pre_vote_term(struct sim_cluster *cluster)
@@ -170,9 +170,14 @@ static void link_pre_vote_term(struct sim_cluster *cluster)
     step_require(cluster, is_in_term(cluster, a, term) != is_in_term(cluster, b, term),
                  "one of two nodes stands for election");
     const unsigned stood = is_in_term(cluster, a, term) ? a : b;
-    sim_node_crash(&cluster->nodes[stood == a ? b : a]);
-    sim_cluster_run(cluster, 800 * MS);
-    step_require(cluster, is_in_term(cluster, stood, term + 1), "that node stands for election again");
+    const unsigned lost = stood == a ? b : a;
+    sim_net_block(&cluster->net, stood, lost, true);
+    step_forge(cluster, lost, stood,
+               &(struct message){.type = MESSAGE_VOTE, .term = term + 1, .vote = {.candidate = lost + 1}});
+    sim_cluster_run(cluster, 100 * MS);
+    sim_node_crash(&cluster->nodes[lost]);
+    sim_cluster_run(cluster, 700 * MS);
+    step_require(cluster, is_in_term(cluster, stood, term + 1), "that node is in the term of a second election");
     sim_node_crash(&cluster->nodes[stood]);
     sim_node_start(&cluster->nodes[stood]);
     sim_cluster_run(cluster, 1 * SECOND);

@@ -24,8 +24,8 @@ struct small_files_finding {
 struct small_files_check {
     const char *dir;
     enum small_files_round round;
+    unsigned n; /* of findings */
     /* private */
-    unsigned n;
     struct small_files_finding findings[(DATA_DIR_GROUPS_MAX + 1) * MIRRORED_FILES];
 };
 

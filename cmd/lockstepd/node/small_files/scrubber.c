@@ -2,13 +2,17 @@
 
 #include <string.h>
 
-#define INTERVAL_MS 10000u
+#define INTERVAL_MS 1000u
+#define INTERVALS_PER_CHECK 10u
 
 static void check_work_cb(uv_work_t *work)
 {
     struct small_files_scrubber *s = work->data;
 
-    small_files_check(&s->check);
+    s->check.n = 0;
+    if (s->intervals++ % INTERVALS_PER_CHECK == 0 || mirror_misses_file()) {
+        small_files_check(&s->check);
+    }
 }
 
 static void check_done_cb(uv_work_t *work, int status)

@@ -1,5 +1,5 @@
-/* Checks the small files of a running node (check.h) at once, and then every 10 seconds, in libuv's thread pool. Loop
- * thread only. */
+/* Checks the small files of a running node (check.h) at once, and then every 10 seconds or within a second after a
+ * file has gone, in libuv's thread pool. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_SMALL_FILES_SCRUBBER_H
 #define LOCKSTEP_LOCKSTEPD_NODE_SMALL_FILES_SCRUBBER_H
 
@@ -13,6 +13,7 @@ struct small_files_scrubber {
     uv_timer_t timer;
     struct disk_work work;
     uint64_t late_failures; /* of disk_work.h, which were logged */
+    unsigned intervals;     /* since the start */
     bool is_working;
     struct log *log;
     struct small_files_check check;
