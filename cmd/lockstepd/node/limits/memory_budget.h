@@ -41,7 +41,7 @@ uint64_t memory_budget_most(const struct memory_budget *budget);
 /* Like memory_budget_most, if clients get only their guaranteed minimum. */
 uint64_t memory_budget_fatal(const struct memory_budget *budget);
 /* The most address space that data and its holes can take under a resource limit, of which stacks and other untouched
- * mappings take `stacks` bytes. */
+ * mappings take `stacks` bytes. 0: the limit is too low for so many groups. */
 uint64_t memory_budget_mapped(const struct memory_budget *budget, uint64_t stacks);
 /* By how much the data may pass `limit` (executor/admission/admission.h), if a limit of `safe` is what fits. */
 uint64_t memory_budget_grace(uint64_t limit, uint64_t safe);
