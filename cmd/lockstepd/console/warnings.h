@@ -20,7 +20,7 @@ struct warning_kind {
     const char *code;
     bool is_violation; /* of an invariant: `lockstep status` fails */
 };
-#define WARNING_KINDS 27u
+#define WARNING_KINDS 28u
 extern const struct warning_kind warning_kinds[WARNING_KINDS];
 /* NULL: the code is not in warning_kinds. */
 const struct warning_kind *warning_kind_find(const char *code);

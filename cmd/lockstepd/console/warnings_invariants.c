@@ -10,7 +10,7 @@ const struct warning_kind warning_kinds[WARNING_KINDS] = {
     {"job-waits", false},         {"repair-waits", false},      {"entries-lost", false}, {"rehearsal", false},
     {"database-limit", false},    {"busy-user", false},         {"hung-disk", false},    {"slow-disk", false},
     {"slow-cpu", false},          {"slow-links", false},        {"slow-link", false},    {"broken-link", false},
-    {"scratch-disk", false},      {"search-index", false},      {"stalled", true}};
+    {"scratch-disk", false},      {"search-index", false},      {"stalled", true},       {"log-conflict", false}};
 
 const struct warning_kind *warning_kind_find(const char *code)
 {

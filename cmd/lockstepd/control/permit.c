@@ -5,14 +5,26 @@
 #include "cmd/lockstepd/session/sessions.h"
 #include "consensus/health/stop.h"
 
+/* A restart gives up before the flag of a node that has just stopped expires. */
+#define RESTART_ASK_MS (STOP_FLAG_MS * 2 / 3)
+#define YIELD_MS 200u
+
+static void set_flag(struct node *node, bool is_up)
+{
+    for (unsigned i = 0; i < node_groups(node); i++) {
+        replica_stop_flag(group_replica(node_group(node, i)), is_up);
+    }
+}
+
 static void enter(struct permit *p, struct sessions *sessions, enum permit_state state)
 {
+    const uint64_t ask_ms = p->restarts ? RESTART_ASK_MS : PERMIT_ASK_MS;
+
     p->state = state;
-    p->until_ms = uv_now(sessions->loop) + (state == PERMIT_HELD ? STOP_FLAG_MS : PERMIT_ASK_MS);
+    p->until_ms = uv_now(sessions->loop) + (state == PERMIT_HELD ? STOP_FLAG_MS : ask_ms);
+    p->again_ms = 0;
     p->restarts = p->restarts && state != PERMIT_NONE;
-    for (unsigned i = 0; i < node_groups(sessions->node); i++) {
-        replica_stop_flag(group_replica(node_group(sessions->node, i)), state != PERMIT_NONE);
-    }
+    set_flag(sessions->node, state != PERMIT_NONE);
 }
 
 void permit_ask(struct permit *p, struct sessions *sessions)
@@ -50,14 +62,19 @@ static enum stop_verdict verdict_of(struct node *node)
 
 void permit_advance(struct permit *p, struct sessions *sessions)
 {
-    if (p->state == PERMIT_NONE || sessions->is_stopping) {
+    if (p->state == PERMIT_NONE || sessions->is_stopping || uv_now(sessions->loop) < p->again_ms) {
         return;
     }
+    p->again_ms = 0;
+    set_flag(sessions->node, true);
     const enum stop_verdict verdict = p->state == PERMIT_ASKING ? verdict_of(sessions->node) : STOP_PENDING;
     if (verdict == STOP_CLEAR) {
         enter(p, sessions, PERMIT_HELD);
-    } else if (verdict == STOP_YIELD || uv_now(sessions->loop) >= p->until_ms) {
+    } else if ((verdict == STOP_YIELD && !p->restarts) || uv_now(sessions->loop) >= p->until_ms) {
         enter(p, sessions, PERMIT_NONE);
+    } else if (verdict == STOP_YIELD) {
+        set_flag(sessions->node, false);
+        p->again_ms = uv_now(sessions->loop) + YIELD_MS;
     }
     if (p->state == PERMIT_HELD && p->restarts && !sessions_restarts(sessions)) {
         if (p->uses_installed) {

@@ -5,8 +5,10 @@
  *          permit_ask            all groups are clear
  *    NONE ------------> ASKING ----------------------> HELD
  *      ^                   | another node goes first,    | permit_return, or STOP_FLAG_MS
- *      +-------------------+ or PERMIT_ASK_MS            | after the last permit_ask
- *      +-------------------------------------------------+ */
+ *      +-------------------+ or the time is up           | after the last permit_ask
+ *      +-------------------------------------------------+
+ *
+ * A restart does not give up when another node goes first. It lowers its flag for a moment, and asks again. */
 #ifndef LOCKSTEP_LOCKSTEPD_CONTROL_PERMIT_H
 #define LOCKSTEP_LOCKSTEPD_CONTROL_PERMIT_H
 
@@ -26,6 +28,7 @@ struct permit {
     enum permit_state state;
     /* private */
     uint64_t until_ms;
+    uint64_t again_ms;   /* the flag is down until then; 0: it is up */
     bool restarts;       /* once the permit is held */
     bool uses_installed; /* it restarts into the installed program (jobs/program.h) */
 };
