@@ -12,7 +12,6 @@
 /* A read may fail once, or race with a write. So a file counts as damaged only after this many bad reads in a row. */
 #define TRIES_MAX 3u
 #define STEP_US_MIN 1000u
-#define WATCH_US 1000000u
 
 static void wait_for(struct replica *r, uint64_t us)
 {
@@ -39,8 +38,7 @@ static void end_pass(struct replica *r, bool is_complete)
     s->stage = SCRUB_PAUSE;
     s->passes += is_complete;
     s->ended_us = is_complete ? now_us : s->ended_us;
-    s->resume_us = now_us + (pause_us > least_us ? pause_us : least_us);
-    wait_for(r, least_us < WATCH_US ? least_us : WATCH_US);
+    wait_for(r, pause_us > least_us ? pause_us : least_us);
 }
 
 /* --- Term and vote, checkpoints, and the log ---------------------------------------------------------------------- */
@@ -185,39 +183,6 @@ static void begin_pass(struct replica *r)
     s->began_us = replica_now_us(r);
 }
 
-/* A pass begins at once when the file goes, but not again and again while it stays away. */
-static void watched_cb(void *ctx, enum env_status status, const uint8_t *bytes)
-{
-    struct replica *r = ctx;
-    struct replica_scrub *s = &r->scrub;
-    const bool has_gone = status == ENV_NOT_FOUND && !s->is_gone;
-
-    (void)bytes;
-    if (r->dead) {
-        return;
-    }
-    wal_check_end(r->log.wal);
-    probe_close(s->probe);
-    s->probe = NULL;
-    s->is_gone = status == ENV_NOT_FOUND;
-    s->resume_us = has_gone ? 0 : s->resume_us;
-    wait_for(r, has_gone ? STEP_US_MIN : WATCH_US);
-}
-
-/* Writes to a deleted file succeed, and a pause may take hours. So the log's first file is opened each second. */
-static void watch(struct replica *r)
-{
-    struct replica_scrub *s = &r->scrub;
-
-    s->span = (struct wal_span){0};
-    s->probe = probe_open(r->env, watched_cb, r);
-    if (s->probe != NULL && wal_check_begin(r->log.wal, &s->span, ENV_BLOCK)) {
-        probe_read(s->probe, s->span.name, 0, 0);
-    } else {
-        watched_cb(r, ENV_CANCELED, NULL);
-    }
-}
-
 static void timer_cb(struct env_timer *timer)
 {
     struct replica *r = timer->data;
@@ -227,10 +192,6 @@ static void timer_cb(struct env_timer *timer)
         return;
     }
     if (s->stage == SCRUB_PAUSE && r->config.snapshots.scrub_rate != 0) {
-        if (replica_now_us(r) < s->resume_us) {
-            watch(r);
-            return;
-        }
         begin_pass(r);
     }
     if (s->probe == NULL || r->config.snapshots.scrub_rate == 0) {

@@ -14,15 +14,13 @@ struct replica_scrub {
     /* private */
     struct env_timer timer;
     enum scrub_stage stage;
-    struct probe *probe; /* during a pass, or while a file is opened in a pause */
+    struct probe *probe; /* during a pass */
     unsigned tries;      /* attempts at the current read */
     uint64_t seq;        /* sequence number of the state or checkpoint file when its read began */
     unsigned checkpoint;
     struct wal_span span;
     struct snapshot_check snapshot;
     uint64_t began_us, ended_us; /* of the last pass; 0: none */
-    uint64_t resume_us;          /* the end of the pause */
-    bool is_gone;                /* the log's first file was missing when it was last opened in a pause */
     uint64_t passes, bytes;
 };
 

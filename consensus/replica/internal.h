@@ -20,6 +20,7 @@
 #include "consensus/repair/floor.h"
 #include "consensus/repair/heal.h"
 #include "consensus/repair/scrub.h"
+#include "consensus/repair/watch.h"
 #include "consensus/replica.h"
 #include "consensus/entries/apply.h"
 #include "consensus/replica/core.h"
@@ -121,6 +122,7 @@ struct replica {
     struct replica_exchange exchange;
     struct replica_heal heal;
     struct replica_scrub scrub;
+    struct replica_watch watch;
 };
 
 #define REPLICA_ADVICE_REPORT "report this with the log of this node"

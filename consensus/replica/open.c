@@ -66,7 +66,7 @@ static const struct {
     {replica_replicate_init, replica_replicate_fini}, {replica_take_init, replica_take_fini},
     {replica_ship_init, replica_ship_fini},           {replica_fetch_init, replica_fetch_fini},
     {replica_exchange_init, replica_exchange_fini},   {replica_scrub_init, replica_scrub_fini},
-    {replica_monitor_init, replica_monitor_fini},
+    {replica_watch_init, replica_watch_fini},         {replica_monitor_init, replica_monitor_fini},
 };
 #define TIMED_PARTS (sizeof timed_parts / sizeof *timed_parts)
 

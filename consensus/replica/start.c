@@ -191,6 +191,7 @@ static void start_with(struct replica *r, const struct log_entries *log)
     }
     replica_exchange_started(r);
     replica_scrub_started(r);
+    replica_watch_started(r);
     replica_members_refresh(r);
 }
 

@@ -74,6 +74,15 @@ uint32_t wal_generation_of(const struct wal *wal, uint64_t index)
     return place.generation;
 }
 
+bool wal_current_span(const struct wal *wal, struct wal_span *span)
+{
+    const struct wal_segment *segment = &wal->segments[wal->current];
+
+    *span = (struct wal_span){.generation = segment->generation};
+    wal_name_format(span->name, span->generation);
+    return segment->state == WAL_SEGMENT_READY && segment->file != NULL && !segment->is_damaged;
+}
+
 bool wal_mark_damaged(struct wal *wal, uint32_t generation)
 {
     struct wal_segment *segment = wal_segment_of(wal, generation);

@@ -327,17 +327,21 @@ static bool repair(const struct pair *p, const struct mirror_rules *rules, const
     return ok;
 }
 
-/* Remembers a file that is intact, or writes one anew that is gone with its mirror. True: it was gone. */
-static bool compare_with_memory(const struct pair *p, const struct comparison *c, int *error)
+/* Remembers a file that is intact, or writes one anew that is gone with its mirror. True: it was gone. Under rules that
+ * create nothing, the directory has just been claimed, and only what it holds counts. */
+static bool compare_with_memory(const struct pair *p, const struct mirror_rules *rules, const struct comparison *c,
+                                int *error)
 {
     (void)pthread_mutex_lock(&changing);
     const struct memory *m = memory_of(p->dir, p->file);
-    const bool is_gone = m != NULL && m->text != NULL && c->file.error == ENOENT &&
+    const bool is_gone = rules->creates && m != NULL && m->text != NULL && c->file.error == ENOENT &&
                          !small_file_exists(p->dir, p->file->name) && errno == ENOENT;
     if (is_gone) {
         *error = write_pair(p, m->text) ? 0 : errno;
     } else if (m == NULL && c->file.error == 0) {
         remember(p->dir, p->file, c->file.bytes);
+    } else if (m != NULL && !rules->creates) {
+        remember(p->dir, p->file, c->file.error == 0 ? c->file.bytes : NULL);
     }
     (void)pthread_mutex_unlock(&changing);
     return is_gone;
@@ -351,7 +355,7 @@ enum mirror_finding mirror_check(const char *dir, const struct mirrored_file *fi
     enum mirror_finding finding = compare(&p, rules, &c);
 
     *error = 0;
-    const bool was_gone = finding == MIRROR_NO_FINDING && rules->creates && compare_with_memory(&p, &c, error);
+    const bool was_gone = finding == MIRROR_NO_FINDING && compare_with_memory(&p, rules, &c, error);
     comparison_fini(&c);
     if (finding == MIRROR_NO_FINDING) {
         return was_gone ? MIRROR_FILE_DAMAGED : finding;
