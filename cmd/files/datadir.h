@@ -49,7 +49,7 @@ void datadir_close(struct datadir *d);
 /* True if the node has stored a vote floor, which means that its log may lack entries that it has acknowledged. */
 static inline bool datadir_is_repairing(const struct datadir *d)
 {
-    return d->state.floor.term != 0 || d->state.sets_aside;
+    return (d->state.floor.term != 0 && d->state.floor.term != SLOTS_CONFLICT_TERM) || d->state.sets_aside;
 }
 
 #endif

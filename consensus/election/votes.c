@@ -184,7 +184,7 @@ bool replica_votes_match(const struct replica *r, const uint8_t *bytes)
 /* Without space for a new file, the slots in the old one can still be written. */
 void replica_votes_renew(struct replica *r)
 {
-    r->votes.needs_renewal = slots_renew(r->votes.slots, &r->votes.state) != SLOTS_OK;
+    r->votes.needs_renewal = r->votes.is_saving || slots_renew(r->votes.slots, &r->votes.state) != SLOTS_OK;
     if (r->votes.needs_renewal) {
         (void)replica_votes_save(r);
     }

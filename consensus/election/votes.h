@@ -17,7 +17,7 @@ struct replica_votes {
     bool is_new;        /* the directory was empty */
     bool is_saving;     /* a write is in flight */
     bool is_dirty;      /* `state` has changed since that write began */
-    bool needs_renewal; /* the last replica_votes_renew has failed */
+    bool needs_renewal; /* the last replica_votes_renew has failed, or came while a write was in flight */
 };
 
 enum replica_status replica_votes_open(struct replica *r, const char **error);
@@ -41,7 +41,7 @@ void replica_votes_lead_ends(struct replica *r);
 /* The node stops cleanly: record the end of its log. */
 void replica_votes_stop(struct replica *r);
 
-/* For the scrubber: slots_seq, slots_match and slots_renew. Call the last two only while nothing is being saved. */
+/* For the scrubber: slots_seq, slots_match and slots_renew. Call slots_match only while nothing is being saved. */
 uint64_t replica_votes_seq(const struct replica *r);
 bool replica_votes_match(const struct replica *r, const uint8_t *bytes);
 void replica_votes_renew(struct replica *r);

@@ -293,7 +293,10 @@ void replica_log_committed(struct replica *r, uint64_t commit)
     if (commit > r->log.commit && r->core.role == CORE_LEADER) {
         replica_replicate_withheld(r);
     }
-    r->log.commit = commit;
+    if (commit != r->log.commit) {
+        r->log.commit = commit;
+        replica_loss_committed(r);
+    }
 }
 
 bool replica_log_reset(struct replica *r, uint64_t index, uint64_t term)

@@ -151,6 +151,7 @@ void replica_monitor_send(struct replica *r, const struct replica_peer *peer, bo
     m.health.metrics = own_metrics(r);
     m.health.is_stopping = r->monitor.flag_us != 0;
     m.health.sees_flag = peer->health.is_stopping;
+    m.health.sees = replica_monitor_flags(r, peer->id);
     for (unsigned i = 0; i < r->members.n; i++) {
         const struct replica_peer *other = replica_peer_by_id(r, r->members.servers[i].id);
         if (other != NULL) {
@@ -178,6 +179,7 @@ void replica_monitor_receive(struct replica *r, struct replica_peer *peer, const
     h->metrics = report->metrics;
     h->n_links = report->n_links;
     memcpy(h->links, report->links, report->n_links * sizeof h->links[0]);
+    h->sees = report->sees;
     h->flag_seen_us = report->sees_flag ? report->echo : 0;
     const bool has_raised_flag = report->is_stopping && !h->is_stopping;
     h->is_stopping = report->is_stopping;

@@ -37,7 +37,8 @@ struct peer_health {
     struct message_link links[HEALTH_MEMBERS_MAX];
     unsigned n_links;
     struct health_average rtt;
-    bool is_stopping;      /* its newest report had the flag of stop.h */
+    bool is_stopping; /* its newest report had the flag of stop.h */
+    struct stop_flags sees;
     uint64_t flag_seen_us; /* the echo of that report, if the peer had seen this node's flag; else 0 */
 };
 
@@ -72,6 +73,8 @@ void replica_monitor_send(struct replica *r, const struct replica_peer *peer, bo
 /* Nodes of older versions have only two metrics, and report them to the leader in heartbeat responses. */
 struct message_delays replica_monitor_delays(const struct replica *r);
 void replica_monitor_receive_delays(struct replica *r, struct replica_peer *peer, const struct message_delays *delays);
+/* The flags that this node sees, other than that of node `id`, and as they compare with that node. */
+struct stop_flags replica_monitor_flags(const struct replica *r, uint64_t id);
 /* True if the peer's newest report is recent. */
 bool replica_monitor_has_report(const struct replica *r, const struct replica_peer *peer);
 /* True if this member is slow, whether or not it also lags at the moment. */

@@ -1,6 +1,7 @@
 /* Keeps two voters from stopping at the same time if the others would then be no majority. A node that wants to stop
  * raises a flag in its HEALTH messages, and then waits for reports that its peers have sent since. Of two nodes that do
- * so at once, at least one sees the other's flag. No leader and no disk is needed. Loop thread only. */
+ * so at once, at least one sees the other's flag, or hears of it from a third node. No leader and no disk is needed.
+ * Loop thread only. */
 #ifndef LOCKSTEP_CONSENSUS_HEALTH_STOP_H
 #define LOCKSTEP_CONSENSUS_HEALTH_STOP_H
 

@@ -146,6 +146,8 @@ static void layout_health(struct codec *c, struct message_health *health)
     flag(c, &health->metrics.is_backlog_full, 4);
     flag(c, &health->is_stopping, 8);
     flag(c, &health->sees_flag, 16);
+    flag(c, &health->sees.earlier, 32);
+    flag(c, &health->sees.later, 64);
     count(c, &health->n_links);
     FIELD(c, health->send_time);
     FIELD(c, health->echo);
@@ -202,7 +204,8 @@ static bool layout_recovery(struct codec *c, struct message *m)
         FIELD(c, m->entries_ask);
         return true;
     case MESSAGE_FLOOR:
-        FIELD(c, m->floor);
+    case MESSAGE_TERM_START:
+        FIELD(c, m->position);
         return true;
     default:
         return false;
@@ -383,7 +386,8 @@ static bool finish_decoding(struct codec *c, struct message *m, struct message_e
         return m->inventory.last.term <= m->term && m->inventory.led.term <= m->term &&
                m->inventory.n_ranges <= MESSAGE_RANGES_MAX && take_ranges(c, m);
     case MESSAGE_FLOOR:
-        return m->floor.term != 0 && m->floor.term <= m->term && m->floor.index < UINT64_MAX / 2;
+    case MESSAGE_TERM_START:
+        return m->position.term != 0 && m->position.term <= m->term && m->position.index < UINT64_MAX / 2;
     case MESSAGE_ENTRIES_ASK:
         return range_is_valid(&m->entries_ask, m->term) && m->entries_ask.first <= m->entries_ask.last &&
                (m->entries_ask.first == 1) == (m->entries_ask.prev_term == 0);

@@ -52,7 +52,8 @@ enum message_type {
     MESSAGE_ENTRIES,     /* the answer. Like an APPEND, of which only prev_index, prev_term and the entries count */
     MESSAGE_HEALTH,      /* any member to any other: my metrics (health/monitor.h) */
     MESSAGE_STALLED,     /* follower: I don't apply this entry (integrity/stall.h) */
-    MESSAGE_FLOOR        /* leader: you have lost entries, so take this vote floor (repair/loss.h) */
+    MESSAGE_FLOOR,       /* leader: you have lost entries, so take this vote floor (repair/loss.h) */
+    MESSAGE_TERM_START   /* before SNAPSHOT_OFFER: this committed entry is the first of its term */
 };
 
 struct message_entry {
@@ -216,13 +217,19 @@ struct message_link {
     struct round_trip rtt;
 };
 
+/* Whether other voters have raised their flags (health/stop.h), and so go before a given node, or after it. */
+struct stop_flags {
+    bool earlier, later;
+};
+
 struct message_health {
     uint64_t send_time; /* on the sender's clock */
     uint64_t echo;      /* send_time of the receiver's newest HEALTH, plus the time since it arrived; 0: none has */
     struct health_metrics metrics;
-    bool is_chosen;   /* the sender leads, and an operator has chosen the receiver as its successor */
-    bool is_stopping; /* the sender has raised its flag (health/stop.h) */
-    bool sees_flag;   /* the receiver's newest HEALTH had the flag. */
+    bool is_chosen;         /* the sender leads, and an operator has chosen the receiver as its successor */
+    bool is_stopping;       /* the sender has raised its flag (health/stop.h) */
+    bool sees_flag;         /* the receiver's newest HEALTH had the flag. */
+    struct stop_flags sees; /* of third voters */
     uint32_t n_links;
     const void *links; /* struct message_link, not aligned */
 };
@@ -257,7 +264,7 @@ struct message {
         struct message_inventory inventory;
         struct message_health health;
         struct message_stalled stalled;
-        struct log_position floor;
+        struct log_position position; /* of FLOOR and TERM_START */
         struct log_range entries_ask; /* `prev_term` may be the range's own */
     };
 };

@@ -8,6 +8,11 @@ static void receive_snapshot(struct replica *r, struct replica_peer *peer, const
     case MESSAGE_SNAPSHOT_OFFER:
         replica_fetch_offered(r, peer, m);
         break;
+    case MESSAGE_TERM_START:
+        if (replica_follows(r, peer->id, m->term) && replica_loss_contradicts(r, m->position)) {
+            replica_conflict_begin(r, peer, m->term);
+        }
+        break;
     case MESSAGE_SNAPSHOT_ASK:
         replica_ship_asked(r, peer, &m->snapshot_ask);
         break;
@@ -60,7 +65,7 @@ static void dispatch(struct replica *r, struct replica_peer *peer, struct messag
         break;
     case MESSAGE_FLOOR:
         if (replica_follows(r, peer->id, m->term)) {
-            replica_loss_receive(r, m->floor);
+            replica_loss_receive(r, m->position);
         }
         break;
     case MESSAGE_TIME:

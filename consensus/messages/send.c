@@ -83,6 +83,7 @@ static bool needs_durable_state(enum message_type type)
     case MESSAGE_ENTRIES:
     case MESSAGE_STALLED:
     case MESSAGE_FLOOR:
+    case MESSAGE_TERM_START:
         break;
     }
     return true;

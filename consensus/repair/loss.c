@@ -1,8 +1,9 @@
 #include "consensus/repair/loss.h"
 
+#include <string.h>
+
 #include "consensus/replica/internal.h"
 
-#define CONFLICT_TERM UINT64_MAX
 /* The job that gives a node a new, empty replica also changes the leader, unless it is cancelled. */
 #define RENEWED_TIMEOUTS 20u
 
@@ -26,7 +27,7 @@ void replica_loss_noticed(struct replica *r, struct replica_peer *peer, uint64_t
     /* In earlier terms the peer may have confirmed more than in this one. */
     const uint64_t index = match > r->log.commit ? match : r->log.commit;
     const struct message m = {
-        .type = MESSAGE_FLOOR, .term = r->core.term, .floor = {wal_term_of(r->log.wal, index), index}};
+        .type = MESSAGE_FLOOR, .term = r->core.term, .position = {wal_term_of(r->log.wal, index), index}};
     const bool is_news = peer->loss.term != r->core.term;
 
     if (is_news) {
@@ -80,6 +81,34 @@ bool replica_loss_contradicts(const struct replica *r, struct log_position entry
     return own != 0 ? entry.term != own : latest != 0 && entry.term > latest;
 }
 
+/* They are saved with the next change of term and vote. Until then, the log usually has them. */
+void replica_loss_committed(struct replica *r)
+{
+    struct log_position *starts = r->votes.state.term_starts;
+    const struct wal *wal = r->log.wal;
+    const uint64_t known = starts[0].term;
+    uint64_t index = r->log.commit;
+
+    for (unsigned n = 0;
+         n < SLOTS_TERM_STARTS && known < r->core.term && index >= wal_first(wal) && wal_term_of(wal, index) > known;
+         n++) {
+        memmove(&starts[n + 1], &starts[n], (SLOTS_TERM_STARTS - n - 1) * sizeof *starts);
+        starts[n] = (struct log_position){wal_term_of(wal, index), wal_term_first(wal, index)};
+        index = starts[n].index - 1;
+    }
+}
+
+void replica_loss_send_term_starts(struct replica *r, uint64_t peer)
+{
+    const struct log_position *starts = r->votes.state.term_starts;
+    const bool understands = replica_features_shared(r, peer) >= LOSS_FEATURE_LEVEL;
+
+    for (unsigned i = 0; i < SLOTS_TERM_STARTS && starts[i].term != 0 && understands; i++) {
+        (void)replica_send(r, peer,
+                           &(struct message){.type = MESSAGE_TERM_START, .term = r->core.term, .position = starts[i]});
+    }
+}
+
 void replica_conflict_begin(struct replica *r, const struct replica_peer *peer, uint64_t term)
 {
     const uint64_t committed = replica_log_known_commit(r);
@@ -94,7 +123,7 @@ void replica_conflict_begin(struct replica *r, const struct replica_peer *peer, 
                          "the leader, node %llu, lacks writes that were committed up to entry %llu. This node keeps "
                          "them, and takes no part in the group any more: see `lockstep status`",
                          (unsigned long long)peer->id, (unsigned long long)committed);
-    r->votes.state.floor = (struct log_position){CONFLICT_TERM, committed};
+    r->votes.state.floor = (struct log_position){SLOTS_CONFLICT_TERM, committed};
     grant_drop(&r->leases.grant);
     if (replica_votes_save(r)) {
         replica_append_nothing(r, 0); /* forgets the leader */
@@ -103,5 +132,5 @@ void replica_conflict_begin(struct replica *r, const struct replica_peer *peer, 
 
 bool replica_is_in_conflict(const struct replica *r)
 {
-    return r->votes.state.floor.term == CONFLICT_TERM;
+    return r->votes.state.floor.term == SLOTS_CONFLICT_TERM;
 }

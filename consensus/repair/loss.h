@@ -27,6 +27,10 @@ void replica_loss_noticed(struct replica *r, struct replica_peer *peer, uint64_t
 void replica_loss_receive(struct replica *r, struct log_position floor);
 /* True if another node's log, which has this entry, lacks an entry that this node knows to be committed. */
 bool replica_loss_contradicts(const struct replica *r, struct log_position entry);
+/* Call when the commit index has advanced. Notes where terms begin, since that outlasts the log's compaction. */
+void replica_loss_committed(struct replica *r);
+/* Call before offering a snapshot, which the peer could not compare with its log otherwise. */
+void replica_loss_send_term_starts(struct replica *r, uint64_t peer);
 /* The log of `peer`, which leads `term`, contradicts this node's. */
 void replica_conflict_begin(struct replica *r, const struct replica_peer *peer, uint64_t term);
 bool replica_is_in_conflict(const struct replica *r);

@@ -29,6 +29,7 @@ void ship_file_offer(struct ship *ship)
                                                        .header_len = ship->header_len,
                                                        .header = ship->header};
     ship->offered_us = replica_now_us(r);
+    replica_loss_send_term_starts(r, ship->peer);
     (void)replica_send_data(r, ship->peer, &m, ship->header, ship->header_len);
 }
 

@@ -7,6 +7,10 @@
 #include "consensus/env.h"
 #include "consensus/wal/position.h"
 
+#define SLOTS_TERM_STARTS 16u
+/* The term of a vote floor that no log can reach: see consensus/repair/loss.h. */
+#define SLOTS_CONFLICT_TERM UINT64_MAX
+
 struct slots_state {
     uint8_t cluster[16]; /* uuid of the group */
     uint64_t id;         /* of this node, never 0 */
@@ -27,6 +31,8 @@ struct slots_state {
     uint32_t promise_ms;       /* the election timeout of the newest configuration that was logged */
     uint32_t repairs;          /* consecutive repairs, each soon after the previous one */
     uint64_t repaired_s;       /* Unix time of the last repair */
+    /* The first committed entries of the last terms, the newest first; zero: none. Zeros before 0.7.0. */
+    struct log_position term_starts[SLOTS_TERM_STARTS];
 };
 
 struct slots;

@@ -15,6 +15,7 @@ from test_damage import status, wait_healthy, wait_warning
 from test_disk import check_values, wait_repaired, write_values
 from test_health import HealthCluster, page
 from test_recover import REGIONS, group, in_region
+from test_snapshots import SMALL_SEGMENTS, take
 
 CALM = ["--election-timeout-ms", "1000"]
 
@@ -39,28 +40,52 @@ def copy_of(node: Node) -> str:
     return copy
 
 
+def lose_writes_unnoticed(cluster: Cluster) -> Node:
+    """Returns the stopped node that has the only copy of 50 acknowledged writes."""
+    leader = cluster.wait_leader(everywhere=True)
+    reverted, absent = cluster.followers()
+    absent.stop()
+    copy = copy_of(reverted)
+    write_values(leader, 50)
+    reverted.kill()
+    leader.stop()
+    shutil.rmtree(reverted.dir)
+    os.rename(copy, reverted.dir)
+    reverted.start()
+    absent.start()
+    expect_equal(cluster.wait_leader().call("SET", "other", "history"), "OK", "a write")
+    return leader
+
+
+def expect_kept(cluster: Cluster, keeper: Node) -> None:
+    other = cluster.leader()
+    for _ in range(2):
+        keeper.start()
+        expect_equal(wait_warning(other, "log-conflict")["node"], keeper.id, "the node of the warning")
+        wait_for(lambda: "writes that the cluster has lost" in status(other, code=3), what="status to name the conflict")
+        expect_equal(keeper.stop(), 0, "the exit status")
+    with RestoredCluster(1, keeper.dir, "--accept-data-loss", command="recover") as new:
+        check_values(new.nodes[0], 50)
+
+
 @test
 def the_last_copy_of_committed_writes_is_kept_and_can_be_recovered() -> None:
     with Cluster(3, flags=CALM) as cluster:
-        leader = cluster.wait_leader(everywhere=True)
-        reverted, absent = cluster.followers()
-        absent.stop()
-        copy = copy_of(reverted)
-        write_values(leader, 50)
-        reverted.kill()
-        leader.stop()
-        shutil.rmtree(reverted.dir)
-        os.rename(copy, reverted.dir)
-        reverted.start()
-        absent.start()
-        expect_equal(cluster.wait_leader().call("SET", "other", "history"), "OK", "a write")
-        for _ in range(2):
-            leader.start()
-            expect_equal(wait_warning(absent, "log-conflict")["node"], leader.id, "the node of the warning")
-            expect("writes that the cluster has lost" in status(absent, code=3), "status names the conflict")
-            expect_equal(leader.stop(), 0, "the exit status")
-        with RestoredCluster(1, leader.dir, "--accept-data-loss", command="recover") as new:
-            check_values(new.nodes[0], 50)
+        expect_kept(cluster, lose_writes_unnoticed(cluster))
+
+
+@test
+def no_snapshot_replaces_the_last_copy_of_committed_writes() -> None:
+    with Cluster(3, flags=[*CALM, *SMALL_SEGMENTS, "--log-keep", "0"]) as cluster:
+        keeper = lose_writes_unnoticed(cluster)
+        with cluster.leader().client() as client:
+            for _ in range(3):
+                for n in range(40):
+                    client.call("SET", "filler:%d" % n, os.urandom(50000))
+                for node in cluster.live():
+                    take(node)
+        wait_for(lambda: all(int(node.info()["log_start"]) > 70 for node in cluster.live()), what="the compaction")
+        expect_kept(cluster, keeper)
 
 
 def small_files(node: Node) -> set[str]:
@@ -70,7 +95,7 @@ def small_files(node: Node) -> set[str]:
 
 @test
 def deleted_data_directories_are_written_anew() -> None:
-    with Cluster(3, regions=("eu", "eu", "us"), flags=CALM) as cluster:
+    with Cluster(3, regions=("eu", "eu", "us"), flags=[*CALM, "--scrub-rate", "0"]) as cluster:
         write_values(cluster.nodes[0], 20)
         wait_for(lambda: all(node.knows_histories() for node in cluster.nodes), what="the histories")
         before = [small_files(node) for node in cluster.nodes]

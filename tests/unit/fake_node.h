@@ -22,6 +22,7 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/wiring.h"
 #include "consensus/health/health.h"
+#include "consensus/health/stop.h"
 #include "consensus/members/founding.h"
 #include "consensus/members/replacement.h"
 #include "consensus/entries/export.h"
@@ -224,6 +225,20 @@ uint64_t node_last_leader(struct node *node, const struct group *group)
 {
     (void)node, (void)group;
     return fake_last_leader;
+}
+bool node_has_duplicate(struct node *node, uint64_t member)
+{
+    (void)node, (void)member;
+    return false;
+}
+void replica_stop_flag(struct replica *replica, bool is_up)
+{
+    (void)replica, (void)is_up;
+}
+enum stop_verdict replica_stop_verdict(struct replica *replica)
+{
+    (void)replica;
+    return STOP_CLEAR;
 }
 enum lost_data node_lost_data(struct node *node, uint64_t member)
 {

@@ -9,7 +9,7 @@
 
 #define SAMPLE_FRAME_MAX (512u * 1024)
 #define SAMPLE_ENTRIES 3u
-#define SAMPLES (MESSAGE_STALLED + 0u)
+#define SAMPLES (MESSAGE_TERM_START + 0u)
 
 static const struct message_entry sample_entries[SAMPLE_ENTRIES] = {
     {.term = 3, .type = 3, .len = 9, .data = "configure"},
@@ -73,6 +73,10 @@ static inline struct message sample_of(enum message_type type)
         break;
     case MESSAGE_HEALTH:
         m.health = sample_health;
+        break;
+    case MESSAGE_FLOOR:
+    case MESSAGE_TERM_START:
+        m.position = (struct log_position){6, 0x91};
         break;
     case MESSAGE_STALLED:
         return (struct message){.type = type, .term = m.term, .stalled = {0x11, 0x12, 0x13, 0x14, 0x15}};

@@ -118,7 +118,7 @@ START_TEST(a_slot_with_a_vote_floor_has_another_version)
     struct mem_env *mem = mem_env_new(1);
     struct slots_state state = slots_sample(6, 2);
     state.is_checked = state.is_closed = true;
-    state.log = (struct wal_end){9, 10, {5, 11}};
+    state.log = (struct wal_end){9, 10, {5, 11}, 0};
     state.floor = (struct log_position){6, UINT64_MAX};
     state.promise_ms = 1000;
     state.repairs = 2;

@@ -1,9 +1,11 @@
 #include "cmd/lockstep/cluster/may_stop.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/view/leader.h"
+#include "cmd/lockstep/cluster/view/node_name.h"
 #include "cmd/lockstep/parallel.h"
 #include "consensus/health/stop.h"
 
@@ -74,15 +76,26 @@ static void hold_cb(void *ctx, unsigned index)
     }
 }
 
-/* A node that gives no status needs no permit, since others don't count on it. Versions before 0.7.0 have none. */
+/* A node that gives no status needs no permit, since others don't count on it. */
 bool may_stop_take_permit(const struct cluster_view *view, uint64_t id, unsigned timeout_ms)
 {
     static const char *const words[] = {"LOCKSTEP", "STATUS", "PERMIT"};
     const struct cluster_node *node = cluster_view_node(view, id);
     char reply[LEADER_REPLY_MAX];
 
-    return node == NULL || !node->up || node->status.feature_level_max < STOP_FEATURE_LEVEL ||
-           leader_ask(&node->member.address, timeout_ms + PERMIT_MS, 3, words, reply);
+    if (node == NULL || !node->up) {
+        return true;
+    }
+    if (node->status.feature_level_max < STOP_FEATURE_LEVEL) {
+        fprintf(stderr, "lockstep: note: the version of node %s takes no permit, so stop no other node meanwhile\n",
+                NODE_NAME(id, view->shard));
+        return true;
+    }
+    if (!leader_ask(&node->member.address, timeout_ms + PERMIT_MS, 3, words, reply)) {
+        fprintf(stderr, "lockstep: node %s got no permit: %s\n", NODE_NAME(id, view->shard), leader_reason(reply));
+        return false;
+    }
+    return true;
 }
 
 enum quorum_result may_stop_ask(struct cluster_view *view, uint64_t id, unsigned timeout_ms)

@@ -8,7 +8,7 @@
 /* Checks whether any group would lose its majority without node `id`. Before a yes, the other nodes promise that no job
  * restarts them soon (cmd/lockstepd/control/jobs/hold.h). Updates the view with what it learns. */
 enum quorum_result may_stop_ask(struct cluster_view *view, uint64_t id, unsigned timeout_ms);
-/* Makes the node take its permit to stop (cmd/lockstepd/control/permit.h). False: it did not get it. */
+/* Makes the node take its permit to stop (cmd/lockstepd/control/permit.h). False: it got none, which is reported. */
 bool may_stop_take_permit(const struct cluster_view *view, uint64_t id, unsigned timeout_ms);
 
 #endif

@@ -8,6 +8,8 @@
 /* A restart gives up before the flag of a node that has just stopped expires. */
 #define RESTART_ASK_MS (STOP_FLAG_MS * 2 / 3)
 #define YIELD_MS 200u
+/* Long enough for a job that waits to ask for its restart. */
+#define REST_MS 5000u
 
 static void set_flag(struct node *node, bool is_up)
 {
@@ -20,8 +22,11 @@ static void enter(struct permit *p, struct sessions *sessions, enum permit_state
 {
     const uint64_t ask_ms = p->restarts ? RESTART_ASK_MS : PERMIT_ASK_MS;
 
+    p->held_ms = p->state != PERMIT_HELD ? uv_now(sessions->loop) : p->held_ms;
     p->state = state;
     p->until_ms = uv_now(sessions->loop) + (state == PERMIT_HELD ? STOP_FLAG_MS : ask_ms);
+    p->rest_ms =
+        state == PERMIT_HELD && p->until_ms > p->held_ms + STOP_FLAG_MS * 3 / 2 ? p->until_ms + REST_MS : p->rest_ms;
     p->again_ms = 0;
     p->restarts = p->restarts && state != PERMIT_NONE;
     set_flag(sessions->node, state != PERMIT_NONE);
@@ -38,6 +43,11 @@ void permit_restart(struct permit *p, struct sessions *sessions, bool uses_insta
     p->restarts = true;
     p->uses_installed = uses_installed;
     permit_ask(p, sessions);
+}
+
+bool permit_is_overused(const struct permit *p, const struct sessions *sessions)
+{
+    return uv_now(sessions->loop) < p->rest_ms;
 }
 
 void permit_return(struct permit *p, struct sessions *sessions)

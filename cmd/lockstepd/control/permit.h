@@ -28,6 +28,8 @@ struct permit {
     enum permit_state state;
     /* private */
     uint64_t until_ms;
+    uint64_t held_ms;    /* when the permit was granted */
+    uint64_t rest_ms;    /* permit_is_overused holds until then */
     uint64_t again_ms;   /* the flag is down until then; 0: it is up */
     bool restarts;       /* once the permit is held */
     bool uses_installed; /* it restarts into the installed program (jobs/program.h) */
@@ -37,6 +39,8 @@ struct permit {
 void permit_ask(struct permit *permit, struct sessions *sessions);
 /* Like permit_ask, and the node restarts when it has the permit. If it gets none, the job has to ask again. */
 void permit_restart(struct permit *permit, struct sessions *sessions, bool uses_installed);
+/* True if the permit was extended again and again without a stop. Then `--permit` must give jobs a turn. */
+bool permit_is_overused(const struct permit *permit, const struct sessions *sessions);
 void permit_return(struct permit *permit, struct sessions *sessions);
 /* Call it at the end of each loop iteration. */
 void permit_advance(struct permit *permit, struct sessions *sessions);

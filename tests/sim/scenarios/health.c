@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "consensus/health/health.h"
+#include "consensus/health/stop.h"
 #include "tests/sim/scenarios/steps.h"
 
 #define SETTLE_S 30u
@@ -355,7 +356,54 @@ static void chosen_leader_loses_link(struct sim_cluster *cluster)
     sim_workload_start(&cluster->workload);
 }
 
+/* Nodes ask within a millisecond or two, and give up when another goes first. Gives how many get a permit. */
+static unsigned ask_to_stop(struct sim_cluster *cluster)
+{
+    enum stop_verdict verdicts[SIM_NODES_MAX];
+    unsigned permits = 0;
+
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        verdicts[i] = sim_random_chance(&cluster->random, 700000) ? STOP_PENDING : STOP_YIELD;
+        replica_stop_flag(cluster->nodes[i].replica, verdicts[i] == STOP_PENDING);
+        sim_cluster_run(cluster, sim_random_below(&cluster->random, MS));
+    }
+    for (unsigned step = 0; step < 2000; step++) {
+        for (unsigned i = 0; i < cluster->n_nodes; i++) {
+            verdicts[i] = verdicts[i] == STOP_PENDING ? replica_stop_verdict(cluster->nodes[i].replica) : verdicts[i];
+            replica_stop_flag(cluster->nodes[i].replica, verdicts[i] != STOP_YIELD);
+        }
+        sim_cluster_run(cluster, 200);
+    }
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        permits += verdicts[i] == STOP_CLEAR;
+        replica_stop_flag(cluster->nodes[i].replica, false);
+    }
+    sim_cluster_run(cluster, 500 * MS);
+    return permits;
+}
+
+static void stop_together(struct sim_cluster *cluster)
+{
+    unsigned permits = 0;
+
+    prepare(cluster);
+    for (unsigned round = 0; round < 16 && !cluster->world->violated; round++) {
+        if (round == 8) {
+            const unsigned leader = step_leader(cluster), n = cluster->n_nodes;
+            step_block_pair(cluster, (leader + 1) % n, (leader + 2) % n, true);
+            sim_cluster_run(cluster, 10 * SECOND);
+        }
+        const unsigned granted = ask_to_stop(cluster);
+        step_require(cluster, granted <= cluster->n_nodes / 2, "those without a permit are a majority");
+        permits += granted;
+    }
+    step_require(cluster, permits >= 8, "most rounds give a permit");
+    sim_workload_start(&cluster->workload);
+}
+
 const struct sim_scenario sim_scenarios_health[] = {
+    {"stop-together", "nodes ask for a permit to stop at once, also with a cut link", 3, 0, stop_together},
+    {"stop-together-five", "the same with five nodes", 5, 0, stop_together},
     {"half-broken", "a disk, CPU or link is slow, hung, lossy or one-way: it is named, and harms no more than a stop",
      3, 0, one_is_half_broken},
     {"half-broken-five", "the same with five nodes", 5, 0, one_is_half_broken},

@@ -79,8 +79,6 @@ static bool may_stop(const struct status_report *report, const struct status_opt
                 "lockstep: can't tell whether a majority needs node %s: see the problems above, and ask again\n",
                 NODE_NAME(id, view->shard));
     } else if (options->permit && !may_stop_take_permit(view, id, timeout_ms)) {
-        fprintf(stderr, "lockstep: node %s got no permit, since another node is about to stop: ask again\n",
-                NODE_NAME(id, view->shard));
         return false;
     } else if (cluster_view_node(view, id) == NULL) {
         fprintf(stderr, "lockstep: note: node %s is not a member\n", NODE_NAME(id, view->shard));

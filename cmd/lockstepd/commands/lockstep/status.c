@@ -33,6 +33,17 @@ static void permit_reply_cb(struct call *call, bool is_held)
     }
 }
 
+static void run_permit(struct call *call)
+{
+    const struct sessions *owner = call->session->owner;
+
+    if (permit_is_overused(&owner->services->control->permit, owner)) {
+        call_error(call, ERROR_CHANGE_LATER, "this node has not used its permit to stop, so others go first");
+    } else {
+        stop_wait_for_permit(call, permit_reply_cb);
+    }
+}
+
 void run_lockstep_status(struct call *call)
 {
     const struct sessions *owner = call->session->owner;
@@ -40,7 +51,7 @@ void run_lockstep_status(struct call *call)
     if (call->argc == 3 && arg_is(call->argv[2], "hold")) {
         run_hold(call);
     } else if (call->argc == 3 && arg_is(call->argv[2], "permit")) {
-        stop_wait_for_permit(call, permit_reply_cb);
+        run_permit(call);
     } else if (call->argc != 3 || !arg_is(call->argv[2], "shards")) {
         status_reply(call);
     } else if (owner->permissions->users_unknown || replica_is_loading(group_replica(owner->first_group))) {
