@@ -20,7 +20,6 @@
 
 #include <assert.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -634,21 +633,6 @@ static int link_begin(struct link *link)
     return 0;
 }
 
-/* Links carry few packets at a time. A lost packet should be repeated soon, also for the third time, so that a link
- * works at once after a short partition. After a long one a new connection is faster than the next repetition. */
-static void link_socket_options(struct link *link)
-{
-    uv_os_fd_t fd;
-    const int on = 1;
-    const uint64_t round_trips_ms = min_u64(3 * (link_now(link) - link->dialled_ms), link->peers->config.idle_ms);
-    const unsigned unacked_ms = (unsigned)max_u64(link->peers->config.unacked_ms, round_trips_ms);
-    socket_options(&link->tcp, PEER_KEEPALIVE_S);
-    if (uv_fileno((uv_handle_t *)&link->tcp, &fd) == 0) {
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_THIN_LINEAR_TIMEOUTS, &on, sizeof(on));
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &unacked_ms, sizeof(unacked_ms));
-    }
-}
-
 static void link_connect_cb(uv_connect_t *req, int status)
 {
     struct link *link = LIST_OWNER(req, struct link, connect);
@@ -659,7 +643,9 @@ static void link_connect_cb(uv_connect_t *req, int status)
         link->state = LINK_HANDSHAKE;
         link->heard_ms = link_now(link);
         link_timer_set(link, link->heard_ms + link->peers->config.idle_ms);
-        link_socket_options(link);
+        const uint64_t round_trips_ms = min_u64(3 * (link_now(link) - link->dialled_ms), link->peers->config.idle_ms);
+        socket_options(&link->tcp, PEER_KEEPALIVE_S);
+        socket_thin_stream(&link->tcp, (unsigned)max_u64(link->peers->config.unacked_ms, round_trips_ms));
         status = link_begin(link);
     }
     if (status == 0) {

@@ -167,6 +167,17 @@ void socket_options(uv_tcp_t *tcp, unsigned keepalive_s)
     (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof(probes));
 }
 
+void socket_thin_stream(uv_tcp_t *tcp, unsigned unacked_ms)
+{
+    uv_os_fd_t fd;
+    const int on = 1;
+
+    if (uv_fileno((uv_handle_t *)tcp, &fd) == 0) {
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_THIN_LINEAR_TIMEOUTS, &on, sizeof(on));
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &unacked_ms, sizeof(unacked_ms));
+    }
+}
+
 static void name_format(int status, const struct sockaddr_storage *address, char name[SOCKET_NAME_MAX])
 {
     char ip[INET6_ADDRSTRLEN];

@@ -24,6 +24,10 @@ unsigned socket_port(int fd);
 /* Send data without delay, and probe a connection that is idle for `keepalive_s` seconds (0: never) three times, a
  * third of that time apart. Errors are ignored: a connection works without these options. */
 void socket_options(uv_tcp_t *tcp, unsigned keepalive_s);
+/* For a connection that carries few packets at a time. A lost packet is repeated soon, also for the third time, so that
+ * it works at once after a short partition. It ends after `unacked_ms` without an acknowledgement: then a new
+ * connection is faster than the next repetition. Errors are ignored. */
+void socket_thin_stream(uv_tcp_t *tcp, unsigned unacked_ms);
 /* "1.2.3.4:80" or "[::1]:80", as Redis writes them; "?:0" if unknown. */
 void socket_peer_name(const uv_tcp_t *tcp, char name[SOCKET_NAME_MAX]);
 void socket_local_name(const uv_tcp_t *tcp, char name[SOCKET_NAME_MAX]);

@@ -40,7 +40,7 @@ static bool has_answered(const struct replica *r, const struct replica_peer *pee
     return replica_features_shared(r, peer->id) < STOP_FEATURE_LEVEL || peer->health.flag_seen_us >= r->monitor.flag_us;
 }
 
-enum stop_verdict replica_stop_verdict(struct replica *r)
+enum stop_result replica_stop_result(struct replica *r)
 {
     struct stop_flags flags = replica_monitor_flags(r, r->config.id);
     unsigned staying = 0, awaited = 0;

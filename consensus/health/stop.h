@@ -15,7 +15,7 @@
 struct replica;
 
 /* From good to bad. */
-enum stop_verdict {
+enum stop_result {
     STOP_CLEAR,   /* no other voter stops, or the rest is a majority anyway */
     STOP_PENDING, /* reports are missing, or a voter with a higher id has raised its flag */
     STOP_YIELD    /* a voter with a lower id has raised its flag, or one has stopped with it */
@@ -23,6 +23,6 @@ enum stop_verdict {
 
 void replica_stop_flag(struct replica *replica, bool is_up);
 /* Call it while the flag is up. It does not say whether the other voters are up. */
-enum stop_verdict replica_stop_verdict(struct replica *replica);
+enum stop_result replica_stop_result(struct replica *replica);
 
 #endif

@@ -235,7 +235,7 @@ void replica_stop_flag(struct replica *replica, bool is_up)
 {
     (void)replica, (void)is_up;
 }
-enum stop_verdict replica_stop_verdict(struct replica *replica)
+enum stop_result replica_stop_result(struct replica *replica)
 {
     (void)replica;
     return STOP_CLEAR;

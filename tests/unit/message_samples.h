@@ -31,7 +31,7 @@ static const struct log_range sample_ranges[] = {{3, 0x21, 0x22, 2}, {7, 0x23, 0
         0xa0, 0xa1, 0xa2, 0xa3, 0xa4, 0xa5, 0xa6, 0xa7, 0xa8, 0xa9, 0xaa, 0xab, 0xac, 0xad, 0xae, 0xaf                 \
     }
 
-static inline struct message sample_of_snapshot(enum message_type type)
+static inline struct message sample_of_catching_up(enum message_type type)
 {
     struct message m = {.type = type, .term = 7};
     const struct message_position at = {0x31, 0x32, 0x33, 0x34};
@@ -57,6 +57,10 @@ static inline struct message sample_of_snapshot(enum message_type type)
     case MESSAGE_SNAPSHOT_REFUSED:
         m.snapshot_refused = (struct message_snapshot_refused){SAMPLE_FILE_ID, 0x61, MESSAGE_REFUSED_OTHER};
         break;
+    case MESSAGE_FLOOR:
+    case MESSAGE_TERM_START:
+        m.position = (struct log_position){6, 0x91};
+        break;
     default:
         ck_abort_msg("no sample of type %d", (int)type);
     }
@@ -73,10 +77,6 @@ static inline struct message sample_of(enum message_type type)
         break;
     case MESSAGE_HEALTH:
         m.health = sample_health;
-        break;
-    case MESSAGE_FLOOR:
-    case MESSAGE_TERM_START:
-        m.position = (struct log_position){6, 0x91};
         break;
     case MESSAGE_STALLED:
         return (struct message){.type = type, .term = m.term, .stalled = {0x11, 0x12, 0x13, 0x14, 0x15}};
@@ -133,7 +133,7 @@ static inline struct message sample_of(enum message_type type)
         m.digest_result = (struct message_digest_result){.index = 0x11, .digest = 0x12, .disputed = true};
         break;
     default:
-        return sample_of_snapshot(type);
+        return sample_of_catching_up(type);
     }
     return m;
 }

@@ -57,15 +57,15 @@ void permit_return(struct permit *p, struct sessions *sessions)
     }
 }
 
-static enum stop_verdict verdict_of(struct node *node)
+static enum stop_result result_of(struct node *node)
 {
-    enum stop_verdict worst = STOP_CLEAR;
+    enum stop_result worst = STOP_CLEAR;
 
     for (unsigned i = 0; i < node_groups(node); i++) {
         struct group *group = node_group(node, i);
-        const enum stop_verdict verdict =
-            group_is_retired(group) ? STOP_CLEAR : replica_stop_verdict(group_replica(group));
-        worst = verdict > worst ? verdict : worst;
+        const enum stop_result result =
+            group_is_retired(group) ? STOP_CLEAR : replica_stop_result(group_replica(group));
+        worst = result > worst ? result : worst;
     }
     return worst;
 }
@@ -77,12 +77,12 @@ void permit_advance(struct permit *p, struct sessions *sessions)
     }
     p->again_ms = 0;
     set_flag(sessions->node, true);
-    const enum stop_verdict verdict = p->state == PERMIT_ASKING ? verdict_of(sessions->node) : STOP_PENDING;
-    if (verdict == STOP_CLEAR) {
+    const enum stop_result result = p->state == PERMIT_ASKING ? result_of(sessions->node) : STOP_PENDING;
+    if (result == STOP_CLEAR) {
         enter(p, sessions, PERMIT_HELD);
-    } else if ((verdict == STOP_YIELD && !p->restarts) || uv_now(sessions->loop) >= p->until_ms) {
+    } else if ((result == STOP_YIELD && !p->restarts) || uv_now(sessions->loop) >= p->until_ms) {
         enter(p, sessions, PERMIT_NONE);
-    } else if (verdict == STOP_YIELD) {
+    } else if (result == STOP_YIELD) {
         set_flag(sessions->node, false);
         p->again_ms = uv_now(sessions->loop) + YIELD_MS;
     }

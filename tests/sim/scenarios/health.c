@@ -359,23 +359,23 @@ static void chosen_leader_loses_link(struct sim_cluster *cluster)
 /* Nodes ask within a millisecond or two, and give up when another goes first. Gives how many get a permit. */
 static unsigned ask_to_stop(struct sim_cluster *cluster)
 {
-    enum stop_verdict verdicts[SIM_NODES_MAX];
+    enum stop_result results[SIM_NODES_MAX];
     unsigned permits = 0;
 
     for (unsigned i = 0; i < cluster->n_nodes; i++) {
-        verdicts[i] = sim_random_chance(&cluster->random, 700000) ? STOP_PENDING : STOP_YIELD;
-        replica_stop_flag(cluster->nodes[i].replica, verdicts[i] == STOP_PENDING);
+        results[i] = sim_random_chance(&cluster->random, 700000) ? STOP_PENDING : STOP_YIELD;
+        replica_stop_flag(cluster->nodes[i].replica, results[i] == STOP_PENDING);
         sim_cluster_run(cluster, sim_random_below(&cluster->random, MS));
     }
     for (unsigned step = 0; step < 2000; step++) {
         for (unsigned i = 0; i < cluster->n_nodes; i++) {
-            verdicts[i] = verdicts[i] == STOP_PENDING ? replica_stop_verdict(cluster->nodes[i].replica) : verdicts[i];
-            replica_stop_flag(cluster->nodes[i].replica, verdicts[i] != STOP_YIELD);
+            results[i] = results[i] == STOP_PENDING ? replica_stop_result(cluster->nodes[i].replica) : results[i];
+            replica_stop_flag(cluster->nodes[i].replica, results[i] != STOP_YIELD);
         }
         sim_cluster_run(cluster, 200);
     }
     for (unsigned i = 0; i < cluster->n_nodes; i++) {
-        permits += verdicts[i] == STOP_CLEAR;
+        permits += results[i] == STOP_CLEAR;
         replica_stop_flag(cluster->nodes[i].replica, false);
     }
     sim_cluster_run(cluster, 500 * MS);

@@ -381,10 +381,10 @@ static void note_claims(struct node_memory *m)
     }
 }
 
-static void log_lack_of_room(struct node_memory *m)
+static void log_lack_of_memory(struct node_memory *m)
 {
-    if (!m->has_told_no_room && m->budget.counts_mappings && memory_budget_mapped(&m->budget, m->stack_bytes) == 0) {
-        m->has_told_no_room = true;
+    if (!m->has_reported_lack && m->budget.counts_mappings && memory_budget_mapped(&m->budget, m->stack_bytes) == 0) {
+        m->has_reported_lack = true;
         node_log(m->node, 1, "%s leaves no room for the data of %u groups, so writes get -OOM: raise it to %llu MB",
                  m->budget.from, m->budget.n_groups,
                  (unsigned long long)(3 * m->stack_bytes + m->budget.rlimit_used) >> 20);
@@ -412,7 +412,7 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
                                    memory_budget_backlog(&m->budget, m->held_bytes));
     }
     tick_account(m);
-    log_lack_of_room(m);
+    log_lack_of_memory(m);
     node_memory_enforce(m);
     note_claims(m);
 }

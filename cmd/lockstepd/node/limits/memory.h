@@ -47,7 +47,7 @@ struct node_memory {
     uint64_t refresh_ms;             /* when the budget is read again */
     struct member_least least;       /* the voter that can hold the least data */
     uint64_t told_limit, told_least; /* the values that were logged last */
-    bool has_told_no_room;
+    bool has_reported_lack;
 };
 
 void node_memory_init(struct node_memory *memory, struct node *node, unsigned n_groups);

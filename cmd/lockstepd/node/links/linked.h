@@ -53,5 +53,10 @@ struct linked *linked_find(struct linked_nodes *nodes, uint64_t id);
 struct linked *linked_add(struct linked_nodes *nodes, uint64_t id);
 void linked_remove(struct linked_nodes *nodes, struct linked *linked);
 struct known_node linked_identity(const struct hello *hello);
+/* True if the caller is not the process that answers at the member's address. It would take over that one's connection.
+ * After a restart this may hold for a moment, until the link to the former process breaks. */
+bool linked_note_duplicate(struct linked *linked, const struct hello *hello, uint64_t now_ms);
+/* True if such a caller keeps calling. */
+bool linked_has_duplicate(const struct linked *linked, uint64_t now_ms);
 
 #endif

@@ -53,9 +53,6 @@ struct node_links {
     void *other_ctx;
 };
 
-/* A duplicate of a member is reported once it has called for so long, and until it has not for so long. */
-#define DUPLICATE_MS 2500u
-
 static uint64_t random_cb(void *ctx)
 {
     const struct node_links *l = ctx;
@@ -319,27 +316,11 @@ static void follow_founding(struct node_links *l)
 
 /* --- Events ------------------------------------------------------------------------------------------------------- */
 
-/* True if the caller is not the process that answers at the member's address. It would take over that one's connection.
- * After a restart this may hold for a moment, until the link to the former process breaks. */
-static bool note_duplicate(struct node_links *l, struct linked *linked, const struct hello *hello)
-{
-    const uint64_t now_ms = uv_now(l->config.loop);
-
-    if (linked->process == 0 || hello->process == 0 || hello->process == linked->process ||
-        hello->incarnation != linked->answer.incarnation) {
-        return false;
-    }
-    linked->other_since_ms = now_ms < linked->other_ms + DUPLICATE_MS ? linked->other_since_ms : now_ms;
-    linked->other_ms = now_ms;
-    return true;
-}
-
 bool node_links_has_duplicate(struct node_links *l, uint64_t member)
 {
     const struct linked *linked = linked_find(&l->nodes, member);
 
-    return linked != NULL && linked->other_ms >= linked->other_since_ms + DUPLICATE_MS &&
-           uv_now(l->config.loop) < linked->other_ms + DUPLICATE_MS;
+    return linked != NULL && linked_has_duplicate(linked, uv_now(l->config.loop));
 }
 
 static uint64_t check_hello_cb(void *ctx, uint64_t expected_id, const void *bytes, size_t len, const char **why)
@@ -369,7 +350,7 @@ static uint64_t check_hello_cb(void *ctx, uint64_t expected_id, const void *byte
         }
         return 0;
     }
-    if (linked != NULL && expected_id == 0 && note_duplicate(l, linked, &hello)) {
+    if (linked != NULL && expected_id == 0 && linked_note_duplicate(linked, &hello, uv_now(l->config.loop))) {
         *why = "another process with a copy of its data directory answers at its address: stop this one";
         return 0;
     }
