@@ -8,8 +8,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "net/probe.h"
-
 /* --- Accept ----------------------------------------------------------------------------------------------------- */
 
 /* Initialise `handle` as a TCP or pipe handle, to match the port. It is large enough for either. */
@@ -241,19 +239,11 @@ bool conn_has_hung_up(const struct conn *conn)
     return conn->state == CONN_CLOSING || poll(&socket, 1, 0) > 0;
 }
 
-/* A Unix socket reports a closed peer without a probe. The byte is a newline, in case a firewall makes it ordinary. */
-bool conn_probe(const struct conn *conn, bool *is_sent)
+bool conn_is_broken(const struct conn *conn)
 {
     struct pollfd socket = {.fd = conn_fd(conn)};
 
-    if (socket.fd < 0 || conn->state != CONN_OPEN) {
-        return false;
-    }
-    if (!*is_sent && conn->is_interactive && conn->tcp.type == UV_TCP && conn_output_bytes(conn) == 0 &&
-        !conn->write_busy) {
-        *is_sent = send(socket.fd, "\n", 1, MSG_OOB | MSG_DONTWAIT | MSG_NOSIGNAL) == 1;
-    }
-    return poll(&socket, 1, 0) > 0;
+    return socket.fd >= 0 && conn->state == CONN_OPEN && poll(&socket, 1, 0) > 0;
 }
 
 size_t conn_query_bytes(const struct conn *conn)

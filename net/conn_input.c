@@ -278,7 +278,6 @@ static void input_arrived(struct conn *conn, struct transport_report *report)
         return;
     }
     conn->server->stats.bytes_in += report->len;
-    conn->is_interactive = conn->is_interactive || (conn->has_sent && report->len > 0);
     if (resp_reader_lend(conn->reader, report->bytes, report->len, transport_report_batch(report)) != RESP_OK) {
         conn_close(conn, "out of memory");
         return;

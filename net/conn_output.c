@@ -118,7 +118,6 @@ static void lend(struct conn *conn)
 {
     assert(!conn->write_busy);
     conn->server->stats.bytes_out += outgoing_len(&conn->output);
-    conn->has_sent = true;
     conn->transport.lent = conn->output;
     conn->output = (struct outgoing){0};
     conn->write_busy = true;
@@ -288,7 +287,6 @@ void conn_write_bulk(struct conn *conn, struct iovec string)
         len <= conn->server->config.output_bytes_max && reclaim(conn)) {
         sent = transport_try_send(&conn->transport, pieces, 3, len);
         conn->server->stats.bytes_out += sent;
-        conn->has_sent = true;
     }
     struct resp_buffer *output = conn_output(conn);
     for (unsigned i = 0; i < 3; i++) {

@@ -175,6 +175,9 @@ const char *conn_local_name(const struct conn *conn);
 /* True if the client has closed its side, or conn_close was called. Asks the socket, so it may be true before all
  * requests have been read. */
 bool conn_has_hung_up(const struct conn *conn);
+/* True if no reply can reach the client. Over TCP, a closed socket looks like a half-closed one until it sends a reset.
+ */
+bool conn_is_broken(const struct conn *conn);
 int conn_fd(const struct conn *conn);
 size_t conn_query_bytes(const struct conn *conn);
 size_t conn_output_bytes(const struct conn *conn);

@@ -7,6 +7,7 @@ import re
 import select
 import signal
 import socket
+import struct
 import threading
 
 from cluster import PATIENCE, Cluster, wait_for
@@ -325,17 +326,18 @@ def check_hang_ups(asked, holder):
         client.call("CONFIG", "SET", "search-budget", 10**7)
         client.call("FT.CREATE", "i", "SCHEMA", "t", "TAG")
         client.write_all([("HMSET", f"{{a}}{i}", "t", i) for i in range(4 * DOCUMENTS)])
-        client.send(*query(1))  # takes some times longer than the node waits before its probe
+        client.send(*query(1))  # takes some times longer than the node waits before it looks at the socket
         client.socket.shutdown(socket.SHUT_WR)
         expect_equal(client.read(), [1, [b"n", b"%d" % (4 * DOCUMENTS)]], "the reply after a half-close")
     with asked.client() as client:
+        client.call("PING")
         client.send(*query(1))
         client.socket.shutdown(socket.SHUT_WR)
-        expect_equal(select.select([client.socket], [], [client.socket], PATIENCE)[2], [], "urgent data for a script")
-    for first_requests, option in ([("PING",)], "no"), ([], "yes"):
+        expect_equal(select.select([client.socket], [], [client.socket], PATIENCE)[2], [], "urgent data")
+    for resets, option in (True, "no"), (False, "yes"):
         asked.call("CONFIG", "SET", "search-cancel-at-eof", option)
         with asked.client() as client:
-            client.pipeline(first_requests)
+            client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", resets, 0))
             client.send(*query(60))  # would take half a minute or more
             wait_for(lambda: not is_idle(), what="the query to run")
         wait_for(is_idle, timeout=10, what="the query to end")

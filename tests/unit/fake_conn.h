@@ -3,7 +3,6 @@
 #ifndef LOCKSTEP_TESTS_UNIT_FAKE_CONN_H
 #define LOCKSTEP_TESTS_UNIT_FAKE_CONN_H
 
-#include "net/probe.h"
 #include "net/resp.h"
 #include "net/server.h"
 #include "net/shared.h"
@@ -87,10 +86,9 @@ bool conn_has_hung_up(const struct conn *conn)
     (void)conn;
     return false; /* the end of its input says so */
 }
-bool conn_probe(const struct conn *conn, bool *is_sent)
+bool conn_is_broken(const struct conn *conn)
 {
     (void)conn;
-    *is_sent = true;
     return false;
 }
 int conn_fd(const struct conn *conn)

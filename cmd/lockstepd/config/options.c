@@ -291,8 +291,7 @@ static const struct config_option options[] = {
      "time. Outside a transaction, writes go on, and it may do 100 times as much. A query that needs more fails."},
     {"search-cancel-at-eof", CONFIG_BOOL, FIELD(search_ends_at_eof), 0, 0, "no", CONFIG_NODE,
      "yes: a long query ends when its client's input ends, also if the client has only shut down its sending side, as "
-     "`nc -N` does. no: a query that was sent before the connection's first reply may run on after its client has "
-     "gone."},
+     "`nc -N` does. no: a query may run on after its client has gone, until it has used up search-budget."},
     {"search-default-dialect", CONFIG_NUMBER64, FIELD(search_dialect), 1, 3, "1", CONFIG_CLUSTER,
      "The dialect of FT.SEARCH and FT.AGGREGATE without DIALECT. FT.CONFIG calls it DEFAULT_DIALECT."},
     {"hash-max-listpack-entries", CONFIG_NUMBER64, FIELD(hash_entries), 0, INT64_MAX, "512", CONFIG_CLUSTER,

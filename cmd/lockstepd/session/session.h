@@ -70,7 +70,7 @@ struct session {
     struct list redirected;                       /* trackings of other clients, whose messages go to this one */
     struct catch_up catch_up;                     /* waits for push messages that are due */
     struct confirmation confirmation;             /* of an administrative command */
-    struct hang_up_check hang_up;                 /* of a client whose input has ended during a query */
+    struct timeout hang_up;                       /* of a client whose input has ended during a query */
     struct wait *wait;                            /* the command that is answered later; NULL: none */
     struct multi *multi;                          /* NULL: there never was a transaction */
     struct watch *watch;                          /* NULL: no key was ever watched */

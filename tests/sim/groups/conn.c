@@ -6,7 +6,6 @@
 
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/session/session.h"
-#include "net/probe.h"
 #include "net/shared.h"
 #include "tests/sim/sim_command.h"
 
@@ -449,10 +448,9 @@ bool conn_has_hung_up(const struct conn *conn)
     return conn->carrier != NULL && conn->carrier->is_closed; /* of a client, the end of its input says so */
 }
 
-bool conn_probe(const struct conn *conn, bool *is_sent)
+bool conn_is_broken(const struct conn *conn)
 {
     (void)conn;
-    *is_sent = true;
     return false;
 }
 

@@ -1,9 +1,7 @@
 #include "cmd/lockstepd/session/search/hang_up.h"
 
 #include "cmd/lockstepd/session/session.h"
-#include "net/probe.h"
 
-/* A query that ends sooner causes no probe. */
 #define CHECK_MS 200u
 
 /* True if the last request is a query, and no request follows it. */
@@ -16,10 +14,10 @@ static bool ends_with_query(const struct session *s)
 /* Closing would drop earlier requests too, which may be writes. So the check waits until only the query is left. */
 static void check_cb(struct timeout *timeout)
 {
-    struct session *s = LIST_OWNER(timeout, struct session, hang_up.timeout);
+    struct session *s = LIST_OWNER(timeout, struct session, hang_up);
 
     if (ends_with_query(s) && s->replies.n_pending + (s->wait != NULL) == 1 &&
-        (s->owner->config->search_ends_at_eof || conn_probe(s->conn, &s->hang_up.has_probed))) {
+        (s->owner->config->search_ends_at_eof || conn_is_broken(s->conn))) {
         conn_close(s->conn, "client closed connection");
     } else {
         hang_up_watch(s);
@@ -29,12 +27,12 @@ static void check_cb(struct timeout *timeout)
 void hang_up_watch(struct session *s)
 {
     if (ends_with_query(s) && (s->replies.n_pending > 0 || s->wait != NULL)) {
-        s->hang_up.timeout.fired = check_cb;
-        timeout_set(&s->owner->timeouts, &s->hang_up.timeout, uv_now(s->owner->loop) + CHECK_MS);
+        s->hang_up.fired = check_cb;
+        timeout_set(&s->owner->timeouts, &s->hang_up, uv_now(s->owner->loop) + CHECK_MS);
     }
 }
 
 void hang_up_forget(struct session *s)
 {
-    timeout_clear(&s->owner->timeouts, &s->hang_up.timeout);
+    timeout_clear(&s->owner->timeouts, &s->hang_up);
 }

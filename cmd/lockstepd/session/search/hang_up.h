@@ -4,15 +4,7 @@
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_SEARCH_HANG_UP_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_SEARCH_HANG_UP_H
 
-#include "cmd/lockstepd/util/timeout.h"
-
 struct session;
-
-/* Part of a session. Starts as zeros. */
-struct hang_up_check {
-    struct timeout timeout;
-    bool has_probed;
-};
 
 /* Call when the session's input has ended. */
 void hang_up_watch(struct session *session);
