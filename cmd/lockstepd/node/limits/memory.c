@@ -186,6 +186,21 @@ static uint64_t merge_limit(const struct node_memory *m, const struct usage *u, 
     return memory_budget_alike(data, node_groups(m->node), u->n_merging, taken);
 }
 
+/* True if a resource limit is too low for so many groups. The node then takes no writes, and evicts nothing for that.
+ */
+static bool lacks_address_space(const struct node_memory *m)
+{
+    const struct config *c = node_config(m->node);
+
+    return m->budget.counts_mappings && (c->maxmemory <= c->maxmemory_safe || m->least.bound.tier_bytes != 0) &&
+           memory_budget_mapped(&m->budget, m->stack_bytes) == 0;
+}
+
+static enum store_policy policy_of(const struct node_memory *m)
+{
+    return lacks_address_space(m) ? STORE_NOEVICTION : (enum store_policy)node_config(m->node)->maxmemory_policy;
+}
+
 /* The data of all groups for which stacks, and holes that compaction has not freed, leave enough address space. */
 static uint64_t mappable_data(const struct node_memory *m, const struct usage *u)
 {
@@ -222,7 +237,7 @@ static void limit_merges(const struct node_memory *m, const struct usage *u, boo
     const struct merge_memory memory = {.limit_bytes = limit,
                                         .claimed_bytes = limit - unclaimed,
                                         .grace_bytes = grace,
-                                        .policy = (enum store_policy)c->maxmemory_policy,
+                                        .policy = policy_of(m),
                                         .protected_databases = c->database_rules.protected_databases,
                                         .merged_bytes_max = most + grace / 2,
                                         .safe_bytes = safe,
@@ -250,7 +265,10 @@ static void limit_group(struct node_memory *m, const struct usage *u, unsigned i
     }
     const uint64_t limit = min_u64(g->limit_bytes + g->credit_bytes, most);
     c->maxmemory_of_group[i] = tiers ? min_u64(limit + to_come, most) : limit;
-    executor_set_maxmemory(group_executor(group), limit, grace, (enum store_policy)c->maxmemory_policy);
+    executor_set_maxmemory(group_executor(group), limit, grace, policy_of(m));
+    if (lacks_address_space(m)) {
+        return; /* the indexes stay, too */
+    }
     const bool evicts = c->maxmemory_policy != STORE_NOEVICTION;
     store_search_set_peak(group_store(group), evicts ? max_u64(limit, share + g->credit_bytes) + grace : limit,
                           g->credit_bytes != 0 && limit < most);
@@ -383,7 +401,7 @@ static void note_claims(struct node_memory *m)
 
 static void log_lack_of_memory(struct node_memory *m)
 {
-    if (!m->has_reported_lack && m->budget.counts_mappings && memory_budget_mapped(&m->budget, m->stack_bytes) == 0) {
+    if (!m->has_reported_lack && lacks_address_space(m)) {
         m->has_reported_lack = true;
         node_log(m->node, 1, "%s leaves no room for the data of %u groups, so writes get -OOM: raise it to %llu MB",
                  m->budget.from, m->budget.n_groups,
