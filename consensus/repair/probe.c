@@ -4,11 +4,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "consensus/snapshot/file/snapshot.h"
+
 struct probe {
     struct env *env;
     void (*done)(void *ctx, enum env_status status, const uint8_t *bytes);
     void *ctx;
-    char name[32];
+    char name[SNAPSHOT_NAME_BYTES]; /* the longest */
     uint64_t offset;
     size_t len;
     uint8_t *buf;

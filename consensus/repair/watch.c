@@ -13,7 +13,8 @@ void replica_watch_started(struct replica *r)
     r->env->ops->timer_set(r->env, &r->watch.timer, replica_now_us(r) + INTERVAL_US);
 }
 
-static void write_anew(struct replica *r)
+/* The segment is dropped once a new snapshot covers it. */
+static void write_anew(struct replica *r, const char *name, uint32_t generation)
 {
     char what[64];
 
@@ -22,25 +23,70 @@ static void write_anew(struct replica *r)
         checkpoints_renew(r->log.checkpoints, i);
     }
     replica_log_checkpoint(r);
-    (void)snprintf(what, sizeof what, "%s is gone", r->watch.span.name);
-    replica_heal_segment(r, r->watch.span.generation, what);
+    (void)snprintf(what, sizeof what, "%s is gone", name);
+    replica_heal_segment(r, generation, what);
+}
+
+static struct log_position newest_snapshot(const struct replica *r)
+{
+    const struct snapshot_info *newest = r->snapshots.dir != NULL ? snapshot_dir_at(r->snapshots.dir, 0) : NULL;
+
+    return newest != NULL && newest->status != SNAPSHOT_DAMAGED ? (struct log_position){newest->term, newest->index}
+                                                                : (struct log_position){0, 0};
+}
+
+/* The node itself may have dropped a segment or a snapshot while it was being opened. */
+static void file_is_missing(struct replica *r)
+{
+    const struct replica_watch *w = &r->watch;
+    struct wal_span held;
+
+    if (w->stage == WATCH_SNAPSHOT) {
+        if (newest_snapshot(r).index == w->snapshot.index) {
+            replica_heal_snapshot(r, w->snapshot, "the newest snapshot is gone");
+        }
+    } else if (wal_find_file(r->log.wal, w->span.generation, &held)) {
+        if (w->stage == WATCH_SEGMENT ? held.generation == w->span.generation : !replica_is_healing(r)) {
+            write_anew(r, w->stage == WATCH_SEGMENT ? held.name : SLOTS_NAME, held.generation);
+        }
+    }
+}
+
+/* False: the round is over. */
+static bool open_next(struct replica *r)
+{
+    struct replica_watch *w = &r->watch;
+    char name[SNAPSHOT_NAME_BYTES];
+
+    if (w->stage == WATCH_SNAPSHOT) {
+        return false;
+    }
+    if (wal_find_file(r->log.wal, w->stage == WATCH_STATE ? 0 : w->span.generation + 1, &w->span)) {
+        w->stage = WATCH_SEGMENT;
+        probe_read(w->probe, w->span.name, 0, 0);
+        return true;
+    }
+    w->stage = WATCH_SNAPSHOT;
+    w->snapshot = newest_snapshot(r);
+    if (w->snapshot.index != 0) {
+        snapshot_name_format(name, w->snapshot.index, w->snapshot.term, "");
+        probe_read(w->probe, name, 0, 0);
+    }
+    return w->snapshot.index != 0;
 }
 
 static void opened_cb(void *ctx, enum env_status status, const uint8_t *bytes)
 {
     struct replica *r = ctx;
-    struct wal_span now;
 
     (void)bytes;
-    probe_close(r->watch.probe);
-    r->watch.probe = NULL;
-    if (r->dead) {
-        return;
+    if (!r->dead && status == ENV_NOT_FOUND) {
+        file_is_missing(r);
     }
-    replica_watch_started(r);
-    /* A segment that is no longer written to may have been dropped meanwhile. */
-    if (status == ENV_NOT_FOUND && wal_current_span(r->log.wal, &now) && now.generation == r->watch.span.generation) {
-        write_anew(r);
+    if (!r->dead && !open_next(r)) {
+        probe_close(r->watch.probe);
+        r->watch.probe = NULL;
+        replica_watch_started(r);
     }
 }
 
@@ -52,9 +98,11 @@ static void timer_cb(struct env_timer *timer)
     if (r->dead) {
         return;
     }
-    w->probe = wal_current_span(r->log.wal, &w->span) ? probe_open(r->env, opened_cb, r) : NULL;
+    w->stage = WATCH_STATE;
+    w->span.generation = 0;
+    w->probe = probe_open(r->env, opened_cb, r);
     if (w->probe != NULL) {
-        probe_read(w->probe, w->span.name, 0, 0);
+        probe_read(w->probe, SLOTS_NAME, 0, 0);
     } else {
         replica_watch_started(r);
     }

@@ -74,13 +74,18 @@ uint32_t wal_generation_of(const struct wal *wal, uint64_t index)
     return place.generation;
 }
 
-bool wal_current_span(const struct wal *wal, struct wal_span *span)
+bool wal_find_file(const struct wal *wal, uint32_t from, struct wal_span *span)
 {
-    const struct wal_segment *segment = &wal->segments[wal->current];
-
-    *span = (struct wal_span){.generation = segment->generation};
-    wal_name_format(span->name, span->generation);
-    return segment->state == WAL_SEGMENT_READY && segment->file != NULL && !segment->is_damaged;
+    for (size_t i = wal->dropping; i <= wal->current; i++) {
+        const struct wal_segment *segment = &wal->segments[i];
+        if (segment->generation >= from && segment->state == WAL_SEGMENT_READY && !segment->is_damaged &&
+            (i < wal->current || segment->file != NULL)) {
+            *span = (struct wal_span){.generation = segment->generation};
+            wal_name_format(span->name, span->generation);
+            return true;
+        }
+    }
+    return false;
 }
 
 bool wal_mark_damaged(struct wal *wal, uint32_t generation)

@@ -178,8 +178,9 @@ bool wal_check_compare(const struct wal *wal, const struct wal_span *span, const
 void wal_check_end(struct wal *wal);
 /* The segment of a held entry. */
 uint32_t wal_generation_of(const struct wal *wal, uint64_t index);
-/* Names the segment that gets the next records. False: it has no file yet, or is known to be damaged. */
-bool wal_current_span(const struct wal *wal, struct wal_span *span);
+/* Names the first segment from generation `from` on that is in use and not known to be damaged. False: there is none.
+ */
+bool wal_find_file(const struct wal *wal, uint32_t from, struct wal_span *span);
 /* This segment is damaged: it gets no more records, and is not reused. False: it was marked already. */
 bool wal_mark_damaged(struct wal *wal, uint32_t generation);
 /* True if a segment is marked as damaged. Then wal_drop_prefix(*index) removes all such segments. */
