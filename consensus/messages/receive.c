@@ -9,8 +9,8 @@ static void receive_snapshot(struct replica *r, struct replica_peer *peer, const
         replica_fetch_offered(r, peer, m);
         break;
     case MESSAGE_TERM_START:
-        if (replica_follows(r, peer->id, m->term) && replica_loss_contradicts(r, m->position)) {
-            replica_conflict_begin(r, peer, m->term);
+        if (replica_follows(r, peer->id, m->term)) {
+            replica_loss_receive_term_start(r, peer, m);
         }
         break;
     case MESSAGE_SNAPSHOT_ASK:

@@ -69,43 +69,83 @@ void replica_loss_receive(struct replica *r, struct log_position floor)
     }
 }
 
-bool replica_loss_contradicts(const struct replica *r, struct log_position entry)
+/* True if no log can have both entries, since terms never fall along a log. */
+static bool are_incompatible(struct log_position a, struct log_position b)
 {
-    const uint64_t committed = replica_log_known_commit(r);
-
-    if (entry.index == 0 || entry.index > committed || PLANT(PLANT_COMMITTED_DISCARDED)) {
-        return false;
-    }
-    /* Of a compacted entry it is only known that its term is not above that of later entries. */
-    const uint64_t own = wal_term_of(r->log.wal, entry.index), latest = wal_term_of(r->log.wal, committed);
-    return own != 0 ? entry.term != own : latest != 0 && entry.term > latest;
+    return a.term != 0 && b.term != 0 &&
+           ((a.index <= b.index && a.term > b.term) || (b.index <= a.index && b.term > a.term));
 }
 
-/* They are saved with the next change of term and vote. Until then, the log usually has them. */
-void replica_loss_committed(struct replica *r)
+bool replica_loss_contradicts(const struct replica *r, struct log_position entry)
+{
+    const struct log_position *starts = r->votes.state.term_starts;
+    const uint64_t committed = replica_log_known_commit(r), index = entry.index < committed ? entry.index : committed;
+
+    if (index == 0 || PLANT(PLANT_COMMITTED_DISCARDED)) {
+        return false;
+    }
+    const uint64_t own = wal_term_of(r->log.wal, index);
+    if (own != 0) {
+        return are_incompatible(entry, (struct log_position){own, index});
+    }
+    /* The entry is compacted, so it is compared with those of which this node still knows. */
+    bool differs = are_incompatible(entry, (struct log_position){wal_term_of(r->log.wal, committed), committed});
+    for (unsigned i = 0; i < SLOTS_TERM_STARTS && !differs; i++) {
+        differs = starts[i].index <= committed && are_incompatible(entry, starts[i]);
+    }
+    return differs;
+}
+
+/* Inserts `start` after the `n` newest. */
+static void add_term_start(struct replica *r, unsigned n, struct log_position start)
 {
     struct log_position *starts = r->votes.state.term_starts;
+
+    memmove(&starts[n + 1], &starts[n], (SLOTS_TERM_STARTS - n - 1) * sizeof *starts);
+    starts[n] = start;
+    r->votes.has_new_term_start = true;
+}
+
+void replica_loss_committed(struct replica *r)
+{
     const struct wal *wal = r->log.wal;
-    const uint64_t known = starts[0].term;
+    const uint64_t known = r->votes.state.term_starts[0].term;
     uint64_t index = r->log.commit;
 
     for (unsigned n = 0;
          n < SLOTS_TERM_STARTS && known < r->core.term && index >= wal_first(wal) && wal_term_of(wal, index) > known;
          n++) {
-        memmove(&starts[n + 1], &starts[n], (SLOTS_TERM_STARTS - n - 1) * sizeof *starts);
-        starts[n] = (struct log_position){wal_term_of(wal, index), wal_term_first(wal, index)};
-        index = starts[n].index - 1;
+        add_term_start(r, n, (struct log_position){wal_term_of(wal, index), wal_term_first(wal, index)});
+        index = wal_term_first(wal, index) - 1;
+    }
+}
+
+void replica_loss_compacting(struct replica *r)
+{
+    if (r->votes.has_new_term_start && r->started) {
+        r->votes.has_new_term_start = false;
+        (void)replica_votes_save(r);
     }
 }
 
 void replica_loss_send_term_starts(struct replica *r, uint64_t peer)
 {
     const struct log_position *starts = r->votes.state.term_starts;
-    const bool understands = replica_features_shared(r, peer) >= LOSS_FEATURE_LEVEL;
 
-    for (unsigned i = 0; i < SLOTS_TERM_STARTS && starts[i].term != 0 && understands; i++) {
-        (void)replica_send(r, peer,
-                           &(struct message){.type = MESSAGE_TERM_START, .term = r->core.term, .position = starts[i]});
+    for (unsigned i = SLOTS_TERM_STARTS; i-- > 0 && replica_features_shared(r, peer) >= LOSS_FEATURE_LEVEL;) {
+        if (starts[i].term != 0) {
+            (void)replica_send(
+                r, peer, &(struct message){.type = MESSAGE_TERM_START, .term = r->core.term, .position = starts[i]});
+        }
+    }
+}
+
+void replica_loss_receive_term_start(struct replica *r, const struct replica_peer *peer, const struct message *m)
+{
+    if (replica_loss_contradicts(r, m->position)) {
+        replica_conflict_begin(r, peer, m->term);
+    } else if (m->position.term > r->votes.state.term_starts[0].term && m->position.index > r->log.commit) {
+        add_term_start(r, 0, m->position); /* this node's log will not have that entry */
     }
 }
 

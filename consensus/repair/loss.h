@@ -14,6 +14,7 @@
 #define LOSS_FEATURE_LEVEL 12u
 
 struct replica;
+struct message;
 struct replica_peer;
 
 struct peer_loss {
@@ -31,6 +32,10 @@ bool replica_loss_contradicts(const struct replica *r, struct log_position entry
 void replica_loss_committed(struct replica *r);
 /* Call before offering a snapshot, which the peer could not compare with its log otherwise. */
 void replica_loss_send_term_starts(struct replica *r, uint64_t peer);
+/* The leader has sent one of them, the oldest first. */
+void replica_loss_receive_term_start(struct replica *r, const struct replica_peer *peer, const struct message *m);
+/* Call before entries are dropped. Saves the starts of terms, which a restart could no longer find in the log. */
+void replica_loss_compacting(struct replica *r);
 /* The log of `peer`, which leads `term`, contradicts this node's. */
 void replica_conflict_begin(struct replica *r, const struct replica_peer *peer, uint64_t term);
 bool replica_is_in_conflict(const struct replica *r);

@@ -85,6 +85,12 @@ def no_snapshot_replaces_the_last_copy_of_committed_writes() -> None:
                 for node in cluster.live():
                     take(node)
         wait_for(lambda: all(int(node.info()["log_start"]) > 70 for node in cluster.live()), what="the compaction")
+        others = cluster.live()
+        for node in others:
+            node.kill()
+        for node in others:
+            node.start()
+        cluster.wait_leader()
         expect_kept(cluster, keeper)
 
 
@@ -112,6 +118,21 @@ def deleted_data_directories_are_written_anew() -> None:
         cluster.start()
         for node in cluster.nodes:
             check_values(node, 20)
+
+
+@test
+def an_old_segment_or_snapshot_that_is_deleted_is_noticed() -> None:
+    with Cluster(1, flags=[*SMALL_SEGMENTS, "--scrub-rate", "0"]) as cluster:
+        node = cluster.nodes[0]
+        write_values(node, 20)
+        for n in range(40):
+            node.call("SET", "filler", os.urandom(50000 + n))
+        for repairs, pattern in enumerate(("wal-*", "snap*"), 1):
+            min(Path(node.files).glob(pattern)).unlink()
+            wait_for(lambda n=repairs: node.log_text().count("REPAIRED") >= n, what=f"the repair of {pattern}")
+        node.kill()
+        node.start()
+        check_values(node, 20)
 
 
 @test
