@@ -8,8 +8,8 @@
 /* A restart gives up before the flag of a node that has just stopped expires. */
 #define RESTART_ASK_MS (STOP_FLAG_MS * 2 / 3)
 #define YIELD_MS 200u
-/* Long enough for a job that waits to ask for its restart. */
-#define REST_MS 5000u
+/* Long enough for a job to get its turn while other nodes, too, overuse their permits. */
+#define REST_MS 120000u
 
 static void set_flag(struct node *node, bool is_up)
 {
