@@ -140,6 +140,7 @@ enum plant {
     PLANT_TRIALS_MIXED,             /* the coordinator mixes replies from different speculative runs of a batch */
     PLANT_WRITES_STARVE,            /* the next speculative run always goes before waiting writes */
     PLANT_TURN_IS_FREE,             /* a session is not charged for its turns at the leader */
+    PLANT_CLOSED_OVERTAKEN,         /* a write overtakes that of a closed connection to the same key */
     PLANT_REFUSAL_SPREADS,          /* one refused request fails all other requests of its batch */
     PLANT_BATCH_OVERTAKES,          /* a batch runs a request whose predecessor it has declined */
     PLANT_LIFESPANS_IGNORED,        /* a cross-shard batch commits though its reads were never valid at one time */

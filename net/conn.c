@@ -93,6 +93,7 @@ static struct conn *conn_new(struct server *server, struct server_port *port)
     list_init(&conn->dirty);
     list_init(&conn->handshaking);
     list_init(&conn->intake);
+    list_init(&conn->yielding);
     list_push(&server->conns, &conn->all);
     server->handles++;
     conn->id = server->next_id++;
@@ -108,8 +109,19 @@ err_after_alloc:
     return NULL;
 }
 
+void conn_yield(struct conn *conn)
+{
+    if (conn->carrier == NULL && conn->state == CONN_OPEN && conn->admission == CONN_REGULAR &&
+        list_empty(&conn->yielding)) {
+        list_push(&conn->server->yielding, &conn->yielding);
+    }
+}
+
 void conn_accept(struct server *server, struct server_port *port, int fd)
 {
+    if (server->n_regular >= server->config.clients_max && !list_empty(&server->yielding)) {
+        conn_close(LIST_OWNER(server->yielding.next, struct conn, yielding), "client closed connection");
+    }
     const bool is_regular = server->n_regular < server->config.clients_max;
     struct conn *conn = is_regular || conn_reserve_has_space(server) ? conn_new(server, port) : NULL;
     if (conn == NULL) {
@@ -171,6 +183,7 @@ void conn_close(struct conn *conn, const char *why)
     }
     list_remove(&conn->ready);
     list_remove(&conn->dirty);
+    list_remove(&conn->yielding);
     conn_handshake_end(conn);
     conn_intake_leave(conn);
     conn_output_uncount(conn);

@@ -39,7 +39,8 @@ struct server {
     uint32_t n_regular;   /* connections that count for clients_max */
     struct list reserved; /* the others, the oldest first */
     unsigned n_reserved;
-    struct list ready; /* connections with requests for the next iteration */
+    struct list yielding; /* regular connections after conn_yield, the oldest first */
+    struct list ready;    /* connections with requests for the next iteration */
     struct list lingering;
     struct list intake;      /* connections with large input, the oldest first */
     uint64_t promised;       /* bytes granted to those connections that have not arrived yet */
@@ -104,7 +105,7 @@ struct conn {
     const struct server_codec *codec; /* of its port */
     struct resp_buffer unencoded;     /* with a codec: the owner's replies, on their way into `output` */
     enum conn_admission admission;
-    struct list all, handshaking, intake, reserved;
+    struct list all, handshaking, intake, reserved, yielding;
     union { /* owns the socket, which the transport reads and writes; both begin as a uv_stream_t */
         uv_tcp_t tcp;
         uv_pipe_t pipe;

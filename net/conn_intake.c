@@ -1,8 +1,9 @@
 /* Backpressure for large input. A connection that has buffered CONN_LARGE_BYTES joins a queue, and is read further only
  * as far as memory was granted to it. Meanwhile TCP holds its client back.
  *
- * Half-read requests can't deadlock: the head of the queue needs no grant. A connection whose client is slow loses its
- * place and its grant, and joins the end when it sends again. What these two rules let in is bounded by `crowded`. */
+ * Half-read requests can't deadlock: the head of the queue needs no grant, but may have to wait for requests that the
+ * owner has. A connection whose client is slow loses its place and its grant, and joins the end when it sends again.
+ * What these two rules let in is bounded by `crowded`. */
 #include "net/conn.h"
 
 /* Limit of one grant of memory, since a client can announce any length at no cost. */
@@ -33,7 +34,9 @@ static bool grant(struct conn *conn)
     const size_t buffered = resp_reader_buffered(conn->reader), missing = resp_reader_missing(conn->reader);
     const size_t wanted = missing > 0 ? missing + CONN_LARGE_BYTES : buffered;
     const size_t bytes = wanted < GRANT_BYTES_MAX ? wanted : GRANT_BYTES_MAX;
-    if (server->intake.next != &conn->intake && !has_memory(server, bytes)) {
+    const bool is_exempt = server->intake.next == &conn->intake &&
+                           (server->config.is_over_budget == NULL || !server->config.is_over_budget(conn->session));
+    if (!is_exempt && !has_memory(server, bytes)) {
         return false;
     }
     conn->granted = buffered + bytes;

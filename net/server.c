@@ -91,6 +91,7 @@ struct server *server_new(const struct server_config *config)
     }
     list_init(&server->conns);
     list_init(&server->reserved);
+    list_init(&server->yielding);
     list_init(&server->ready);
     list_init(&server->dirty);
     list_init(&server->lingering);

@@ -76,6 +76,8 @@ struct server_config {
      */
     bool (*reserve)(void *flushed_ctx, uint64_t bytes);
     void *flushed_ctx;
+    /* Optional. True if the connection's large request must wait for `reserve`, even if it is the only one. */
+    bool (*is_over_budget)(const void *session);
     /* Optional. No descriptor or no memory is left for a new connection, and none is accepted for a second. */
     void (*paused)(void *ctx, const char *why);
     /* Optional. TLS with the client at `peer_name` has failed, and the connection is being closed. */
@@ -164,6 +166,9 @@ void conn_resume(struct conn *conn);
  * nothing. `closed` is called later. `why` is borrowed until then, so it should be a literal. */
 void conn_close_after_write(struct conn *conn);
 void conn_close(struct conn *conn, const char *why);
+/* Call after `eof` if the client may have gone, and the owner has only replies left for it. The connection is then
+ * closed if a new one needs its place under clients_max. */
+void conn_yield(struct conn *conn);
 /* True if the connection is above clients_max, and has not been granted. The owner must soon grant it or close it. It
  * counts in server_stats as accepted or as rejected only then. */
 bool conn_is_candidate(const struct conn *conn);

@@ -99,6 +99,9 @@ static void poll_cb(uv_poll_t *handle, int status, int events)
     if ((events & UV_READABLE) != 0) {
         transport_read(transport);
     }
+    if ((events & UV_DISCONNECT) != 0) { /* report the end of the input before the requests of other clients */
+        transport_read(transport);
+    }
     if ((events & UV_WRITABLE) != 0 && transport->is_polled && transport->state != TRANSPORT_BROKEN) {
         transport_write(transport);
     }
@@ -110,7 +113,7 @@ void transport_watch(struct transport *transport)
     const bool reads = transport->state != TRANSPORT_DEAF && transport->credit > 0;
     const int events = transport->state == TRANSPORT_BROKEN
                            ? 0
-                           : (reads ? UV_READABLE : 0) | (transport->is_blocked ? UV_WRITABLE : 0);
+                           : (reads ? UV_READABLE | UV_DISCONNECT : 0) | (transport->is_blocked ? UV_WRITABLE : 0);
     if (events == transport->watched || !transport->is_polled) {
         return;
     }

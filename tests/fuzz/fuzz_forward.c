@@ -192,11 +192,6 @@ static enum executor_key_location find_key_cb(void *ctx, struct iovec key)
     return run.has_keys ? EXECUTOR_HERE : EXECUTOR_ELSEWHERE;
 }
 
-static void relieved_cb(void *ctx)
-{
-    (void)ctx;
-}
-
 static void slow_cb(void *ctx, const struct meter_call *call)
 {
     (void)ctx;
@@ -454,7 +449,6 @@ static void start(void)
                                            .election_timeout_ms = TIMEOUT_MS,
                                            .replies_bytes_max = 4096,
                                            .link_bytes = link_bytes_cb,
-                                           .relieved = relieved_cb,
                                            .meter = &run.meter,
                                            .find_key = find_key_cb};
     const struct iovec set[] = {{"SET", 3}, {"key", 3}, {"value", 5}};

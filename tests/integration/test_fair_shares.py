@@ -3,6 +3,7 @@ send, and the replies show in which order it has executed their requests."""
 
 import contextlib
 import socket
+import struct
 
 from cluster import Client, RespError, wait_for
 from harness import cluster_test, expect, expect_equal
@@ -146,21 +147,90 @@ def writes_that_wait_for_scripts_hold_up_no_other_script(cluster):
         expect_equal(set(replies[1::2]), {1}, "the replies of the unions")
 
 
+def send_and_close(node, commands):
+    """Returns when the node has read the end of the input."""
+    with node.client() as gone:
+        send_through(node, gone, commands)
+        gone.socket.shutdown(socket.SHUT_WR)
+        node.call("PING")
+
+
 @cluster_test(3, flags=CALM)
-def what_closed_connections_sent_is_executed_after_other_work(cluster):
+def only_writes_to_other_keys_pass_those_of_closed_connections(cluster):
     leader, follower = cluster.leader(), cluster.followers()[0]
-    leader.call("EVAL", SPIN, 1, "warm", COSTLY[-1])
-    with follower.client() as waiting:
+    add_users(leader)
+    peek = ("EVAL", "redis.call('SET', KEYS[1], 1) return tonumber(redis.call('GET', '{a}done') or 0)", 1, "{a}other")
+    with login(follower, "modest") as same_key, login(follower, "modest") as other_key:
         with stopped(leader):
             for _ in range(DEPTH):
-                with follower.client() as gone:
-                    send_through(follower, gone, [COSTLY] * 2)
-                    gone.socket.shutdown(socket.SHUT_WR)
-                    follower.call("PING")  # by now the follower has read the end of the input
-            send_through(follower, waiting, [COSTLY])
-        position = waiting.read()
-    expect(position < DEPTH / 2, "the script waited for %d abandoned ones", position - 1)
-    wait_for(lambda: leader.call(*PROBE) == 2 * DEPTH + 1, what="all abandoned scripts to run")
+                send_and_close(follower, [COSTLY])
+            send_through(follower, same_key, [PROBE])
+            send_through(follower, other_key, [peek])
+        expect_equal(same_key.read(), DEPTH, "the scripts before a write to their key")
+        position = other_key.read()
+    expect(position < DEPTH / 2, "a write to another key waited for %d scripts", position)
+
+
+@cluster_test(3, flags=CALM)
+def closed_connections_keep_their_order_among_themselves_and_before_a_flush(cluster):
+    leader, follower = cluster.leader(), cluster.followers()[0]
+    with follower.client() as later:
+        with stopped(leader):
+            send_and_close(follower, [COSTLY] * DEPTH + [("RPUSH", "order", "first")])
+            send_and_close(follower, [("RPUSH", "order", "second")])
+            send_through(follower, later, [("LPOP", "order", 2)])
+        expect_equal(later.read(), [b"first", b"second"], "the order of the writes")
+        with stopped(leader):
+            send_and_close(follower, [COSTLY] * DEPTH)
+            send_through(follower, later, [("FLUSHDB",), PROBE])
+        expect_equal([later.read(), later.read()], ["OK", 0], "the replies")
+        expect_equal(later.call(*PROBE), 0, "the scripts after the flush")
+
+
+@cluster_test(3, flags=[*CALM, "--maxclients", "20"])
+def clients_that_have_gone_leave_their_places_to_others(cluster):
+    leader, follower = cluster.leader(), cluster.followers()[0]
+    with stopped(leader):
+        for _ in range(DEPTH):
+            send_and_close(follower, [COSTLY])
+    expect_equal(follower.call(*PROBE), DEPTH, "the scripts that have run")
+
+
+@cluster_test(3, flags=[*CALM, "--inflight-limit", "1mb"])
+def what_gone_clients_have_left_holds_up_only_their_own_user(cluster):
+    leader, follower = cluster.leader(), cluster.followers()[0]
+    add_users(leader)
+    with login(follower, "modest") as modest:
+        with stopped(leader):
+            before = int(follower.info()["forwarded_out"])
+            for _ in range(600):  # each counts with 2 kB
+                with login(follower, "greedy") as gone:
+                    send(gone, [("INCR", "left")])
+                    follower.call("PING")
+                    gone.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            taken = int(follower.info()["forwarded_out"]) - before
+            expect(400 < taken < 550, "%d writes of gone clients were taken", taken)
+            late = login(follower, "greedy")
+            send(late, [("INCR", "left")])
+            send_through(follower, modest, [("SET", "k", "v")])
+        with late:
+            expect_equal((modest.read(), late.read()), ("OK", taken + 1), "the replies")
+
+
+@cluster_test(3, flags=[*CALM, "--inflight-limit", "1mb"])
+def many_large_writes_wait_and_get_no_error(cluster):
+    value = b"x" * 200000
+    for node in (cluster.leader(), cluster.followers()[0]):
+        clients = [node.client() for _ in range(100)]
+        with contextlib.ExitStack() as stack:
+            for other in cluster.nodes:
+                if other is not node:
+                    stack.enter_context(stopped(other))
+            for n, client in enumerate(clients):
+                send(client, [("SET", n, value)])
+        expect_equal({str(client.read()) for client in clients}, {"OK"}, f"the replies at {node}")
+        for client in clients:
+            client.close()
 
 
 @cluster_test(3, flags=["--election-timeout-ms", "1000"])
@@ -173,7 +243,7 @@ def what_a_closed_connection_sent_outlives_a_change_of_its_user(cluster):
             send(gone, [COSTLY] * 2 * DEPTH)
             gone.read()
         leader.call("ACL", "SETUSER", "greedy", f">for node {node.id}")
-        wait_for(lambda: leader.call(*PROBE) == 2 * DEPTH, what="all abandoned scripts to run")
+        wait_for(lambda: leader.call("GET", "{a}done") == b"%d" % (2 * DEPTH), what="all abandoned scripts to run")
 
 
 @cluster_test(3, flags=["--election-timeout-ms", "300"])
@@ -204,13 +274,13 @@ def a_long_backlog_does_not_time_out_at_a_follower(cluster):
 
 @cluster_test(1, flags=["--inflight-limit", "1mb"])
 def the_backlog_of_others_does_not_stop_a_client(cluster):
-    """The node is congested until half of the 600 kB that wait have been executed."""
-    node, padding, count = cluster.leader(), "x" * 1000, 600
+    """The user is above its budget until half of the 1.2 MB that wait have been executed."""
+    node, padding, count = cluster.leader(), "x" * 2000, 600
     with node.client() as greedy, node.client() as modest:
         greedy.socket.settimeout(None)
         send(greedy, [(*COSTLY, padding)] * count)
         greedy.read()
-        positions = [modest.call(*PROBE) for _ in range(3)]
+        positions = [modest.call("EVAL", SPIN, 1, "{a}done", 0, "x" * 20000) for _ in range(3)]
         expect(positions[-1] - positions[0] < count / 4, "three writes were executed after %s scripts", positions)
 
 

@@ -1,7 +1,6 @@
 """Habits of clients that no reply shows, before, during and after a rolling upgrade.
 
-A habit that the release serves must be served at every step. After the upgrade, all habits must be served that STILL_FAILED
-does not name."""
+A habit that the release serves must be served at every step. After the upgrade, all habits must be served."""
 
 import contextlib
 import os
@@ -147,7 +146,6 @@ HABITS = (writes_of_closed_connections_are_executed, a_later_delete_overtakes_no
           a_half_closed_client_gets_all_replies, a_half_closed_client_gets_the_reply_to_a_slow_query)
 FAILED_BY = {"0.6.0": {a_later_delete_overtakes_no_write_of_a_closed_connection,
                        a_half_closed_client_gets_the_reply_to_a_slow_query}}
-STILL_FAILED = FAILED_BY["0.6.0"]  # by today's programs
 
 
 def upgrade(old: str, version: str) -> str:
@@ -168,8 +166,5 @@ def upgrade(old: str, version: str) -> str:
             cluster.wait_serving()
             check(f"with {node.id} upgraded nodes", excused)
         offers.run(os.path.dirname(cluster.binary), "lockstep", "upgrade", "--addr", f"{HOST}:{cluster.nodes[0].port}")
-        check("at the new feature level", excused & STILL_FAILED)
-    for habit in HABITS:
-        if habit in excused & STILL_FAILED:
-            print(f"skipped: {habit.__name__}: {version} and today's programs fail it")
-    return f"{len(HABITS) - len(excused & STILL_FAILED)} habits are served"
+        check("at the new feature level", set())
+    return f"{len(HABITS)} habits are served"

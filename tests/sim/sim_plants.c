@@ -191,6 +191,8 @@ const struct sim_plant sim_plants[] = {
     {"jobs-overlap", PLANT_JOBS_OVERLAP, "two repairs of one group run together", "job-queue"},
     {"turn-is-free", PLANT_TURN_IS_FREE, "a connection is not charged for its turns, and starves a costlier one",
      "neighbours-greedy"},
+    {"closed-overtaken", PLANT_CLOSED_OVERTAKEN, "a write overtakes that of a closed connection to the same key",
+     "neighbours-greedy"},
     {"tier-unverified", STORE(STORE_PLANT_TIER_UNVERIFIED), "a cold value is not compared with its hash",
      "tier-damage"},
     {"tier-reused-early", STORE(STORE_PLANT_TIER_REUSED_EARLY), "a flush frees segments that a snapshot still needs",

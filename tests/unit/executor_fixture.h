@@ -26,7 +26,6 @@ static struct store *store;
 static struct executor *ex;
 static bool link_up;
 static uint64_t link_bytes; /* that the network has not taken */
-static unsigned n_relieved;
 static struct {
     uint64_t peer;
     uint8_t bytes[FRAME_BYTES_MAX];
@@ -68,11 +67,6 @@ static enum executor_rules compare_user_cb(void *ctx, uint64_t user, uint16_t ma
     (void)ctx, (void)user, (void)since_us;
     asked_mark = mark;
     return user_rules;
-}
-static void relieved_cb(void *ctx)
-{
-    (void)ctx;
-    n_relieved++;
 }
 
 static uint64_t link_bytes_cb(void *ctx, uint64_t peer)
@@ -392,7 +386,6 @@ static void setup(void)
     n_frames = 0;
     n_requests = 0;
     n_ended = 0;
-    n_relieved = 0;
     link_up = true;
     link_bytes = 0;
     session_backlog = 0;
@@ -411,7 +404,6 @@ static void setup(void)
                                            .election_timeout_ms = TIMEOUT_MS,
                                            .replies_bytes_max = 8u << 20,
                                            .link_bytes = link_bytes_cb,
-                                           .relieved = relieved_cb,
                                            .find_key = several_groups ? find_key_cb : NULL,
                                            .check_user = check_user_cb,
                                            .compare_user = compare_user_cb};

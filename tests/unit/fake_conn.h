@@ -86,6 +86,10 @@ bool conn_has_hung_up(const struct conn *conn)
     (void)conn;
     return false; /* the end of its input says so */
 }
+void conn_yield(struct conn *conn)
+{
+    (void)conn;
+}
 bool conn_is_broken(const struct conn *conn)
 {
     (void)conn;

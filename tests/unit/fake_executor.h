@@ -56,11 +56,6 @@ void exec_session_init(struct executor *executor, struct exec_session *session)
 {
     *session = (struct exec_session){.executor = executor};
 }
-bool exec_session_is_light(const struct exec_session *session)
-{
-    (void)session;
-    return false;
-}
 void exec_session_hang_up(struct executor *executor, struct exec_session *session)
 {
     (void)executor, (void)session;
@@ -223,9 +218,20 @@ enum exec_script executor_long_script(const struct executor *executor, uint64_t 
     (void)executor, (void)ms;
     return EXEC_NO_SCRIPT;
 }
-bool executor_congested(struct executor *executor)
+bool exec_session_must_pause(const struct exec_session *session, bool is_paused)
 {
-    return fake_congested || (executor != NULL && fake_group_of(executor) == fake_congested_group);
+    (void)is_paused;
+    return fake_congested || (session->executor != NULL && fake_group_of(session->executor) == fake_congested_group);
+}
+bool exec_user_is_over_budget(const struct executor *executor, struct exec_user user)
+{
+    (void)executor, (void)user;
+    return fake_congested;
+}
+bool exec_user_has_leftovers(const struct executor *executor, struct exec_user user)
+{
+    (void)executor, (void)user;
+    return false;
 }
 
 /* The oldest waiting request. */

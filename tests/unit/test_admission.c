@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstepd/executor/admission/admission.h"
 #include "tests/unit/executor_fixture.h"
 #include "tests/unit/suite.h"
 
@@ -449,19 +450,18 @@ START_TEST(clients_are_paused_while_eviction_lags)
 {
     fill_with_small_keys(STORE_ALLKEYS_LRU);
     run("SETRANGE a 100000 x", ":100001");
-    ck_assert(!executor_congested(ex));
+    ck_assert(!admission_is_congested(ex));
     (void)submit("SETRANGE b 900000 x");
-    for (unsigned i = 0; i < 4 && !executor_congested(ex); i++) { /* it is measured first */
+    for (unsigned i = 0; i < 4 && !admission_is_congested(ex); i++) { /* it is measured first */
         while (fake.first < fake.n) {
             fake_commit(ex);
         }
         mem_env_advance(mem, 1000);
         turn();
     }
-    ck_assert(executor_congested(ex));
+    ck_assert(admission_is_congested(ex));
     settle_evictions();
-    ck_assert(!executor_congested(ex));
-    ck_assert_uint_gt(n_relieved, 0);
+    ck_assert(!admission_is_congested(ex));
 }
 END_TEST
 

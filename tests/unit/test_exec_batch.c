@@ -35,10 +35,6 @@ static void end_cb(struct exec_request *request)
 {
     ((struct test_request *)request->data)->ended = true;
 }
-static void relieved_cb(void *ctx)
-{
-    (void)ctx;
-}
 
 static bool set_has_waited; /* exec_request.has_waited of the next ones */
 
@@ -75,8 +71,7 @@ static void setup(void)
                                            .entry_bytes_max = 65536,
                                            .queue_bytes_max = 1 << 20,
                                            .forward_timeout_ms = 2000,
-                                           .election_timeout_ms = TIMEOUT_MS,
-                                           .relieved = relieved_cb};
+                                           .election_timeout_ms = TIMEOUT_MS};
     ex = executor_new(&config);
     ck_assert_ptr_nonnull(ex);
     executor_attach(ex, (struct replica *)(uintptr_t)1);

@@ -340,23 +340,21 @@ START_TEST(what_is_forwarded_and_not_answered_congests)
     static char big[16 * 1024];
 
     set_leader(2, 6);
-    ck_assert(!executor_congested(ex));
+    ck_assert(!exec_session_must_pause(&session, false));
     for (unsigned i = 0; i < 12; i++) {
         char text[16];
         const struct iovec set[] = {
             {"SET", 3}, {text, (size_t)snprintf(text, sizeof text, "k%u", i)}, {big, sizeof big}};
         executor_submit(ex, &session, &request_new()->request, store_command_find("SET", 3), set, 3);
     }
-    ck_assert(executor_congested(ex));
+    ck_assert(exec_session_must_pause(&session, false));
     turn();
-    ck_assert_uint_eq(n_relieved, 0);
     executor_peer_state(ex, 2, false);
-    ck_assert(executor_congested(ex)); /* they may have to be sent again */
+    ck_assert(exec_session_must_pause(&session, false)); /* they may have to be sent again */
     mem_env_advance(mem, 60000000);
     executor_flush(ex);
-    ck_assert(!executor_congested(ex));
     turn();
-    ck_assert_uint_eq(n_relieved, 1);
+    ck_assert(!exec_session_must_pause(&session, true));
 }
 END_TEST
 

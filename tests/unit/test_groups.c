@@ -174,10 +174,9 @@ START_TEST(a_congested_group_stops_only_its_clients)
     fake_congested_group = 1;
     ck_assert(client_send(&a, "SET k 1"));
     ck_assert(!client_send(&b, "SET 2:k 1"));
-    fake_callbacks.relieved(fake_callbacks.ctx); /* another group */
+    fake_finish_status("OK"); /* in the other group */
     ck_assert_uint_eq(b.conn.resumed, 0);
-    fake_congested_group = UINT_MAX;
-    fake_callbacks.relieved(fake_callbacks.ctx);
+    fake_finish_status("OK");
     ck_assert_uint_eq(b.conn.resumed, 1);
 }
 END_TEST

@@ -100,17 +100,31 @@ END_TEST
 
 /* --- Bounds and pauses --- */
 
-START_TEST(congestion_pauses_until_relieved)
+START_TEST(above_the_budget_a_client_waits_for_its_own_requests)
 {
-    fake_congested = true;
-    ck_assert(!client_send(&a, "SET k 1"));
-    ck_assert(!client_send(&b, "SET k 1"));
-    fake_assert_oldest("SET k 1");
-    fake_congested = false;
-    fake_callbacks.relieved(fake_callbacks.ctx);
-    ck_assert_uint_eq(a.conn.resumed, 1);
-    ck_assert_uint_eq(b.conn.resumed, 1);
+    ck_assert(client_send(&a, "SET k 1"));
     ck_assert(client_send(&a, "SET k 2"));
+    fake_congested = true;
+    ck_assert(!client_send(&b, "SET k 3"));
+    ck_assert(!client_send(&a, "SET k 4"));
+    fake_finish_status("OK");
+    ck_assert_uint_eq(a.conn.resumed + b.conn.resumed, 0);
+    fake_finish_status("OK");
+    fake_finish_status("OK");
+    ck_assert_uint_eq(a.conn.resumed, 0);
+    ck_assert_uint_eq(b.conn.resumed, 1);
+}
+END_TEST
+
+START_TEST(below_the_budget_a_client_goes_on_after_its_next_reply)
+{
+    ck_assert(client_send(&a, "SET k 1"));
+    fake_congested = true;
+    ck_assert(!client_send(&a, "SET k 2"));
+    fake_congested = false;
+    fake_finish_status("OK");
+    ck_assert_uint_eq(a.conn.resumed, 1);
+    ck_assert(client_send(&a, "SET k 3"));
 }
 END_TEST
 
@@ -120,8 +134,8 @@ START_TEST(connection_may_close_while_congested)
     ck_assert(!client_send(&a, "SET k 1"));
     ck_assert(!client_send(&b, "SET k 1"));
     client_close(&a);
-    fake_congested = false;
-    fake_callbacks.relieved(fake_callbacks.ctx);
+    fake_finish_status("OK");
+    fake_finish_status("OK");
     ck_assert_uint_eq(b.conn.resumed, 1);
 }
 END_TEST
@@ -228,8 +242,6 @@ START_TEST(end_of_input_while_paused_waits_for_the_rest)
     ck_assert(fake_callbacks.eof(a.session, &a.conn));
     fake_finish_status("OK");
     ck_assert(!a.conn.closing); /* requests may be left in the reader */
-    fake_congested = false;
-    fake_callbacks.relieved(fake_callbacks.ctx);
     ck_assert_uint_eq(a.conn.resumed, 1);
     ck_assert(!fake_callbacks.eof(a.session, &a.conn));
 }
@@ -794,7 +806,8 @@ static Suite *session_suite(void)
         sessions_do_not_wait_for_each_other,
         raw_reply_is_passed_on,
         reply_has_the_protocol_of_its_request,
-        congestion_pauses_until_relieved,
+        above_the_budget_a_client_waits_for_its_own_requests,
+        below_the_budget_a_client_goes_on_after_its_next_reply,
         connection_may_close_while_congested,
         too_many_pending_requests_pause,
         too_many_waiting_bytes_pause,

@@ -11,30 +11,6 @@
 #include "consensus/plant.h"
 #include "cmd/lockstepd/executor/remote/wire.h"
 
-/* All nodes share the leader's queue, so each may have at most 1/FORWARD_SHARE of its size in flight. */
-#define FORWARD_SHARE 8u
-
-/* --- Load --------------------------------------------------------------------------------------------------------- */
-
-bool executor_congested(struct executor *ex)
-{
-    const bool congested = ex->writes.queue_bytes + ex->queues.parked_bytes > ex->config.queue_bytes_max / 2 ||
-                           ex->queues.remote_bytes > ex->config.queue_bytes_max / FORWARD_SHARE ||
-                           admission_is_congested(ex);
-
-    ex->congested = ex->congested || congested; /* sticky: the caller now waits for `relieved` */
-    return congested;
-}
-
-static void relieve(struct executor *ex)
-{
-    if (ex->congested && ex->writes.queue_bytes + ex->queues.parked_bytes < ex->config.queue_bytes_max / 4 &&
-        ex->queues.remote_bytes < ex->config.queue_bytes_max / FORWARD_SHARE / 2) {
-        ex->congested = false;
-        ex->config.relieved(ex->config.ctx);
-    }
-}
-
 /* --- End of a loop iteration -------------------------------------------------------------------------------------- */
 
 /* The timer only wakes the loop: the end of the iteration checks all deadlines, and sets the timer again. */
@@ -95,7 +71,6 @@ void executor_iteration_end(struct executor *ex)
     } while (has_requests_to_route(ex));
     proxies_flush(ex);
     eviction_report_uses(ex);
-    relieve(ex);
 }
 
 void executor_flush(struct executor *ex)
@@ -344,6 +319,7 @@ void executor_free(struct executor *ex)
     work_fini(ex);
     writes_fini(ex);
     scheduler_fini(ex);
+    closed_fini(&ex->closed);
     assert(list_empty(&ex->reads.sessions));
     route_fini(ex);
     ex->config.env->ops->timer_fini(ex->config.env, &ex->timer);

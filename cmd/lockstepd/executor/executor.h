@@ -44,8 +44,7 @@ struct executor_config {
     uint64_t id;                          /* of this node */
     uint32_t batch_bytes_max;             /* a log entry takes no further command above this size */
     uint32_t entry_bytes_max;             /* limit on a log entry, which only a single big command can reach */
-    /* Limit on commands that wait to be proposed. Above half of it the executor is congested, and above all of it
-     * writes are parked. The executor is also congested if forwarded commands exceed an eighth of it. */
+    /* Limit on commands that wait to be proposed, and the sum of the users' budgets (fairness/budget.h). */
     uint64_t queue_bytes_max;
     struct executor_settings settings;
     /* How long requests wait for a leader, and forwarded requests for their replies. */
@@ -56,7 +55,7 @@ struct executor_config {
     uint64_t replies_bytes_max;
     /* Bytes sent to a node that the network has not taken yet. NULL: always none. */
     uint64_t (*link_bytes)(void *ctx, uint64_t peer);
-    void (*relieved)(void *ctx); /* the congestion that executor_congested reported is over */
+    uint64_t (*cpu_us)(void); /* the CPU time of the calling thread; NULL: costs are taken by the wall clock */
     /* Finds a key's group. If it returns EXECUTOR_HERE while this group's own prefixes disagree (store/prefixes.h), the
      * prefix is migrating to this group, which will open it soon. NULL: the node has one group. */
     enum executor_key_location (*find_key)(void *ctx, struct iovec key);

@@ -5,7 +5,7 @@
  *   timing       the phases of sampled requests
  *   routing/     which node and which group executes a request, and when
  *   admission/   the memory check before a write, and eviction
- *   fairness/    the order in which the leader takes the writes of users and sessions
+ *   fairness/    backpressure, and the order in which the leader takes the writes of users and sessions
  *   writes/      from a command to a log entry, and from a committed entry to replies; scripts
  *   reads/       reads at the leader, and from this node's own copy
  *   remote/      requests that another node executes, and those of other nodes
@@ -19,6 +19,8 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/executor/admission/eviction.h"
 #include "cmd/lockstepd/executor/executor.h"
+#include "cmd/lockstepd/executor/fairness/budget.h"
+#include "cmd/lockstepd/executor/fairness/closed.h"
 #include "cmd/lockstepd/executor/fairness/scheduler.h"
 #include "cmd/lockstepd/executor/is_write.h"
 #include "cmd/lockstepd/executor/queue.h"
@@ -49,7 +51,6 @@
 #include "store/levels.h"
 
 #define EXEC_SMALL_RECORD_BYTES 188u /* records up to this size come from executor.small_records */
-#define EXEC_LIGHT_BYTES 16384u      /* a session may have so much waiting, whatever the backlog of others */
 
 struct executor {
     struct executor_config config;
@@ -59,6 +60,7 @@ struct executor {
     struct route route;
     struct writes writes;
     struct scheduler scheduler;
+    struct closed closed;
     struct eviction eviction;
     struct scripts scripts;
     struct work work;
@@ -75,7 +77,6 @@ struct executor {
     struct proxies proxies;
     struct env_timer timer; /* wakes the event loop at the next deadline */
     uint64_t timer_us;      /* that deadline; UINT64_MAX: none */
-    bool congested;         /* executor_congested has returned true, so `relieved` must be called */
     bool draining;
     bool retired; /* set by executor_retire: a new group has replaced this one */
     bool stopping;
@@ -170,6 +171,18 @@ __attribute__((always_inline)) static inline void exec_prefetch_request(const st
 static inline void exec_update_reads_wait(struct executor *ex)
 {
     ex->reads_wait = ex->replica == NULL || ex->stopping || ex->work.kind == WORK_ENTRY;
+}
+
+/* True if the node itself has made the request. It takes no turns, and waits for no client. */
+static inline bool exec_is_of_node(const struct exec_request *request)
+{
+    return request->session->is_internal || request->only_here;
+}
+
+/* True if the batches that wait to be proposed have reached their limit. */
+static inline bool writes_are_full(const struct executor *ex)
+{
+    return ex->writes.queue_bytes > ex->config.queue_bytes_max;
 }
 
 /* True if the feature level allows writes to be numbered in a node session (remote/recovery.h). */

@@ -6,6 +6,7 @@
 
 enum exec_outcome {
     EXEC_UNDECIDED, /* nothing stands in the way so far */
+    EXEC_TAKEN,     /* a step of routing has handed the request on, or has ended it */
     EXEC_EXECUTED,
     EXEC_NOT_KNOWN, /* a write may have been executed */
     /* Not executed, and that is final: */
@@ -23,6 +24,8 @@ enum exec_outcome {
     /* Not executed, for a transient reason: */
     EXEC_BEHIND,           /* earlier requests of the session are parked, or take another route */
     EXEC_QUEUED,           /* the write waits for its session's turn at the leader (fairness/scheduler.h) */
+    EXEC_AFTER_CLOSED,     /* a closed connection has an earlier write to one of its keys (fairness/closed.h) */
+    EXEC_OVER_BUDGET,      /* it is large, and its user has forwarded too much (fairness/budget.h) */
     EXEC_AFTER_READS,      /* the reads before this write cost too much to be piggybacked (reads/read.h) */
     EXEC_NOT_LEADER,       /* the node that had the request does not lead any more, or the link to it broke */
     EXEC_NOT_SENT,         /* the link to the leader has too much to send, or is just closing */
@@ -52,6 +55,13 @@ enum exec_timeout {
     EXEC_UNTIL_MOVE_TIMEOUT /* one election timeout; with shards, enough for an election in each of two */
 };
 
+/* Properties of the reasons to park a request. */
+enum exec_trait {
+    EXEC_DEFERS = 1u << 0, /* the request waits because of load, so it is executed even if its client goes */
+    EXEC_LASTS = 1u << 1,  /* the leader may do nothing for long, and must keep the client's node from timing out */
+    EXEC_POLLS = 1u << 2   /* no event announces the end of the reason, so it is checked in each loop iteration */
+};
+
 /* What is known about a request that was not executed. */
 struct exec_attempt {
     bool is_forwarded; /* another node has the client */
@@ -64,6 +74,8 @@ struct exec_attempt {
 bool exec_outcome_parks(enum exec_outcome outcome, const struct exec_attempt *facts);
 /* True if the leader returns a forwarded request with this outcome to the client's node. */
 bool exec_outcome_declines(enum exec_outcome outcome);
+/* True if the outcome has one of these bits of enum exec_trait. */
+bool exec_outcome_has(enum exec_outcome outcome, unsigned traits);
 enum exec_timeout exec_outcome_timeout(enum exec_outcome outcome);
 /* The error reply of a request that fails. */
 const char *exec_outcome_error(enum exec_outcome outcome);

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "consensus/plant.h"
@@ -95,10 +96,12 @@ static inline void count(const struct exec_request *request, uint64_t sign)
             scheduler_leave(s);
         }
         s->parked += sign;
-        s->parked_bytes += sign * request->record->len;
         s->executor->queues.parked_bytes += sign * request->record->len;
     } else if (request->state == EXEC_REMOTE) {
         s->executor->queues.remote_bytes += sign * request->record->len;
+        if (request->budget_bytes != 0) {
+            s->share->forwarded_bytes += sign * request->budget_bytes;
+        }
     }
     s->away += request->state >= EXEC_WRITE ? sign : 0;
 }
@@ -107,7 +110,7 @@ static inline void count(const struct exec_request *request, uint64_t sign)
 __attribute__((always_inline)) static inline void set_state(struct exec_request *request, enum exec_state state)
 {
     struct exec_session *s = request->session;
-    const bool was_away = request->state >= EXEC_WRITE;
+    const bool was_away = request->state >= EXEC_WRITE, was_parked = request->state == EXEC_PARKED;
 
     assert((transitions[request->state] & TO(state)) != 0);
     if (__builtin_expect(request->trace != NULL, 0)) {
@@ -119,6 +122,11 @@ __attribute__((always_inline)) static inline void set_state(struct exec_request 
     if (was_away && s->away == 0 && s->parked > 0) {
         queue_make_due(s);
     }
+    if (state == EXEC_PARKED && !was_parked && s->hung_up_at != 0 && exec_is_logged(request)) {
+        closed_hold(request);
+    } else if (was_parked && s->parked == 0 && s->holds != NULL) {
+        closed_release(s);
+    }
 }
 
 void queue_add(struct exec_session *s, struct exec_request *request, const struct store_command *command)
@@ -129,6 +137,7 @@ void queue_add(struct exec_session *s, struct exec_request *request, const struc
     memset(&request->record, 0, offsetof(struct exec_request, stale_max_us) - offsetof(struct exec_request, record));
     request->session = s;
     request->command = command;
+    request->arrival = ++s->executor->queues.arrivals;
     request->user = s->user;
     request->cost = (struct exec_cost){.slot = EXEC_NO_COST_SLOT};
     request->stale_max_us = s->stale_max_us;
@@ -286,6 +295,7 @@ static bool give_back(struct exec_request *request)
 static inline void leave(struct exec_session *s, struct exec_request *request)
 {
     list_remove(&request->queue_link);
+    budget_release(request);
     if (list_empty(&s->queue)) {
         list_remove(&s->link);
         s->kept_until = 0;
@@ -471,19 +481,39 @@ static uint64_t deadline_of(const struct executor *ex, struct exec_request *requ
     return UINT64_MAX;
 }
 
+/* Arranges that the session is advanced when the reason to park its request may have passed. */
+static void schedule_retry(struct exec_request *request, enum exec_outcome outcome, uint64_t now_us, uint64_t wake_us)
+{
+    struct exec_session *s = request->session;
+    struct queues *queues = &s->executor->queues;
+
+    if (outcome == EXEC_QUEUED) {
+        scheduler_enter(request, now_us);
+    } else if (outcome == EXEC_QUERY_RUNS) {
+        s->progress_us = now_us;
+        wake_us = now_us + STORE_SEARCH_RENEWAL_MS * UINT64_C(1000);
+    }
+    if (s->away == 0 && s->queued == NULL && list_empty(&s->link)) {
+        list_push(&queues->waiting, &s->link);
+    }
+    if (s->is_proxy && exec_outcome_has(outcome, EXEC_DEFERS | EXEC_LASTS)) {
+        const uint64_t again_us = proxy_keep_waiting(request, now_us);
+        wake_us = exec_outcome_has(outcome, EXEC_LASTS) ? min_u64(wake_us, again_us) : wake_us;
+    }
+    queues->wake_us = min_u64(wake_us, queues->wake_us);
+}
+
 void queue_report(struct exec_request *request, enum exec_outcome outcome)
 {
     struct exec_session *s = request->session;
     struct executor *ex = s->executor;
     const uint64_t now_us = exec_now_us(ex), deadline_us = deadline_of(ex, request, outcome, now_us);
 
-    assert(outcome > EXEC_EXECUTED);
     if (outcome == EXEC_NOT_LEADER && exec_is_logged(request) && request->lost_term != (uint8_t)s->route.term) {
         request->lost_term = (uint8_t)s->route.term;
         request->losses++;
     }
-    const bool is_deferred = outcome == EXEC_QUEUED || outcome == EXEC_AFTER_READS || outcome == EXEC_COLD;
-    if (is_deferred) {
+    if (exec_outcome_has(outcome, EXEC_DEFERS)) {
         queue_keep_requests(s);
     }
     if (s->queued != NULL && request->state != EXEC_NEW) { /* an earlier request has come back, and goes first */
@@ -509,22 +539,7 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
     request->error = NULL;
     request->outcome = (uint8_t)outcome;
     set_state(request, EXEC_PARKED);
-    if (outcome == EXEC_QUEUED) {
-        scheduler_enter(request, now_us);
-    }
-    if (s->away == 0 && s->queued == NULL && list_empty(&s->link)) {
-        list_push(&ex->queues.waiting, &s->link);
-    }
-    s->progress_us = outcome == EXEC_QUERY_RUNS ? now_us : s->progress_us;
-    const uint64_t wake_us =
-        outcome == EXEC_QUERY_RUNS ? now_us + STORE_SEARCH_RENEWAL_MS * UINT64_C(1000) : deadline_us;
-    ex->queues.wake_us = wake_us < ex->queues.wake_us ? wake_us : ex->queues.wake_us;
-    if (s->is_proxy && (awaits_shard(outcome) || outcome == EXEC_BACKLOG || outcome == EXEC_QUERY_RUNS)) {
-        const uint64_t again_us = proxy_keep_waiting(request, now_us);
-        ex->queues.wake_us = again_us < ex->queues.wake_us ? again_us : ex->queues.wake_us;
-    } else if (s->is_proxy && is_deferred) {
-        (void)proxy_keep_waiting(request, now_us);
-    }
+    schedule_retry(request, outcome, now_us, deadline_us);
 }
 
 bool exec_session_can_take_back(const struct exec_session *s)

@@ -12,36 +12,35 @@ void exec_session_init(struct executor *ex, struct exec_session *s)
     *s = (struct exec_session){.executor = ex, .id = ++ex->next_session_id};
     list_init(&s->queue);
     list_init(&s->link);
+    list_init(&s->waiters);
     list_init(&s->reads);
     list_init(&s->reads_link);
 }
 
 void exec_session_hang_up(struct executor *ex, struct exec_session *s)
 {
-    if (!s->has_hung_up) {
-        scheduler_hang_up(s);
-        if (s->away > 0 && s->parked == 0 && s->route.node == ex->config.id) {
-            queue_keep_requests(s); /* its scripts may leave their batches again (writes/rerun.h) */
+    if (s->hung_up_at != 0) {
+        return;
+    }
+    s->hung_up_at = list_empty(&s->queue) ? ++ex->queues.arrivals
+                                          : LIST_OWNER(s->queue.prev, struct exec_request, queue_link)->arrival;
+    for (const struct list *l = s->queue.next; l != &s->queue && s->parked > 0; l = l->next) {
+        const struct exec_request *request = LIST_OWNER(l, struct exec_request, queue_link);
+        if (request->state == EXEC_PARKED && exec_is_logged(request)) {
+            closed_hold(request);
         }
-        forward_hang_up(ex, s);
     }
-}
-
-bool exec_session_is_light(const struct exec_session *s)
-{
-    if (list_empty(&s->queue)) {
-        return false;
+    if (s->away > 0 && s->parked == 0 && s->route.node == ex->config.id) {
+        queue_keep_requests(s); /* its scripts may leave their batches again (writes/rerun.h) */
     }
-    const struct exec_request *newest = LIST_OWNER(s->queue.prev, struct exec_request, queue_link);
-    /* A write in a batch has no record. If it has passed a backlog, it is cheap. */
-    return newest->record != NULL ? newest->record->len <= EXEC_LIGHT_BYTES
-                                  : newest->state == EXEC_WRITE && scheduler_has_backlog(&s->executor->scheduler);
+    forward_hang_up(ex, s);
 }
 
 void exec_session_detach(struct executor *ex, struct exec_session *s)
 {
     exec_session_hang_up(ex, s);
     stops_session_ends(ex, s);
+    budget_detach(s);
     s->detached = true;
     if (s->parked > 0) {
         queue_make_due(s);
@@ -59,6 +58,7 @@ bool exec_new_record(struct exec_request *request, size_t len)
                           : store_record_copy(NULL, len);
     if (request->record != NULL) {
         request->record->len = (uint32_t)len;
+        budget_charge(request, len);
     }
     return request->record != NULL;
 }

@@ -14,9 +14,11 @@
 #include "store/growth.h"
 #include "store/store.h"
 
+struct closed_hold;
 struct executor;
 struct exec_kept;
 struct exec_session;
+struct share;
 struct stop;
 struct store_tag;
 struct trace;
@@ -103,7 +105,6 @@ struct exec_session {
     struct executor *executor;
     uint64_t id;           /* names the session in frames between nodes */
     bool detached;         /* the owner is gone, and wants no replies */
-    bool has_hung_up;      /* the client has closed its connection, or only its own direction */
     bool awaits_reads;     /* while requests are parked: the first has EXEC_AFTER_READS */
     bool is_proxy;         /* the session stands in for a session of another node */
     uint64_t peer;         /* if is_proxy: the id of that node */
@@ -113,9 +114,8 @@ struct exec_session {
     uint8_t wants; /* the details that the client's node last asked for: bits of enum wire_wants */
     /* queue.c */
     struct list queue;       /* requests that have not ended, oldest first */
-    struct list link;        /* in queues.due or queues.waiting */
+    struct list link;        /* in queues.due, queues.waiting, or another session's `waiters` */
     uint64_t away, parked;   /* numbers of requests in flight, and of parked ones (queue.h) */
-    size_t parked_bytes;     /* size of the records of parked requests */
     size_t kept_bytes;       /* size of the replies that wait for earlier requests */
     struct exec_route route; /* the route of the requests in flight */
     uint64_t progress_us;    /* when it last had a turn, or a request was parked for its own long query */
@@ -126,6 +126,13 @@ struct exec_session {
     uint64_t kept_until;
     uint64_t queued_us; /* since when it waits */
     struct fair_flow flow;
+    /* fairness/budget.c */
+    struct share *share;   /* where its requests count; NULL: none has */
+    uint64_t budget_bytes; /* of its requests */
+    /* fairness/closed.c */
+    uint64_t hung_up_at;       /* exec_request.arrival of its newest request when its input ended; 0: it has not */
+    struct closed_hold *holds; /* NULL: it holds no key */
+    struct list waiters;       /* the sessions that wait for it */
     /* reads/read.c */
     struct list reads;      /* reads that wait to be answered, oldest first */
     struct list reads_link; /* in reads.sessions */
@@ -223,7 +230,9 @@ struct exec_request {
     bool has_had_turn;         /* it has left its batch at the end of a coordinator's round, which sets its place */
     bool is_prefetched;        /* the reads of its cold values have been started (work/cold.h) */
     bool has_met_backlog;      /* its last speculation met overdue expiry work (writes/reclaim.h) */
+    uint32_t budget_bytes;     /* what it counts against its user's budget */
     uint64_t stale_max_us;     /* the session's value at submission */
+    uint64_t arrival;          /* numbers the requests of all sessions, from 1 */
     struct exec_user user;     /* the session's user at submission */
     struct exec_cost cost;     /* at the leader */
     struct store_added growth; /* in a batch: the memory that is reserved for the write, beyond its record */
@@ -245,10 +254,9 @@ static inline void exec_request_init(struct exec_request *request, const struct 
 void exec_session_init(struct executor *executor, struct exec_session *session);
 /* Call this when the session's owner goes away. `begin` and `raw` are no longer called; `end` is, for each request. */
 void exec_session_detach(struct executor *executor, struct exec_session *session);
-/* Call this when the client has sent its last request. It has probably gone, so the requests of others go first. */
+/* Call this when the client has sent its last request. What it has sent is executed even if it has gone, and
+ * before later writes to the same keys (fairness/closed.h). */
 void exec_session_hang_up(struct executor *executor, struct exec_session *session);
-/* True if the session's newest request is small. */
-bool exec_session_is_light(const struct exec_session *session);
 /* A request that its owner took back from the executor before it ended. Zero-initialise it; it is reusable. */
 struct exec_taken {
     struct exec_request *request;
@@ -313,8 +321,11 @@ bool executor_is_full_for(struct executor *executor, const struct store_command 
 enum exec_script { EXEC_NO_SCRIPT, EXEC_SCRIPT, EXEC_FUNCTION };
 /* The kind of script that the leader has been running for at least `ms`, as far as this node knows. */
 enum exec_script executor_long_script(const struct executor *executor, uint64_t ms);
-/* Backpressure: true if too many requests are queued. Then submit no more until executor_config.relieved is called,
- * or until the requests of a light session have ended: the backlog may be that of others. */
-bool executor_congested(struct executor *executor);
+/* Backpressure (fairness/budget.h). True if the owner should submit nothing more. It asks again, with `is_paused`, when
+ * one of the session's requests has ended. A session without requests never has to pause. */
+bool exec_session_must_pause(const struct exec_session *session, bool is_paused);
+bool exec_user_is_over_budget(const struct executor *executor, struct exec_user user);
+/* True if clients of the user have gone and left so many requests that its new connections should wait. */
+bool exec_user_has_leftovers(const struct executor *executor, struct exec_user user);
 
 #endif

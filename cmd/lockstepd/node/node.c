@@ -104,13 +104,6 @@ static void settings_changed_cb(void *ctx)
     follow_memory(node);
 }
 
-static void relieved_cb(void *ctx)
-{
-    struct node *node = ctx;
-
-    node->sessions.relieved(node->sessions.ctx);
-}
-
 static const char *check_user_cb(void *ctx, uint64_t user, const struct store_queued *call)
 {
     const struct node *node = ctx;
@@ -354,7 +347,6 @@ static enum start_error open_groups(struct node *node, const struct node_dir *di
                                      .ctx = node,
                                      .changed = changed_cb,
                                      .settings_changed = settings_changed_cb,
-                                     .relieved = relieved_cb,
                                      .check_user = check_user_cb,
                                      .compare_user = compare_user_cb,
                                      .figures = metrics_cb,
@@ -470,6 +462,7 @@ static enum start_error open_server(struct node *node)
                                      .memory_bytes_max = config_maxmemory_clients(c),
                                      .memory = node->sessions.memory,
                                      .crowded = node->sessions.crowded,
+                                     .is_over_budget = node->sessions.is_over_budget,
                                      .flushed = flushed_cb,
                                      .reserve = reserve_cb,
                                      .flushed_ctx = node};

@@ -35,10 +35,9 @@ struct node_sessions {
     void (*tls_failed)(void *ctx, const char *peer_name, const char *why); /* as in server_config */
     size_t (*memory)(const void *session);                                 /* as in server_config */
     void (*crowded)(void *ctx);                                            /* as in server_config */
-    /* An executor is no longer congested: resume paused connections. */
-    void (*relieved)(void *ctx);
-    const struct store_script_node *script_node; /* as in executor_config */
-    struct observer *observer;                   /* borrowed until node_free */
+    bool (*is_over_budget)(const void *session);                           /* as in server_config */
+    const struct store_script_node *script_node;                           /* as in executor_config */
+    struct observer *observer;                                             /* borrowed until node_free */
     /* Check whether this user (acl/user.h) may call the command from a script. Returns NULL, or the error text. */
     const char *(*check_user)(void *ctx, uint64_t user, const struct store_queued *call);
     /* executor_config.compare_user */

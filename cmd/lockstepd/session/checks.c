@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/executor/is_write.h"
 #include "cmd/lockstepd/session/scatter_gather/scatter_gather.h"
 #include "cmd/lockstepd/session/groups/keys.h"
 #include "cmd/lockstepd/session/multi.h"
@@ -58,6 +59,40 @@ static enum check_result await_rate(struct session *s, struct client_request *r,
 {
     (void)refusal;
     return defer_if(throttle_defers(s, r));
+}
+
+static bool has_leftovers(const struct session *s)
+{
+    bool has = false;
+
+    for (unsigned i = 0; i < node_groups(s->owner->node) && !has; i++) {
+        has = exec_user_has_leftovers(group_executor(node_group(s->owner->node, i)), s->first.exec.user);
+    }
+    return has;
+}
+
+static bool leftovers_are_done_cb(const struct wait *wait)
+{
+    return !has_leftovers(wait->session);
+}
+
+/* Each connection may have one request in flight, so clients that send and close could queue without limit. */
+static enum check_result await_leftovers(struct session *s, struct client_request *r, struct check_refusal *refusal)
+{
+    const struct store_command *row = r->entry->row;
+    const bool may_write = s->in_multi ? (row->traits & TRAIT_EXEC) != 0 : r->entry->stored && exec_is_write(row);
+
+    (void)refusal;
+    if (!has_leftovers(s)) {
+        session_update_conditions(s);
+        return CHECK_PASS;
+    }
+    if (!s->is_trusted || !may_write || !dispatch_later(s, r, dispatch_again)) {
+        return CHECK_PASS;
+    }
+    s->wait->is_ready = leftovers_are_done_cb;
+    s->wait->is_not_yet_blocked = true;
+    return CHECK_DEFER;
 }
 
 /* --- Syntax ------------------------------------------------------------------------------------------------------- */
@@ -353,6 +388,7 @@ static const struct check {
     {check_syntax, WHEN_INVALID | WHEN_OWN_COMMAND, true},
     /* These defer. */
     {await_unpause, WHEN_PAUSED, false},
+    {await_leftovers, WHEN_LEFTOVERS, false},
     {await_users, WHEN_UNAUTHENTICATED, false},
     {await_membership, WHEN_OUTSIDE, false},
     {await_destination, WHEN_ROUTED, false},
@@ -410,5 +446,5 @@ unsigned checks_session_conditions(const struct session *s)
            (s->in_multi ? WHEN_IN_MULTI : 0u) | (has_failed ? WHEN_STATE_FAILED : 0u) |
            (owner->pause.end_ms != 0 ? WHEN_PAUSED : 0u) | (owner->is_outside ? WHEN_OUTSIDE : 0u) |
            (is_routed ? WHEN_ROUTED : 0u) | (is_indirect ? WHEN_INDIRECT : 0u) | (s->is_pending ? WHEN_PENDING : 0u) |
-           (s->usage->requests_max != 0 ? WHEN_RATE_LIMITED : 0u);
+           (s->usage->requests_max != 0 ? WHEN_RATE_LIMITED : 0u) | (has_leftovers(s) ? WHEN_LEFTOVERS : 0u);
 }

@@ -23,12 +23,13 @@ enum condition {
     WHEN_INDIRECT = 1u << 7,
     WHEN_PENDING = 1u << 8,      /* the connection may be above a limit (users/connection_limits.h) */
     WHEN_RATE_LIMITED = 1u << 9, /* its user has a limit of requests per second */
+    WHEN_LEFTOVERS = 1u << 10, /* when it was last checked, its user had too many requests of clients that have gone */
     /* Of the node */
-    WHEN_LOADING = 1u << 10,
+    WHEN_LOADING = 1u << 11,
     /* Of the request */
-    WHEN_INVALID = 1u << 11,     /* the command is unknown, or has the wrong number of arguments */
-    WHEN_OWN_COMMAND = 1u << 12, /* the node runs the command, not the store */
-    WHEN_SUSPECT = 1u << 13      /* see checks_is_suspect; only computed for a request that meets no other condition */
+    WHEN_INVALID = 1u << 12,     /* the command is unknown, or has the wrong number of arguments */
+    WHEN_OWN_COMMAND = 1u << 13, /* the node runs the command, not the store */
+    WHEN_SUSPECT = 1u << 14      /* see checks_is_suspect; only computed for a request that meets no other condition */
 };
 
 /* The session's part of the conditions. */

@@ -28,9 +28,8 @@
 
 void dispatch_check_load(struct session *s)
 {
-    if (executor_congested(s->at->executor)) {
-        s->is_light = exec_session_is_light(&s->at->exec);
-        session_pause(s, SESSION_PAUSE_CONGESTED);
+    if (exec_session_must_pause(&s->at->exec, false) && s->replies.n_pending > 0) {
+        session_pause(s, SESSION_PAUSE_BUDGET);
     }
 }
 

@@ -36,7 +36,7 @@ bool dispatch_later(struct session *session, struct client_request *request, voi
 void dispatch_again(struct wait *wait);
 /* True unless the request is forwarded to another shard. */
 bool dispatch_is_for_own_shard(const struct session *session, const struct client_request *request);
-/* Call after submitting a request. Pauses the session while the executor is congested. */
+/* Call after submitting a request. Pauses the session while its user is above its budget. */
 void dispatch_check_load(struct session *session);
 
 #endif

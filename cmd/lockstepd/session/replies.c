@@ -181,6 +181,10 @@ static void unpause_if_drained(struct session *s)
         r->waiting_bytes <= REPLIES_WAITING_BYTES_MAX / 2) {
         session_unpause(s, SESSION_PAUSE_REPLIES);
     }
+    if ((s->paused & SESSION_PAUSE_BUDGET) != 0 &&
+        (r->n_pending == 0 || !exec_session_must_pause(&s->at->exec, true))) {
+        session_unpause(s, SESSION_PAUSE_BUDGET);
+    }
 }
 
 void replies_resume(struct session *s)
@@ -238,7 +242,7 @@ static void end_cb(struct exec_request *request)
         write_after(s, p);
     }
     pending_free(&s->owner->spare, p);
-    if ((s->paused & SESSION_PAUSE_REPLIES) != 0) {
+    if (s->paused != 0) {
         unpause_if_drained(s);
     }
     if (r->n_pending == 0) {

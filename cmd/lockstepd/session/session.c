@@ -18,9 +18,6 @@
 
 void session_pause(struct session *s, enum session_pause reason)
 {
-    if (reason == SESSION_PAUSE_CONGESTED && (s->paused & reason) == 0) {
-        list_push(&s->owner->congested, &s->congested_link);
-    }
     s->paused |= reason;
 }
 
@@ -28,9 +25,6 @@ void session_unpause(struct session *s, enum session_pause reason)
 {
     if ((s->paused & reason) == 0) {
         return;
-    }
-    if (reason == SESSION_PAUSE_CONGESTED) {
-        list_remove(&s->congested_link);
     }
     s->paused &= ~(unsigned)reason;
     if (s->paused == 0 && s->conn != NULL) {
@@ -40,9 +34,6 @@ void session_unpause(struct session *s, enum session_pause reason)
 
 void session_answered(struct session *s)
 {
-    if ((s->paused & SESSION_PAUSE_CONGESTED) != 0 && s->is_light) {
-        session_unpause(s, SESSION_PAUSE_CONGESTED);
-    }
     if (s->wait != NULL) {
         wait_begin(s->wait);
     }
@@ -117,7 +108,6 @@ struct session *session_new(struct sessions *owner, struct conn *conn)
     list_init(&s->monitor_link);
     list_init(&s->subscriptions);
     list_init(&s->redirected);
-    list_init(&s->congested_link);
     list_push(&owner->all, &s->link);
     buckets_add(&owner->by_id, &s->by_id, conn_id(conn));
     parts_init(s);
@@ -173,7 +163,6 @@ void session_closed(void *data, struct conn *conn, const char *why)
     list_remove(&s->monitor_link);
     subscribe_reset(s);
     tracking_closed(s);
-    list_remove(&s->congested_link);
     list_remove(&s->link);
     buckets_remove(&s->owner->by_id, &s->by_id);
     replies_closed(s);
@@ -195,7 +184,6 @@ bool session_eof(void *data, struct conn *conn)
 {
     struct session *s = data;
 
-    (void)conn;
     parts_hang_up(s);
     if (s->wait != NULL) {
         wait_input_ended(s->wait);
@@ -205,7 +193,17 @@ bool session_eof(void *data, struct conn *conn)
     if (s->paused == 0 && s->replies.n_pending > 0) {
         session_finish(s);
     }
+    if ((s->wait == NULL && conn_query_bytes(conn) == 0) || (s->conditions & WHEN_LEFTOVERS) != 0) {
+        conn_yield(conn);
+    }
     return s->paused != 0;
+}
+
+bool session_is_over_budget(const void *data)
+{
+    const struct session *s = data;
+
+    return exec_user_is_over_budget(s->at->executor, s->at->exec.user);
 }
 
 void session_malformed(void *data, struct conn *conn, const char *text)

@@ -36,12 +36,12 @@ struct watch;
 
 /* Why a session takes no requests; several reasons may hold. */
 enum session_pause {
-    SESSION_PAUSE_CONGESTED = 1u << 0, /* the executor is congested */
-    SESSION_PAUSE_REPLIES = 1u << 1,   /* too many replies are outstanding: the limits of replies.h */
-    SESSION_PAUSE_WAIT = 1u << 2,      /* a command is answered later (wait.h) */
-    SESSION_PAUSE_CLOSING = 1u << 3,   /* nothing further is read */
-    SESSION_PAUSE_ORDER = 1u << 4,     /* a deferred request is being routed (dispatch_again) */
-    SESSION_PAUSE_ROUTER = 1u << 5     /* its queue in the router takes no more */
+    SESSION_PAUSE_BUDGET = 1u << 0,  /* its user has too much in flight: exec_session_must_pause */
+    SESSION_PAUSE_REPLIES = 1u << 1, /* too many replies are outstanding: the limits of replies.h */
+    SESSION_PAUSE_WAIT = 1u << 2,    /* a command is answered later (wait.h) */
+    SESSION_PAUSE_CLOSING = 1u << 3, /* nothing further is read */
+    SESSION_PAUSE_ORDER = 1u << 4,   /* a deferred request is being routed (dispatch_again) */
+    SESSION_PAUSE_ROUTER = 1u << 5   /* its queue in the router takes no more */
 };
 
 enum session_reply_mode {
@@ -55,12 +55,11 @@ struct session {
     struct session_part first; /* in the first group */
     struct session_part *at;   /* in the group of the newest request */
     struct sessions *owner;
-    struct list link;           /* in owner->all */
-    struct hashed by_id;        /* in owner->by_id */
-    struct list monitor_link;   /* in owner->monitors, after MONITOR */
-    struct list congested_link; /* in owner->congested, while SESSION_PAUSE_CONGESTED is set */
-    struct conn *conn;          /* NULL: closed, and the session only waits for its requests to end */
-    unsigned paused;            /* bits of session_pause; 0: requests are taken */
+    struct list link;         /* in owner->all */
+    struct hashed by_id;      /* in owner->by_id */
+    struct list monitor_link; /* in owner->monitors, after MONITOR */
+    struct conn *conn;        /* NULL: closed, and the session only waits for its requests to end */
+    unsigned paused;          /* bits of session_pause; 0: requests are taken */
     struct replies replies;
     struct render render;                         /* of the reply that is being given */
     struct list subscriptions;                    /* the client's channels and patterns (subscribe.h) */
@@ -106,7 +105,6 @@ struct session {
     bool takes_redirects;                /* CLIENT CAPA */
     bool knows_no_redirects;             /* it is served as without `redirect yes` */
     bool closes;                         /* close the connection once all requests are answered */
-    bool is_light;                       /* SESSION_PAUSE_CONGESTED ends when its own requests have */
     bool input_ended;                    /* the client can send nothing more */
     char *name, *lib_name, *lib_version; /* NULL: none */
     /* Limits */
@@ -156,6 +154,7 @@ void session_release(struct session *session);
 void *session_accepted(void *sessions, struct conn *conn);
 void session_closed(void *session, struct conn *conn, const char *why);
 bool session_eof(void *session, struct conn *conn);
+bool session_is_over_budget(const void *session);
 void session_malformed(void *session, struct conn *conn, const char *text);
 
 #endif

@@ -72,20 +72,6 @@ void sessions_follow_shards(struct sessions *sessions, bool is_sharded, bool is_
     }
 }
 
-/* A group's executor is no longer congested. Sessions that use another congested group stay paused. */
-static void relieved_cb(void *ctx)
-{
-    struct sessions *owner = ctx;
-
-    for (struct list *l = owner->congested.next, *next; l != &owner->congested; l = next) {
-        struct session *s = LIST_OWNER(l, struct session, congested_link);
-        next = l->next;
-        if (!executor_congested(s->at->executor)) {
-            session_unpause(s, SESSION_PAUSE_CONGESTED);
-        }
-    }
-}
-
 static void paused_cb(void *ctx, const char *why)
 {
     const struct sessions *owner = ctx;
@@ -192,7 +178,6 @@ struct sessions *sessions_new(const struct sessions_hooks *hooks)
     owner->hooks = *hooks;
     list_init(&owner->all);
     list_init(&owner->monitors);
-    list_init(&owner->congested);
     list_init(&owner->cursors);
     mergers_init(owner);
     user_usages_init(&owner->observer.users);
@@ -227,7 +212,7 @@ void sessions_callbacks(struct sessions *sessions, struct node_sessions *callbac
         .tls_failed = tls_failed_cb,
         .memory = client_memory_bytes,
         .crowded = client_memory_evict,
-        .relieved = relieved_cb,
+        .is_over_budget = session_is_over_budget,
         .script_node = &sessions->script_node,
         .observer = &sessions->observer,
         .check_user = permissions_check_script,

@@ -50,10 +50,9 @@ struct sessions {
     struct config *config;
     uv_loop_t *loop;
     struct command_table *commands;
-    struct list all;       /* sessions with a connection, in the order in which they were accepted */
-    struct buckets by_id;  /* the same sessions, by connection id */
-    struct list monitors;  /* sessions that are shown the commands of all others (monitor.h) */
-    struct list congested; /* sessions that are paused because their executor is congested */
+    struct list all;      /* sessions with a connection, in the order in which they were accepted */
+    struct buckets by_id; /* the same sessions, by connection id */
+    struct list monitors; /* sessions that are shown the commands of all others (monitor.h) */
     struct timeouts timeouts;
     struct client_pause pause;
     struct deferred_queue steps;

@@ -192,7 +192,7 @@ void submit_routed(struct session *s, struct exec_request *request, const struct
         router_submit(&s->routing->queue, request, input);
     }
     submit_apply_backpressure(s);
-    if ((input->flags & ROUTER_HERE) == 0 && s->at->exec.submitted != s->at->exec.ended) {
+    if ((input->flags & ROUTER_HERE) == 0) {
         dispatch_check_load(s);
     }
 }

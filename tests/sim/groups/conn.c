@@ -138,6 +138,11 @@ void conn_end_input(struct conn *conn, bool is_malformed)
     conn->input = is_malformed ? INPUT_MALFORMED : INPUT_ENDED;
 }
 
+bool conn_is_read(const struct conn *conn)
+{
+    return conn->first == NULL;
+}
+
 void conn_resume(struct conn *conn)
 {
     if (conn->carrier != NULL) {
@@ -446,6 +451,11 @@ const char *conn_local_name(const struct conn *conn)
 bool conn_has_hung_up(const struct conn *conn)
 {
     return conn->carrier != NULL && conn->carrier->is_closed; /* of a client, the end of its input says so */
+}
+
+void conn_yield(struct conn *conn)
+{
+    (void)conn;
 }
 
 bool conn_is_broken(const struct conn *conn)

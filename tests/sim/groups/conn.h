@@ -25,6 +25,8 @@ void conn_send(struct conn *conn, const struct iovec *argv, unsigned argc);
 void conn_send_line(struct conn *conn, const char *line);
 /* The client sends nothing more, or with `is_malformed` bytes that are not RESP. */
 void conn_end_input(struct conn *conn, bool is_malformed);
+/* True if the process has read all that was sent. */
+bool conn_is_read(const struct conn *conn);
 /* For so long the client reads nothing, while many replies wait for it. */
 void conn_stall(struct conn *conn, uint64_t duration_us);
 /* After this time something between client and process resets the connection. */

@@ -15,6 +15,8 @@
 #include "tests/sim/sim_knobs.h"
 
 #define TENANTS_MAX 40u
+#define CLOSERS 4u
+#define LARGE_BYTES 8000u
 #define SET_MEMBERS 500u
 #define LONGEST_US 400u
 /* A modest request may be passed by so many windows of work: its trip to the leader and back takes several commits. */
@@ -22,7 +24,8 @@
 
 #define SPIN "EVAL for`i=1,ARGV[1]do`redis.call('GET',KEYS[1])end`return`redis.call('INCR',KEYS[1]) 1 @ "
 
-/* In the lines of a request, @ stands for the counter, and the last reply ends with its value. */
+/* In the lines of a request, @ stands for the counter, and a last word # for a large value. The last reply ends with
+ * its value. */
 static const struct kind {
     const char *user, *lines[5];
     unsigned cost_us;     /* about what the leader counts for a request */
@@ -34,6 +37,7 @@ static const struct kind {
     {"unions", {"MULTI", "SUNIONSTORE union a b", "INCR @", "EXEC"}, 10, 1, 1000, false, false},
     {"flood", {"INCR @"}, 1, 1, 2000, false, false},
     {"copies", {"COPY a copy REPLACE", SPIN "1"}, 5, 1, 400, false, false},
+    {"large", {"SET large #", "INCR @"}, 10, 1, 100, false, false},
     {"crowd", {SPIN "400"}, 400, 20, 1, false, false},
     {"gone", {SPIN "200"}, 200, 1, 400, false, true},
     {"modest", {"INCR @"}, 1, 2, 1, true, false},
@@ -43,10 +47,14 @@ static const struct kind {
     {"scripts", {SPIN "400"}, 400, 1, 1, true, false},
 };
 
+/* Sends one request, which has to wait among the crowd's, and closes. */
+static const struct kind closer = {"crowd", {SPIN "400"}, 400, 1, 1, false, true};
+
 struct tenant {
     struct neighbours *all;
     const struct kind *kind;
     struct conn *conn; /* NULL: not connected */
+    unsigned node;
     char key[SIM_KEY_BYTES];
     unsigned n_lines, line;     /* of a request, and the line that the next reply answers */
     bool is_in;                 /* AUTH has been answered */
@@ -98,6 +106,10 @@ static void send_line(struct tenant *t, const char *pattern)
     const unsigned argc = sim_command_words(argv, line);
     for (char *quote = strchr(line, '`'); quote != NULL; quote = strchr(quote, '`')) {
         *quote = ' ';
+    }
+    if (pattern[strlen(pattern) - 1] == '#') {
+        static char large[LARGE_BYTES];
+        argv[argc - 1] = (struct iovec){large, sizeof large};
     }
     conn_send(t->conn, argv, argc);
 }
@@ -187,7 +199,7 @@ static void connect_tenant(struct neighbours *all, struct tenant *t, const struc
     const unsigned node = (unsigned)sim_random_range(&all->cluster->random, 0, all->g->n_nodes - 1);
     char line[80];
 
-    *t = (struct tenant){.all = all, .kind = kind};
+    *t = (struct tenant){.all = all, .kind = kind, .node = node};
     while (kind->lines[t->n_lines] != NULL) {
         t->n_lines++;
     }
@@ -285,12 +297,37 @@ static bool are_probed_or_starved(struct groups *g, void *arg)
     return are_probed(g, arg);
 }
 
+static bool is_read(struct groups *g, void *arg)
+{
+    const struct tenant *t = arg;
+
+    (void)g;
+    return t->conn == NULL || conn_is_read(t->conn);
+}
+
+/* The later write is cheap and of another user, so it would pass if it had another key. */
+static void check_order_after_close(struct neighbours *all)
+{
+    struct tenant *t = &all->tenants[all->n++];
+    char line[2 * SIM_KEY_BYTES];
+
+    connect_tenant(all, t, &closer);
+    (void)groups_until(all->g, is_read, t, "the node reads what a closed connection has sent");
+    (void)snprintf(line, sizeof line, "INCRBY %s 0", t->key);
+    if (strcmp(groups_ask(all->g, t->node, line), "1") != 0) {
+        sim_world_violation(all->cluster->world, "order", "a later write overtakes that of the closed %s", t->key);
+    }
+}
+
 static void neighbours_greedy(struct sim_cluster *first)
 {
     struct neighbours all;
 
     begin(&all, first, false);
     (void)groups_until(all.g, are_probed_or_starved, &all, "the modest clients are served");
+    for (unsigned i = 0; i < CLOSERS && !first->world->violated; i++) {
+        check_order_after_close(&all);
+    }
     finish(&all);
 }
 

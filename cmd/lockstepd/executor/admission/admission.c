@@ -393,7 +393,7 @@ static enum error_code admit(struct executor *ex, const struct store_request *in
     if (error != ERROR_NONE && !reserve_admits(ex, in, bound)) {
         return error;
     }
-    if (ex->writes.queue_bytes > ex->config.queue_bytes_max) {
+    if (writes_are_full(ex) && !admitted->takes_turns) {
         return ERROR_CODE(ERROR_TRYAGAIN);
     }
     admitted->is_measured = runs_first && !store_request_has_script(in);

@@ -1,9 +1,9 @@
 /* Inside the executor: estimates what a request will cost, from what similar requests of the same user have cost.
  *
- * Costs are in nanoseconds of the leader's time. Scripts are timed, and so are commands whose estimate is not trivial.
- * For the others the store's count of its own work stands in for the clock, which is too slow to read for each command.
- * Writes are similar if they have the same command, and agree in what else is known beforehand: the script, the
- * commands of a transaction, and the order of magnitude of the bound on their growth. Pure. */
+ * Costs are in nanoseconds of the leader's CPU time. Scripts are timed, and so are commands whose estimate is not
+ * trivial. For the others the store's count of its own work stands in for the clock, which is too slow to read for each
+ * command. Writes are similar if they have the same command, and agree in what else is known beforehand: the script,
+ * the commands of a transaction, and the order of magnitude of the bound on their growth. Pure. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_FAIRNESS_COSTS_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_FAIRNESS_COSTS_H
 

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "base/number.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "consensus/plant.h"
 #include "consensus/replica/write_times.h"
@@ -10,16 +11,16 @@
 #define QUANTUM_NS 50000u
 /* An estimate may be far too high, so turns count at most this much of it. The rest of the real cost counts later. */
 #define TURN_NS_MAX 2000000u
-/* The clock also runs while the process lacks a core, so one call counts at most this many times its estimate. */
-#define OUTLIER_FACTOR 8u
-#define OUTLIER_NS_MAX 20000000u /* a longer call counts in full */
+/* Reading the thread's CPU time is a system call, so the wall clock stands in for it for this long. */
+#define CPU_READ_US 200u
 /* A write piggybacks reads up to this cost, plus the time of the commit that waiting for them may take. */
 #define READS_NS_MAX 2000000u
-/* The work of clients that have hung up counts this many times. */
-#define HUNG_UP_WEIGHT 16u
 /* How long contention lasts after two sessions have written, and after two users have. */
 #define SESSIONS_US 10000000u
 #define USERS_US 1000000u
+/* A user whose writes follow those of others again within this time, plus a few commits, is expected back as soon. */
+#define FREQUENT_US 25000u
+#define FREQUENT_COMMITS 4u
 /* The window without contention. It only limits how long the first write of another session waits. */
 #define LONE_WINDOW_US 100000u
 
@@ -30,14 +31,11 @@ static void update_contention(struct scheduler *s, uint64_t now_us)
     if (s->other_session != 0) {
         s->until_us[CONTENTION_SESSIONS] = now_us + SESSIONS_US;
     }
-    if (s->has_other_user) {
-        s->until_us[CONTENTION_USERS] = now_us + USERS_US;
-    }
     s->other_session = 0;
-    s->has_other_user = false;
-    s->contention = now_us < s->until_us[CONTENTION_USERS]      ? CONTENTION_USERS
-                    : now_us < s->until_us[CONTENTION_SESSIONS] ? CONTENTION_SESSIONS
-                                                                : CONTENTION_NONE;
+    s->contention = CONTENTION_FREQUENT;
+    while (s->contention > CONTENTION_NONE && now_us >= s->until_us[s->contention]) {
+        s->contention--;
+    }
 }
 
 /* Work that is being replicated delays nobody, so the window grows with the time of a commit. */
@@ -49,13 +47,13 @@ static void update_window(struct executor *ex)
     s->commit_us = commit_us;
     update_contention(s, exec_now_us(ex));
     const uint64_t base_us = s->contention == CONTENTION_NONE ? LONE_WINDOW_US : ex->limits.window_us;
-    s->window_ns =
-        1000 * (s->contention == CONTENTION_USERS ? ex->limits.shared_window_us + commit_us : base_us + 2 * commit_us);
+    s->window_ns = 1000 * (s->contention == CONTENTION_FREQUENT ? ex->limits.shared_window_us + commit_us
+                                                                : base_us + 2 * commit_us);
 }
 
-static bool has_capacity(const struct scheduler *s)
+static bool has_capacity(const struct executor *ex)
 {
-    return s->flying_ns < s->window_ns;
+    return ex->scheduler.flying_ns < ex->scheduler.window_ns && !writes_are_full(ex);
 }
 
 void scheduler_poll(struct executor *ex)
@@ -64,7 +62,7 @@ void scheduler_poll(struct executor *ex)
 
     if (s->flying_ns > 0) {
         update_window(ex);
-    } else if (s->other_session != 0 || s->contention == CONTENTION_USERS) {
+    } else if (s->other_session != 0 || s->contention >= CONTENTION_USERS) {
         update_contention(s, exec_now_us(ex));
     }
 }
@@ -76,15 +74,25 @@ static uint64_t turn_cost(const struct exec_request *write)
     return write->cost.ns < COST_BASE_NS ? COST_BASE_NS : write->cost.ns < TURN_NS_MAX ? write->cost.ns : TURN_NS_MAX;
 }
 
-static bool is_of_node(const struct exec_request *write)
-{
-    return write->session->is_internal || write->only_here;
-}
-
 /* The number of the batch that takes the next write, unless that one is full. */
 static uint64_t next_batch(const struct executor *ex)
 {
     return ex->writes.admission.batches + (ex->writes.open == NULL);
+}
+
+/* Call when a write of s->writer follows one of another user. */
+static void note_other_user(struct executor *ex)
+{
+    struct scheduler *s = &ex->scheduler;
+    const uint64_t now_us = exec_now_us(ex), soon_us = FREQUENT_US + FREQUENT_COMMITS * s->commit_us;
+    const bool is_frequent = now_us < s->writer->resumed_us + soon_us;
+
+    s->writer->resumed_us = now_us;
+    s->until_us[CONTENTION_USERS] = now_us + USERS_US;
+    s->until_us[CONTENTION_FREQUENT] = is_frequent ? now_us + soon_us : s->until_us[CONTENTION_FREQUENT];
+    if (s->contention < (is_frequent ? CONTENTION_FREQUENT : CONTENTION_USERS)) {
+        update_window(ex);
+    }
 }
 
 static struct share *writer_of(struct executor *ex, const struct exec_request *write)
@@ -93,15 +101,16 @@ static struct share *writer_of(struct executor *ex, const struct exec_request *w
     const bool is_first = s->session_id == 0;
 
     if (write->user.id != s->writer_id) {
-        const uint64_t last = s->writer->usage.user;
+        const struct share *last = s->writer;
         s->writer = shares_get(&s->shares, write->user);
         s->writer_id = write->user.id;
-        s->has_other_user = s->has_other_user || (s->writer->usage.user != last && !is_first);
+        if (s->writer != last && !is_first) {
+            note_other_user(ex);
+        }
     }
     s->session_id = is_first ? write->session->id : s->session_id;
     scheduler_note_session(s, write->session);
-    if ((s->has_other_user && s->contention < CONTENTION_USERS) ||
-        (s->other_session != 0 && s->contention < CONTENTION_SESSIONS)) {
+    if (s->other_session != 0 && s->contention < CONTENTION_SESSIONS) {
         update_window(ex);
     }
     return s->writer;
@@ -118,12 +127,12 @@ static uint64_t reads_ns(const struct exec_session *session)
     return ns;
 }
 
-static void estimate(const struct scheduler *s, struct exec_request *write, const struct store_request *in,
+static void estimate(const struct executor *ex, struct exec_request *write, const struct store_request *in,
                      uint64_t growth, uint64_t more_ns)
 {
-    write->cost = costs_of_write(&s->writer->costs, in, growth);
-    if (s->contention == CONTENTION_USERS) { /* logging and sending a byte takes about a nanosecond */
-        more_ns += COST_BASE_NS + store_request_bytes(in);
+    write->cost = costs_of_write(&ex->scheduler.writer->costs, in, growth);
+    if (ex->scheduler.contention >= CONTENTION_USERS || writes_are_full(ex)) {
+        more_ns += COST_BASE_NS + store_request_bytes(in); /* logging and sending a byte takes about a nanosecond */
     }
     write->cost.ns = costs_saturate(write->cost.ns + more_ns);
 }
@@ -143,8 +152,7 @@ static bool take_allowance(const struct executor *ex, struct share *share, uint6
 /* True if the write passes a full window. */
 static bool overtakes(struct executor *ex, const struct exec_request *write)
 {
-    return write->cost.ns == 0 ||
-           (!write->session->has_hung_up && take_allowance(ex, ex->scheduler.writer, write->cost.ns));
+    return write->cost.ns == 0 || take_allowance(ex, ex->scheduler.writer, write->cost.ns);
 }
 
 enum exec_outcome scheduler_admit(struct executor *ex, struct exec_request *write, const struct store_request *in,
@@ -152,7 +160,7 @@ enum exec_outcome scheduler_admit(struct executor *ex, struct exec_request *writ
 {
     struct scheduler *s = &ex->scheduler;
 
-    if (is_of_node(write)) {
+    if (exec_is_of_node(write)) {
         return EXEC_UNDECIDED;
     }
     struct share *share = writer_of(ex, write);
@@ -161,7 +169,7 @@ enum exec_outcome scheduler_admit(struct executor *ex, struct exec_request *writ
     if (piggybacked_ns > READS_NS_MAX + s->commit_us * 1000) {
         return EXEC_AFTER_READS;
     }
-    estimate(s, write, in, growth, piggybacked_ns + (write->is_measured ? COST_MEASURED_NS : 0));
+    estimate(ex, write, in, growth, piggybacked_ns + (write->is_measured ? COST_MEASURED_NS : 0));
     if (s->flying_ns == 0 && write->cost.ns > 0) {
         update_window(ex); /* scheduler_poll does so only while work is in flight */
     }
@@ -170,17 +178,17 @@ enum exec_outcome scheduler_admit(struct executor *ex, struct exec_request *writ
     if (passes) {
         write->cost.is_exempt = true;
     } else if (write->session == s->turn) {
-        if (s->turn_ns > 0 && (s->turn_ns >= QUANTUM_NS || write->cost.ns > QUANTUM_NS || !has_capacity(s))) {
+        if (s->turn_ns > 0 && (s->turn_ns >= QUANTUM_NS || write->cost.ns > QUANTUM_NS || !has_capacity(ex))) {
             return EXEC_QUEUED;
         }
         s->turn_ns += turn_cost(write);
-    } else if (scheduler_has_backlog(s) || !has_capacity(s)) {
+    } else if (scheduler_has_backlog(s) || !has_capacity(ex)) {
         if (!overtakes(ex, write)) {
             return EXEC_QUEUED;
         }
         write->cost.is_exempt =
             true; /* such writes must not fill the window, or those that wait would never get a turn */
-        if (s->contention == CONTENTION_USERS && s->costly != share) {
+        if (s->contention >= CONTENTION_USERS && s->costly != share) {
             share_waited(share, s->flying_ns, s->costly, exec_now_us(ex));
         }
     }
@@ -202,24 +210,19 @@ static struct exec_session *first_of(const struct lane *lane)
     return LIST_OWNER(lane->sessions.first, struct exec_session, flow);
 }
 
-static uint64_t weigh(const struct scheduler *s, const struct lane *lane, uint64_t ns)
-{
-    return lane == &s->hung_up ? (ns + QUANTUM_NS) * HUNG_UP_WEIGHT : ns;
-}
-
 /* A lane waits with the write of its first session. */
 static void update_lane(struct scheduler *s, struct lane *lane)
 {
     if (lane->sessions.first == NULL) {
         fair_queue_remove(&lane->flow);
     } else {
-        fair_queue_put(&s->users, &lane->flow, weigh(s, lane, turn_cost(first_of(lane)->queued)));
+        fair_queue_put(&s->users, &lane->flow, turn_cost(first_of(lane)->queued));
     }
 }
 
 static void enter_lane(struct scheduler *s, struct exec_session *session)
 {
-    struct lane *lane = session->has_hung_up ? &s->hung_up : &shares_get(&s->shares, session->queued->user)->lane;
+    struct lane *lane = &shares_get(&s->shares, session->queued->user)->lane;
 
     fair_queue_put(&lane->sessions, &session->flow, turn_cost(session->queued));
     if (first_of(lane) == session) {
@@ -259,17 +262,6 @@ void scheduler_leave(struct exec_session *session)
     session->queued = NULL;
 }
 
-void scheduler_hang_up(struct exec_session *session)
-{
-    struct scheduler *s = &session->executor->scheduler;
-
-    session->has_hung_up = true;
-    if (session->queued != NULL) {
-        leave_lane(s, session);
-        enter_lane(s, session);
-    }
-}
-
 /* --- Learning ----------------------------------------------------------------------------------------------------- */
 
 static struct share *share_of(const struct scheduler *s, const struct exec_request *request)
@@ -290,7 +282,7 @@ static void charge(struct scheduler *s, struct exec_session *session, uint64_t n
     struct lane *lane = lane_of(session);
 
     fair_queue_charge(&session->flow, ns);
-    fair_queue_charge(&lane->flow, weigh(s, lane, ns));
+    fair_queue_charge(&lane->flow, ns);
     if (session->queued != NULL) {
         fair_queue_put(&lane->sessions, &session->flow, turn_cost(session->queued));
     }
@@ -301,25 +293,35 @@ void scheduler_learn(struct executor *ex, const struct exec_request *request, ui
 {
     struct share *share = share_of(&ex->scheduler, request);
     const uint64_t ns = timed_ns > counted_ns ? timed_ns : counted_ns;
-    const uint64_t likely_ns = counted_ns + (uint64_t)request->cost.ns * OUTLIER_FACTOR;
 
     if (share == NULL || request->cost.slot == EXEC_NO_COST_SLOT) {
         return;
     }
-    costs_learn(&share->costs, request->cost.slot, ns < likely_ns || ns > OUTLIER_NS_MAX ? ns : likely_ns);
+    costs_learn(&share->costs, request->cost.slot, ns);
     share->usage.work_ns += ns;
     if (ns > TURN_NS_MAX && request->session->flow.queue != NULL) {
         charge(&ex->scheduler, request->session, ns - TURN_NS_MAX);
     }
 }
 
-/* A clock that stands still while the work is paused. */
-static uint64_t work_clock_us(const struct executor *ex)
+uint64_t scheduler_cpu_us(struct executor *ex, uint64_t now_us)
 {
-    return exec_now_us(ex) - ex->work.paused_us;
+    struct scheduler *s = &ex->scheduler;
+
+    if (ex->config.cpu_us != NULL && now_us >= s->cpu_read_us + CPU_READ_US) {
+        s->cpu_us = ex->config.cpu_us();
+        s->cpu_read_us = now_us;
+    }
+    return s->cpu_us + saturating_sub(now_us, s->cpu_read_us);
 }
 
-struct cost_probe scheduler_probe(const struct executor *ex, const struct exec_request *request)
+/* A clock that stands still while the work is paused. */
+static uint64_t work_clock_us(struct executor *ex)
+{
+    return saturating_sub(scheduler_cpu_us(ex, exec_now_us(ex)), ex->work.paused_us);
+}
+
+struct cost_probe scheduler_probe(struct executor *ex, const struct exec_request *request)
 {
     return (struct cost_probe){.work_ns = store_work_ns(ex->config.store),
                                .began_us = request->cost.ns >= COST_TRIVIAL_NS ? work_clock_us(ex) : 0};
@@ -332,7 +334,7 @@ void scheduler_measure(struct executor *ex, const struct exec_request *request, 
 
     if (counted_ns >= COST_TRIVIAL_NS || request->cost.ns > 0) { /* else it was estimated as trivial, and is */
         const bool is_timed = request->cost.ns >= COST_TRIVIAL_NS && counted_ns >= COST_TRIVIAL_NS;
-        const uint64_t timed_ns = is_timed ? (work_clock_us(ex) - probe.began_us) * 1000 : 0;
+        const uint64_t timed_ns = is_timed ? saturating_sub(work_clock_us(ex), probe.began_us) * 1000 : 0;
         scheduler_learn(ex, request, counted_ns, timed_ns);
     }
 }
@@ -346,7 +348,7 @@ static void serve_one(struct executor *ex, struct exec_session *session, uint64_
     struct lane *lane = lane_of(session);
     struct share *share = shares_find(&s->shares, write->user);
 
-    if (share != NULL && !session->has_hung_up) {
+    if (share != NULL) {
         share_waited(share, (now_us - session->queued_us) * 1000, s->costly, now_us);
     }
     session->progress_us = s->served_us = now_us;
@@ -358,7 +360,7 @@ static void serve_one(struct executor *ex, struct exec_session *session, uint64_
     if (!PLANT(PLANT_TURN_IS_FREE)) {
         fair_queue_charge(&session->flow, s->turn_ns);
     }
-    fair_queue_charge(&lane->flow, weigh(s, lane, s->turn_ns));
+    fair_queue_charge(&lane->flow, s->turn_ns);
     if (session->queued != NULL) {
         enter_lane(s, session);
     }
@@ -369,7 +371,7 @@ bool scheduler_is_due(const struct executor *ex)
 {
     const struct scheduler *s = &ex->scheduler;
 
-    return scheduler_has_backlog(s) && (route_leader(ex) != ex->config.id || (has_capacity(s) && !s->has_replies));
+    return scheduler_has_backlog(s) && (route_leader(ex) != ex->config.id || (has_capacity(ex) && !s->has_replies));
 }
 
 void scheduler_serve(struct executor *ex)
@@ -379,14 +381,8 @@ void scheduler_serve(struct executor *ex)
 
     while (scheduler_is_due(ex)) {
         serve_one(ex, first_of(LIST_OWNER(s->users.first, struct lane, flow)), now_us);
+        route_advance(ex); /* a session that waited for this one competes for the next turn */
     }
-}
-
-bool scheduler_has_waiting_user(const struct scheduler *s, const struct exec_request *request)
-{
-    const struct share *share = share_of(s, request);
-
-    return share == NULL || fair_flow_waits(&share->lane.flow);
 }
 
 bool scheduler_is_advancing(const struct executor *ex, uint64_t us)

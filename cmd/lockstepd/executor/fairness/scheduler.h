@@ -2,8 +2,9 @@
  *
  * Every node applies what is logged, in the order of the log. So a write waits for all work that was logged before it,
  * and fairness is decided before logging. The leader keeps only a small *window* of estimated work (costs.h) in
- * flight. A write that finds the window full is parked in its session with EXEC_QUEUED, and the session's later
- * requests behind it. When entries are applied, the waiting sessions get *turns* by fair queueing (util/fair_queue.h).
+ * flight. A write that finds the window or the queue of batches full is parked in its session with EXEC_QUEUED, and the
+ * session's later requests behind it. When entries are applied, the waiting sessions get *turns* by fair queueing
+ * (util/fair_queue.h).
  *
  *   the write                                      what happens
  *   is the node's own                              it passes
@@ -11,9 +12,7 @@
  *   is trivial, and one user writes                it passes: the limits on bytes bound such work
  *   fits into the window, and nobody waits         it passes, and counts in the window
  *   is cheap                                       it passes, up to a small allowance for each user and commit
- *   otherwise                                      it waits for its session's turn
- *
- * Sessions whose clients have hung up wait together, as one user with a small share. */
+ *   otherwise                                      it waits for its session's turn */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_FAIRNESS_SCHEDULER_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_FAIRNESS_SCHEDULER_H
 
@@ -21,7 +20,13 @@
 #include "cmd/lockstepd/executor/queue.h"
 
 /* Who has written lately. The more contention, the smaller the window. */
-enum contention { CONTENTION_NONE, CONTENTION_SESSIONS, CONTENTION_USERS, CONTENTIONS };
+enum contention {
+    CONTENTION_NONE,
+    CONTENTION_SESSIONS,
+    CONTENTION_USERS,    /* from here on, trivial writes count in the window */
+    CONTENTION_FREQUENT, /* users alternate so often that another one is about to write */
+    CONTENTIONS
+};
 
 struct scheduler {
     /* public: batch.c keeps them */
@@ -40,14 +45,13 @@ struct scheduler {
     struct share *writer;           /* its share */
     uint64_t session_id;            /* of the last write; 0: there was none */
     uint64_t other_session;         /* not 0 if `session_id` has changed since the window was set */
-    bool has_other_user;            /* likewise for `writer` */
     struct share *costly;           /* the share of the last write that was not cheap */
     struct fair_queue users;        /* the lanes in which sessions wait */
-    struct lane hung_up;            /* the lane of the sessions whose clients have hung up */
     struct exec_session *turn;      /* the session that is being served */
     uint64_t turn_ns;               /* the work that it has got */
     uint64_t served_us;             /* when a session last had a turn */
     struct shares shares;
+    uint64_t cpu_us, cpu_read_us; /* the thread's CPU time, and when that was read */
 };
 
 /* False: out of memory. */
@@ -63,7 +67,7 @@ static inline void scheduler_note_session(struct scheduler *scheduler, const str
 /* True if the write passes without counting in the window. This is the quick form of scheduler_admit. */
 static inline bool scheduler_passes(struct scheduler *scheduler, struct exec_request *write, uint64_t growth)
 {
-    if (scheduler->contention == CONTENTION_USERS || write->user.id != scheduler->writer_id ||
+    if (scheduler->contention >= CONTENTION_USERS || write->user.id != scheduler->writer_id ||
         write->session->is_internal || !costs_is_trivial(&scheduler->writer->costs, write->command, growth) ||
         !list_empty(&write->session->reads)) {
         return false;
@@ -84,11 +88,13 @@ static inline uint64_t scheduler_batch_ns(const struct scheduler *scheduler)
 /* Call when a request has run at the leader, with what it has cost by a count of its work and by the clock (0: not
  * timed). */
 void scheduler_learn(struct executor *ex, const struct exec_request *request, uint64_t counted_ns, uint64_t timed_ns);
+/* The thread's CPU time, given the time on the executor's clock. */
+uint64_t scheduler_cpu_us(struct executor *ex, uint64_t now_us);
 /* Call these around a request that runs on the work stack of the leader (work/work.h). */
 struct cost_probe {
     uint64_t work_ns, began_us;
 };
-struct cost_probe scheduler_probe(const struct executor *ex, const struct exec_request *request);
+struct cost_probe scheduler_probe(struct executor *ex, const struct exec_request *request);
 void scheduler_measure(struct executor *ex, const struct exec_request *request, struct cost_probe probe);
 /* Sets the cost of a read that is about to wait at the leader. */
 void scheduler_estimate_read(const struct scheduler *scheduler, struct exec_request *read);
@@ -96,8 +102,6 @@ void scheduler_estimate_read(const struct scheduler *scheduler, struct exec_requ
 /* For queue.c: the session waits for a turn with this request, or no longer waits. */
 void scheduler_enter(struct exec_request *write, uint64_t now_us);
 void scheduler_leave(struct exec_session *session);
-/* The session's client has hung up. */
-void scheduler_hang_up(struct exec_session *session);
 
 /* Call after this node's role has changed. */
 void scheduler_role_changed(struct executor *ex);
@@ -121,8 +125,6 @@ static inline bool scheduler_has_backlog(const struct scheduler *scheduler)
 {
     return scheduler->users.first != NULL;
 }
-/* True if a session of the request's user waits for a turn. */
-bool scheduler_has_waiting_user(const struct scheduler *scheduler, const struct exec_request *request);
 /* True if a session had a turn in the last `us`. */
 bool scheduler_is_advancing(const struct executor *ex, uint64_t us);
 

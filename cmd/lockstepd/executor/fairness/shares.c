@@ -10,15 +10,9 @@
 #define DELAY_SECONDS 3
 #define DELAY_PERIOD_SECONDS 10u
 
-/* Followers don't name the user `default` while it has no stored rules. */
-static uint64_t key_of(struct exec_user user)
-{
-    return user.mark != 0 || user.is_restricted ? user.id : 0;
-}
-
 struct share *shares_find(const struct shares *shares, struct exec_user user)
 {
-    const uint64_t key = key_of(user);
+    const uint64_t key = shares_key(user);
 
     for (unsigned i = 0; i < shares->n; i++) {
         if (shares->all[i]->usage.user == key) {
@@ -38,7 +32,8 @@ static struct share *take_free(struct shares *shares)
     }
     for (unsigned i = 1; i < shares->n; i++) {
         struct share *share = shares->all[i];
-        if (!fair_flow_waits(&share->lane.flow) && (oldest == NULL || share->batch < oldest->batch)) {
+        if (!fair_flow_waits(&share->lane.flow) && share->bytes == 0 &&
+            (oldest == NULL || share->batch < oldest->batch)) {
             oldest = share;
         }
     }
@@ -50,7 +45,7 @@ struct share *shares_get(struct shares *shares, struct exec_user user)
     struct share *share = shares_find(shares, user);
 
     if (share == NULL && (share = take_free(shares)) != NULL) {
-        share->usage = (struct executor_usage){.user = key_of(user)};
+        share->usage = (struct executor_usage){.user = shares_key(user)};
         share->delays = 0;
         costs_init(&share->costs);
     }

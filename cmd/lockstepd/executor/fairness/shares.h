@@ -1,13 +1,13 @@
-/* Inside the executor: what the leader keeps for each user that writes: its position in the fair queue, the costs of
- * its writes, and its statistics. The number of shares is bounded: a new user takes over the share of the one that has
- * been idle for longest. */
+/* Inside the executor: what a node keeps for each user: what counts against its budget, and at the leader its position
+ * in the fair queue, the costs of its writes, and its statistics. The number of shares is bounded: a new user takes
+ * over the share of the one that has been idle for longest. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_FAIRNESS_SHARES_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_FAIRNESS_SHARES_H
 
 #include "cmd/lockstepd/executor/executor.h"
 #include "cmd/lockstepd/executor/fairness/costs.h"
 
-/* Sessions that wait for a turn, and count as one user. */
+/* A user's sessions that wait for a turn. */
 struct lane {
     struct fair_flow flow; /* among the users */
     struct fair_queue sessions;
@@ -15,9 +15,12 @@ struct lane {
 
 struct share {
     struct executor_usage usage;
+    /* budget.h: its unfinished requests, and of those the forwarded ones and the ones of detached sessions */
+    uint64_t bytes, forwarded_bytes, leftover_bytes;
     struct lane lane;
-    uint64_t batch;     /* the newest batch with a write of the user */
-    uint64_t passed_ns; /* the work that has passed a full window since batch `passed_batch` was opened */
+    uint64_t resumed_us; /* when a write of the user last followed one of another user */
+    uint64_t batch;      /* the newest batch with a write of the user */
+    uint64_t passed_ns;  /* the work that has passed a full window since batch `passed_batch` was opened */
     uint64_t passed_batch;
     uint64_t delays;         /* bit i: it delayed another user i seconds before `delayed_second` */
     uint64_t delayed_second; /* on the executor's clock */
@@ -26,8 +29,14 @@ struct share {
 
 struct shares {
     struct share *all[EXECUTOR_USERS_MAX]; /* the first is that of user 0, and is never taken over */
-    unsigned n;
+    unsigned n, n_busy;                    /* busy: with unfinished requests of this node's clients */
 };
+
+/* The value of executor_usage.user. Followers don't name the user `default` while it has no stored rules. */
+static inline uint64_t shares_key(struct exec_user user)
+{
+    return user.mark != 0 || user.is_restricted ? user.id : 0;
+}
 
 /* False: out of memory. */
 bool shares_init(struct shares *shares);

@@ -504,7 +504,7 @@ void proxies_hang_up(struct executor *ex, uint64_t peer, uint64_t session)
     struct proxy *p = proxy_find(&ex->proxies, peer, session);
 
     if (p != NULL) {
-        scheduler_hang_up(&p->session);
+        exec_session_hang_up(ex, &p->session);
     }
 }
 

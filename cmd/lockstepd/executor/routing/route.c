@@ -10,8 +10,6 @@
 #include "store/idmp.h"
 #include "store/slots.h"
 
-#define EXEMPT_BYTES_MAX 4096u
-
 void route_init(struct executor *ex)
 {
     ex->route.leaderless_us = exec_now_us(ex);
@@ -109,23 +107,6 @@ void route_declined(struct executor *ex, uint64_t leader, uint64_t term)
 
 /* --- Routing ------------------------------------------------------------------------------------------------------ */
 
-/* Parked requests may take as much memory as the queue of batches. Each session may park one small request, however
- * much others have parked. */
-static bool may_park(const struct executor *ex, const struct exec_request *request, const struct store_request *in)
-{
-    const struct exec_session *s = request->session;
-    const uint64_t bytes = ex->queues.parked_bytes, bytes_max = ex->config.queue_bytes_max;
-
-    if (bytes <= bytes_max || (s->parked == 0 && store_request_bytes(in) <= EXEMPT_BYTES_MAX)) {
-        return true;
-    }
-    /* Writes that wait for turns may also take what the queue leaves unused, and must not crowd out modest clients. */
-    return scheduler_has_backlog(&ex->scheduler) &&
-           (bytes + ex->writes.queue_bytes <= 2 * bytes_max ||
-            s->parked_bytes + store_request_bytes(in) <= EXEC_LIGHT_BYTES ||
-            (s->parked == 0 && !scheduler_has_waiting_user(&ex->scheduler, request)));
-}
-
 /* Park a request that can't be executed now, or refuse it. */
 static void park_or_refuse(struct executor *ex, struct exec_request *request, const struct store_request *in,
                            enum exec_outcome reason)
@@ -138,17 +119,10 @@ static void park_or_refuse(struct executor *ex, struct exec_request *request, co
         queue_refuse(request, ERROR_STALLED);
         return;
     }
-    if (request->state == EXEC_NEW && !may_park(ex, request, in)) {
-        queue_report(request, EXEC_REFUSED);
-        return;
-    }
     if (reason == EXEC_NO_LEADER && ex->route.leaderless_us == 0) {
         ex->route.leaderless_us = exec_now_us(ex); /* the loss of the leader is not reported yet */
     }
-    if (reason == EXEC_NOT_READY || reason == EXEC_LEVEL_UNKNOWN || reason == EXEC_STALE_USER ||
-        reason == EXEC_LEADER_LACKS_USER) {
-        ex->route.wakes_each_iteration = true;
-    }
+    ex->route.wakes_each_iteration |= exec_outcome_has(reason, EXEC_POLLS);
     (void)exec_keep_record(request, in);
     queue_report(request, reason);
 }
@@ -181,35 +155,6 @@ static uint32_t level_of(const struct store_request *in)
                            in->commands[i].database);
     }
     return level;
-}
-
-/* Check that all nodes know these commands. A node that doesn't would stop when it applies the entry. */
-static enum exec_outcome check_level(const struct executor *ex, const struct store_request *in, uint64_t leader)
-{
-    const uint32_t needed = level_of(in);
-
-    if (needed <= 1 || needed <= replica_feature_level(ex->replica)) {
-        return EXEC_UNDECIDED;
-    }
-    if (!replica_feature_level_may_be(ex->replica, needed)) {
-        return EXEC_LEVEL_TOO_LOW;
-    }
-    return leader == 0 ? EXEC_NO_LEADER : EXEC_LEVEL_UNKNOWN;
-}
-
-/* Route a read to this node's replica, if that can answer it now or soon. */
-static bool route_to_own_copy(struct executor *ex, struct exec_request *request, const struct store_request *in,
-                              uint64_t leader)
-{
-    struct exec_session *s = request->session;
-    const bool own_copy = leader != ex->config.id || request->mode == EXEC_STALE;
-    const bool in_order = s->away == 0 || (s->route.node == ex->config.id && s->route.term == 0);
-
-    if (!own_copy || !in_order || request->asks_leader || ex->stopping || !local_read_submit(ex, request, in)) {
-        return false;
-    }
-    s->route = (struct exec_route){.node = ex->config.id}; /* a local read does not depend on who leads */
-    return true;
 }
 
 static inline struct exec_route route_of(const struct executor *ex, const struct exec_request *request, uint64_t leader)
@@ -260,61 +205,161 @@ static void decline(struct executor *ex, struct exec_request *request, const str
     }
 }
 
+/* --- The steps ---------------------------------------------------------------------------------------------------- */
+
+/* One attempt to route a request. Each step returns EXEC_UNDECIDED to pass the request to the next step, EXEC_TAKEN if
+ * it has handed the request on or has ended it, or else the reason why the request can't proceed. */
+struct routing {
+    struct executor *ex;
+    struct exec_request *request;
+    const struct store_request *in;
+    struct exec_route route; /* to the leader; `node` is 0 if none is known */
+    enum exec_outcome outcome;
+};
+
+static enum exec_outcome check_forwarded(const struct routing *r)
+{
+    return proxy_check(r->ex, r->request, r->in, &r->route);
+}
+
+static enum exec_outcome check_ownership(const struct routing *r)
+{
+    return ownership_check_request(r->ex, r->request, r->in);
+}
+
+/* A node that doesn't know a command would stop when it applies the entry. */
+static enum exec_outcome check_level(const struct routing *r)
+{
+    const uint32_t needed = level_of(r->in);
+
+    if (needed <= 1 || needed <= replica_feature_level(r->ex->replica)) {
+        return EXEC_UNDECIDED;
+    }
+    if (!replica_feature_level_may_be(r->ex->replica, needed)) {
+        return EXEC_LEVEL_TOO_LOW;
+    }
+    return r->route.node == 0 ? EXEC_NO_LEADER : EXEC_LEVEL_UNKNOWN;
+}
+
+static enum exec_outcome await_query(const struct routing *r)
+{
+    return indexes_check_parked(r->ex, r->request, r->in);
+}
+
+/* Takes a read if this node's replica can answer it now or soon. */
+static enum exec_outcome read_own_copy(const struct routing *r)
+{
+    struct executor *ex = r->ex;
+    struct exec_session *s = r->request->session;
+    const bool in_order = s->away == 0 || (s->route.node == ex->config.id && s->route.term == 0);
+
+    if (!in_order || r->request->asks_leader || ex->stopping || !local_read_submit(ex, r->request, r->in)) {
+        return EXEC_UNDECIDED;
+    }
+    s->route = (struct exec_route){.node = ex->config.id}; /* a local read does not depend on who leads */
+    return EXEC_TAKEN;
+}
+
+static enum exec_outcome await_route(const struct routing *r)
+{
+    const struct exec_session *s = r->request->session;
+
+    if (r->route.node == 0) {
+        return EXEC_NO_LEADER;
+    }
+    return s->away > 0 && is_other_route(r->ex, s, r->route) ? EXEC_BEHIND : EXEC_UNDECIDED;
+}
+
+static enum exec_outcome await_closed(const struct routing *r)
+{
+    return closed_check(r->request, r->in);
+}
+
+static enum exec_outcome forward(const struct routing *r)
+{
+    if (r->request->only_here) {
+        return EXEC_NOT_LEADER;
+    }
+    if (!budget_may_forward(r->request, r->in)) {
+        return EXEC_OVER_BUDGET;
+    }
+    r->request->session->route = r->route;
+    forward_submit(r->ex, r->request, r->in);
+    return EXEC_TAKEN;
+}
+
+static enum exec_outcome await_log(const struct routing *r)
+{
+    return route_awaits_log(r->ex) ? EXEC_NOT_READY : EXEC_UNDECIDED;
+}
+
+static enum exec_outcome await_indexes(const struct routing *r)
+{
+    return r->ex->reads.has_indexes ? indexes_check_at_leader(r->ex, r->request, r->in)
+                                    : indexes_park_reason(indexes_prepare(r->ex, r->in, r->request->since));
+}
+
+static enum exec_outcome await_reclaims(const struct routing *r)
+{
+    return reclaims_check(r->ex, r->request, r->in);
+}
+
+static enum exec_outcome read_confirmed(const struct routing *r)
+{
+    r->request->session->route = r->route;
+    read_submit(r->ex, r->request, r->in);
+    return EXEC_TAKEN;
+}
+
+static enum exec_outcome await_cold_values(const struct routing *r)
+{
+    return cold_check_write(r->ex, r->request, r->in);
+}
+
+static enum exec_outcome log_write(const struct routing *r)
+{
+    r->request->session->route = r->route;
+    return write_submit(r->ex, r->request, r->in);
+}
+
+__attribute__((always_inline)) static inline void step(struct routing *r, bool applies,
+                                                       enum exec_outcome (*run)(const struct routing *r))
+{
+    if (r->outcome == EXEC_UNDECIDED && applies) {
+        r->outcome = run(r);
+    }
+}
+
 /* Route one request. No earlier request of its session may be parked. */
 static void route_one(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
-    struct exec_session *s = request->session;
+    const struct exec_session *s = request->session;
     const uint64_t leader = route_leader(ex);
-    const struct exec_route route = route_of(ex, request, leader);
-    const bool is_write = exec_is_logged(request);
-    enum exec_outcome park_reason = s->is_proxy                 ? proxy_check(ex, request, in, &route)
-                                    : ex->ownership.needs_check ? ownership_check_request(ex, request, in)
-                                                                : EXEC_UNDECIDED;
+    const bool is_write = exec_is_logged(request), leads = leader == ex->config.id;
+    struct routing r = {ex, request, in, route_of(ex, request, leader), EXEC_UNDECIDED};
 
-    if (park_reason == EXEC_OTHER_SHARD || park_reason == EXEC_OTHER_GROUP) {
-        decline(ex, request, in, park_reason);
-        return;
-    }
-    if (park_reason == EXEC_UNDECIDED && replica_feature_level(ex->replica) < STORE_LEVEL_MAX) {
-        park_reason = check_level(ex, in, leader);
-    }
-    if (park_reason == EXEC_UNDECIDED && request->state == EXEC_PARKED && !is_write) {
-        park_reason = indexes_check_parked(ex, request, in);
-    }
-    if (park_reason == EXEC_UNDECIDED && !is_write && route_to_own_copy(ex, request, in, leader)) {
-        return;
-    }
-    if (leader == 0 &&
-        (park_reason == EXEC_UNDECIDED || park_reason == EXEC_FROZEN || park_reason == EXEC_SLOT_MOVES)) {
-        park_reason = EXEC_NO_LEADER; /* without a leader, prefixes and slots can't change */
-    } else if (park_reason == EXEC_UNDECIDED && s->away > 0 && is_other_route(ex, s, route)) {
-        park_reason = EXEC_BEHIND;
-    } else if (park_reason == EXEC_UNDECIDED && request->only_here && leader != ex->config.id) {
-        park_reason = EXEC_NOT_LEADER;
-    } else if (park_reason == EXEC_UNDECIDED && leader == ex->config.id && !s->is_internal && !s->is_proxy &&
-               route_awaits_log(ex)) {
-        park_reason = EXEC_NOT_READY; /* for proxies, proxy_check does this check */
-    } else if (park_reason == EXEC_UNDECIDED && leader == ex->config.id) {
-        park_reason = ex->reads.has_indexes ? indexes_check_at_leader(ex, request, in)
-                                            : indexes_park_reason(indexes_prepare(ex, in, request->since));
-        park_reason =
-            park_reason == EXEC_UNDECIDED && ex->reclaims.is_needed ? reclaims_check(ex, request, in) : park_reason;
-    }
-    if (park_reason != EXEC_UNDECIDED) {
-        park_or_refuse(ex, request, in, park_reason);
-        return;
-    }
-    s->route = route;
-    if (leader != ex->config.id) {
-        forward_submit(ex, request, in);
-    } else if (!is_write) {
-        read_submit(ex, request, in);
-    } else {
-        park_reason = ex->cold.is_on ? cold_check_write(ex, request, in) : EXEC_UNDECIDED;
-        park_reason = park_reason == EXEC_UNDECIDED ? write_submit(ex, request, in) : park_reason;
-    }
-    if (park_reason != EXEC_UNDECIDED) {
-        park_or_refuse(ex, request, in, park_reason);
+    step(&r, s->is_proxy, check_forwarded);
+    step(&r, !s->is_proxy && ex->ownership.needs_check, check_ownership);
+    step(&r, replica_feature_level(ex->replica) < STORE_LEVEL_MAX, check_level);
+    step(&r, !is_write && request->state == EXEC_PARKED, await_query);
+    step(&r, !is_write && (!leads || request->mode == EXEC_STALE), read_own_copy);
+    step(&r, true, await_route);
+    step(&r, is_write && ex->closed.holds.n > 0, await_closed);
+    step(&r, !leads, forward);
+    step(&r, !s->is_internal && !s->is_proxy, await_log); /* check_forwarded does this for proxies */
+    step(&r, true, await_indexes);
+    step(&r, ex->reclaims.is_needed, await_reclaims);
+    step(&r, !is_write, read_confirmed);
+    step(&r, ex->cold.is_on, await_cold_values);
+    step(&r, true, log_write);
+
+    assert(r.outcome != EXEC_UNDECIDED);
+    if (r.outcome == EXEC_OTHER_SHARD || r.outcome == EXEC_OTHER_GROUP) {
+        decline(ex, request, in, r.outcome);
+    } else if (r.outcome != EXEC_TAKEN) {
+        /* Without a leader, prefixes and slots can't change. */
+        const bool needs_leader = leader == 0 && (r.outcome == EXEC_FROZEN || r.outcome == EXEC_SLOT_MOVES);
+        park_or_refuse(ex, request, in, needs_leader ? EXEC_NO_LEADER : r.outcome);
     }
 }
 

@@ -73,7 +73,7 @@ enum exec_outcome blocked_writes_check(const struct executor *ex, const struct e
                                        const struct store_request *in)
 {
     /* Commands of nodes, such as SCRIPT LOAD for all shards, can't be parked. They queue behind the speculation. */
-    const bool is_of_node = request->session->is_internal || request->only_here;
+    const bool is_of_node = exec_is_of_node(request);
 
     if (!is_of_node && participant_blocks_write(ex, request, in)) {
         return EXEC_SLOT_LOCKED;

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "base/number.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/work/pause.h"
 #include "cmd/lockstepd/executor/writes/apply.h"
@@ -55,9 +56,9 @@ static bool pause_here(struct executor *ex)
     if (replies) {
         request->ops->pause(request);
     }
-    const uint64_t paused_us = exec_now_us(ex);
+    const uint64_t paused_us = scheduler_cpu_us(ex, exec_now_us(ex));
     exec_switch_stack(ex, ex->work.coroutine);
-    ex->work.paused_us += exec_now_us(ex) - paused_us;
+    ex->work.paused_us += saturating_sub(scheduler_cpu_us(ex, exec_now_us(ex)), paused_us);
     account_claim_resume(ex->config.account, &ex->work.shed.claim);
     return !replies || (request->ops->go_on(request) && !request->session->detached);
 }

@@ -32,7 +32,7 @@ struct work_entry {
 struct work {
     /* public, read only */
     enum work_kind kind;
-    uint64_t paused_us; /* the sum of all pauses */
+    uint64_t paused_us; /* the CPU time that the thread has used in all pauses */
     /* public */
     struct exec_request *request;       /* the request whose reply is being written; NULL: none */
     volatile struct apply_point *point; /* the replica's: notes how far the entry is applied */

@@ -80,6 +80,7 @@ enum store_status batch_add(struct exec_batch *batch, struct exec_request *reque
         return status;
     }
     batch->bytes += batch->commands.len - before + BATCH_COMMAND_BYTES;
+    budget_charge(request, batch->commands.len - before);
     if (exec_cost_in_window_ns(request->cost) > 0) {
         batch->work_ns += request->cost.ns;
         batch->executor->scheduler.flying_ns += request->cost.ns;

@@ -76,6 +76,9 @@ static void keep_or_park_write(struct exec_batch *to, struct exec_request *write
                                 : failure != NULL     ? outcome_of(ex, write, failure)
                                                       : EXEC_UNDECIDED;
 
+    if (outcome == EXEC_UNDECIDED && ex->closed.holds.n > 0) {
+        outcome = closed_check(write, in);
+    }
     if (outcome == EXEC_UNDECIDED && write->reach == EXEC_REACH_CLUSTER) {
         outcome = blocked_writes_check(ex, write, in);
     }
@@ -105,7 +108,7 @@ static bool may_requeue(const struct exec_request *write, const struct store_req
     const bool is_in_scope = scope == RERUN_ALL ? batch_needs_speculation(write, in) || admission_has_growth_rule(in)
                                                 : batch_needs_speculation(write, in) && write->reach != EXEC_REACH_SLOT;
 
-    return is_in_scope && !write->session->is_internal && !write->only_here && !PLANT(PLANT_BATCH_OVERTAKES);
+    return is_in_scope && !exec_is_of_node(write) && !PLANT(PLANT_BATCH_OVERTAKES);
 }
 
 /* Time in the backlog must not count as waiting for a move, or as silence of the leader. */

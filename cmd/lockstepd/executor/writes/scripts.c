@@ -23,10 +23,11 @@ static void pause_now(struct executor *ex, uint64_t now_us)
 {
     struct scripts *s = &ex->scripts;
 
-    s->ran_us += now_us - s->resumed_us;
+    s->ran_us += saturating_sub(scheduler_cpu_us(ex, now_us), s->cpu_us);
     exec_switch_stack(ex, s->coroutine);
     account_claim_resume(ex->config.account, &s->claim);
     s->resumed_us = s->began_us;
+    s->cpu_us = scheduler_cpu_us(ex, s->resumed_us);
 }
 
 static void pause_if_due(struct executor *ex, uint64_t now_us)
@@ -292,11 +293,13 @@ static void begin_request(struct executor *ex, struct exec_request *request, con
 static void end_request(struct executor *ex, bool is_applied)
 {
     struct scripts *s = &ex->scripts;
-    const uint64_t now_us = exec_now_us(ex), ran_ns = (s->ran_us + now_us - s->resumed_us) * 1000;
+    const uint64_t now_us = exec_now_us(ex), cpu_us = scheduler_cpu_us(ex, now_us);
+    const uint64_t ran_ns = (s->ran_us + saturating_sub(cpu_us, s->cpu_us)) * 1000;
     const uint64_t least_ns = (uint64_t)(s->n_calls + SCRIPT_COMMANDS) * COST_BASE_NS,
                    ns = ran_ns > least_ns ? ran_ns : least_ns;
 
     s->resumed_us = now_us;
+    s->cpu_us = cpu_us;
     s->reserved_bytes += s->request->is_measured ? s->request->growth.bytes : 0;
     ex->stats.measured += s->request->is_measured;
     if (!is_applied) { /* other writes are timed when they are applied */
@@ -328,6 +331,7 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
     const bool coordinates = !s->is_early && coordinator_begin(ex);
 
     s->resumed_us = exec_now_us(ex);
+    s->cpu_us = scheduler_cpu_us(ex, s->resumed_us);
     store_entry_reader_init(&reader, s->batch->data, s->batch->len);
     while (accepts_more(ex, effects, coordinates) && store_entry_next(&reader)) {
         request = batch_next_write(s->batch, request);

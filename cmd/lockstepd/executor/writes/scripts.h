@@ -38,7 +38,8 @@ struct scripts {
     uint64_t began_us;   /* when the coroutine was last resumed */
     uint64_t request_us; /* when the request that runs began */
     uint64_t resumed_us; /* when that request began, or the coroutine was last resumed, whichever is later */
-    uint64_t ran_us;     /* for how long that request had run by then */
+    uint64_t cpu_us;     /* the thread's CPU time then */
+    uint64_t ran_us;     /* the CPU time that the request had used by then */
     uint64_t spent_ns;   /* what the earlier requests of the speculation have cost */
     bool loads;          /* that request is a FUNCTION LOAD */
     struct exec_request *request;

@@ -99,9 +99,7 @@ static enum error_code admit(struct executor *ex, const struct store_request **i
 /* Admission of a cross-shard request. Memory is checked later, during speculation, at the shard of each key. */
 static enum error_code admit_across(const struct executor *ex)
 {
-    return ex->writes.queue_bytes > ex->config.queue_bytes_max || admission_is_congested(ex) || admission_is_paused(ex)
-               ? ERROR_CODE(ERROR_TRYAGAIN)
-               : ERROR_NONE;
+    return admission_is_congested(ex) || admission_is_paused(ex) ? ERROR_CODE(ERROR_TRYAGAIN) : ERROR_NONE;
 }
 
 enum exec_outcome write_submit(struct executor *ex, struct exec_request *request, const struct store_request *in)
@@ -111,17 +109,18 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
 
     if (request->tag != NULL && !in_doubt_admit(ex, request->tag)) {
         queue_report(request, EXEC_TUNNEL_CLOSED);
-        return EXEC_UNDECIDED;
+        return EXEC_TAKEN;
     }
     if (in->command != NULL && (in->command->flags & COMMAND_SCRIPT) != 0 &&
         scripts_answer_immediately(ex, request, in)) {
-        return EXEC_UNDECIDED;
+        return EXEC_TAKEN;
     }
     const bool is_sharded = transactions_are_on(ex);
     const enum exec_outcome park_reason = is_sharded ? blocked_writes_check(ex, request, in) : EXEC_UNDECIDED;
     if (park_reason != EXEC_UNDECIDED) {
         return park_reason;
     }
+    admitted.takes_turns = !exec_is_of_node(request);
     const enum error_code error =
         is_sharded && request->reach == EXEC_REACH_CLUSTER ? admit_across(ex) : admit(ex, &in, &recall, &admitted);
     if (error == ERROR_CODE(ERROR_TRYAGAIN) && request->session != &ex->own) {
@@ -129,11 +128,12 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
     }
     if (error != ERROR_NONE) {
         queue_refuse(request, admission_error_text(error, &admitted));
-        return EXEC_UNDECIDED;
+        return EXEC_TAKEN;
     }
     request->is_measured = admitted.is_measured;
     request->growth = admitted.growth;
-    if (admitted.is_measured || !scheduler_passes(&ex->scheduler, request, admitted.growth.bytes)) {
+    if (admitted.is_measured || writes_are_full(ex) ||
+        !scheduler_passes(&ex->scheduler, request, admitted.growth.bytes)) {
         if (admitted.is_measured) {
             queue_keep_requests(request->session); /* it may be parked after its client has gone */
         }
@@ -147,7 +147,7 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
         queue_refuse(request, status == STORE_NO_MEMORY ? ERROR_NO_MEMORY
                               : status == STORE_TOO_BIG ? ERROR_TOO_BIG
                                                         : ERROR_REFUSED);
-        return EXEC_UNDECIDED;
+        return EXEC_TAKEN;
     }
     if (!list_empty(&request->session->reads)) {
         reads_piggyback(request); /* they must not see this command */
@@ -156,7 +156,7 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
         ex->added(ex->added_ctx, ex, in);
     }
     exec_drop_record(request); /* the entry holds the command. `in` may borrow from the record */
-    return EXEC_UNDECIDED;
+    return EXEC_TAKEN;
 }
 
 void executor_on_added(struct executor *ex, executor_added_cb *added, void *ctx)

@@ -24,8 +24,8 @@ struct writes {
 void writes_init(struct executor *ex);
 void writes_fini(struct executor *ex);
 
-/* Add a request to the log: a command that writes, or a transaction. Any result but EXEC_UNDECIDED is the reason why
- * the request, which is untouched, can't proceed. EXEC_NOT_READY: eviction lags, or the queue is full. */
+/* Add a request to the log: a command that writes, or a transaction. Any result but EXEC_TAKEN is the reason why
+ * the request, which is untouched, can't proceed. EXEC_NOT_READY: it waits for memory. */
 enum exec_outcome write_submit(struct executor *ex, struct exec_request *request, const struct store_request *input);
 /* Propose the batches that are ready, or an empty entry if keys are due to expire. */
 void writes_propose(struct executor *ex);

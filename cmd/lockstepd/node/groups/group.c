@@ -454,7 +454,7 @@ static enum start_error open_executor(struct group *group)
                                        .election_timeout_ms = s->election_timeout_ms,
                                        .replies_bytes_max = s->replies_bytes_max,
                                        .link_bytes = hooks->link_bytes,
-                                       .relieved = hooks->relieved,
+                                       .cpu_us = loop_watch_cpu_us,
                                        .find_key = hooks->find_key,
                                        .script_node = hooks->script_node,
                                        .meter = hooks->meter,

@@ -54,8 +54,6 @@ struct group_hooks {
     void (*servers_changed)(void *ctx);
     /* Settings of the whole cluster have changed: store/settings.h. */
     void (*settings_changed)(void *ctx);
-    /* The executor accepts requests again after executor_congested. */
-    void (*relieved)(void *ctx);
     /* Where a key belongs, seen from this group. NULL: it is the only group. */
     enum executor_key_location (*find_key)(void *ctx, struct iovec key);
     const struct store_script_node *script_node; /* as in executor_config */

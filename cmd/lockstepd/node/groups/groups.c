@@ -130,13 +130,6 @@ static void settings_changed_cb(void *ctx)
     }
 }
 
-static void relieved_cb(void *ctx)
-{
-    const struct groups_config *c = &((struct group_slot *)ctx)->owner->config;
-
-    c->relieved(c->ctx);
-}
-
 static const char *check_user_cb(void *ctx, uint64_t user, const struct store_queued *call)
 {
     const struct groups_config *c = &((struct group_slot *)ctx)->owner->config;
@@ -287,7 +280,6 @@ static enum start_error open_group(struct groups *groups, unsigned i)
                                         .changed = changed_cb,
                                         .servers_changed = servers_changed_cb,
                                         .settings_changed = settings_changed_cb,
-                                        .relieved = relieved_cb,
                                         .check_user = check_user_cb,
                                         .compare_user = compare_user_cb,
                                         .find_key = node_dir_groups(groups->config.dir) > 1 ? find_key_cb : NULL,

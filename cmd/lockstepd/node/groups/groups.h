@@ -21,8 +21,6 @@ struct groups_config {
     void (*changed)(void *ctx);
     /* Settings of the whole cluster have changed; they are those of the first group. */
     void (*settings_changed)(void *ctx);
-    /* The executor of a group is no longer congested. */
-    void (*relieved)(void *ctx);
     /* Where a key belongs, seen from this group. Only asked if there are several. */
     enum executor_key_location (*find_key)(void *ctx, const struct group *group, struct iovec key);
     const struct store_script_node *script_node; /* as in executor_config */

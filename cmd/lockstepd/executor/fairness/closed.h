@@ -1,0 +1,28 @@
+/* Inside the executor: keeps later writes from overtaking those of a closed connection. Redis executes what it has read
+ * before it reads on, so a client may send a write, close its connection, and count on the order.
+ *
+ * While a session whose client has hung up has parked requests, it *holds* the keys that its parked writes name. A
+ * write to such a key that arrives after the session's last request is parked with EXEC_AFTER_CLOSED, until the holder
+ * has no parked request left. Writes to other keys pass as usual. A write waits only for earlier ones, so there is no
+ * cycle. */
+#ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_FAIRNESS_CLOSED_H
+#define LOCKSTEP_LOCKSTEPD_EXECUTOR_FAIRNESS_CLOSED_H
+
+#include "cmd/lockstepd/executor/request.h"
+#include "cmd/lockstepd/util/buckets.h"
+
+struct closed {
+    struct buckets holds;               /* by key; those of one key in the order of exec_session.hung_up_at */
+    struct store_request_reader reader; /* scratch */
+};
+
+void closed_fini(struct closed *closed);
+
+/* Call for each write of a session that has hung up, when it is parked. */
+void closed_hold(const struct exec_request *write);
+/* Call when such a session has no parked request left. Wakes the sessions that wait for it. */
+void closed_release(struct exec_session *session);
+/* Returns EXEC_AFTER_CLOSED if the write must be parked, and arranges its wake-up. Otherwise EXEC_UNDECIDED. */
+enum exec_outcome closed_check(const struct exec_request *write, const struct store_request *input);
+
+#endif
