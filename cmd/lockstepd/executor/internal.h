@@ -1,7 +1,8 @@
 /* Inside the executor: declares `struct executor`, which has one struct per concern, and the functions on requests that
  * all concerns share. Each concern has a header and a file of its own:
  *
- *   queue        the requests of a session, and their states; `outcome` decides what follows a failure
+ *   queue        the requests of a session, and their states; `outcome` decides what follows a failure, and
+ *                `invariants` lists what holds in each state
  *   timing       the phases of sampled requests
  *   routing/     which node and which group executes a request, and when
  *   admission/   the memory check before a write, and eviction
@@ -219,7 +220,7 @@ static inline void exec_drop_record(struct exec_request *request)
 /* True if it is too late to execute an IDMP request: it may be a retry whose idempotency record has expired. */
 static inline bool exec_is_expired(const struct executor *ex, const struct exec_request *request)
 {
-    return request->expires_us != 0 && exec_now_us(ex) >= request->expires_us;
+    return request->history.expires_us != 0 && exec_now_us(ex) >= request->history.expires_us;
 }
 
 #endif

@@ -132,9 +132,16 @@ __attribute__((always_inline)) static inline void set_state(struct exec_request 
 void queue_add(struct exec_session *s, struct exec_request *request, const struct store_command *command)
 {
     request->clears = 0;
-    /* In two parts: gcc clears more than 80 bytes with `rep stos`, which is slow to start. */
-    memset(&request->state, 0, offsetof(struct exec_request, record) - offsetof(struct exec_request, state));
-    memset(&request->record, 0, offsetof(struct exec_request, stale_max_us) - offsetof(struct exec_request, record));
+    request->state = EXEC_NEW;
+    request->outcome = EXEC_UNDECIDED;
+    request->is_counted = false;
+    request->budget_bytes = 0;
+    request->record = NULL;
+    request->kept = NULL;
+    request->error = NULL;
+    request->written = request->number = request->remote.deadline_us = 0;
+    request->write = (struct exec_write){0};
+    request->history = (struct exec_history){0};
     request->session = s;
     request->command = command;
     request->arrival = ++s->executor->queues.arrivals;
@@ -373,8 +380,8 @@ static void fail(struct exec_request *request, enum exec_outcome outcome, const 
 {
     assert(error != NULL);
     drop_kept(request);
-    request->outcome = (uint8_t)(request->may_be_executed ? EXEC_NOT_KNOWN : outcome);
-    request->error = request->may_be_executed ? ERROR_UNKNOWN : error;
+    request->outcome = (uint8_t)(request->history.may_be_executed ? EXEC_NOT_KNOWN : outcome);
+    request->error = request->history.may_be_executed ? ERROR_UNKNOWN : error;
     set_state(request, EXEC_DONE);
     if (queue_before(request) == NULL) {
         queue_make_due(request->session);
@@ -402,7 +409,7 @@ void queue_refuse(struct exec_request *request, const char *error)
 
 void queue_redirect(struct exec_request *request, const char *error)
 {
-    if (request->may_be_executed) {
+    if (request->history.may_be_executed) {
         queue_refuse(request, ERROR_UNKNOWN);
         return;
     }
@@ -433,11 +440,11 @@ static uint64_t shard_wait_began_us(struct exec_request *request, uint64_t now_u
     }
     const struct exec_request *before = queue_before(request);
     if (before != NULL && before->state == EXEC_DONE && awaits_shard((enum exec_outcome)before->outcome)) {
-        request->parked_until_us = before->parked_until_us;
-    } else if (request->parked_until_us == 0) {
-        request->parked_until_us = now_us + timeout_us;
+        request->history.parked_until_us = before->history.parked_until_us;
+    } else if (request->history.parked_until_us == 0) {
+        request->history.parked_until_us = now_us + timeout_us;
     }
-    return request->parked_until_us > timeout_us ? request->parked_until_us - timeout_us : 0;
+    return request->history.parked_until_us > timeout_us ? request->history.parked_until_us - timeout_us : 0;
 }
 
 /* The deadline of a request that waits for another shard. Time in an open cross-shard speculation does not count. */
@@ -467,14 +474,14 @@ static uint64_t deadline_of(const struct executor *ex, struct exec_request *requ
         return outcome == EXEC_NO_LEADER ? route_leaderless_deadline_us(ex) : deadline_for_shard(request, now_us);
     case EXEC_ONE_ELECTION_TIMEOUT:
     case EXEC_UNTIL_MOVE_TIMEOUT:
-        if (request->parked_until_us == 0) {
-            request->parked_until_us = now_us + (uint64_t)ex->config.election_timeout_ms * 1000;
+        if (request->history.parked_until_us == 0) {
+            request->history.parked_until_us = now_us + (uint64_t)ex->config.election_timeout_ms * 1000;
         }
-        if (now_us >= request->parked_until_us &&
+        if (now_us >= request->history.parked_until_us &&
             ((timeout == EXEC_UNTIL_MOVE_TIMEOUT && ownership_is_by_slots(ex)) || awaits_conversion(ex, outcome))) {
-            return request->parked_until_us + (uint64_t)ex->config.forward_timeout_ms * 1000 * MOVE_TIMEOUTS;
+            return request->history.parked_until_us + (uint64_t)ex->config.forward_timeout_ms * 1000 * MOVE_TIMEOUTS;
         }
-        return request->parked_until_us;
+        return request->history.parked_until_us;
     case EXEC_NO_DEADLINE:
         break;
     }
@@ -509,9 +516,9 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
     struct executor *ex = s->executor;
     const uint64_t now_us = exec_now_us(ex), deadline_us = deadline_of(ex, request, outcome, now_us);
 
-    if (outcome == EXEC_NOT_LEADER && exec_is_logged(request) && request->lost_term != (uint8_t)s->route.term) {
-        request->lost_term = (uint8_t)s->route.term;
-        request->losses++;
+    if (outcome == EXEC_NOT_LEADER && exec_is_logged(request) && request->history.lost_term != (uint8_t)s->route.term) {
+        request->history.lost_term = (uint8_t)s->route.term;
+        request->history.losses++;
     }
     if (exec_outcome_has(outcome, EXEC_DEFERS)) {
         queue_keep_requests(s);
@@ -523,7 +530,7 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
     const struct exec_attempt facts = {.is_forwarded = s->is_proxy,
                                        .only_here = request->only_here,
                                        .is_abandoned = queue_is_abandoned(s) || ex->stopping,
-                                       .is_late = request->losses >= LOSSES_MAX || now_us >= deadline_us};
+                                       .is_late = request->history.losses >= LOSSES_MAX || now_us >= deadline_us};
 
     if (!exec_outcome_parks(outcome, &facts)) {
         s->kept_until = s->detached ? 0 : s->kept_until; /* what a closed connection sent has no gaps */
@@ -548,9 +555,9 @@ bool exec_session_can_take_back(const struct exec_session *s)
 
     for (const struct list *l = s->queue.next; l != &s->queue && can; l = l->next) {
         const struct exec_request *request = LIST_OWNER(l, struct exec_request, queue_link);
-        can = request->state <= EXEC_PARKED && !request->may_be_executed && request->user.id == s->user.id &&
+        can = request->state <= EXEC_PARKED && !request->history.may_be_executed && request->user.id == s->user.id &&
               (request->command == NULL || (request->command->flags & COMMAND_INTERNAL) == 0 ||
-               (request->has_slot && request->slot < KEY_SLOTS));
+               (request->history.has_slot && request->history.slot < KEY_SLOTS));
     }
     return can;
 }
@@ -574,8 +581,9 @@ bool exec_session_take_back(struct exec_session *s, struct exec_taken *taken)
     const struct exec_session plain = {.wants_all_shards = true};
     taken->request = request;
     taken->slot = sharding_is_partial(s->executor, &plain, in) ? STORE_NO_SLOT : sharding_find_slot(s->executor, in);
-    taken->since_us = request->expires_us != 0 ? request->expires_us - store_request_keep_ms(in) * 1000 / 2
-                                               : exec_now_us(s->executor);
+    taken->since_us = request->history.expires_us != 0
+                          ? request->history.expires_us - store_request_keep_ms(in) * 1000 / 2
+                          : exec_now_us(s->executor);
     set_state(request, EXEC_DONE);
     exec_drop_record(request);
     leave(s, request);
@@ -612,7 +620,7 @@ void queue_restore_order(struct exec_session *s)
             fail_for(request, reason);
         }
         write_behind = write_behind || has_taken_effect(request);
-        doubt_behind = doubt_behind || request->may_be_executed;
+        doubt_behind = doubt_behind || request->history.may_be_executed;
     }
     for (struct list *l = s->queue.next; l != &s->queue; l = l->next) {
         struct exec_request *request = LIST_OWNER(l, struct exec_request, queue_link);

@@ -178,6 +178,33 @@ struct exec_request_ops {
     void (*declined)(struct exec_request *request, const struct store_request *input);
 };
 
+/* What the leader has found out about a write on its way into a batch, and in it. */
+struct exec_write {
+    struct store_added growth; /* the memory that is reserved for it, beyond its record */
+    uint32_t checksum;         /* with is_answered: store_speculation_checksum */
+    bool is_measured;          /* it runs in a speculation to find out what it adds (admission.h) */
+    bool is_answered;          /* its script has run speculatively: the record holds only the effects */
+};
+
+/* What a request keeps from one attempt to the next. Starts as zeros. */
+struct exec_history {
+    uint64_t parked_until_us;  /* until when it may be parked for prefixes or users; 0: it never was */
+    uint64_t expires_us;       /* with IDMP: not executed after this, as an earlier try may be forgotten. 0: none */
+    uint64_t overdue_ms;       /* a read waits for the holds that are due by this cluster time; 0: it has met none */
+    uint64_t since;            /* a query's argument `since` for store_search_prepare */
+    uint64_t needed_bytes;     /* of a measured write: what it would have added when it last lacked memory */
+    uint32_t calls_counted;    /* calls of its scripts that are counted already; a rerun skips them */
+    uint16_t slot;             /* with has_slot: its hash slot, cached by routing/sharding.c */
+    uint16_t awaited;          /* the slot or shard that it waits for (transactions/blocked_writes.c); 0: none */
+    uint8_t losses, lost_term; /* how many leaders have lost this write, and the low bits of the last one's term */
+    bool has_slot;
+    bool asks_leader;     /* a read that timed out waiting for this node's replica */
+    bool may_be_executed; /* an earlier attempt may have run, and this node's log can't tell */
+    bool has_had_turn;    /* it has left its batch at the end of a coordinator's round, which sets its place */
+    bool is_prefetched;   /* the reads of its cold values have been started (work/cold.h) */
+    bool has_met_backlog; /* its last speculation met overdue expiry work (writes/reclaim.h) */
+};
+
 /* One command or transaction, embedded by its owner, who keeps it until `end` is called. */
 struct exec_request {
     /* public: set after exec_request_init */
@@ -195,47 +222,39 @@ struct exec_request {
     bool is_impatient; /* the owner has a deadline, and retries: the request waits only briefly for another shard */
     uint8_t reach;     /* enum exec_reach */
     uint8_t clears; /* read only, when it ends: what scripts of the request have called, as bits of enum exec_clears */
-    /* private; queue_add zeroes the fields between `command` and `stale_max_us` */
+    /* private */
     struct exec_session *session;
     const struct store_command *command; /* NULL: a transaction */
-    uint8_t state;                       /* enum exec_state */
-    uint8_t outcome;                     /* enum exec_outcome, of the last attempt. The owner may read it in `end` */
-    uint8_t mode;                        /* enum exec_read_mode: the session's mode at submission */
-    uint8_t losses, lost_term; /* how many leaders have lost this write, and the low bits of the last one's term */
-    bool is_answered;          /* its script has run speculatively: the record holds only the effects */
-    bool is_measured;          /* a write that runs in a speculation to find out what it adds (admission.h) */
-    bool asks_leader;          /* a read that timed out waiting for this node's replica */
-    bool may_be_executed;      /* an earlier attempt may have run, and this node's log can't tell */
-    bool is_counted;           /* a remote request needs no count when its reply comes (remote/calls.h) */
-    bool has_slot;             /* `slot` is valid */
-    uint16_t slot;             /* hash slot, cached by routing/sharding.c */
-    uint16_t awaited;          /* the slot or shard that it waits for (transactions/blocked_writes.c); 0: none */
+    struct exec_user user;               /* the session's user at submission */
+    uint64_t stale_max_us;               /* the session's value at submission */
+    uint64_t arrival;                    /* numbers the requests of all sessions, from 1 */
     struct list queue_link;
     struct list link;            /* in the list that belongs to the state */
+    uint8_t state;               /* enum exec_state */
+    uint8_t outcome;             /* enum exec_outcome, of the last attempt. The owner may read it in `end` */
+    uint8_t mode;                /* enum exec_read_mode: the session's mode at submission */
+    bool is_counted;             /* a remote request needs no count when its reply comes (remote/calls.h) */
+    uint32_t budget_bytes;       /* what it counts against its user's budget */
     struct store_record *record; /* a copy of the submitted command, NULL while none is needed */
     struct exec_kept *kept;      /* the reply, if it came before the request was the head of the queue */
     const char *error;           /* if not NULL, this static text is the reply */
     uint64_t written;            /* the revision that the request produced; 0: see exec_session.answered */
-    /* Depends on the state: the request's number in a node session or in frames; the confirmation round or log index
-     * that a read waits for; or the index of its record in another leader's entry. */
-    uint64_t number;
-    uint64_t deadline_us;      /* of a local read, or a remote request */
-    uint64_t parked_until_us;  /* until when it may be parked for prefixes or users; 0: it never was */
-    uint64_t expires_us;       /* with IDMP: not executed after this, as an earlier try may be forgotten. 0: none */
-    uint64_t overdue_ms;       /* a read waits for the holds that are due by this cluster time; 0: it has met none */
-    uint64_t since;            /* a query's argument `since` for store_search_prepare */
-    uint64_t needed_bytes;     /* of a measured write: what it would have added when it last lacked memory */
-    uint32_t checksum;         /* with is_answered, at the leader: store_speculation_checksum */
-    uint32_t calls_counted;    /* calls of its scripts that are counted already; a rerun skips them */
-    bool has_had_turn;         /* it has left its batch at the end of a coordinator's round, which sets its place */
-    bool is_prefetched;        /* the reads of its cold values have been started (work/cold.h) */
-    bool has_met_backlog;      /* its last speculation met overdue expiry work (writes/reclaim.h) */
-    uint32_t budget_bytes;     /* what it counts against its user's budget */
-    uint64_t stale_max_us;     /* the session's value at submission */
-    uint64_t arrival;          /* numbers the requests of all sessions, from 1 */
-    struct exec_user user;     /* the session's user at submission */
-    struct exec_cost cost;     /* at the leader */
-    struct store_added growth; /* in a batch: the memory that is reserved for the write, beyond its record */
+    uint64_t number;             /* names the request in a node session, or in frames; 0: it has no name yet */
+    union {
+        struct {
+            uint64_t ready_at;    /* the round of confirmation, or the log index, that it waits for */
+            uint64_t deadline_us; /* only in EXEC_LOCAL */
+        } read;                   /* EXEC_READ, EXEC_LOCAL */
+        struct {
+            uint64_t deadline_us;
+        } remote; /* EXEC_REMOTE */
+        struct {
+            uint32_t record; /* the index of its record, or of the one that it precedes */
+        } claimed;           /* EXEC_WRITE or EXEC_PIGGYBACKED in another leader's entry (remote/recovery.h) */
+    };
+    struct exec_cost cost; /* at the leader */
+    struct exec_write write;
+    struct exec_history history;
 };
 
 /* `ops` is borrowed. The private part is set when the request is submitted. */
@@ -257,6 +276,8 @@ void exec_session_detach(struct executor *executor, struct exec_session *session
 /* Call this when the client has sent its last request. What it has sent is executed even if it has gone, and
  * before later writes to the same keys (fairness/closed.h). */
 void exec_session_hang_up(struct executor *executor, struct exec_session *session);
+/* Asserts what holds for the session and its oldest requests between two events. For the simulator. */
+void exec_session_check(const struct exec_session *session);
 /* A request that its owner took back from the executor before it ended. Zero-initialise it; it is reusable. */
 struct exec_taken {
     struct exec_request *request;

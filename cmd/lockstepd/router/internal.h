@@ -64,7 +64,7 @@ struct routed {
     uint8_t *body; /* the body of its wire message. NULL while this node's executor has the request */
     bool may_change;
     uint32_t script;     /* the script's hash, if crossings.h guessed the destination; 0: none */
-    uint64_t expires_us; /* as exec_request.expires_us */
+    uint64_t expires_us; /* as exec_history.expires_us */
     uint64_t refused_ms; /* when it was first declined or found no node; 0: never */
     uint64_t at_ms;      /* queued: the end of its backoff. Sent: when it was sent */
     /* Sent */

@@ -174,7 +174,7 @@ static const char *submit(struct routed *r, struct exec_session *exec, const str
     exec->stale_max_us = r->input.stale_max_us;
     executor_submit_as(exec, &r->local, *user, r->input.mode, in);
     exec->stale_max_us = stale_max_us;
-    r->local.expires_us = r->expires_us; /* a resubmitted request keeps its expiry */
+    r->local.history.expires_us = r->expires_us; /* a resubmitted request keeps its expiry */
     routed_drop_body(r);
     if (r->queue->is_replying) { /* the reply may be another group's, and this executor's iteration may be over */
         executor_schedule(group_executor(r->input.to.group));

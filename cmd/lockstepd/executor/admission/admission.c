@@ -473,17 +473,17 @@ struct store_measure admission_measure(const struct executor *ex, const struct e
 {
     const struct admission *a = &ex->writes.admission;
 
-    if (!write->is_measured || a->limit_bytes == 0) {
-        return (struct store_measure){!write->is_measured, UINT64_MAX, UINT64_MAX, write->needed_bytes};
+    if (!write->write.is_measured || a->limit_bytes == 0) {
+        return (struct store_measure){!write->write.is_measured, UINT64_MAX, UINT64_MAX, write->history.needed_bytes};
     }
     const uint64_t limit = a->limit_bytes + (needs_memory(in) ? evicted_later(ex) : a->grace_bytes);
     /* The write's batch has left the queue, so only its reservation is still in the expected size. */
-    const uint64_t own = write->growth.bytes, now = store_charged_memory(ex->config.store);
+    const uint64_t own = write->write.growth.bytes, now = store_charged_memory(ex->config.store);
     const uint64_t free_bytes =
         min_u64(free_below(ex, limit + own), saturating_sub(a->limit_bytes + headroom(ex), now));
-    const uint64_t allowed = max_u64(free_bytes, max_u64(write->growth.bytes, write->needed_bytes));
+    const uint64_t allowed = max_u64(free_bytes, max_u64(write->write.growth.bytes, write->history.needed_bytes));
     const uint64_t most = ex->eviction.policy != STORE_NOEVICTION ? a->limit_bytes : saturating_sub(limit, now);
-    return (struct store_measure){false, allowed, max_u64(allowed, most), write->needed_bytes};
+    return (struct store_measure){false, allowed, max_u64(allowed, most), write->history.needed_bytes};
 }
 
 /* --- Requests across shards --------------------------------------------------------------------------------------- */

@@ -48,7 +48,7 @@ static inline bool admission_has_growth_rule(const struct store_request *input)
 }
 struct admitted {
     bool takes_turns;      /* input: the scheduler makes the write wait while the queue is full */
-    uint64_t needed_bytes; /* the caller sets this to exec_request.needed_bytes, and zeroes the rest */
+    uint64_t needed_bytes; /* the caller sets this to exec_history.needed_bytes, and zeroes the rest */
     struct store_added growth;
     bool is_measured;
     const char *refusal; /* with ERROR_DATABASE_OOM: its text, which names the database */

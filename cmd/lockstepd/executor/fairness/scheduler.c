@@ -169,12 +169,12 @@ enum exec_outcome scheduler_admit(struct executor *ex, struct exec_request *writ
     if (piggybacked_ns > READS_NS_MAX + s->commit_us * 1000) {
         return EXEC_AFTER_READS;
     }
-    estimate(ex, write, in, growth, piggybacked_ns + (write->is_measured ? COST_MEASURED_NS : 0));
+    estimate(ex, write, in, growth, piggybacked_ns + (write->write.is_measured ? COST_MEASURED_NS : 0));
     if (s->flying_ns == 0 && write->cost.ns > 0) {
         update_window(ex); /* scheduler_poll does so only while work is in flight */
     }
-    const bool passes = write->has_had_turn && write->session != s->turn;
-    write->has_had_turn = false;
+    const bool passes = write->history.has_had_turn && write->session != s->turn;
+    write->history.has_had_turn = false;
     if (passes) {
         write->cost.is_exempt = true;
     } else if (write->session == s->turn) {

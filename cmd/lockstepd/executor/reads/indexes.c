@@ -37,7 +37,7 @@ enum exec_outcome indexes_check_parked(struct executor *ex, const struct exec_re
                                        const struct store_request *in)
 {
     return read->outcome == EXEC_QUERY_RUNS || read->outcome == EXEC_INDEX_LAGS
-               ? indexes_park_reason(indexes_prepare(ex, in, read->since))
+               ? indexes_park_reason(indexes_prepare(ex, in, read->history.since))
                : EXEC_UNDECIDED;
 }
 
@@ -45,8 +45,8 @@ enum exec_outcome indexes_check_answer(struct executor *ex, struct exec_request 
 {
     const uint64_t now = store_search_moment(ex->config.store);
 
-    read->since = read->since == 0 || read->since > now ? now : read->since;
-    return indexes_park_reason(indexes_check(ex, in, read->since));
+    read->history.since = read->history.since == 0 || read->history.since > now ? now : read->history.since;
+    return indexes_park_reason(indexes_check(ex, in, read->history.since));
 }
 
 /* A write waits for a long query of its session, which could not restart if it were piggybacked on the entry. Writes
@@ -66,7 +66,7 @@ enum exec_outcome indexes_check_at_leader(struct executor *ex, const struct exec
         ex->route.wakes_each_iteration = true;
         return EXEC_INDEX_LAGS;
     }
-    const enum store_readiness readiness = indexes_prepare(ex, in, request->since);
+    const enum store_readiness readiness = indexes_prepare(ex, in, request->history.since);
     s->has_long_query |= readiness == STORE_QUERY_IS_EARLY;
     return indexes_park_reason(readiness);
 }

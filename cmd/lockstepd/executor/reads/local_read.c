@@ -208,18 +208,18 @@ bool local_read_submit(struct executor *ex, struct exec_request *request, const 
     if (result == NO || !exec_keep_record(request, in)) {
         return false;
     }
-    *read.counter += request->since == 0; /* a long query passes here again: count it once */
+    *read.counter += request->history.since == 0; /* a long query passes here again: count it once */
     if (result == REFUSE) {
         queue_refuse(request, ERROR_TOO_STALE);
         return true;
     }
-    request->deadline_us = exec_now_us(ex) + (uint64_t)ex->config.election_timeout_ms * 500;
+    request->read.deadline_us = exec_now_us(ex) + (uint64_t)ex->config.election_timeout_ms * 500;
     read_wait(ex, request, EXEC_LOCAL, read.index);
     if (ex->cold.is_on) {
         cold_prefetch(ex, request, in);
     }
     if (result == WAIT) {
-        replica_pull(ex->replica, request->number);
+        replica_pull(ex->replica, read.index);
     }
     return true;
 }

@@ -8,7 +8,7 @@
 
 /* --- Waiting ------------------------------------------------------------------------------------------------------ */
 
-void read_wait(struct executor *ex, struct exec_request *request, enum exec_state state, uint64_t number)
+void read_wait(struct executor *ex, struct exec_request *request, enum exec_state state, uint64_t ready_at)
 {
     struct exec_session *s = request->session;
 
@@ -18,7 +18,7 @@ void read_wait(struct executor *ex, struct exec_request *request, enum exec_stat
         s->cold_us = s->cold_events = 0;
     }
     queue_hand_out(request, state);
-    request->number = number;
+    request->read.ready_at = ready_at;
     list_push(&s->reads, &request->link);
 }
 
@@ -51,7 +51,8 @@ void reads_give_back(struct executor *ex, enum exec_state state, enum exec_outco
     for (struct list *l = ex->reads.sessions.next, *next; l != &ex->reads.sessions; l = next) {
         struct exec_session *s = LIST_OWNER(l, struct exec_session, reads_link);
         const struct exec_request *newest = LIST_OWNER(s->reads.prev, struct exec_request, link);
-        const bool stays = state == EXEC_READ && newest->number <= ex->reads.confirmed && !s->is_proxy && !ex->stopping;
+        const bool stays =
+            state == EXEC_READ && newest->read.ready_at <= ex->reads.confirmed && !s->is_proxy && !ex->stopping;
         next = l->next;
         while (!stays && !list_empty(&s->reads) && exec_first(&s->reads)->state == state) {
             queue_report(take_oldest(s), outcome);
@@ -149,7 +150,7 @@ static enum read_action next_action(struct executor *ex, const struct exec_sessi
     const bool is_local = read->state == EXEC_LOCAL, is_paused = work_is_paused(&ex->work);
     const bool is_refused = is_local && replica_reads_refused(ex->replica);
     const bool is_ready =
-        !is_refused && read->number <= (is_local ? replica_applied(ex->replica) : ex->reads.confirmed);
+        !is_refused && read->read.ready_at <= (is_local ? replica_applied(ex->replica) : ex->reads.confirmed);
 
     if (before != NULL) {
         return before->state == EXEC_PARKED ? ACTION_PARK : ACTION_WAIT;
@@ -163,7 +164,7 @@ static enum read_action next_action(struct executor *ex, const struct exec_sessi
     /* A paused replica will be readable again soon, so the read gives up only if another node can answer it. */
     const uint64_t leader = replica_leader(ex->replica);
     const bool may_give_up = is_local && (!is_paused || (leader != 0 && leader != ex->config.id));
-    return may_give_up && (is_refused || exec_now_us(ex) >= read->deadline_us) ? ACTION_ASK_LEADER : ACTION_WAIT;
+    return may_give_up && (is_refused || exec_now_us(ex) >= read->read.deadline_us) ? ACTION_ASK_LEADER : ACTION_WAIT;
 }
 
 /* Serves the session's waiting reads. True: some were served, and others still wait. May free the session. */
@@ -182,7 +183,7 @@ static bool advance(struct executor *ex, struct exec_session *s)
         } else if (step == ACTION_TIME_OUT || step == ACTION_REFUSE) {
             queue_refuse(read, step == ACTION_TIME_OUT ? ERROR_COLD : ERROR_TOO_COLD);
         } else {
-            read->asks_leader = step == ACTION_ASK_LEADER;
+            read->history.asks_leader = step == ACTION_ASK_LEADER;
             queue_report(read, step == ACTION_PARK ? EXEC_BEHIND : EXEC_NOT_LEADER);
         }
         if (is_last || list_empty(&s->reads)) {
@@ -343,7 +344,7 @@ void read_answer_now(struct executor *ex, struct exec_request *request)
     struct store_reply *reply = queue_reply(request);
     ex->work.request = request;
     ex->work.shed.sink = reply;
-    store_search_set_since(ex->config.store, request->since);
+    store_search_set_since(ex->config.store, request->history.since);
     const bool has_cost = request->cost.slot != EXEC_NO_COST_SLOT;
     const struct cost_probe probe = has_cost ? scheduler_probe(ex, request) : (struct cost_probe){0};
     (void)read_execute(ex, request->session, in, reply,

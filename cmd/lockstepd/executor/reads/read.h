@@ -26,9 +26,9 @@ struct reads {
 
 /* Queue a read until the leader has confirmed its leadership. */
 void read_submit(struct executor *ex, struct exec_request *request, const struct store_request *input);
-/* Make a read wait. With `state` EXEC_READ it waits for confirmation round `number`, with EXEC_LOCAL until log index
- * `number` is applied. The read must have its copy of the command (exec_keep_record). */
-void read_wait(struct executor *ex, struct exec_request *request, enum exec_state state, uint64_t number);
+/* Make a read wait. With `state` EXEC_READ it waits for confirmation round `ready_at`, with EXEC_LOCAL until log index
+ * `ready_at` is applied. The read must have its copy of the command (exec_keep_record). */
+void read_wait(struct executor *ex, struct exec_request *request, enum exec_state state, uint64_t ready_at);
 /* Call after adding `write` to a batch: the waiting reads of its session are piggybacked in front of it. */
 void reads_piggyback(struct exec_request *write);
 /* Answer the waiting reads that are ready. */

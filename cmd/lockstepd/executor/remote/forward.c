@@ -136,14 +136,15 @@ void forward_submit(struct executor *ex, struct exec_request *request, const str
         queue_refuse(request, request->record == NULL ? ERROR_NO_MEMORY : ERROR_TOO_BIG);
         return;
     }
-    if (request->parked_until_us != 0 && exec_now_us(ex) < request->parked_until_us &&
+    if (request->history.parked_until_us != 0 && exec_now_us(ex) < request->history.parked_until_us &&
         (request->outcome == EXEC_STALE_USER || request->outcome == EXEC_OTHER_PREFIXES)) {
-        request->parked_until_us = 0; /* this node has caught up, and the next change may come during a long wait */
+        request->history.parked_until_us =
+            0; /* this node has caught up, and the next change may come during a long wait */
     }
     choose_frame(ex, &request->session->route, request->record->len);
     const bool numbered = f->route.node_session != 0 && exec_is_logged(request);
     request->number = numbered ? recovery_next_number(&ex->recovery) : f->next++;
-    request->deadline_us = f->frame_deadline_us;
+    request->remote.deadline_us = f->frame_deadline_us;
     if (!(numbered ? recovery_open(ex, request) : ring_put(&f->plain, request))) {
         queue_refuse(request, ERROR_NO_MEMORY);
         return;
@@ -227,9 +228,9 @@ static void declined(struct executor *ex, struct exec_request *request, enum exe
     const struct exec_session *s = request->session;
 
     if (is_numbered(request->number)) {
-        request->may_be_executed = false;
-    } else if (outcome == EXEC_NOT_LEADER && request->expires_us != 0) {
-        request->may_be_executed = true; /* 0.2.0 also declines commands with IDMP that it has proposed */
+        request->history.may_be_executed = false;
+    } else if (outcome == EXEC_NOT_LEADER && request->history.expires_us != 0) {
+        request->history.may_be_executed = true; /* 0.2.0 also declines commands with IDMP that it has proposed */
     }
     if (outcome == EXEC_NOT_LEADER) {
         route_declined(ex, s->route.node, s->route.term);
@@ -251,7 +252,8 @@ static void answered(struct executor *ex, struct exec_request *request, const st
     request->clears = reply->clears;
     s->alive_us = ex->forward.replied_us;
     if (!is_numbered(reply->number)) {
-        local_reads_note_trip(&ex->local_reads, request->deadline_us - ex->config.forward_timeout_ms * UINT64_C(1000),
+        local_reads_note_trip(&ex->local_reads,
+                              request->remote.deadline_us - ex->config.forward_timeout_ms * UINT64_C(1000),
                               ex->forward.replied_us);
     }
     calls_answered(ex, request, reply);
@@ -336,7 +338,7 @@ static bool is_late(const struct executor *ex, const struct exec_request *reques
     const uint64_t parked_until_us = (uint64_t)ex->config.forward_timeout_ms * 1000;
     const uint64_t awaited = is_numbered(request->number) ? route_leader(ex) : s->route.node;
 
-    if (now_us < request->deadline_us ||
+    if (now_us < request->remote.deadline_us ||
         (ex->forward.busy_peer == awaited && now_us < ex->forward.busy_us + parked_until_us)) {
         return false;
     }
@@ -405,8 +407,8 @@ void forward_leader_changed(struct executor *ex)
     send_frame(ex);
     for (uint64_t number = plain->first; number < plain->end && leader != 0; number++) {
         struct exec_request *request = ring_get(plain, number);
-        if (request != NULL && request->session->route.node != leader && request->deadline_us > grace_us) {
-            request->deadline_us = grace_us;
+        if (request != NULL && request->session->route.node != leader && request->remote.deadline_us > grace_us) {
+            request->remote.deadline_us = grace_us;
         }
     }
     recovery_doubt(ex);

@@ -37,7 +37,7 @@ bool recovery_open(struct executor *ex, struct exec_request *write)
         return false;
     }
     if (write->number < r->floor) { /* this node proposed it, and has just lost earlier proposals */
-        write->deadline_us = doubt_deadline_us(ex);
+        write->remote.deadline_us = doubt_deadline_us(ex);
     }
     r->newest_term = term > r->newest_term ? term : r->newest_term;
     queue_hand_out(write, EXEC_REMOTE);
@@ -54,9 +54,9 @@ static void end_doubts(struct executor *ex)
     while (recovery_has_doubts(r)) {
         struct exec_request *write = ring_get(&r->open, r->open.first);
         ring_remove(&r->open, write);
-        ex->stats.writes_retried += !write->may_be_executed;
+        ex->stats.writes_retried += !write->history.may_be_executed;
         write->session->kept_until = 0; /* a client that gives up during a failover retries by itself */
-        queue_report(write, write->may_be_executed ? EXEC_NOT_KNOWN : EXEC_NOT_LEADER);
+        queue_report(write, write->history.may_be_executed ? EXEC_NOT_KNOWN : EXEC_NOT_LEADER);
     }
     forward_take_back_reads(ex);
 }
@@ -69,7 +69,7 @@ void recovery_doubt(struct executor *ex)
     for (uint64_t number = r->open.first > r->floor ? r->open.first : r->floor; number < r->open.end; number++) {
         struct exec_request *write = ring_get(&r->open, number);
         if (write != NULL) {
-            write->deadline_us = deadline_us;
+            write->remote.deadline_us = deadline_us;
         }
     }
     r->floor = r->next;
@@ -107,8 +107,8 @@ void recovery_iteration_end(struct executor *ex)
 /* Could the request have changed something that this node has not applied just now? */
 static bool hides_earlier_state(const struct exec_request *request)
 {
-    if (!exec_may_change(request->command) || request->may_be_executed) {
-        return request->may_be_executed;
+    if (!exec_may_change(request->command) || request->history.may_be_executed) {
+        return request->history.may_be_executed;
     }
     return request->state == EXEC_DONE ? request->outcome == EXEC_EXECUTED || request->outcome == EXEC_NOT_KNOWN
                                        : request->state == EXEC_WRITE || (request->number & RECOVERY_NUMBERED) == 0;
@@ -130,7 +130,7 @@ static void claim_reads(struct executor *ex, const struct exec_request *write, u
         }
         queue_hand_out(read, EXEC_PIGGYBACKED);
         read->is_internal_read = read->is_internal_read || read->is_counted;
-        read->number = record;
+        read->claimed.record = record;
         list_push(before, &read->link);
         before = &read->link;
     }
@@ -143,23 +143,23 @@ static void claim(struct executor *ex, struct exec_request *write, const struct 
 
     write->clears = stamp->notes;
     if (stamp->kind == STORE_REQUEST_ID_REPLY_LOST || replica_reads_refused(ex->replica)) {
-        write->may_be_executed = true; /* only the leader has a reply that can be trusted */
+        write->history.may_be_executed = true; /* only the leader has a reply that can be trusted */
         return;
     }
     claim_reads(ex, write, record, claimed);
     ring_remove(&ex->recovery.open, write);
     queue_hand_out(write, EXEC_WRITE);
-    write->may_be_executed = false;
-    write->number = record;
-    write->is_answered = stamp->kind == STORE_REQUEST_ID_REPLY;
-    if (write->is_answered) { /* other writes are counted when they are applied */
+    write->history.may_be_executed = false;
+    write->claimed.record = record;
+    write->write.is_answered = stamp->kind == STORE_REQUEST_ID_REPLY;
+    if (write->write.is_answered) { /* other writes are counted when they are applied */
         const struct iovec reply = stamp->reply;
         calls_answered(
             ex, write,
             &(struct wire_reply){
                 .outcome = EXEC_EXECUTED, .recorded = true, .bytes = reply.iov_base, .len = (uint32_t)reply.iov_len});
     }
-    struct store_reply *kept = write->is_answered ? queue_keep_reply(write) : NULL;
+    struct store_reply *kept = write->write.is_answered ? queue_keep_reply(write) : NULL;
     if (kept != NULL) {
         reply_play_bytes(stamp->reply.iov_base, stamp->reply.iov_len, kept);
     }
@@ -205,7 +205,7 @@ void recovery_installed(struct executor *ex)
     for (uint64_t number = r->open.first; number != r->open.end && !PLANT(PLANT_SNAPSHOT_HIDES_WRITES); number++) {
         struct exec_request *write = ring_get(&r->open, number);
         if (write != NULL && store_may_have_applied(ex->config.store, r->session, number, r->applied_ms)) {
-            write->may_be_executed = true;
+            write->history.may_be_executed = true;
         }
     }
     r->applied_ms = store_time_ms(ex->config.store);

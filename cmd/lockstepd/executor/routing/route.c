@@ -198,7 +198,7 @@ static void decline(struct executor *ex, struct exec_request *request, const str
     } else if (is_first && !is_slot && in->n_watches > 0) {
         queue_refuse(request, exec_watch_failed); /* watched revisions are valid in one group only */
     } else {
-        s->declined_slot = is_slot ? request->slot : is_first ? KEY_SLOTS : s->declined_slot;
+        s->declined_slot = is_slot ? request->history.slot : is_first ? KEY_SLOTS : s->declined_slot;
         s->has_declined = s->owner != NULL || s->declines_later;
         (void)exec_keep_record(request, in);
         queue_report(request, reason);
@@ -253,7 +253,7 @@ static enum exec_outcome read_own_copy(const struct routing *r)
     struct exec_session *s = r->request->session;
     const bool in_order = s->away == 0 || (s->route.node == ex->config.id && s->route.term == 0);
 
-    if (!in_order || r->request->asks_leader || ex->stopping || !local_read_submit(ex, r->request, r->in)) {
+    if (!in_order || r->request->history.asks_leader || ex->stopping || !local_read_submit(ex, r->request, r->in)) {
         return EXEC_UNDECIDED;
     }
     s->route = (struct exec_route){.node = ex->config.id}; /* a local read does not depend on who leads */
@@ -296,7 +296,7 @@ static enum exec_outcome await_log(const struct routing *r)
 static enum exec_outcome await_indexes(const struct routing *r)
 {
     return r->ex->reads.has_indexes ? indexes_check_at_leader(r->ex, r->request, r->in)
-                                    : indexes_park_reason(indexes_prepare(r->ex, r->in, r->request->since));
+                                    : indexes_park_reason(indexes_prepare(r->ex, r->in, r->request->history.since));
 }
 
 static enum exec_outcome await_reclaims(const struct routing *r)
@@ -367,7 +367,7 @@ void route_request(struct executor *ex, struct exec_request *request, const stru
 {
     const uint64_t keep_ms = store_request_keep_ms(in);
 
-    request->expires_us = keep_ms > 0 ? exec_now_us(ex) + keep_ms * 1000 / 2 : 0;
+    request->history.expires_us = keep_ms > 0 ? exec_now_us(ex) + keep_ms * 1000 / 2 : 0;
     if (ex->draining) {
         queue_refuse(request, ex->retired ? ERROR_RETIRED : ERROR_STOPPING);
     } else if (request->session->parked > 0) {
@@ -390,7 +390,7 @@ static bool would_be_declined(const struct executor *ex, const struct exec_reque
             request->outcome == EXEC_NOT_SENT) &&
            request->session->away == 0 &&
            !is_other_route(ex, request->session, route_of(ex, request, route_leader(ex))) &&
-           exec_now_us(ex) < request->parked_until_us;
+           exec_now_us(ex) < request->history.parked_until_us;
 }
 
 static void release_one(struct executor *ex, struct exec_request *request)

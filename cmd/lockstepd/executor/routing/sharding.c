@@ -74,11 +74,11 @@ unsigned sharding_slot_of(const struct executor *ex, struct exec_request *reques
     if (!store_is_sharded(ex->config.store)) {
         return STORE_NO_SLOT;
     }
-    if (!request->has_slot) {
-        request->slot = (uint16_t)store_request_slot(ex->config.store, in);
-        request->has_slot = true;
+    if (!request->history.has_slot) {
+        request->history.slot = (uint16_t)store_request_slot(ex->config.store, in);
+        request->history.has_slot = true;
     }
-    return request->slot;
+    return request->history.slot;
 }
 
 bool sharding_is_locked(const struct executor *ex, const struct exec_session *s, const struct store_request *in,
@@ -243,8 +243,8 @@ static enum exec_outcome check_keys(const struct executor *ex, struct exec_reque
     }
     const struct slot_check check = check_slots(ex, in);
     if (check.outcome == EXEC_OTHER_SHARD) {
-        request->slot = (uint16_t)check.slot; /* for sharding_find_owner */
-        request->has_slot = false;
+        request->history.slot = (uint16_t)check.slot; /* for sharding_find_owner */
+        request->history.has_slot = false;
     }
     return check.outcome;
 }
@@ -262,7 +262,7 @@ enum exec_outcome sharding_check(struct executor *ex, struct exec_request *reque
         return EXEC_ONE_SHARD;
     }
     if (slot == STORE_NO_SLOT && seal_slot_for(ex, in) != STORE_NO_SLOT && seal_is_on(ex)) {
-        request->slot = (uint16_t)seal_slot_for(ex, in);
+        request->history.slot = (uint16_t)seal_slot_for(ex, in);
         return EXEC_OTHER_SHARD;
     }
     enum exec_outcome outcome = check_keys(ex, request, in, slot);
@@ -286,10 +286,10 @@ bool sharding_find_owner(const struct exec_request *request, char error[EXEC_MOV
 {
     struct exec_session *s = request->session;
 
-    assert(request->slot < KEY_SLOTS);
+    assert(request->history.slot < KEY_SLOTS);
     if (s->owner != NULL && s->owner->find_shard != NULL) {
-        return s->owner->find_shard(s, request->slot, error);
+        return s->owner->find_shard(s, request->history.slot, error);
     }
-    (void)snprintf(error, EXEC_MOVED_BYTES, ERROR_MOVED, (unsigned)request->slot, "", 0u);
+    (void)snprintf(error, EXEC_MOVED_BYTES, ERROR_MOVED, (unsigned)request->history.slot, "", 0u);
     return true;
 }

@@ -6,7 +6,7 @@
 /* Nothing announces the end of an aborted move, so writes retry after 1/BACKOFF_PART of an election timeout. */
 #define BACKOFF_PART 8u
 
-/* exec_request.awaited is AWAITS_SLOT plus a slot, or AWAITS_SHARD plus a shard. */
+/* exec_history.awaited is AWAITS_SLOT plus a slot, or AWAITS_SHARD plus a shard. */
 enum { AWAITS_SLOT = 1, AWAITS_SHARD = AWAITS_SLOT + STORE_NO_SLOT + 1 };
 
 bool blocked_writes_is_unreachable(const struct executor *ex, unsigned shard)
@@ -78,7 +78,8 @@ enum exec_outcome blocked_writes_check(const struct executor *ex, const struct e
     if (!is_of_node && participant_blocks_write(ex, request, in)) {
         return EXEC_SLOT_LOCKED;
     }
-    struct slot_check v = {ex, request->awaited != 0 ? check_awaited(ex, request->awaited) : EXEC_UNDECIDED};
+    struct slot_check v = {ex, request->history.awaited != 0 ? check_awaited(ex, request->history.awaited)
+                                                             : EXEC_UNDECIDED};
     if (request->reach != EXEC_REACH_CLUSTER) {
         return v.outcome;
     }
@@ -106,7 +107,7 @@ static void back_off(struct executor *ex)
 enum exec_outcome blocked_writes_await_slot(struct executor *ex, struct exec_request *request, unsigned slot)
 {
     assert(slot <= STORE_NO_SLOT);
-    request->awaited = (uint16_t)(AWAITS_SLOT + slot);
+    request->history.awaited = (uint16_t)(AWAITS_SLOT + slot);
     if (check_slot(ex, slot) == EXEC_UNDECIDED) {
         back_off(ex);
         if (slot != STORE_NO_SLOT) {
@@ -119,13 +120,13 @@ enum exec_outcome blocked_writes_await_slot(struct executor *ex, struct exec_req
 enum exec_outcome blocked_writes_await_shard(struct executor *ex, struct exec_request *request, unsigned shard)
 {
     if (shard == 0 && blocked_writes_is_throttled(ex)) {
-        request->awaited = AWAITS_SHARD;
+        request->history.awaited = AWAITS_SHARD;
         return EXEC_SLOT_LOCKED;
     }
     if (shard == 0 || shard >= STORE_SHARDS_MAX) {
         return blocked_writes_await_slot(ex, request, STORE_NO_SLOT);
     }
-    request->awaited = (uint16_t)(AWAITS_SHARD + shard);
+    request->history.awaited = (uint16_t)(AWAITS_SHARD + shard);
     blocked_writes_add_unreachable(ex, txn_bit(shard));
     back_off(ex); /* in case the shard is not in the list of shards */
     return EXEC_SHARD_SILENT;

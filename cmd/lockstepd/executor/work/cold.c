@@ -34,7 +34,7 @@ void cold_prefetch(struct executor *ex, struct exec_request *request, const stru
     uint64_t cold_bytes;
     const enum store_tier_state state = store_tier_prefetch(ex->config.store, in, turn, &cold_bytes);
 
-    request->is_prefetched = state != STORE_TIER_BUFFER_FULL;
+    request->history.is_prefetched = state != STORE_TIER_BUFFER_FULL;
     s->has_cold_read = s->has_cold_read || (state != STORE_TIER_READY && !exec_is_logged(request));
 }
 
@@ -47,11 +47,12 @@ static void look_ahead(struct executor *ex, const struct exec_request *first)
 
     for (unsigned i = 0; i < LOOK_AHEAD && l != end; i++, l = l->next) {
         struct exec_request *request = LIST_OWNER(l, struct exec_request, queue_link);
-        if (request->is_prefetched || request->record == NULL || !store_request_read(&reader, request->record->bytes)) {
+        if (request->history.is_prefetched || request->record == NULL ||
+            !store_request_read(&reader, request->record->bytes)) {
             continue;
         }
         cold_prefetch(ex, request, &reader.request);
-        if (!request->is_prefetched) {
+        if (!request->history.is_prefetched) {
             break;
         }
     }

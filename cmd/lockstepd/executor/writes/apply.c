@@ -40,7 +40,7 @@ static inline struct exec_request *request_of(struct applying *a, unsigned i)
 {
     struct exec_request *first = exec_first(a->requests);
 
-    if (a->batch == NULL && (first == NULL || first->number != i)) {
+    if (a->batch == NULL && (first == NULL || first->claimed.record != i)) {
         return NULL;
     }
     if (a->batch != NULL && i >= a->batch->count) {
@@ -71,8 +71,9 @@ static inline struct store_reply *begin_request(struct applying *a, unsigned i)
     a->revision = store_revision(ex->config.store);
     /* A script's effects don't count as client commands. A follower counts a request of its own if it applies it before
      * the leader has reported it. */
-    a->is_metered = (a->batch != NULL || !request->is_counted) && !request->is_answered && exec_is_metered(ex, request);
-    ex->work.shed.sink = request->is_answered && !in_doubt_is_barrier(request) ? NULL : queue_reply(request);
+    a->is_metered =
+        (a->batch != NULL || !request->is_counted) && !request->write.is_answered && exec_is_metered(ex, request);
+    ex->work.shed.sink = request->write.is_answered && !in_doubt_is_barrier(request) ? NULL : queue_reply(request);
     ex->work.request = request;
     return ex->work.shed.sink;
 }
@@ -118,7 +119,7 @@ static uint32_t checksum_cb(void *ctx)
 {
     const struct applying *a = ctx;
 
-    return a->batch != NULL && a->request != NULL && a->request->is_answered ? a->request->checksum : 0;
+    return a->batch != NULL && a->request != NULL && a->request->write.is_answered ? a->request->write.checksum : 0;
 }
 
 static void mismatched_cb(void *ctx)
@@ -158,7 +159,7 @@ static void learn_cost(struct applying *a, const struct exec_request *write)
 {
     const uint64_t work_ns = store_work_ns(a->executor->config.store);
 
-    if ((work_ns - a->probe.work_ns >= COST_TRIVIAL_NS || write->cost.ns > 0) && !write->is_answered) {
+    if ((work_ns - a->probe.work_ns >= COST_TRIVIAL_NS || write->cost.ns > 0) && !write->write.is_answered) {
         scheduler_measure(a->executor, write, a->probe);
     }
     a->probe.work_ns = work_ns;
@@ -177,7 +178,7 @@ static void end_cb(void *ctx, unsigned i)
     }
     shed_end(a->executor, &a->executor->work.shed, request);
     a->executor->work.request = NULL;
-    if (request->is_answered) {
+    if (request->write.is_answered) {
         answer_from_speculation(a, request);
     }
     if (a->batch != NULL) {
@@ -199,7 +200,7 @@ static void not_here_cb(void *ctx, unsigned i, const struct store_prefix *row)
     if (request == NULL) {
         return;
     }
-    if (request->is_answered && a->batch != NULL) {
+    if (request->write.is_answered && a->batch != NULL) {
         give_answer(a, NULL);
     }
     list_remove(&request->link);

@@ -85,8 +85,8 @@ enum store_status batch_add(struct exec_batch *batch, struct exec_request *reque
         batch->work_ns += request->cost.ns;
         batch->executor->scheduler.flying_ns += request->cost.ns;
     }
-    if ((request->growth.bytes | request->growth.resident_bytes) != 0) {
-        admission_reserve(batch, request->growth);
+    if ((request->write.growth.bytes | request->write.growth.resident_bytes) != 0) {
+        admission_reserve(batch, request->write.growth);
     }
     if (batch_needs_speculation(request, in)) {
         batch->scripts++;
@@ -100,11 +100,11 @@ enum store_status batch_add(struct exec_batch *batch, struct exec_request *reque
     }
     batch->clients += is_from_client(batch->executor, request);
     batch->tags += request->tag != NULL;
-    if (request->expires_us != 0) {
-        batch->expires_us = earlier(batch->expires_us, request->expires_us);
+    if (request->history.expires_us != 0) {
+        batch->expires_us = earlier(batch->expires_us, request->history.expires_us);
     }
     queue_hand_out(request, EXEC_WRITE);
-    request->is_answered = false;
+    request->write.is_answered = false;
     list_push(&batch->requests, &request->link);
     return STORE_OK;
 }
@@ -136,7 +136,7 @@ static void move_command(struct exec_batch *from, struct exec_request *request, 
 {
     from->clients -= is_from_client(from->executor, request) ? 1 : 0;
     from->count--;
-    admission_release(from, request->growth);
+    admission_release(from, request->write.growth);
     batch_drop_work(from, exec_cost_in_window_ns(request->cost));
     if (batch_add(to, request, in) != STORE_OK) {
         queue_refuse(request, ERROR_NO_MEMORY);
@@ -201,8 +201,8 @@ static bool rewrite_command(const struct executor *ex, const struct exec_request
         return false;
     }
     to->scripts += batch_needs_speculation(request, in) ? 1 : 0;
-    if (request->expires_us != 0 && !is_late) {
-        to->expires_us = earlier(to->expires_us, request->expires_us);
+    if (request->history.expires_us != 0 && !is_late) {
+        to->expires_us = earlier(to->expires_us, request->history.expires_us);
     }
     return true;
 }

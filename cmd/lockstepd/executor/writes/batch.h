@@ -31,7 +31,7 @@ struct exec_batch {
     unsigned count;                        /* commands; known when the batch is sealed */
     unsigned clients;                      /* the commands among them whose clients may soon send the next one */
     unsigned tags;                         /* number of commands with exec_request.tag */
-    uint64_t expires_us;                   /* the earliest exec_request.expires_us; 0: there is none */
+    uint64_t expires_us;                   /* the earliest exec_history.expires_us; 0: there is none */
     uint64_t position;                     /* sequence number among proposed batches (pipelining.h) */
     size_t entry_len;                      /* length of the proposed entry, with its request ids */
     bool proposed, is_applied;
@@ -62,7 +62,7 @@ static inline struct exec_request *batch_next_write(const struct exec_batch *bat
 
 static inline bool batch_needs_speculation(const struct exec_request *request, const struct store_request *input)
 {
-    return request->reach == EXEC_REACH_CLUSTER || request->is_measured || store_request_has_script(input);
+    return request->reach == EXEC_REACH_CLUSTER || request->write.is_measured || store_request_has_script(input);
 }
 
 /* NULL: out of memory. */

@@ -159,14 +159,16 @@ enum exec_outcome reclaims_check(struct executor *ex, struct exec_request *reque
         v.overdue_max = (uint64_t)store_budgets()->backlog_steps * store_budgets()->step_legs;
         v.needs_trial = batch_needs_speculation(request, in);
         /* A script may use a ledger that it has not declared, so its keys don't show the backlog. */
-        v.waits = request->has_met_backlog = request->has_met_backlog && has_one_for_speculation(&ex->reclaims);
-    } else if (request->overdue_ms != 0) {
-        v.time_ms = request->overdue_ms; /* keep the first time, or newly expiring holds would starve the read */
+        v.waits = request->history.has_met_backlog =
+            request->history.has_met_backlog && has_one_for_speculation(&ex->reclaims);
+    } else if (request->history.overdue_ms != 0) {
+        v.time_ms =
+            request->history.overdue_ms; /* keep the first time, or newly expiring holds would starve the read */
     } else {
         v.time_ms = request->state == EXEC_PIGGYBACKED ? entry_time_ms(ex) : store_time_ms(ex->config.store);
     }
     if (check_keys(&v, in) && !exec_is_logged(request)) {
-        request->overdue_ms = v.time_ms;
+        request->history.overdue_ms = v.time_ms;
     }
     return v.waits ? EXEC_BACKLOG : EXEC_UNDECIDED;
 }
@@ -186,8 +188,8 @@ enum exec_outcome reclaims_check_answer(struct executor *ex, struct exec_request
     if (replica_is_leader(ex->replica)) {
         return reclaims_check(ex, read, in);
     }
-    read->asks_leader = reclaims_block_read(ex, in);
-    return read->asks_leader ? EXEC_NOT_LEADER : EXEC_UNDECIDED;
+    read->history.asks_leader = reclaims_block_read(ex, in);
+    return read->history.asks_leader ? EXEC_NOT_LEADER : EXEC_UNDECIDED;
 }
 
 bool reclaims_block_piggybacked(struct executor *ex, struct exec_request *piggybacked)

@@ -17,7 +17,7 @@ static bool take_effects(struct effects *effects, const struct exec_request *wri
     const bool is_idle = store_entry_skip(&effects->records) == 0;
     const uint8_t *reply = effects->replies.at;
 
-    if (!write->is_answered) {
+    if (!write->write.is_answered) {
         return true;
     }
     reply_skip(&effects->replies);

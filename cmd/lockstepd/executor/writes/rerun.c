@@ -27,7 +27,7 @@ static enum exec_outcome outcome_of(struct executor *ex, struct exec_request *wr
         if (failure->needed_bytes == 0 || write->only_here || queue_is_abandoned(write->session)) {
             return EXEC_REFUSED;
         }
-        write->needed_bytes = failure->needed_bytes; /* admission_check evicts keys for that, or refuses it */
+        write->history.needed_bytes = failure->needed_bytes; /* admission_check evicts keys for that, or refuses it */
         ex->route.wakes_each_iteration = true;
         return EXEC_NOT_READY;
     case STORE_FAILURE_FOREIGN:
@@ -40,7 +40,7 @@ static enum exec_outcome outcome_of(struct executor *ex, struct exec_request *wr
     case STORE_FAILURE_BROKEN:
         return blocked_writes_await_shard(ex, write, failure->shard);
     case STORE_FAILURE_BACKLOG:
-        write->has_met_backlog = true;
+        write->history.has_met_backlog = true;
         return EXEC_BACKLOG;
     default:
         return EXEC_UNDECIDED;
@@ -58,8 +58,8 @@ static void refuse(struct exec_batch *to, struct exec_request *write, const stru
 
     error = is_oom && in->command == NULL ? ERROR_EXEC_OOM : error;
     error = full < STORE_DATABASES ? store_full_database_error(full, in->command == NULL) : error;
-    const bool looks_up = lacks_space && (write->reach == EXEC_REACH_CLUSTER || write->is_measured);
-    write->is_measured = false;
+    const bool looks_up = lacks_space && (write->reach == EXEC_REACH_CLUSTER || write->write.is_measured);
+    write->write.is_measured = false;
     if (!looks_up || !store_idmp_lookup_init(&recall, in, error)) {
         queue_refuse(write, error);
     } else if (batch_add(to, write, &recall.request) != STORE_OK) {
@@ -86,7 +86,7 @@ static void keep_or_park_write(struct exec_batch *to, struct exec_request *write
         outcome = reclaims_check(ex, write, in);
     }
     write->clears = 0;
-    write->is_answered = false;
+    write->write.is_answered = false;
     if (outcome == EXEC_REFUSED && failure != NULL) {
         refuse(to, write, in, failure->error);
     } else if (outcome != EXEC_UNDECIDED) {
@@ -121,7 +121,7 @@ static void requeue(struct exec_request *write, const struct store_request *in, 
     if (write->session->is_proxy) {
         (void)proxy_keep_waiting(write, exec_now_us(write->session->executor));
     }
-    write->parked_until_us = write->awaited != 0 ? write->parked_until_us : 0;
+    write->history.parked_until_us = write->history.awaited != 0 ? write->history.parked_until_us : 0;
     write->clears = 0;
     (void)exec_keep_record(write, in);
     queue_report(write, EXEC_BEHIND);
@@ -155,7 +155,7 @@ static void rebuild_batch(struct exec_batch *batch, const struct store_failure *
             queue_refuse(request, ERROR_NO_MEMORY);
         } else if (leaving != NULL &&
                    (may_requeue(request, &reader.request, leaving->scope) || would_overtake(request))) {
-            request->has_had_turn = leaving->scope == RERUN_CROSS_SHARD;
+            request->history.has_had_turn = leaving->scope == RERUN_CROSS_SHARD;
             requeue(request, &reader.request, &leaving->firsts);
         } else {
             const bool is_blamed = failure != NULL && (i++ == failure->request || PLANT(PLANT_REFUSAL_SPREADS));

@@ -120,10 +120,10 @@ static void called_cb(void *ctx, const struct store_script_call *call, bool fail
     const struct store_script_node *node = ex->config.script_node;
     const bool reports = ex->scripts.request->session->reports;
 
-    if (++ex->scripts.n_calls <= ex->scripts.request->calls_counted) {
+    if (++ex->scripts.n_calls <= ex->scripts.request->history.calls_counted) {
         return;
     }
-    ex->scripts.request->calls_counted++;
+    ex->scripts.request->history.calls_counted++;
     node->observe(node->ctx, call,
                   SCRIPT_CALL_SHOWS | (reports ? 0u : SCRIPT_CALL_COUNTS) | (failed ? SCRIPT_CALL_FAILED : 0u));
     if (reports) {
@@ -160,7 +160,7 @@ static bool is_load(const struct store_request *request)
 static enum store_speculation_result run_one(struct scripts *s, const struct store_request *request,
                                              unsigned scripts_left, struct store_batch *effects)
 {
-    if (is_without_scripts(s) && scripts_left > 0 && (s->request->is_measured || request->command == NULL)) {
+    if (is_without_scripts(s) && scripts_left > 0 && (s->request->write.is_measured || request->command == NULL)) {
         const struct store_measure measure = admission_measure(s->batch->executor, s->request, request);
         return store_speculation_measure(s->engine, request, &measure, effects, &s->batch->replies);
     }
@@ -300,12 +300,12 @@ static void end_request(struct executor *ex, bool is_applied)
 
     s->resumed_us = now_us;
     s->cpu_us = cpu_us;
-    s->reserved_bytes += s->request->is_measured ? s->request->growth.bytes : 0;
-    ex->stats.measured += s->request->is_measured;
+    s->reserved_bytes += s->request->write.is_measured ? s->request->write.growth.bytes : 0;
+    ex->stats.measured += s->request->write.is_measured;
     if (!is_applied) { /* other writes are timed when they are applied */
         scheduler_learn(ex, s->request, least_ns, ran_ns);
     }
-    if (!is_applied || s->request->is_measured) {
+    if (!is_applied || s->request->write.is_measured) {
         s->spent_ns += ns;
         s->has_overrun = s->spent_ns > 2 * s->batch->work_ns + scheduler_batch_ns(&ex->scheduler);
     }
@@ -343,7 +343,7 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
         trace_enter(request->trace, ex->timing.unproposed_phase);
         if (result == STORE_SPECULATION_FAILED) {
             scripts_fail(ex, store_speculation_failure(s->engine));
-            if (request->is_measured) {
+            if (request->write.is_measured) {
                 end_request(ex, false);
             }
         }
@@ -351,11 +351,11 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
             request->clears = 0;
             break;
         }
-        request->is_answered = result == STORE_SPECULATION_ANSWERED;
-        request->checksum = store_speculation_checksum(s->engine);
-        scripts_left -= s->has_script || request->is_measured || request->reach == EXEC_REACH_CLUSTER ? 1 : 0;
+        request->write.is_answered = result == STORE_SPECULATION_ANSWERED;
+        request->write.checksum = store_speculation_checksum(s->engine);
+        scripts_left -= s->has_script || request->write.is_measured || request->reach == EXEC_REACH_CLUSTER ? 1 : 0;
         s->n_run++;
-        if (ex->cold.is_on && (s->has_script || request->is_answered)) {
+        if (ex->cold.is_on && (s->has_script || request->write.is_answered)) {
             cold_request_ran(ex, &reader.request);
         }
         end_request(ex, result == STORE_SPECULATION_LOGGED);

@@ -105,7 +105,7 @@ static enum error_code admit_across(const struct executor *ex)
 enum exec_outcome write_submit(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
     struct store_idmp_lookup recall;
-    struct admitted admitted = {.needed_bytes = request->needed_bytes};
+    struct admitted admitted = {.needed_bytes = request->history.needed_bytes};
 
     if (request->tag != NULL && !in_doubt_admit(ex, request->tag)) {
         queue_report(request, EXEC_TUNNEL_CLOSED);
@@ -130,8 +130,8 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
         queue_refuse(request, admission_error_text(error, &admitted));
         return EXEC_TAKEN;
     }
-    request->is_measured = admitted.is_measured;
-    request->growth = admitted.growth;
+    request->write.is_measured = admitted.is_measured;
+    request->write.growth = admitted.growth;
     if (admitted.is_measured || writes_are_full(ex) ||
         !scheduler_passes(&ex->scheduler, request, admitted.growth.bytes)) {
         if (admitted.is_measured) {
