@@ -56,6 +56,10 @@ void exec_session_init(struct executor *executor, struct exec_session *session)
 {
     *session = (struct exec_session){.executor = executor};
 }
+void exec_session_check(const struct exec_session *session)
+{
+    (void)session;
+}
 void exec_session_hang_up(struct executor *executor, struct exec_session *session)
 {
     (void)executor, (void)session;

@@ -71,12 +71,12 @@ static void set_switch(struct call *call, bool *field)
 
 void run_client_no_evict(struct call *call)
 {
-    set_switch(call, &call->session->no_evict);
+    set_switch(call, &call->session->settings.no_evict);
 }
 
 void run_client_no_touch(struct call *call)
 {
-    set_switch(call, &call->session->no_touch);
+    set_switch(call, &call->session->settings.no_touch);
 }
 
 void run_client_pipeline_order(struct call *call)
@@ -86,10 +86,10 @@ void run_client_pipeline_order(struct call *call)
         call_syntax_error(call);
         return;
     }
-    call->session->pipeline_order = by_slot      ? PIPELINE_ORDER_SLOT
-                                    : in_batches ? PIPELINE_ORDER_BATCH
-                                                 : PIPELINE_ORDER_CONNECTION;
-    call->session->pipeline_order_is_chosen = true;
+    call->session->settings.pipeline_order = by_slot      ? PIPELINE_ORDER_SLOT
+                                             : in_batches ? PIPELINE_ORDER_BATCH
+                                                          : PIPELINE_ORDER_CONNECTION;
+    call->session->settings.pipeline_order_is_chosen = true;
     call_ok(call);
 }
 
@@ -97,12 +97,12 @@ void run_client_reply(struct call *call)
 {
     struct session *s = call->session;
     if (arg_is(call->argv[2], "on")) {
-        s->reply_mode = SESSION_REPLY_ON;
+        s->settings.reply_mode = SESSION_REPLY_ON;
         call_ok(call);
     } else if (arg_is(call->argv[2], "off")) {
-        s->reply_mode = SESSION_REPLY_OFF;
+        s->settings.reply_mode = SESSION_REPLY_OFF;
     } else if (arg_is(call->argv[2], "skip")) {
-        s->reply_mode = s->reply_mode == SESSION_REPLY_OFF ? SESSION_REPLY_OFF : SESSION_REPLY_SKIP;
+        s->settings.reply_mode = s->settings.reply_mode == SESSION_REPLY_OFF ? SESSION_REPLY_OFF : SESSION_REPLY_SKIP;
     } else {
         call_syntax_error(call);
     }

@@ -234,7 +234,7 @@ static bool filter_matches(const struct choice *choice, const struct filter *fil
     case BY_TYPE:
         return filter->number == (list_empty(&s->subscriptions) ? TYPE_NORMAL : TYPE_PUBSUB);
     case BY_USER:
-        return s->user == filter->user;
+        return s->login.user == filter->user;
     case BY_ADDR:
         return text_is(filter, conn_peer_name(s->conn));
     case BY_LADDR:
@@ -248,7 +248,7 @@ static bool filter_matches(const struct choice *choice, const struct filter *fil
     case BY_LIB_VER:
         return text_is(filter, s->lib_version);
     case BY_DB:
-        return s->database == filter->number;
+        return s->settings.database == filter->number;
     case BY_FLAGS:
         client_flags(s, flags);
         return (filter->number & ~letter_bits(arg_of(flags), KNOWN_FLAGS)) == 0;

@@ -52,7 +52,7 @@ void run_select(struct call *call)
                merge_group_own(call->session->owner->node) == NULL) { /* a merge group implies the level */
         call_error(call, ERROR_ONE_DATABASE);
     } else {
-        call->session->database = database;
+        call->session->settings.database = database;
         parts_update(call->session);
         call_ok(call);
     }
@@ -181,12 +181,12 @@ static bool hello_parse(struct call *call, struct hello_options *hello)
 void run_hello(struct call *call)
 {
     struct session *s = call->session;
-    struct hello_options hello = {.version = s->proto};
+    struct hello_options hello = {.version = s->settings.proto};
 
     if (!hello_parse(call, &hello)) {
         return;
     }
-    if (!s->is_trusted) {
+    if (!s->login.is_trusted) {
         call_error(call,
                    "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> "
                    "AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol "
@@ -200,11 +200,11 @@ void run_hello(struct call *call)
         call_error(call, "%s", ERROR_NO_MEMORY);
         return;
     }
-    s->read_mode_is_chosen = s->read_mode_is_chosen || hello.has_mode;
+    s->settings.read_mode_is_chosen = s->settings.read_mode_is_chosen || hello.has_mode;
     if (hello.name != NULL) {
         session_set_text(&s->name, *hello.name);
     }
-    s->proto = (int)hello.version;
+    s->settings.proto = (int)hello.version;
     call->proto = (int)hello.version;
     hello_reply(call);
 }

@@ -72,7 +72,7 @@ void run_readmode(struct call *call)
         return;
     }
     if (parts_set_read_mode(s, &mode)) {
-        s->read_mode_is_chosen = true;
+        s->settings.read_mode_is_chosen = true;
         call_ok(call);
     } else {
         call_error(call, "%s", ERROR_NO_MEMORY);

@@ -63,13 +63,13 @@ void run_role(struct call *call)
 
 void run_readonly(struct call *call)
 {
-    call->session->readonly = true;
+    call->session->settings.readonly = true;
     call_ok(call);
 }
 
 void run_readwrite(struct call *call)
 {
-    call->session->readonly = false;
+    call->session->settings.readonly = false;
     call_ok(call);
 }
 
@@ -94,7 +94,7 @@ static void poison_cb(struct wait *wait)
     const struct store_request in = {.command = store_command_find(argv[0].iov_base, argv[0].iov_len),
                                      .argv = argv,
                                      .argc = 2,
-                                     .database = s->database};
+                                     .database = s->settings.database};
     struct group *group = node_groups(s->owner->node) > 1 ? keys_locate(s, &in).group : NULL;
     struct session_part *part = group != NULL ? parts_get(s, group) : NULL;
 

@@ -221,7 +221,7 @@ static const char *refusal(const struct session *s)
     const bool gets_messages = !list_empty(&s->subscriptions) || !list_empty(&s->redirected) ||
                                !list_empty(&s->monitor_link) || s->tracking != NULL;
 
-    if (!s->wants_rdb || gets_messages || s->reply_mode != SESSION_REPLY_ON) {
+    if (!s->wants_rdb || gets_messages || s->settings.reply_mode != SESSION_REPLY_ON) {
         return "ERR Lockstep has no Redis replicas: SYNC is only for redis-cli --rdb. To follow changes, use lockstep "
                "feed";
     }

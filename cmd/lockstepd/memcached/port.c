@@ -17,7 +17,7 @@
 struct client {
     struct translator translator; /* first */
     struct session *session;
-    uint32_t first_logins; /* session.logins, as long as the client has the user that every connection starts with */
+    uint32_t first_logins; /* login.changes, as long as the client has the user that every connection starts with */
 };
 
 static struct session *session_of(struct translator *translator)
@@ -38,19 +38,20 @@ static bool needs_login_cb(struct translator *translator)
     if (s->owner->permissions->users_unknown) {
         return false; /* submit_cb refuses its commands */
     }
-    return user != NULL && s->logins == client->first_logins ? !permissions_assume(s, arg_of(user)) : !s->is_trusted;
+    return user != NULL && s->login.changes == client->first_logins ? !permissions_assume(s, arg_of(user))
+                                                                    : !s->login.is_trusted;
 }
 
 static bool submit_cb(struct translator *translator, const struct iovec *argv, unsigned argc, bool may_overtake)
 {
     struct session *s = session_of(translator);
 
-    s->pipeline_order_is_chosen = may_overtake;
+    s->settings.pipeline_order_is_chosen = may_overtake;
     if (s->owner->permissions->users_unknown && !arg_is(argv[0], "auth")) {
         replies_error(s, ERROR_LOADING);
         return s->paused == 0;
     }
-    if (s->database >= s->owner->config->databases) {
+    if (s->settings.database >= s->owner->config->databases) {
         replies_error(s, "ERR memcached-database is not below the option databases");
         return s->paused == 0;
     }
@@ -71,7 +72,7 @@ static void prefetch_cb(struct translator *translator, const struct iovec *keys,
 {
     const struct session *s = session_of(translator);
 
-    executor_prefetch(s->at->executor, s->database, keys, n);
+    executor_prefetch(s->at->executor, s->settings.database, keys, n);
 }
 
 static void finish_cb(struct translator *translator)
@@ -94,10 +95,10 @@ static void *open_cb(void *session)
     const uint64_t fitting = config->entry_bytes_max - ENTRY_OVERHEAD_BYTES, wanted = config->memcached_item_bytes_max;
     translator_init(&client->translator, &ops, wanted < fitting ? wanted : fitting, config->memcached_database);
     client->session = s;
-    client->first_logins = s->logins;
+    client->first_logins = s->login.changes;
     s->knows_no_redirects = true;
-    s->pipeline_order = PIPELINE_ORDER_SLOT; /* for the commands that may overtake */
-    s->database = config->memcached_database;
+    s->settings.pipeline_order = PIPELINE_ORDER_SLOT; /* for the commands that may overtake */
+    s->settings.database = config->memcached_database;
     parts_update(s);
     session_set_text(&s->lib_name, arg_of("memcached"));
     return client;

@@ -300,7 +300,8 @@ void audit_change_begin(const struct call *call, const struct command_entry *ent
     }
     s->audited->hides_errors = entry->row->id == COMMAND_ID_ACL_SETUSER;
     s->audited->read = read;
-    begin_line(&s->audited->line, s->owner, address_of(s), arg_of(s->is_of_job ? "" : s->user->name), event);
+    begin_line(&s->audited->line, s->owner, address_of(s), arg_of(s->kind == SESSION_JOB ? "" : s->login.user->name),
+               event);
     put_command(&s->audited->line, entry->name);
     put_arguments(&s->audited->line, entry, call->argv, call->argc);
 }
@@ -391,7 +392,7 @@ static bool names(const char *users, const char *name)
 
 void audit_update_session(struct session *s)
 {
-    s->is_audited = is_on(s->owner) && names(s->owner->config->audit_users, s->user->name);
+    s->is_audited = is_on(s->owner) && names(s->owner->config->audit_users, s->login.user->name);
     s->read = (struct audit_read){.group = NULL};
 }
 
@@ -427,11 +428,11 @@ void audit_command(struct session *s, const struct command_entry *entry, const s
         return; /* changes have lines of their own */
     }
     const bool clears = audit_is_always_logged(leaf->row);
-    begin_line(&line, s->owner, address_of(s), arg_of(s->user->name), clears ? "data" : "command");
+    begin_line(&line, s->owner, address_of(s), arg_of(s->login.user->name), clears ? "data" : "command");
     put_command(&line, leaf->name);
     if (clears) {
         put_arguments(&line, leaf, argv, argc);
-        audit_line_number(&line, "database", s->database);
+        audit_line_number(&line, "database", s->settings.database);
     } else if (entry->stored && entry->row->keys[0].use != 0) {
         struct key_list list = {.line = &line};
         audit_line_list_begin(&line, "keys");
@@ -451,7 +452,7 @@ void audit_script(struct session *s, uint8_t clears, bool by_user)
 
     for (unsigned i = 0; i < sizeof names / sizeof names[0] && is_on(s->owner); i++) {
         if ((clears >> i & 1) != 0) {
-            begin_line(&line, s->owner, address_of(s), arg_of(by_user ? s->user->name : ""), "data");
+            begin_line(&line, s->owner, address_of(s), arg_of(by_user ? s->login.user->name : ""), "data");
             put_command(&line, names[i]);
             audit_line_text(&line, "in", arg_of("script"));
             end_line(s->owner, &line);

@@ -87,7 +87,7 @@ static enum check_result await_leftovers(struct session *s, struct client_reques
         session_update_conditions(s);
         return CHECK_PASS;
     }
-    if (!s->is_trusted || !may_write || !dispatch_later(s, r, dispatch_again)) {
+    if (!s->login.is_trusted || !may_write || !dispatch_later(s, r, dispatch_again)) {
         return CHECK_PASS;
     }
     s->wait->is_ready = leftovers_are_done_cb;
@@ -160,14 +160,14 @@ static const char *auth_error(const struct session *s, const struct client_reque
     const bool needs_no_login = (leaf->flags & COMMAND_NO_AUTH) != 0;
     const char *error = s->owner->permissions->users_unknown ? ERROR_LOADING : ERROR_NOAUTH;
 
-    if (!s->is_trusted && s->in_multi) { /* the client may leave its transaction, but not add to it */
+    if (!s->login.is_trusted && s->in_multi) { /* the client may leave its transaction, but not add to it */
         return (leaf->traits & TRAIT_DISCARD) != 0 || (needs_no_login && (leaf->flags & COMMAND_IN_MULTI) != 0) ? NULL
                                                                                                                 : error;
     }
     if (s->owner->permissions->users_unknown) {
         return (leaf->traits & TRAIT_BEFORE_USERS) != 0 ? NULL : error;
     }
-    return s->is_trusted || needs_no_login ? NULL : error;
+    return s->login.is_trusted || needs_no_login ? NULL : error;
 }
 
 static bool users_are_known_cb(const struct wait *wait)
@@ -254,8 +254,8 @@ static enum check_result check_subscriber(struct session *s, struct client_reque
 {
     const uint32_t traits = r->entry->row->traits;
 
-    if (s->proto == 3 || (traits & TRAIT_WHILE_SUBSCRIBED) != 0) {
-        return s->proto == 2 && (traits & TRAIT_PING) != 0 ? CHECK_ACCEPT : CHECK_PASS;
+    if (s->settings.proto == 3 || (traits & TRAIT_WHILE_SUBSCRIBED) != 0) {
+        return s->settings.proto == 2 && (traits & TRAIT_PING) != 0 ? CHECK_ACCEPT : CHECK_PASS;
     }
     snprintf(refusal->text, sizeof refusal->text,
              "ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this "
@@ -438,11 +438,11 @@ unsigned checks_session_conditions(const struct session *s)
 {
     const struct sessions *owner = s->owner;
     const bool is_routed = node_groups(owner->node) > 1 || session_forwards(s) || s->routing != NULL;
-    const bool is_indirect = s->tracking != NULL || s->is_audited || s->reply_mode != SESSION_REPLY_ON ||
+    const bool is_indirect = s->tracking != NULL || s->is_audited || s->settings.reply_mode != SESSION_REPLY_ON ||
                              owner->config->prefix_modes.n > 0 || redirect_checks_together(s);
     const bool has_failed = s->state.failed != 0 || s->state.failed_watch != 0;
 
-    return (s->is_trusted ? 0u : WHEN_UNAUTHENTICATED) | (list_empty(&s->subscriptions) ? 0u : WHEN_SUBSCRIBED) |
+    return (s->login.is_trusted ? 0u : WHEN_UNAUTHENTICATED) | (list_empty(&s->subscriptions) ? 0u : WHEN_SUBSCRIBED) |
            (s->in_multi ? WHEN_IN_MULTI : 0u) | (has_failed ? WHEN_STATE_FAILED : 0u) |
            (owner->pause.end_ms != 0 ? WHEN_PAUSED : 0u) | (owner->is_outside ? WHEN_OUTSIDE : 0u) |
            (is_routed ? WHEN_ROUTED : 0u) | (is_indirect ? WHEN_INDIRECT : 0u) | (s->is_pending ? WHEN_PENDING : 0u) |

@@ -21,7 +21,7 @@ static size_t largest(const struct sessions *owner)
     size_t most = 0;
 
     for (struct session *s = sessions_first(owner); s != NULL; s = sessions_next(s)) {
-        most = !s->no_evict && conn_counted(s->conn) > most ? conn_counted(s->conn) : most;
+        most = !s->settings.no_evict && conn_counted(s->conn) > most ? conn_counted(s->conn) : most;
     }
     return most;
 }
@@ -52,7 +52,7 @@ void client_memory_evict(void *ctx)
 
     while (is_crowded(owner) && (most = largest(owner)) > 0) {
         for (struct session *s = sessions_first(owner); s != NULL; s = sessions_next(s)) {
-            if (!s->no_evict && conn_counted(s->conn) >= most - most / 32 && is_crowded(owner)) {
+            if (!s->settings.no_evict && conn_counted(s->conn) >= most - most / 32 && is_crowded(owner)) {
                 node_log(owner->node, 1,
                          "all clients together use more memory than maxmemory-clients (%llu MB): disconnecting %s, "
                          "which uses %llu MB",

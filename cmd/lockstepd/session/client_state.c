@@ -30,7 +30,7 @@ void client_state_begin(struct session *s, const struct client_request *r)
     if (state->running != 0 && (r->entry->row->traits & TRAIT_WATCH) != 0) {
         uint64_t hash = 0;
         for (unsigned i = 1; i < r->argc; i++) {
-            hash += name_hash(r->argv[i], s->database);
+            hash += name_hash(r->argv[i], s->settings.database);
         }
         state->running_watch = hash >> 1 | 1; /* neither 0 nor UINT64_MAX */
     }

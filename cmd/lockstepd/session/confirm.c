@@ -180,7 +180,7 @@ bool confirm_defers(struct session *s, struct client_request *r)
     if (flags == 0 || r->refusal != NULL) {
         return false;
     }
-    if ((flags & CONFIRM_READ) != 0 && s->read_mode == EXEC_STALE && s->read_mode_is_chosen) {
+    if ((flags & CONFIRM_READ) != 0 && s->read_mode == EXEC_STALE && s->settings.read_mode_is_chosen) {
         s->confirmation.unconfirmed = 0;
         return false;
     }
@@ -188,7 +188,7 @@ bool confirm_defers(struct session *s, struct client_request *r)
         struct barriers b = {.flags = flags, .groups = find_groups(s->owner->node, r, flags)};
         begin(&b, s->owner->node);
         const bool follows_writes = (flags & CONFIRM_READ) != 0 && b.groups != 0 && s->replies.n_pending > 0;
-        if ((!poll_barriers(&b, s) || follows_writes) && s->is_trusted) {
+        if ((!poll_barriers(&b, s) || follows_writes) && s->login.is_trusted) {
             return wait_for(s, r, &b);
         }
     }

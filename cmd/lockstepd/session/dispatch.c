@@ -37,12 +37,12 @@ void dispatch_check_load(struct session *s)
 static bool read_at_once(struct session *s, const struct store_command *command, const struct iovec *argv,
                          unsigned argc)
 {
-    if (exec_is_write(command) || s->replies.n_pending > 0 || s->reply_mode != SESSION_REPLY_ON) {
+    if (exec_is_write(command) || s->replies.n_pending > 0 || s->settings.reply_mode != SESSION_REPLY_ON) {
         return false;
     }
     struct resp_buffer *out = conn_output(s->conn);
     const size_t begin = out->len;
-    render_init(&s->render, out, s->proto);
+    render_init(&s->render, out, s->settings.proto);
     s->render.errors = &s->owner->errors;
     struct iovec value = {0};
     s->render.long_string = (command->flags & COMMAND_LENDS) != 0 ? &value : NULL;
@@ -144,7 +144,7 @@ void dispatch_run(const struct command_entry *entry, struct call *call)
 static void run_here(struct session *s, const struct command_entry *entry, const struct iovec *argv, unsigned argc,
                      struct resp_buffer *out)
 {
-    struct call call = {.session = s, .out = out, .proto = s->proto, .argv = argv, .argc = argc};
+    struct call call = {.session = s, .out = out, .proto = s->settings.proto, .argv = argv, .argc = argc};
     const size_t max = out->max;
 
     s->last = command_leaf(entry, argv, argc);
@@ -244,7 +244,7 @@ static void refuse(struct session *s, const struct client_request *r, const stru
 static bool answer_subscriber(const struct session *s, const struct client_request *r, struct resp_buffer *out)
 {
     const bool is_ping =
-        (r->conditions & WHEN_SUBSCRIBED) != 0 && s->proto == 2 && (r->entry->row->traits & TRAIT_PING) != 0;
+        (r->conditions & WHEN_SUBSCRIBED) != 0 && s->settings.proto == 2 && (r->entry->row->traits & TRAIT_PING) != 0;
 
     if (is_ping) {
         resp_write_array(out, 2);
@@ -281,15 +281,15 @@ static void answer_muted(struct session *s, const struct client_request *r, cons
     const struct reply_position position = replies_reserve(s);
     struct resp_buffer *scratch = &s->owner->scratch;
 
-    if (s->reply_mode == SESSION_REPLY_SKIP) {
-        s->reply_mode = SESSION_REPLY_SKIPPED; /* the request may be another CLIENT REPLY SKIP */
+    if (s->settings.reply_mode == SESSION_REPLY_SKIP) {
+        s->settings.reply_mode = SESSION_REPLY_SKIPPED; /* the request may be another CLIENT REPLY SKIP */
     }
     answer(s, r, refusal, scratch);
-    if (s->reply_mode == SESSION_REPLY_ON) { /* the command that turns replies on is answered */
+    if (s->settings.reply_mode == SESSION_REPLY_ON) { /* the command that turns replies on is answered */
         resp_buffer_append(position.out, scratch->data, scratch->len);
         replies_written(s, &position);
-    } else if (s->reply_mode == SESSION_REPLY_SKIPPED) {
-        s->reply_mode = SESSION_REPLY_ON;
+    } else if (s->settings.reply_mode == SESSION_REPLY_SKIPPED) {
+        s->settings.reply_mode = SESSION_REPLY_ON;
         session_update_conditions(s);
     }
     resp_buffer_clear(scratch);
@@ -313,7 +313,7 @@ static void check_and_answer(struct session *s, const struct command_entry *entr
     if (result == CHECK_DEFER) {
         return;
     }
-    if (s->reply_mode != SESSION_REPLY_ON) {
+    if (s->settings.reply_mode != SESSION_REPLY_ON) {
         answer_muted(s, &r, refusal);
     } else {
         const struct reply_position position = replies_reserve(s);
@@ -395,5 +395,5 @@ void dispatch_preview(void *sessions, const struct server_preview *previews, uns
             keys[n_keys++] = previews[i].argv[1];
         }
     }
-    executor_prefetch(s->at->executor, s->database, keys, n_keys);
+    executor_prefetch(s->at->executor, s->settings.database, keys, n_keys);
 }

@@ -141,7 +141,7 @@ void multi_reject(struct session *s, struct iovec name)
 
 void multi_refuse_exec(struct session *s, const char *why, struct resp_buffer *out)
 {
-    struct call call = {.session = s, .out = out, .proto = s->proto};
+    struct call call = {.session = s, .out = out, .proto = s->settings.proto};
 
     multi_discard(s);
     call_error(&call, "EXECABORT Transaction discarded because of: %s", why);
@@ -314,7 +314,7 @@ static void refuse_for_memory(struct session *s, const struct command_entry *ent
 void multi_queue(struct session *s, const struct command_entry *entry, const struct iovec *argv, unsigned argc,
                  struct resp_buffer *out)
 {
-    struct call call = {.session = s, .out = out, .proto = s->proto, .argv = argv, .argc = argc};
+    struct call call = {.session = s, .out = out, .proto = s->settings.proto, .argv = argv, .argc = argc};
     const bool is_plain = entry->stored && (entry->row->flags & COMMAND_NO_MULTI) == 0;
 
     if (is_plain ? redirect_refuses(s, entry->row, argv, argc, out) : local_is_refused(entry, &call)) {
@@ -366,15 +366,19 @@ static void write_stored(const struct session *s, struct reply_reader *stored, u
         reply_skip(stored);
         resp_write_integer(out, receivers);
     } else {
-        replies_render(stored, out, s->proto);
+        replies_render(stored, out, s->settings.proto);
     }
 }
 
 static void write_reply(struct session *s, const struct queued *q)
 {
     struct multi *m = s->multi;
-    struct call call = {
-        .session = s, .out = &m->out, .proto = s->proto, .argv = q->words.argv, .argc = q->words.argc, .in_exec = true};
+    struct call call = {.session = s,
+                        .out = &m->out,
+                        .proto = s->settings.proto,
+                        .argv = q->words.argv,
+                        .argc = q->words.argc,
+                        .in_exec = true};
 
     if (q->refusal != NULL) {
         call_error(&call, "%s", q->refusal);
@@ -460,7 +464,7 @@ void run_multi(struct call *call)
         return;
     }
     s->in_multi = true;
-    s->multi->database = s->database;
+    s->multi->database = s->settings.database;
     session_update_conditions(s);
     call_ok(call);
 }
@@ -475,7 +479,7 @@ static bool has_replies(const struct session *s, struct reply_view *reply, unsig
     }
     if (reply->first.kind != REPLY_ARRAY ||
         reply->first.n != n) { /* an error, or null since a watched key has changed */
-        replies_render(&reply->whole, out, s->proto);
+        replies_render(&reply->whole, out, s->settings.proto);
         return false;
     }
     return true;
@@ -600,8 +604,8 @@ static bool lacks_database(const struct session *s)
 
     for (unsigned i = 0; i < m->n && !lacks; i++) {
         const struct queued *q = &m->commands[i];
-        lacks =
-            q->entry->stored && q->words.database != s->database && q->words.database >= s->owner->config->databases;
+        lacks = q->entry->stored && q->words.database != s->settings.database &&
+                q->words.database >= s->owner->config->databases;
     }
     return lacks;
 }
@@ -612,7 +616,7 @@ static const char *check_again(struct session *s)
 {
     struct multi *m = s->multi;
 
-    for (unsigned i = 0; i < m->n && !s->user->allows_all; i++) {
+    for (unsigned i = 0; i < m->n && !s->login.user->allows_all; i++) {
         struct queued *q = &m->commands[i];
         q->refusal = permissions_check_again(s, q->entry, &q->words);
         if (q->refusal != NULL && (q->entry->row->flags & COMMAND_GUARD) != 0) {
@@ -638,7 +642,7 @@ static bool ask_for_transfers(struct session *s)
     }
     const struct store_request refused = {.commands = stored, .n_commands = list_stored(m, stored)};
     const bool can_ask = store_idmp_lookup_init(&recall, &refused, aborted_error);
-    recall.request.database = s->database;
+    recall.request.database = s->settings.database;
     const bool asks = can_ask && submit_record(s, &recall.request, NULL, NULL);
     free(stored);
     return asks;
@@ -706,7 +710,7 @@ static void execute_if(struct call *call)
     }
     memcpy(argv, call->argv, call->argc * sizeof *argv);
     argv[0] = arg_of(name);
-    execute(call, &(struct store_queued){.argv = argv, .argc = call->argc, .database = s->database});
+    execute(call, &(struct store_queued){.argv = argv, .argc = call->argc, .database = s->settings.database});
     free(argv);
 }
 

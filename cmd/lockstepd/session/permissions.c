@@ -38,7 +38,7 @@ struct exec_user permissions_version(const struct permissions *permissions, cons
 
 static void apply_user(struct session *s)
 {
-    s->first.exec.user = permissions_version(s->owner->permissions, s->user);
+    s->first.exec.user = permissions_version(s->owner->permissions, s->login.user);
     parts_update(s);
     audit_update_session(s);
     session_update_conditions(s);
@@ -69,19 +69,38 @@ static void mark_if_provisional(struct session *s)
 {
     struct permissions *permissions = s->owner->permissions;
 
-    s->is_provisional = permissions_may_be_old(permissions) || lacks_cluster_users(s->owner);
+    s->login.is_provisional = permissions_may_be_old(permissions) || lacks_cluster_users(s->owner);
     permissions->provisional_us =
-        s->is_provisional ? group_now_us(permissions->sessions->first_group) : permissions->provisional_us;
+        s->login.is_provisional ? group_now_us(permissions->sessions->first_group) : permissions->provisional_us;
+}
+
+static void set_user(struct session *s, struct acl_user *user, bool is_trusted)
+{
+    s->login = (struct session_login){.user = user, .changes = s->login.changes + 1, .is_trusted = is_trusted};
 }
 
 void permissions_begin(struct session *s)
 {
-    s->user = s->owner->permissions->users.standard;
-    s->logins++;
-    s->is_trusted = needs_no_password(s->user) && !s->owner->permissions->users_unknown;
-    s->password_mark = 0;
-    mark_if_provisional(s);
+    const struct permissions *permissions = s->owner->permissions;
+    struct acl_user *user = permissions->users.standard;
+
+    set_user(s, user, s->kind == SESSION_JOB || (needs_no_password(user) && !permissions->users_unknown));
+    if (s->kind == SESSION_CLIENT) {
+        mark_if_provisional(s);
+    }
     apply_user(s);
+}
+
+void permissions_delegate(struct session *s, struct acl_user *user)
+{
+    set_user(s, user, true);
+    s->first.exec.user = permissions_version(s->owner->permissions, user);
+    session_update_conditions(s);
+}
+
+void permissions_confirm(struct session *s)
+{
+    s->login.is_provisional = s->login.is_provisional && store_is_recovering(group_store(s->first.group));
 }
 
 static bool is_local(const char *peer)
@@ -145,11 +164,9 @@ bool permissions_login(struct session *s, struct iovec name, struct iovec passwo
     if (user == NULL || !acl_user_check_password(user, password)) {
         return false;
     }
-    s->user = user;
-    s->logins++;
-    s->is_trusted = true;
+    set_user(s, user, true);
     mark_if_provisional(s);
-    s->password_mark = s->is_provisional ? acl_password_fingerprint(user, password) : 0;
+    s->login.password_mark = s->login.is_provisional ? acl_password_fingerprint(user, password) : 0;
     apply_user(s);
     audit_login(s, name, true);
     return true;
@@ -162,10 +179,7 @@ bool permissions_assume(struct session *s, struct iovec name)
     if (user == NULL || !user->enabled) {
         return false;
     }
-    s->user = user;
-    s->logins++;
-    s->is_trusted = true;
-    s->is_provisional = false; /* there is no password that might be outdated */
+    set_user(s, user, true); /* not provisional: there is no password that might be outdated */
     apply_user(s);
     audit_login(s, name, true);
     return true;
@@ -233,9 +247,9 @@ static void recheck_login(struct session *s)
 {
     const bool listens = !list_empty(&s->subscriptions) || !list_empty(&s->monitor_link) || s->tracking != NULL;
 
-    s->is_trusted = s->is_provisional ? acl_user_check_fingerprint(s->user, s->password_mark)
-                                      : s->is_trusted || needs_no_password(s->user);
-    if (!s->is_trusted && listens) {
+    s->login.is_trusted = s->login.is_provisional ? acl_user_check_fingerprint(s->login.user, s->login.password_mark)
+                                                  : s->login.is_trusted || needs_no_password(s->login.user);
+    if (!s->login.is_trusted && listens) {
         conn_close(s->conn, "it came before this node knew the password");
     }
 }
@@ -246,10 +260,10 @@ static bool observes_denied_databases(const struct session *s)
     const struct iovec bcast[] = {arg_of("client"), arg_of("tracking"), arg_of("on"), arg_of("bcast")};
     const struct command_table *table = s->owner->commands;
 
-    if (!s->user->has_database_rules || s->remote != NULL) {
+    if (!s->login.user->has_database_rules || s->remote != NULL) {
         return false;
     }
-    if (!list_empty(&s->monitor_link) && !permissions_permit(s->owner->permissions, s->user, "monitor", "")) {
+    if (!list_empty(&s->monitor_link) && !permissions_permit(s->owner->permissions, s->login.user, "monitor", "")) {
         return true;
     }
     return s->tracking != NULL && (tracking_is_bcast(s) || s->tracking->gets_all_invalidations) &&
@@ -261,7 +275,7 @@ static void changed_cb(void *ctx, struct acl_user *user)
     const struct permissions *permissions = ctx;
 
     for (struct session *s = sessions_first(permissions->sessions); s != NULL; s = sessions_next(s)) {
-        if (s->user != user) {
+        if (s->login.user != user) {
             continue;
         }
         recheck_login(s);
@@ -280,12 +294,10 @@ static void removed_cb(void *ctx, struct acl_user *user)
     const struct permissions *permissions = ctx;
 
     for (struct session *s = sessions_first(permissions->sessions); s != NULL; s = sessions_next(s)) {
-        if (s->user != user) {
+        if (s->login.user != user) {
             continue;
         }
-        s->user = permissions->users.standard;
-        s->logins++;
-        s->is_trusted = false;
+        set_user(s, permissions->users.standard, false);
         apply_user(s);
         if (!permissions->sessions->hooks.close_when_answered(s)) {
             conn_close(s->conn, "its user was removed");
@@ -402,7 +414,7 @@ void permissions_tick(struct permissions *permissions)
     }
     permissions_sync_users(permissions);
     for (struct session *s = sessions_first(permissions->sessions); s != NULL; s = sessions_next(s)) {
-        s->is_provisional = false;
+        s->login.is_provisional = false;
     }
     permissions->provisional_us = 0;
 }
@@ -462,7 +474,7 @@ static struct store_queued call_of(const struct session *s, const struct command
 {
     const bool is_queued = s->in_multi && (entry->row->flags & COMMAND_IN_MULTI) == 0;
 
-    return (struct store_queued){argv, argc, is_queued ? multi_database(s) : s->database};
+    return (struct store_queued){argv, argc, is_queued ? multi_database(s) : s->settings.database};
 }
 
 static bool allows(const struct acl_user *user, const struct command_table *table, const struct command_entry *entry,
@@ -475,7 +487,7 @@ static bool allows(const struct acl_user *user, const struct command_table *tabl
 bool permissions_allow_queued(const struct session *s, const struct command_entry *entry,
                               const struct store_queued *call)
 {
-    return s->is_of_job || allows(s->user, s->owner->commands, entry, call);
+    return s->kind == SESSION_JOB || allows(s->login.user, s->owner->commands, entry, call);
 }
 
 bool permissions_allow(const struct session *s, const struct command_entry *entry, const struct iovec *argv,
@@ -488,7 +500,8 @@ bool permissions_allow(const struct session *s, const struct command_entry *entr
 
 bool permissions_allow_prefix(const struct session *s, const struct iovec *argv, unsigned argc, struct iovec prefix)
 {
-    return acl_check_prefix(s->user, s->owner->commands, &(struct store_queued){argv, argc, s->database}, prefix);
+    return acl_check_prefix(s->login.user, s->owner->commands, &(struct store_queued){argv, argc, s->settings.database},
+                            prefix);
 }
 
 const char *permissions_check(struct session *s, const struct command_entry *entry, const struct iovec *argv,
@@ -501,16 +514,16 @@ const char *permissions_check(struct session *s, const struct command_entry *ent
     };
     struct permissions *permissions = s->owner->permissions;
 
-    if (s->user->allows_all || s->is_of_job) {
+    if (s->login.user->allows_all || s->kind == SESSION_JOB) {
         return NULL;
     }
     const struct store_queued call = call_of(s, entry, argv, argc);
-    const struct acl_decision decision = acl_check(s->user, permissions->users.table, entry, &call);
+    const struct acl_decision decision = acl_check(s->login.user, permissions->users.table, entry, &call);
     if (decision.verdict == ACL_ALLOWED) {
         const bool is_lone_search = (entry->row->categories & CATEGORY_SEARCH) != 0 && !s->in_multi;
-        return is_lone_search ? NULL : acl_check_patterns(s->user, permissions->users.table, entry, &call);
+        return is_lone_search ? NULL : acl_check_patterns(s->login.user, permissions->users.table, entry, &call);
     }
-    note(permissions, &decision, s->user->name, s);
+    note(permissions, &decision, s->login.user->name, s);
     if (decision.verdict != ACL_NO_COMMAND) {
         return errors[decision.verdict];
     }
@@ -522,10 +535,10 @@ const char *permissions_check(struct session *s, const struct command_entry *ent
 
 const char *permissions_check_prefix(struct session *s, const struct iovec *argv, unsigned argc, struct iovec prefix)
 {
-    if (s->is_trusted && permissions_allow_prefix(s, argv, argc, prefix)) {
+    if (s->login.is_trusted && permissions_allow_prefix(s, argv, argc, prefix)) {
         return NULL;
     }
-    note(s->owner->permissions, &(struct acl_decision){ACL_NO_KEY, prefix}, s->user->name, s);
+    note(s->owner->permissions, &(struct acl_decision){ACL_NO_KEY, prefix}, s->login.user->name, s);
     return "NOPERM this user has no permissions to access all keys that the index covers";
 }
 
@@ -533,7 +546,7 @@ const char *permissions_check_deferred(struct session *s, const struct iovec *ar
 {
     const struct command_entry *entry = command_table_find(s->owner->commands, argv[0].iov_base, argv[0].iov_len);
 
-    return s->is_trusted ? permissions_check(s, entry, argv, argc) : ERROR_NOAUTH;
+    return s->login.is_trusted ? permissions_check(s, entry, argv, argc) : ERROR_NOAUTH;
 }
 
 const char *permissions_check_again(struct session *s, const struct command_entry *entry,
@@ -550,12 +563,12 @@ const char *permissions_check_again(struct session *s, const struct command_entr
     };
 #undef CHANGED
     struct permissions *permissions = s->owner->permissions;
-    const struct acl_decision decision = acl_check(s->user, permissions->users.table, entry, call);
+    const struct acl_decision decision = acl_check(s->login.user, permissions->users.table, entry, call);
 
     if (decision.verdict == ACL_ALLOWED) {
-        return acl_check_patterns(s->user, permissions->users.table, entry, call);
+        return acl_check_patterns(s->login.user, permissions->users.table, entry, call);
     }
-    note(permissions, &decision, s->user->name, s);
+    note(permissions, &decision, s->login.user->name, s);
     return errors[decision.verdict];
 }
 

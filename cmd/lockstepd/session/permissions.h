@@ -65,6 +65,10 @@ struct exec_user permissions_version(const struct permissions *permissions, cons
 
 /* The session begins as the user `default`, who is trusted if it needs no password. */
 void permissions_begin(struct session *session);
+/* A remote session takes the user as whom its client has logged in at another node. */
+void permissions_delegate(struct session *session, struct acl_user *user);
+/* The leader has confirmed the users against which the login was checked. */
+void permissions_confirm(struct session *session);
 /* True if users are part of the cluster's settings, which requires that all nodes support it. Also true on a node that
  * has just started and does not know yet. */
 bool permissions_are_shared(const struct permissions *permissions);

@@ -17,7 +17,7 @@ struct pending {
     struct session *session;
     struct resp_buffer after; /* replies of the node itself that came after this request */
     replies_reader *reader;
-    uint32_t logins;      /* session.logins when the request was sent */
+    uint32_t logins;      /* login.changes when the request was sent */
     bool owns_data;       /* request.data is freed with the request */
     bool mute;            /* CLIENT REPLY OFF or SKIP */
     struct store_tag tag; /* for request.tag */
@@ -210,7 +210,8 @@ static void end_cb(struct exec_request *request)
         trace_end(request->trace);
     }
     if (request->clears != 0) {
-        audit_script(s, request->clears, p->logins == s->logins);
+        audit_script(s, request->clears,
+                     p->logins == s->login.changes && s->conn != NULL); /* else its user may be gone */
     }
     if ((request->clears & EXEC_NO_READS) != 0 && p == r->youngest) {
         tracking_read_nothing(s);
@@ -262,7 +263,7 @@ struct exec_request *replies_expect(struct session *s, replies_reader *reader)
         sampler_routed(&s->owner->observer.sampler);
         return NULL;
     }
-    exec_request_init(&p->request, &ops, s->proto);
+    exec_request_init(&p->request, &ops, s->settings.proto);
     p->request.reads_reply = reader != NULL;
     p->request.reach = !s->is_routed ? EXEC_REACH_SHARD : s->remote != NULL ? remote_reach(s->remote) : EXEC_REACH_SLOT;
     p->after = (struct resp_buffer){.len = 0};
@@ -270,8 +271,8 @@ struct exec_request *replies_expect(struct session *s, replies_reader *reader)
     p->owns_data = false;
     p->reader = reader;
     p->request.trace = sampler_take(&s->owner->observer.sampler);
-    p->logins = s->logins;
-    p->mute = s->reply_mode != SESSION_REPLY_ON;
+    p->logins = s->login.changes;
+    p->mute = s->settings.reply_mode != SESSION_REPLY_ON;
     if (s->remote != NULL && remote_tag(s->remote)->tunnel != 0) {
         p->tag = *remote_tag(s->remote);
         p->request.tag = &p->tag;
@@ -321,7 +322,7 @@ void replies_error(struct session *s, const char *text)
 {
     const struct reply_position position = replies_reserve(s);
 
-    if (s->reply_mode == SESSION_REPLY_ON) {
+    if (s->settings.reply_mode == SESSION_REPLY_ON) {
         resp_write_error(position.out, text, strlen(text));
         replies_written(s, &position);
     }

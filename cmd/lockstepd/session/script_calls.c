@@ -25,7 +25,7 @@ static const struct store_command *find_cb(void *ctx, const struct iovec *argv, 
 static void answer(struct sessions *owner, const struct command_entry *entry, const struct store_script_call *scripted,
                    struct reply_record *reply)
 {
-    struct session nobody = {.owner = owner, .proto = scripted->proto};
+    struct session nobody = {.owner = owner, .settings.proto = scripted->proto};
     struct resp_buffer out;
 
     resp_buffer_init(&out);

@@ -53,10 +53,12 @@ void session_finish(struct session *s)
 
 /* --- Settings ----------------------------------------------------------------------------------------------------- */
 
+static const struct session_settings default_settings = {.proto = 2, .reply_mode = SESSION_REPLY_ON};
+
 void session_update_conditions(struct session *s)
 {
     if (s->conn != NULL) {
-        conn_set_strict(s->conn, !s->is_trusted);
+        conn_set_strict(s->conn, !s->login.is_trusted);
         connection_limits_update(s);
     }
     s->conditions = checks_session_conditions(s);
@@ -77,22 +79,15 @@ void session_reset(struct session *s)
     forward_tracking_changed(s);
     session_set_text(&s->name, (struct iovec){.iov_len = 0});
     s->state = (struct client_state){0};
-    s->proto = 2;
-    s->database = 0;
-    s->reply_mode = SESSION_REPLY_ON;
-    s->no_evict = false;
-    s->no_touch = false;
-    s->readonly = false;
-    s->pipeline_order_is_chosen = false;
+    s->settings = default_settings;
     permissions_begin(s);
-    s->read_mode_is_chosen = false;
     (void)parts_set_read_mode(s, &s->owner->config->read_mode_parsed); /* it has no token, so it needs no memory */
     session_update_conditions(s);
 }
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
 
-struct session *session_new(struct sessions *owner, struct conn *conn)
+struct session *session_new(struct sessions *owner, struct conn *conn, enum session_kind kind)
 {
     struct session *s = calloc(1, sizeof *s);
 
@@ -102,7 +97,8 @@ struct session *session_new(struct sessions *owner, struct conn *conn)
     s->owner = owner;
     s->conn = conn;
     s->usage = &owner->observer.users.nobody;
-    s->proto = 2;
+    s->kind = kind;
+    s->settings = default_settings;
     s->last_ms = uv_now(owner->loop);
     reply_record_init(&s->replies.record);
     list_init(&s->monitor_link);
@@ -116,12 +112,25 @@ struct session *session_new(struct sessions *owner, struct conn *conn)
     return s;
 }
 
+void session_check(const struct session *s)
+{
+    assert((s->kind == SESSION_REMOTE) == (s->remote != NULL));
+    assert((s->replies.n_pending == 0) == (s->replies.youngest == NULL));
+    assert(((s->paused & SESSION_PAUSE_WAIT) != 0) == (s->wait != NULL));
+    assert(((s->paused & SESSION_PAUSE_CLOSING) != 0) == s->closes);
+    assert((s->paused & SESSION_PAUSE_BUDGET) == 0 || s->replies.n_pending > 0); /* the end of one resumes it */
+    assert((s->paused & SESSION_PAUSE_ORDER) == 0);
+    assert(s->login.is_trusted == ((s->conditions & WHEN_UNAUTHENTICATED) == 0));
+    for (const struct session_part *part = &s->first; part != NULL; part = part->next) {
+        exec_session_check(&part->exec);
+    }
+}
+
 void *session_accepted(void *ctx, struct conn *conn)
 {
-    struct session *s = session_new(ctx, conn);
+    struct session *s = session_new(ctx, conn, SESSION_CLIENT);
 
     if (s != NULL) {
-        s->is_client = true;
         s->is_routed = redirect_is_port_of(ctx, conn);
         for (struct session_part *part = &s->first; part != NULL; part = part->next) {
             part->exec.wants_all_shards = !s->is_routed;
@@ -169,7 +178,6 @@ void session_closed(void *data, struct conn *conn, const char *why)
     connection_limits_closed(s);
     hang_up_forget(s);
     s->conn = NULL;
-    s->logins++; /* its user may be removed before its last requests end */
     parts_detach(s);
     if (s->routing != NULL) {
         list_remove(&s->routing->link);

@@ -51,6 +51,32 @@ enum session_reply_mode {
     SESSION_REPLY_SKIPPED /* the current request gets no reply */
 };
 
+enum session_kind {
+    SESSION_CLIENT, /* it has a socket */
+    SESSION_REMOTE, /* it stands in for a client of any node: session.remote */
+    SESSION_JOB     /* it runs one command of a job, whose submitter was checked instead */
+};
+
+/* Who the client is. Only permissions.c changes it. */
+struct session_login {
+    struct acl_user *user;  /* whom the client has logged in as, or `default` */
+    uint64_t password_mark; /* acl_password_fingerprint of a provisional login; 0: none */
+    uint32_t changes;       /* how often the user changed */
+    bool is_trusted;        /* authenticated: by password, or none was needed when the client connected */
+    bool is_provisional;    /* authenticated while this node's users may have been stale (permissions.h) */
+};
+
+/* What the client has chosen, and RESET takes back. */
+struct session_settings {
+    int proto;         /* 2 or 3 */
+    unsigned database; /* see parts_update */
+    enum session_reply_mode reply_mode;
+    bool read_mode_is_chosen;      /* by the client: the option prefix-read-modes does not count */
+    bool pipeline_order_is_chosen; /* by CLIENT PIPELINE-ORDER, or for a read of memcached-port */
+    uint8_t pipeline_order;        /* if chosen: enum config_pipeline_order */
+    bool no_evict, no_touch, readonly;
+};
+
 struct session {
     struct session_part first; /* in the first group */
     struct session_part *at;   /* in the group of the newest request */
@@ -75,33 +101,22 @@ struct session {
     struct watch *watch;                          /* NULL: no key was ever watched */
     struct session_routing *routing;              /* its queue in the router (submit.h); NULL: it has needed none */
     struct remote *remote;    /* the client of any node that this session proxies (shards/remote.h), or NULL */
-    struct acl_user *user;    /* whom the client has logged in as, or `default` */
     struct user_usage *usage; /* the row in which it counts (users/accounting.h); never NULL */
-    uint32_t logins;          /* how often the user changed */
-    uint64_t password_mark;   /* acl_password_fingerprint of a provisional login; 0: none */
-    /* Settings */
-    int proto;         /* 2 or 3 */
-    unsigned database; /* see parts_update */
-    enum session_reply_mode reply_mode;
-    enum exec_read_mode read_mode;
-    uint64_t stale_max_us;    /* for EXEC_STALE; 0: no bound */
-    bool read_mode_is_chosen; /* by the client: the option prefix-read-modes does not count */
+    enum session_kind kind;
+    struct session_login login;
+    struct session_settings settings;
+    enum exec_read_mode read_mode; /* set by parts_set_read_mode */
+    uint64_t stale_max_us;         /* for EXEC_STALE; 0: no bound */
     bool in_multi;
     unsigned conditions; /* the session's bits of enum condition (checks.h); 0: requests can take the fast path */
     struct client_state state;
-    bool is_trusted;            /* authenticated: by password, or none was needed when the client connected */
-    bool is_provisional;        /* authenticated while this node's users may have been stale (permissions.h) */
-    bool is_client;             /* it has a socket, and does not stand in for another node or a job */
-    bool is_of_job;             /* it runs one command of a job, whose submitter was checked instead */
     bool is_audited;            /* the audit log has all commands of its user */
     struct audit_read read;     /* the backup read that was logged last: its further chunks need no line */
     struct audit_note *audited; /* the change to be logged when it is answered; NULL: none */
-    bool no_evict, no_touch, readonly, wants_rdb;
+    bool wants_rdb;
     /* The client is cluster-aware: it gets -MOVED for keys of other shards, and commands over all keys cover only this
      * shard. It has connected to redirect-port, or it is a node that forwards (shards/forward.h). */
     bool is_routed;
-    bool pipeline_order_is_chosen;       /* by CLIENT PIPELINE-ORDER, or for a read of memcached-port */
-    uint8_t pipeline_order;              /* if chosen: enum config_pipeline_order */
     bool takes_redirects;                /* CLIENT CAPA */
     bool knows_no_redirects;             /* it is served as without `redirect yes` */
     bool closes;                         /* close the connection once all requests are answered */
@@ -125,7 +140,8 @@ static inline bool session_forwards(const struct session *session)
 
 static inline unsigned session_pipeline_order(const struct session *session)
 {
-    return session->pipeline_order_is_chosen ? session->pipeline_order : session->owner->config->pipeline_order;
+    return session->settings.pipeline_order_is_chosen ? session->settings.pipeline_order
+                                                      : session->owner->config->pipeline_order;
 }
 
 /* Add or remove a reason to pause. The session takes requests only while there is none. */
@@ -140,7 +156,9 @@ void session_set_text(char **field, struct iovec value); /* an empty value gives
 void session_update_conditions(struct session *session);
 
 /* A session for this connection, as the user `default`. session_closed ends it. NULL: out of memory. */
-struct session *session_new(struct sessions *sessions, struct conn *conn);
+struct session *session_new(struct sessions *sessions, struct conn *conn, enum session_kind kind);
+/* Asserts what holds for the session between two events. For the simulator. */
+void session_check(const struct session *session);
 
 /* --- For replies.c ------------------------------------------------------------------------------------------------ */
 

@@ -163,8 +163,9 @@ struct router_input submit_input(const struct session *s, enum forward_kind kind
 {
     const bool watches = watch_group(s) != NULL;
     const unsigned flags = (tracking_covers_request(s) ? FORWARD_TRACKS : 0u) |
-                           (s->is_provisional ? FORWARD_PROVISIONAL : 0u) | (s->no_evict ? FORWARD_NO_EVICT : 0u) |
-                           (s->read_mode_is_chosen || watches ? FORWARD_MODE_CHOSEN : 0u);
+                           (s->login.is_provisional ? FORWARD_PROVISIONAL : 0u) |
+                           (s->settings.no_evict ? FORWARD_NO_EVICT : 0u) |
+                           (s->settings.read_mode_is_chosen || watches ? FORWARD_MODE_CHOSEN : 0u);
 
     return (struct router_input){.in = in,
                                  .to = {.group = s->at->group, .slot = slot, .shard = shards_own(s->owner->shards)},
@@ -174,12 +175,12 @@ struct router_input submit_input(const struct session *s, enum forward_kind kind
                                      (in != NULL && scatter_gather_needs_coordinator(in) ? ROUTER_COORDINATED : 0u),
                                  .head = {.kind = (uint8_t)kind,
                                           .flags = (uint8_t)flags,
-                                          .proto = (uint8_t)s->proto,
-                                          .database = (uint8_t)s->database,
+                                          .proto = (uint8_t)s->settings.proto,
+                                          .database = (uint8_t)s->settings.database,
                                           .read_mode = (uint8_t)(watches ? EXEC_LINEARIZABLE : s->read_mode),
                                           .options = (uint8_t)(in != NULL ? calls_wanted(&s->at->exec, in) : 0),
-                                          .user = s->user->id,
-                                          .password_mark = s->is_provisional ? s->password_mark : 0,
+                                          .user = s->login.user->id,
+                                          .password_mark = s->login.is_provisional ? s->login.password_mark : 0,
                                           .stale_max_us = s->stale_max_us},
                                  .user = s->at->exec.user,
                                  .mode = watches ? EXEC_LINEARIZABLE : s->at->exec.mode,

@@ -47,7 +47,7 @@ static inline void submit_command(struct session *s, struct exec_request *reques
         executor_submit(s->at->executor, &s->at->exec, request, command, argv, argc);
         return;
     }
-    const struct store_request in = {.command = command, .argv = argv, .argc = argc, .database = s->database};
+    const struct store_request in = {.command = command, .argv = argv, .argc = argc, .database = s->settings.database};
     submit_here(s, request, s->at->exec.user, s->at->exec.mode, &in);
 }
 

@@ -238,7 +238,7 @@ static void ask_each_cb(struct wait *wait)
     const struct store_request in = {.command = store_command_find(argv[0].iov_base, argv[0].iov_len),
                                      .argv = argv,
                                      .argc = 2,
-                                     .database = s->database};
+                                     .database = s->settings.database};
     bool has_memory = submit_queue(s) != NULL;
 
     if (has_memory) {
@@ -280,7 +280,7 @@ static bool submit(struct session *s, const struct store_command *command)
     for (unsigned i = 1; i < argc; i++) {
         argv[i] = w->keys[w->n_read + i - 1].key;
     }
-    const struct store_request in = {.command = command, .argv = argv, .argc = argc, .database = s->database};
+    const struct store_request in = {.command = command, .argv = argv, .argc = argc, .database = s->settings.database};
     const bool is_spread = forward_spans(s) && forward_slot_of(s, &in) == STORE_SEVERAL_SLOTS;
     const bool is_sent = is_spread || submit_record(s, &in, read_reply, NULL);
     if (is_sent) {
@@ -318,7 +318,7 @@ void run_watch(struct call *call)
     }
     s->watch->group = s->at->group;
     for (unsigned i = 1; i < call->argc && error == NULL; i++) {
-        error = add(s->watch, s->database, call->argv[i], s->owner->config->entry_bytes_max);
+        error = add(s->watch, s->settings.database, call->argv[i], s->owner->config->entry_bytes_max);
     }
     if (error == NULL && s->watch->n == s->watch->n_read) {
         call_ok(call); /* all were watched before */

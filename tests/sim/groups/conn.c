@@ -220,6 +220,7 @@ static unsigned count_errors(const struct conn *conn, const char *code)
 
 static void conn_turn_end(struct conn *conn)
 {
+    session_check(conn->session);
     if (conn->out.len > 0 && !conn->discards) {
         if (memchr(conn->out.data, '-', conn->out.len) != NULL) {
             conn->owner->n_unknown += count_errors(conn, "-UNKNOWN ");

@@ -47,7 +47,7 @@ void run_lockstep_trace(struct call *call)
     struct resp_buffer text = {0};
     unsigned n = 0;
 
-    if (!permissions_permit(s->owner->permissions, s->user, "slowlog", "get")) {
+    if (!permissions_permit(s->owner->permissions, s->login.user, "slowlog", "get")) {
         call_error(call, "NOPERM LOCKSTEP TRACE also needs the permission to run 'slowlog|get'");
         return;
     }
@@ -56,7 +56,7 @@ void run_lockstep_trace(struct call *call)
          minute++) {
         for (unsigned i = 0; i < minute->n; i++) {
             buffer_printf(&text, "%s", n++ > 0 ? "," : "");
-            write_sample(&text, minute->slowest[i], document_names_keys(s->user));
+            write_sample(&text, minute->slowest[i], document_names_keys(s->login.user));
         }
     }
     buffer_printf(&text, "]");

@@ -22,7 +22,7 @@ void run_lockstep_warnings(struct call *call)
     struct resp_buffer text = {.failed = found == NULL};
 
     if (found != NULL) {
-        document_write_warnings(&text, &found->warnings, document_names_keys(call->session->user));
+        document_write_warnings(&text, &found->warnings, document_names_keys(call->session->login.user));
     }
     reply(call, &text);
     free(found);
@@ -30,7 +30,7 @@ void run_lockstep_warnings(struct call *call)
 
 void run_lockstep_overview(struct call *call)
 {
-    const struct document_permissions permissions = {.key_names = document_names_keys(call->session->user)};
+    const struct document_permissions permissions = {.key_names = document_names_keys(call->session->login.user)};
     struct resp_buffer text = {0};
 
     document_write(&text, call->session->owner, &permissions);

@@ -19,7 +19,7 @@ static struct permissions *permissions_of(const struct call *call)
 
 void run_acl_whoami(struct call *call)
 {
-    call_bulk_text(call, call->session->user->name);
+    call_bulk_text(call, call->session->login.user->name);
 }
 
 void run_acl_users(struct call *call)
@@ -210,8 +210,8 @@ void run_acl_dryrun(struct call *call)
         call_error(call, "ERR wrong number of arguments for '%s' command", (sub != NULL ? sub : entry)->name);
         return;
     }
-    const struct acl_decision decision =
-        acl_check(user, permissions->users.table, entry, &(struct store_queued){argv, argc, call->session->database});
+    const struct acl_decision decision = acl_check(
+        user, permissions->users.table, entry, &(struct store_queued){argv, argc, call->session->settings.database});
     if (decision.verdict == ACL_ALLOWED) {
         call_ok(call);
         return;

@@ -6,7 +6,6 @@
 #include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/waiting/rerun.h"
-#include "store/recovery.h"
 #include "store/request_ids.h"
 
 /* Without a leader this node can't know whether its replica is current, and decides by the users that it has. */
@@ -34,16 +33,16 @@ bool login_waits(struct call *call)
 static void leader_answered(struct wait *wait, struct reply_view *reply)
 {
     struct session *s = wait->session;
-    const uint32_t logins = s->logins;
+    const uint32_t logins = s->login.changes;
 
     if (wait->outcome == EXEC_STALE_USER) {
         wait_pass_on(wait, reply);
         return;
     }
     wait_run_again(wait);
-    if (s->logins != logins && reply->first.kind != REPLY_ERROR &&
+    if (s->login.changes != logins && reply->first.kind != REPLY_ERROR &&
         replica_feature_level(group_replica(s->first.group)) >= STORE_LEVEL_REQUEST_IDS) {
-        s->is_provisional = s->is_provisional && store_is_recovering(group_store(s->first.group));
+        permissions_confirm(s);
     }
     wait_end(wait);
 }

@@ -225,16 +225,16 @@ static const char *prepare(struct copies_change *c, const struct session *s, con
     const struct store *store = group_store(s->owner->first_group);
     struct store_setting user;
 
-    (void)copies_find_user(store, arg_of(s->user->name), &user);
-    if (!s->is_trusted || user.revision != permissions_revision(s->owner->permissions, s->user)) {
-        return s->is_trusted ? ERROR_STALE_USER : ERROR_NOAUTH;
+    (void)copies_find_user(store, arg_of(s->login.user->name), &user);
+    if (!s->login.is_trusted || user.revision != permissions_revision(s->owner->permissions, s->login.user)) {
+        return s->login.is_trusted ? ERROR_STALE_USER : ERROR_NOAUTH;
     }
     struct iovec *words = malloc((COPIES_CHANGE_ARGS + argc) * sizeof *words);
     if (words == NULL) {
         return ERROR_NO_MEMORY;
     }
     words[0] = arg_of(COPIES_CHANGE);
-    words[1] = arg_of(s->user->name);
+    words[1] = arg_of(s->login.user->name);
     words[2] = user.value;
     words[3] = arg_of(s->is_routed ? "repeat" : "once");
     memcpy(words + COPIES_CHANGE_ARGS, argv, argc * sizeof *argv);

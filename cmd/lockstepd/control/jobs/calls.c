@@ -131,7 +131,7 @@ static struct session *open_session(struct job_calls *c, const struct route *rou
     resp_buffer_init(&s->carrier.output);
     (void)snprintf(name, sizeof name, "job:%" PRIu64, head->job);
     struct conn *conn = conn_new_carried(node_server(c->node), &s->carrier, name);
-    s->session = conn != NULL ? session_new(c->sessions, conn) : NULL;
+    s->session = conn != NULL ? session_new(c->sessions, conn, SESSION_JOB) : NULL;
     if (s->session == NULL) {
         if (conn != NULL) {
             conn_free_carried(conn);
@@ -139,8 +139,6 @@ static struct session *open_session(struct job_calls *c, const struct route *rou
         free(s);
         return NULL;
     }
-    s->session->is_of_job = s->session->is_trusted = true;
-    s->session->is_provisional = false;
     list_push(&c->served, &s->link);
     c->n_served++;
     return s->session;

@@ -73,7 +73,7 @@ static enum exec_read_mode as_new_as_watched(const struct session *s, enum exec_
 void parts_update(struct session *s)
 {
     for (struct session_part *part = &s->first; part != NULL; part = part->next) {
-        part->exec.database = s->database;
+        part->exec.database = s->settings.database;
         part->exec.mode = part->is_unnamed ? EXEC_LINEARIZABLE : as_new_as_watched(s, s->read_mode);
         part->exec.stale_max_us = part->is_unnamed ? 0 : s->stale_max_us;
         part->exec.user = s->first.exec.user;
@@ -224,7 +224,7 @@ bool parts_adapt_read_mode(struct session *s, const struct store_command *comman
     if (exec_is_write(command) || s->at->is_unnamed) {
         return false;
     }
-    if (modes->n > 0 && !s->read_mode_is_chosen) {
+    if (modes->n > 0 && !s->settings.read_mode_is_chosen) {
         mode = prefix_modes_find(modes, command, argv, argc, &own);
     }
     if (as_new_as_watched(s, mode->mode) == EXEC_SESSION && !replicas_have_token_revisions(s)) {

@@ -35,7 +35,7 @@ void parts_free(struct session *session);
 
 /* Commands that are submitted from now on follow the session's settings, in all groups. Call it after a change of:
  *
- *   - session.database
+ *   - session.settings.database
  *   - `user` or `answered` in session.first.exec
  *   - whether the client watches keys. While it does, its reads are as new as the revisions that WATCH has noted: the
  *     mode `session` takes the place of `stale` */

@@ -90,7 +90,7 @@ void catch_up_pass_on(struct wait *wait, struct reply_view *reply)
 
     if (listens(s) && s->read_mode == EXEC_LINEARIZABLE && !wait->mute && !s->closes) {
         resp_buffer_init(&bytes);
-        replies_render(&copy, &bytes, s->proto);
+        replies_render(&copy, &bytes, s->settings.proto);
         held = bytes.failed ? NULL : wait_new(s, sizeof *held, &(struct iovec){bytes.data, bytes.len}, 1);
         resp_buffer_fini(&bytes);
     }

@@ -90,7 +90,8 @@ void monitor_show(struct session *s, const struct command_entry *entry, const st
 {
     if ((command_leaf(entry, argv, argc)->row->flags & COMMAND_ADMIN) == 0) {
         show(s->owner, arg_is(argv[0], "reset") ? s : NULL, /* RESET ends MONITOR, so it is not shown to its sender */
-             conn_peer_name(s->conn), &(struct store_script_call){.argv = argv, .argc = argc, .database = s->database});
+             conn_peer_name(s->conn),
+             &(struct store_script_call){.argv = argv, .argc = argc, .database = s->settings.database});
     }
 }
 

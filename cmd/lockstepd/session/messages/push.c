@@ -5,7 +5,7 @@
 
 int push_proto(const struct session *to)
 {
-    return to->remote != NULL ? 3 : to->proto;
+    return to->remote != NULL ? 3 : to->settings.proto;
 }
 
 struct resp_buffer *push_body(struct shared **body)

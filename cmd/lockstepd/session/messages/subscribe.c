@@ -153,7 +153,8 @@ static void deliver_cb(void *ctx, const struct topic *topic)
     for (const struct list *l = topic->interests.next; l != &topic->interests; l = l->next) {
         const struct list *party = LIST_OWNER(l, struct interest, topic_link)->party;
         struct session *s = LIST_OWNER(party, struct session, subscriptions);
-        if ((!m->skips_routed || !s->is_routed) && (s->user->allows_all || acl_check_message(s->user, m->channel))) {
+        if ((!m->skips_routed || !s->is_routed) &&
+            (s->login.user->allows_all || acl_check_message(s->login.user, m->channel))) {
             push_send(s, &head, m->body);
         }
     }
@@ -564,7 +565,7 @@ bool subscribe_is_allowed(const struct session *s)
 {
     for (const struct list *l = s->subscriptions.next; l != &s->subscriptions; l = l->next) {
         const struct topic *topic = LIST_OWNER(l, struct interest, party_link)->topic;
-        if (!acl_check_channel(s->user, topic_name(topic), topic->kind == SUBSCRIBE_PATTERN)) {
+        if (!acl_check_channel(s->login.user, topic_name(topic), topic->kind == SUBSCRIBE_PATTERN)) {
             return false;
         }
     }
@@ -579,7 +580,7 @@ static void read_published(struct session *s, struct reply_view *reply, void *re
     if (reply == NULL) {
         resp_write_error(out, ERROR_UNKNOWN, sizeof ERROR_UNKNOWN - 1);
     } else if (reply->first.kind == REPLY_ERROR) {
-        replies_render(&reply->whole, out, s->proto);
+        replies_render(&reply->whole, out, s->settings.proto);
     } else {
         resp_write_integer(out, (int64_t)(uintptr_t)receivers);
     }
@@ -612,7 +613,7 @@ static bool waits_for_subscriber(struct call *call)
 {
     const struct list *all = &call->session->owner->subscriptions->announcements;
 
-    for (struct list *l = all->prev; l != all && call->session->reply_mode == SESSION_REPLY_ON; l = l->prev) {
+    for (struct list *l = all->prev; l != all && call->session->settings.reply_mode == SESSION_REPLY_ON; l = l->prev) {
         const struct announcement *a = LIST_OWNER(l, struct announcement, link);
         if (may_want(a, call->argv[1])) {
             return rerun_later(

@@ -59,7 +59,7 @@ static void send_invalidation(const struct tracking *t, struct shared *keys)
 
     if (to != NULL) {
         push_send(to, push_proto(to) == 3 ? &invalidate : &message, keys);
-    } else if (t->redirect != 0 && t->to == NULL && t->session->proto == 3) {
+    } else if (t->redirect != 0 && t->to == NULL && t->session->settings.proto == 3) {
         resp_write_integer(push_body(&id), (int64_t)t->redirect);
         push_send(t->session, &broken, id);
         shared_release(id);

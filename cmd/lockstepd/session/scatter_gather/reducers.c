@@ -206,7 +206,7 @@ static void begin_random(struct reduction *r)
     struct store_database database;
 
     for (unsigned i = 0; i < r->n_groups && !r->spans_shards; i++) {
-        store_database(store_at(r, i), r->wait->session->database, &database);
+        store_database(store_at(r, i), r->wait->session->settings.database, &database);
         r->position = wins(r, database.keys) ? i : r->position;
     }
     r->n = 0;
@@ -231,7 +231,7 @@ static void finish_random(const struct reduction *r, struct resp_buffer *out)
     if (next_name(r, &at, &name)) {
         resp_write_bulk(out, name.iov_base, name.iov_len);
     } else {
-        resp_write_null(out, r->wait->session->proto);
+        resp_write_null(out, r->wait->session->settings.proto);
     }
 }
 

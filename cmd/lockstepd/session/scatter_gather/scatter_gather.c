@@ -327,7 +327,7 @@ static bool ask(struct scatter_gather *g, unsigned shard, enum stage stage)
     if (!is_clients) {
         in = stage == STAGE_COMMAND ? own_command(check, 2) : own_command(&owned, 1);
     }
-    in.database = g->wait.session->database;
+    in.database = g->wait.session->settings.database;
     struct router_input input =
         submit_input(g->wait.session, is_clients ? FORWARD_COMMAND : FORWARD_RECORD, &in, STORE_NO_SLOT);
     input.to.shard = shard;

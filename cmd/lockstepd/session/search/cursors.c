@@ -100,8 +100,8 @@ static const char *check_limits(const struct session *s, size_t bytes)
 
     for (struct list *l = owner->cursors.next; l != &owner->cursors; l = l->next) {
         const struct search_cursor *c = cursor_at(l);
-        n += c->user == s->user->id;
-        held += c->user == s->user->id ? c->record.len : 0;
+        n += c->user == s->login.user->id;
+        held += c->user == s->login.user->id ? c->record.len : 0;
         held_by_all += c->record.len;
     }
     if (n >= PER_USER_MAX) {
@@ -143,7 +143,7 @@ const char *cursor_open(struct session *s, struct reply_record *record, struct s
     }
     *c = (struct search_cursor){.owner = s->owner,
                                 .id = next_id(s->owner),
-                                .user = s->user->id,
+                                .user = s->login.user->id,
                                 .idle.fired = idle_cb,
                                 .paging = paging,
                                 .record = *record,
@@ -162,7 +162,7 @@ const char *cursor_find(const struct session *s, uint64_t id, struct search_curs
 
     for (struct list *l = owner->cursors.next; l != &owner->cursors; l = l->next) {
         *cursor = cursor_at(l);
-        if ((*cursor)->id == id && (*cursor)->user == s->user->id) {
+        if ((*cursor)->id == id && (*cursor)->user == s->login.user->id) {
             return NULL;
         }
     }

@@ -125,7 +125,7 @@ void search_round_begin(struct search_round *round, struct wait *wait, enum sear
                         const struct iovec *argv, unsigned argc)
 {
     const struct sessions *owner = wait->session->owner;
-    const unsigned database = wait->session->database;
+    const unsigned database = wait->session->settings.database;
     const struct store_request in = {.command = store_command_find(argv[0].iov_base, argv[0].iov_len),
                                      .argv = argv,
                                      .argc = argc,

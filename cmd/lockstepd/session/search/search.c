@@ -200,7 +200,7 @@ static struct reply_reader definitions_of(const struct search *x, size_t *n)
     struct reply_element array;
 
     *n = take(&reader, REPLY_ARRAY, &array) ? array.n : 0;
-    if (x->wait.session->database != 0 && x->stage != FETCHING) { /* only database 0 has indexes */
+    if (x->wait.session->settings.database != 0 && x->stage != FETCHING) { /* only database 0 has indexes */
         reader.left = 0;
     }
     return reader;
@@ -285,7 +285,7 @@ static struct search_cursor *find_cursor(struct search *x, struct cursor_request
     struct search_cursor *cursor = NULL;
     char text[CALL_ERROR_MAX];
 
-    if (error == NULL && x->wait.session->database != 0) {
+    if (error == NULL && x->wait.session->settings.database != 0) {
         error = STORE_INDEX_UNKNOWN;
     }
     const char *reason = error == NULL ? cursor_find(x->wait.session, request->id, &cursor) : NULL;
@@ -333,7 +333,7 @@ static bool is_in_catalog(const struct search *x, const struct store_index *want
 
 static struct store_reply *begin_reply(struct search *x)
 {
-    render_init(&x->render, wait_call(&x->wait).out, x->wait.session->proto);
+    render_init(&x->render, wait_call(&x->wait).out, x->wait.session->settings.proto);
     x->render.reply.has_error = false;
     return &x->render.reply;
 }
@@ -425,7 +425,7 @@ static void merged(struct search *x)
 static void start_merger(struct search *x, merger_function *function, const struct reply_reader *parts, bool is_small)
 {
     x->stage = MERGING;
-    render_init(&x->render, &x->merged, x->wait.session->proto);
+    render_init(&x->render, &x->merged, x->wait.session->settings.proto);
     x->render.reply.has_error = false;
     x->merger = merger_start(&x->wait, function, parts, x->round.n_replies,
                              x->paging.count > 0 ? &x->rows.reply : &x->render.reply);
@@ -524,7 +524,7 @@ static void listed(struct search *x)
     size_t n, n_listed = 0;
     struct reply_reader reader = definitions_of(x, &n);
 
-    render_init(&render, wait_call(&x->wait).out, x->wait.session->proto);
+    render_init(&render, wait_call(&x->wait).out, x->wait.session->settings.proto);
     render_ops.open(&render.reply);
     while (take(&reader, REPLY_BULK, &definition)) {
         struct store_index *index = store_index_decode(definition.text);
@@ -605,7 +605,7 @@ static void checked(struct search *x)
     size_t n;
 
     x->digest = 0;
-    if (x->wait.session->database != 0) {
+    if (x->wait.session->settings.database != 0) {
         end(x, STORE_INDEX_UNKNOWN);
         return;
     }

@@ -164,7 +164,7 @@ static bool sends_to_leader(const struct session *s, const struct store_request 
     if (key.iov_base == NULL) {
         return false;
     }
-    if ((s->readonly || s->read_mode != EXEC_LINEARIZABLE) && !exec_is_write(request->command)) {
+    if ((s->settings.readonly || s->read_mode != EXEC_LINEARIZABLE) && !exec_is_write(request->command)) {
         return false; /* a read that this node may answer */
     }
     struct group *group = node_group_of_key(s->owner->node, key);

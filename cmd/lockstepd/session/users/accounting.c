@@ -29,7 +29,7 @@ static struct user_usage *row_of(struct sessions *owner, const struct acl_user *
 
 struct user_usage *accounting_row(const struct session *s)
 {
-    const struct acl_user *user = s->is_client && s->is_trusted ? s->user : NULL;
+    const struct acl_user *user = s->kind == SESSION_CLIENT && s->login.is_trusted ? s->login.user : NULL;
 
     return user != NULL && user->id == s->usage->id ? s->usage : row_of(s->owner, user);
 }

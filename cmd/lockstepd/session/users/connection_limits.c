@@ -10,8 +10,8 @@ static bool is_administrator(const struct session *s)
 {
     const struct permissions *permissions = s->owner->permissions;
 
-    return s->is_trusted && (permissions_permit(permissions, s->user, "client", "kill") ||
-                             permissions_permit(permissions, s->user, "config", "set"));
+    return s->login.is_trusted && (permissions_permit(permissions, s->login.user, "client", "kill") ||
+                                   permissions_permit(permissions, s->login.user, "config", "set"));
 }
 
 /* The command's row, if the request is valid; otherwise NULL. */
@@ -87,7 +87,8 @@ void connection_limits_update(struct session *s)
     struct user_usage *row = accounting_row(s);
     const bool was_pending = s->is_pending;
 
-    s->is_pending = s->is_client && (conn_is_candidate(s->conn) || (row != s->usage && row->connections_max != 0));
+    s->is_pending =
+        s->kind == SESSION_CLIENT && (conn_is_candidate(s->conn) || (row != s->usage && row->connections_max != 0));
     accounting_assign(s, s->is_pending ? NULL : row);
     if (s->is_pending && !was_pending) {
         s->pending_deadline.fired = deadline_cb;

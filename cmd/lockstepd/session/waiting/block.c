@@ -701,7 +701,7 @@ static struct blocked *blocked_new(struct call *call)
     b->command = command;
     b->waiter.blocks = call->session->owner->blocks;
     b->waiter.group = call->session->at->group;
-    b->waiter.database = call->session->database;
+    b->waiter.database = call->session->settings.database;
     b->waiter.keys = b->keys;
     b->waiter.n_keys = count.n;
     list_init(&b->registrations);

@@ -39,7 +39,7 @@ static bool read_shares(const struct session *s, struct iovec key, uint64_t unit
     if (executor_uses_store(s->at->executor)) {
         return false;
     }
-    *shares = store_shares_of(group_store(s->at->group), s->database, key, units);
+    *shares = store_shares_of(group_store(s->at->group), s->settings.database, key, units);
     return true;
 }
 

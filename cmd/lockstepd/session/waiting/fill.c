@@ -135,7 +135,7 @@ static bool enter(struct filler *f)
 {
     struct fillers *all = f->wait.session->owner->fillers;
     const struct iovec name = f->wait.argv[1];
-    const unsigned database = f->wait.session->database;
+    const unsigned database = f->wait.session->settings.database;
     const uint64_t hash = name_hash(name, 0);
 
     f->missing = missing_find(all, database, name, hash);
@@ -323,7 +323,7 @@ static bool answer_at_once(const struct call *call)
     struct session *s = call->session;
     struct reply_record record;
 
-    if (s->replies.n_pending > 0 || s->reply_mode != SESSION_REPLY_ON) {
+    if (s->replies.n_pending > 0 || s->settings.reply_mode != SESSION_REPLY_ON) {
         return false;
     }
     reply_record_init(&record);

@@ -215,8 +215,8 @@ static void poll_feed(struct feed_client *f)
         return;
     }
     const struct session *s = f->wait.session;
-    f->reader.search.hidden_databases =
-        acl_check_feed(s->user, s->owner->commands, &(struct store_queued){f->wait.argv, f->wait.argc, s->database});
+    f->reader.search.hidden_databases = acl_check_feed(
+        s->login.user, s->owner->commands, &(struct store_queued){f->wait.argv, f->wait.argc, s->settings.database});
     switch (feed_reader_go(&f->reader, s->owner->loop, feed, group_dir(f->group))) {
     case FEED_ENOUGH:
         answer(f);

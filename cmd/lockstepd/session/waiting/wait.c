@@ -55,7 +55,7 @@ struct call wait_call(struct wait *wait)
     struct resp_buffer *out = output_of(wait);
 
     wait->reply_begin = out->len;
-    return (struct call){.session = wait->session, .out = out, .proto = wait->session->proto};
+    return (struct call){.session = wait->session, .out = out, .proto = wait->session->settings.proto};
 }
 
 void wait_stop(struct wait *wait)
@@ -101,7 +101,7 @@ void wait_fail(struct wait *wait, const char *error)
 
 void wait_pass_on(struct wait *wait, struct reply_view *reply)
 {
-    replies_render(&reply->whole, wait_call(wait).out, wait->session->proto);
+    replies_render(&reply->whole, wait_call(wait).out, wait->session->settings.proto);
     wait_end(wait);
 }
 
@@ -380,7 +380,7 @@ void wait_ask(struct wait *wait, const struct wait_request *q)
     request->has_waited = q->has_waited;
     request->is_impatient = wait->is_blocking;
     const struct store_request in = {
-        .command = command, .argv = q->argv, .argc = q->argc, .database = wait->session->database};
+        .command = command, .argv = q->argv, .argc = q->argc, .database = wait->session->settings.database};
     if (wait->spans_shards) {
         ask_shards(wait->session, request, &in);
     } else {
@@ -469,7 +469,8 @@ bool wait_is_permitted(const struct wait *wait)
     const struct session *s = wait->session;
 
     return wait->command == NULL || !wait_has_begun(wait) ||
-           (s->is_trusted && permissions_permit(s->owner->permissions, s->user, wait->command, wait->subcommand));
+           (s->login.is_trusted &&
+            permissions_permit(s->owner->permissions, s->login.user, wait->command, wait->subcommand));
 }
 
 void wait_begin(struct wait *wait)
@@ -497,7 +498,7 @@ void session_wait(struct session *s, struct wait *wait)
     assert(s->wait == NULL);
     wait_init(wait, s->owner);
     wait->session = s;
-    wait->mute = s->reply_mode != SESSION_REPLY_ON;
+    wait->mute = s->settings.reply_mode != SESSION_REPLY_ON;
     wait->state = wait->begin == NULL && wait->run == NULL && wait->answer == NULL ? WAIT_BUSY : WAIT_QUEUED;
     wait->no_memory = ERROR_NO_MEMORY;
     wait->reply_begin = SIZE_MAX;

@@ -84,7 +84,7 @@ static void send_probe(struct forwarded_wait *w)
     unsigned argc;
     struct iovec *argv = positions_probe(&in, &argc);
     const struct store_request probe = {
-        .command = w->command, .argv = argv, .argc = argc, .database = w->wait.session->database};
+        .command = w->command, .argv = argv, .argc = argc, .database = w->wait.session->settings.database};
 
     if (argv == NULL || !send_args(w, &probe)) {
         wait_fail(&w->wait, ERROR_NO_MEMORY);
@@ -146,7 +146,7 @@ void forward_block_start(struct session *s, const struct store_request *in, stru
             &(struct call){.session = s,
                            .command = command_table_find(s->owner->commands, in->argv->iov_base, in->argv->iov_len),
                            .out = out,
-                           .proto = s->proto,
+                           .proto = s->settings.proto,
                            .argv = in->argv,
                            .argc = in->argc});
         return;

@@ -84,7 +84,8 @@ bool forward_must_wait(const struct session *s, const struct client_request *r)
 
 void forward_command(struct session *s, const struct client_request *r, bool needs_session, struct resp_buffer *out)
 {
-    struct store_request in = {.command = r->entry->row, .argv = r->argv, .argc = r->argc, .database = s->database};
+    struct store_request in = {
+        .command = r->entry->row, .argv = r->argv, .argc = r->argc, .database = s->settings.database};
 
     assert(r->is_forwarded);
     if (r->slot == STORE_NO_SLOT && scatter_gather_spans_shards(in.command)) {

@@ -266,27 +266,23 @@ static bool enter_group(struct remote *r, const struct forward_head *head)
  * False: there is no such user here, or the password is not the user's. */
 static bool take_settings(struct session *s, const struct forward_head *head)
 {
-    if (s->user->id != head->user || !s->is_trusted) {
+    if (s->login.user->id != head->user || !s->login.is_trusted) {
         struct acl_user *user = acl_users_find_id(&s->owner->permissions->users, head->user);
         if (user == NULL) {
             return false;
         }
-        s->user = user;
-        s->logins++;
-        s->is_trusted = true;
-        s->first.exec.user = permissions_version(s->owner->permissions, user);
-        session_update_conditions(s);
+        permissions_delegate(s, user);
     }
-    if ((head->flags & FORWARD_PROVISIONAL) != 0 && !acl_user_check_fingerprint(s->user, head->password_mark)) {
+    if ((head->flags & FORWARD_PROVISIONAL) != 0 && !acl_user_check_fingerprint(s->login.user, head->password_mark)) {
         return false;
     }
     s->last_ms = uv_now(s->owner->loop);
-    s->proto = head->proto;
-    s->no_evict = (head->flags & FORWARD_NO_EVICT) != 0;
-    s->database = head->database;
+    s->settings.proto = head->proto;
+    s->settings.no_evict = (head->flags & FORWARD_NO_EVICT) != 0;
+    s->settings.database = head->database;
     s->read_mode = (enum exec_read_mode)head->read_mode;
     s->stale_max_us = head->stale_max_us;
-    s->read_mode_is_chosen = (head->flags & FORWARD_MODE_CHOSEN) != 0;
+    s->settings.read_mode_is_chosen = (head->flags & FORWARD_MODE_CHOSEN) != 0;
     parts_update(s);
     if (s->remote->protocol != 0 && (head->options & FORWARD_REPORTS) != 0) {
         calls_relay(&s->at->exec, head->options & FORWARD_WANTS);
@@ -298,7 +294,7 @@ static bool take_settings(struct session *s, const struct forward_head *head)
 /* Checks the ACL. Internal commands that the client's node has made count as the client command that they serve. */
 static bool is_allowed(const struct session *s, const struct iovec *argv, unsigned argc, unsigned database)
 {
-    if (s->user->allows_all) {
+    if (s->login.user->allows_all) {
         return true;
     }
     const struct iovec name = arg_is(argv[0], "lockstep.revision")     ? arg_of("watch")
@@ -387,7 +383,7 @@ static void serve(struct remote *r, const struct forward_head *head, struct iove
     if (!enter_group(r, head)) {
         end_soon(r, TUNNEL_UNFIT);
     } else if (!take_settings(s, head) ||
-               (head->kind == FORWARD_COMMAND && !is_allowed(s, words, head->n_words, s->database))) {
+               (head->kind == FORWARD_COMMAND && !is_allowed(s, words, head->n_words, s->settings.database))) {
         forbid(r);
     } else if (r->reach == EXEC_REACH_CLUSTER && !shards_have_transactions(shards_of(s->owner->shards, s->at->group))) {
         replies_error(s, ERROR_SLOTS_NOT_YET);
@@ -440,7 +436,7 @@ static bool open_session(struct remote *r, const struct forward_head *head, stru
     assert(head->n_words > 0);
     (void)arg_text(words[0], address, sizeof address);
     struct conn *conn = conn_new_carried(node_server(owner->node), &r->carrier, address);
-    struct session *s = conn != NULL ? session_new(owner, conn) : NULL;
+    struct session *s = conn != NULL ? session_new(owner, conn, SESSION_REMOTE) : NULL;
     if (s == NULL) {
         if (conn != NULL) {
             conn_free_carried(conn);
@@ -451,7 +447,6 @@ static bool open_session(struct remote *r, const struct forward_head *head, stru
     r->protocol = head->protocol;
     s->remote = r;
     s->is_routed = true;
-    s->is_provisional = false;
     if ((head->flags & FORWARD_TRACKS) != 0 && !take_tracking(s, head, words)) {
         return false;
     }

@@ -139,7 +139,7 @@ static struct proxy_waiter *proxy_waiter_new(struct session *s, const struct iov
     in->silence.fired = silence_cb;
     w->blocks = s->owner->blocks;
     w->group = s->at->group;
-    w->database = s->database;
+    w->database = s->settings.database;
     w->kind = (enum waits_for)head.kind;
     w->consumers = head.is_consumer != 0 ? w->wait.argv[PROXY_WAITER_CONSUMERS] : (struct iovec){NULL, 0};
     w->claims = head.claims != 0;
@@ -180,7 +180,7 @@ static void await_applied(struct proxy_waiter *in)
                            &(struct store_request){.command = store_command_find(argv->iov_base, argv->iov_len),
                                                    .argv = argv,
                                                    .argc = in->waiter.n_keys + 1,
-                                                   .database = s->database});
+                                                   .database = s->settings.database});
     } else {
         replies_error(s, ERROR_NO_MEMORY);
     }
