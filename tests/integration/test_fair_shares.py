@@ -204,13 +204,13 @@ def what_gone_clients_have_left_holds_up_only_their_own_user(cluster):
         with stopped(leader):
             before = int(follower.info()["forwarded_out"])
             for _ in range(600):  # each counts with 2 kB
-                with login(follower, "greedy") as gone:
+                with follower.client() as gone:
                     send(gone, [("INCR", "left")])
                     follower.call("PING")
                     gone.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             taken = int(follower.info()["forwarded_out"]) - before
             expect(400 < taken < 550, "%d writes of gone clients were taken", taken)
-            late = login(follower, "greedy")
+            late = follower.client()
             send(late, [("INCR", "left")])
             send_through(follower, modest, [("SET", "k", "v")])
         with late:

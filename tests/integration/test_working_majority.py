@@ -131,7 +131,7 @@ def an_old_segment_or_snapshot_that_is_deleted_is_noticed() -> None:
             min(Path(node.files).glob(pattern)).unlink()
             wait_for(lambda n=repairs: node.log_text().count("REPAIRED") >= n, what=f"the repair of {pattern}")
         node.kill()
-        node.start()
+        cluster.start()
         check_values(node, 20)
 
 
