@@ -41,6 +41,7 @@ static void apply_user(struct session *s)
     s->first.exec.user = permissions_version(s->owner->permissions, s->user);
     parts_update(s);
     audit_update_session(s);
+    tracking_user_changed(s);
     session_update_conditions(s);
 }
 

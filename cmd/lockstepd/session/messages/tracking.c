@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "cmd/lockstepd/acl/user.h"
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/session/messages/own_changes.h"
 #include "cmd/lockstepd/session/messages/push.h"
@@ -664,6 +665,29 @@ void tracking_closed(struct session *s)
         struct tracking *t = LIST_OWNER(s->redirected.next, struct tracking, to_link);
         list_remove(&t->to_link);
         t->to = NULL;
+    }
+}
+
+bool tracking_may_redirect(const struct session *from, const struct session *to)
+{
+    return !from->user->has_database_rules || from->user == to->user;
+}
+
+static void check_redirect(struct tracking *t)
+{
+    if (t != NULL && t->to != NULL && !tracking_may_redirect(t->session, t->to)) {
+        list_remove(&t->to_link);
+        t->to = NULL;
+        conn_close(t->session->conn, "its invalidations would go to another user");
+    }
+}
+
+void tracking_user_changed(struct session *s)
+{
+    check_redirect(s->tracking);
+    for (struct list *l = s->redirected.next, *next; l != &s->redirected; l = next) {
+        next = l->next;
+        check_redirect(LIST_OWNER(l, struct tracking, to_link));
     }
 }
 

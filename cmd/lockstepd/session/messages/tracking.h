@@ -64,6 +64,11 @@ bool tracking_is_bcast(const struct session *session);
 void tracking_end(struct session *session);
 /* Call when the connection closes: notifies the clients that REDIRECT their invalidations to it. */
 void tracking_closed(struct session *session);
+/* A tenant may REDIRECT its invalidations only to a connection of the same user. */
+bool tracking_may_redirect(const struct session *from, const struct session *to);
+/* Call when the session's user or its rules have changed. Closes the connections whose REDIRECT is no longer allowed:
+ * their clients would otherwise keep stale copies. */
+void tracking_user_changed(struct session *session);
 /* The client's NOLOOP state; NULL: it is notified of its own changes, too. */
 struct own_changes *tracking_own_changes(const struct session *session);
 /* Memory for what the client has read, in bytes. */

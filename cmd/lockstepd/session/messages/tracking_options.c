@@ -1,6 +1,7 @@
 #include "cmd/lockstepd/session/messages/tracking_options.h"
 
 #include "cmd/lockstepd/calls/command.h"
+#include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/session.h"
 
 static bool parse_redirect(struct call *call, struct iovec id, struct tracking_options *options)
@@ -14,10 +15,11 @@ static bool parse_redirect(struct call *call, struct iovec id, struct tracking_o
         return false;
     }
     options->to = options->redirect > 0 ? sessions_find(call->session->owner, (uint64_t)options->redirect) : NULL;
-    if (options->to == NULL) {
+    if (options->to == NULL || !tracking_may_redirect(call->session, options->to)) {
         call_invalid(call, "ERR The client ID you want redirect to does not exist");
+        return false;
     }
-    return options->to != NULL;
+    return true;
 }
 
 /* The field of an option that is a single word. NULL: there is no such option. */
