@@ -47,6 +47,8 @@ struct store_script_node {
     /* Counts the call, or shows it to MONITOR clients, according to the SCRIPT_CALL_* bits of `how`. */
     void (*observe)(void *ctx, const struct store_script_call *call, unsigned how);
     bool (*is_monitored)(void *ctx);
+    /* True if the user with this id is a tenant (store/tenants.h). Optional. */
+    bool (*is_tenant)(void *ctx, uint64_t user);
     void *ctx;
 };
 
@@ -59,6 +61,8 @@ struct store_script_host {
     const struct store_script_node *node; /* borrowed; optional */
     /* The ACL check for a command that the script calls. Returns NULL, or the text of the error. Optional. */
     const char *(*check_user)(void *ctx, const struct store_queued *call);
+    /* The id of the running request's user if that is a tenant (store/tenants.h), and otherwise 0. Optional. */
+    uint64_t (*tenant)(void *ctx);
     /* Called just before a script executes a command. Optional. */
     void (*calls)(void *ctx, const struct store_command *command);
     /* Called after a script has executed a command. Optional, and only called if there is a `node`. */

@@ -4,8 +4,10 @@
 #include <string.h>
 
 #include "store/commands/call.h"
+#include "store/entry/format.h"
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/state.h"
+#include "store/tenants.h"
 
 /* Stores a script or library. Unless `replaces`, keeps an existing one whose origin is at least as high. */
 static void put(struct store_call *call, struct script_text *text, bool replaces)
@@ -27,11 +29,11 @@ static void put(struct store_call *call, struct script_text *text, bool replaces
     reply_ok(call);
 }
 
-static void put_script(struct store_call *call, enum script_origin origin)
+static void put_script(struct store_call *call, enum script_origin origin, uint64_t owner)
 {
     char sha[SCRIPT_SHA_BYTES];
     struct script_text text = {
-        .name = {.iov_base = sha, .iov_len = sizeof sha}, .text = call->argv[2], .origin = origin};
+        .name = {.iov_base = sha, .iov_len = sizeof sha}, .text = call->argv[2], .origin = origin, .owner = owner};
     script_sha(text.text, sha);
     put(call, &text, false);
 }
@@ -98,7 +100,10 @@ void cmd_script_text(struct store_call *call)
     if (call->argc == 2 && (arg_is(how, "flush") || arg_is(how, "forget"))) {
         flush(call, arg_is(how, "forget"));
     } else if (call->argc == 3 && (arg_is(how, "eval") || arg_is(how, "load"))) {
-        put_script(call, arg_is(how, "eval") ? SCRIPT_EVALUATED : SCRIPT_LOADED);
+        put_script(call, arg_is(how, "eval") ? SCRIPT_EVALUATED : SCRIPT_LOADED, 0);
+    } else if (call->argc == 4 && arg_is(how, "load") && call->argv[3].iov_len == SCRIPT_OWNER_BYTES &&
+               call->level >= STORE_LEVEL_TENANTS) {
+        put_script(call, SCRIPT_LOADED, entry_load64(call->argv[3].iov_base));
     } else if (call->argc == 3 && arg_is(how, "used") && call->level >= STORE_LEVEL_SCRIPT_USE) {
         renew(call);
     } else if (call->argc == 4 && arg_is(how, "library")) {

@@ -20,6 +20,7 @@
 #include "store/value/delta.h"
 #include "store/value/types.h"
 #include "store/value/value.h"
+#include "store/tenants.h"
 
 /* The event does not matter: observers are not notified about hidden keys. */
 #define EVENT STORE_EVENT_RESTORE
@@ -150,11 +151,12 @@ static const char *put_deadline(struct store *store, const struct batch_record *
 /* If the script cache is full, the script is left out: its clients get -NOSCRIPT, and send it again. */
 static const char *put_script(struct store *store, const struct batch_record *r)
 {
-    const struct iovec argv[] = {arg_of(SCRIPT_TEXT_COMMAND), arg_of("load"), r->body};
+    const struct iovec argv[] = {arg_of(SCRIPT_TEXT_COMMAND), arg_of("load"), r->body, r->name};
+    const bool has_owner = r->name.iov_len == SCRIPT_OWNER_BYTES && store->level >= STORE_LEVEL_TENANTS;
     struct store_call call = {.store = store,
                               .command = store_command_find(argv[0].iov_base, argv[0].iov_len),
                               .argv = argv,
-                              .argc = 3,
+                              .argc = has_owner ? 4 : 3,
                               .level = store->level};
 
     call.command->exec(&call);

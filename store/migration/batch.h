@@ -24,7 +24,7 @@ enum batch_kind {
     BATCH_RANGE,    /* overwrites or extends a string. The body is an 8-byte offset, then the bytes */
     BATCH_DELTA,    /* a chunk of a large collection (store/value/delta.h) */
     BATCH_DEADLINE, /* sets the key's deadline; no body. An encoded string's type: its ranges were encoded */
-    BATCH_SCRIPT,   /* no name. The body is a text of SCRIPT LOAD */
+    BATCH_SCRIPT,   /* the name is the owner, if there is one. The body is a text of SCRIPT LOAD */
     BATCH_RESERVE,  /* no name. The body is the number of keys that the database is about to get, in 8 bytes */
     BATCH_INDEX     /* the name is the versions of all indexes, 8 bytes each. The body is one's definition, if any */
 };

@@ -432,6 +432,7 @@ static void scripts_step(struct store_migration *m)
 {
     struct batch_record record = record_of(BATCH_SCRIPT, 0, (struct iovec){0});
     struct script_text script;
+    uint8_t owner[SCRIPT_OWNER_BYTES];
 
     while (m->next_script > 0 && script_is_unsent(m, m->next_script - 1)) {
         m->next_script--;
@@ -443,6 +444,8 @@ static void scripts_step(struct store_migration *m)
         }
         memcpy(m->last_script, script.name.iov_base, SCRIPT_SHA_BYTES);
         if (script.origin == SCRIPT_LOADED) {
+            (void)entry_store64(owner, script.owner);
+            record.name = (struct iovec){owner, script.owner != 0 ? sizeof owner : 0};
             record.body = script.text;
             add(m, &record);
         }

@@ -7,9 +7,15 @@
 
 #include "store/arg.h"
 #include "store/command.h"
+#include "store/entry/format.h"
 #include "store/keyspace/state.h"
 #include "store/levels.h"
 #include "store/script/functions.h"
+#include "store/settings.h"
+#include "store/tenants.h"
+
+/* The scripts of a tenant may take this many times the room that they leave to others. */
+#define SHARE_TIMES 3u
 
 void eval_reply_error(struct reply_record *reply, const char *text)
 {
@@ -50,9 +56,21 @@ static void change_texts(struct store_scripts *s, const char *how, const struct 
     const struct store_command *command = store_command_find(argv[0].iov_base, argv[0].iov_len);
     const struct store_queued words = {.argv = argv, .argc = text != NULL ? 3 : 2};
     speculation_command(s, command, &words, reply != NULL ? &reply->reply : NULL);
-    if (strcmp(how, "load") == 0 || strcmp(how, "flush") == 0) {
+    if (strcmp(how, "flush") == 0) {
         cross_share_texts(s, &words);
     }
+}
+
+/* As change_texts, for SCRIPT LOAD. Other shards may lack the feature level of owners until the setting exists. */
+static void load_text(struct store_scripts *s, struct iovec text, uint64_t tenant)
+{
+    uint8_t owner[SCRIPT_OWNER_BYTES];
+    const struct iovec argv[4] = {arg_of(SCRIPT_TEXT_COMMAND), arg_of("load"), text, {owner, sizeof owner}};
+    struct store_queued words = {.argv = argv, .argc = tenant != 0 ? 4 : 3};
+    (void)entry_store64(owner, tenant);
+    speculation_command(s, store_command_find(argv[0].iov_base, argv[0].iov_len), &words, NULL);
+    words.argc = store_setting_find(s->store, STORE_TENANTS_SETTING, &(struct store_setting){0}) ? words.argc : 3;
+    cross_share_texts(s, &words);
 }
 
 /* Marks a cached EVAL script as recently used. This is logged only if the script is halfway to eviction. */
@@ -88,6 +106,21 @@ bool eval_text_fits(const struct store_scripts *s, struct iovec name, struct iov
     const size_t bytes = script_text_bytes(&added);
     return beneath->bytes + changed->bytes + bytes <= SCRIPT_TEXTS_BYTES_MAX ||
            bytes_that_stay(s, beneath, name) + bytes_that_stay(s, changed, name) + bytes <= SCRIPT_TEXTS_BYTES_MAX;
+}
+
+/* As eval_text_fits, for the share of a tenant. Since a share depends on the room that is left, no number of tenants
+ * can fill the cache: the first gets three quarters of it, the second three quarters of the rest, and so on. */
+static bool fits_share(const struct store_scripts *s, const struct script_text *added)
+{
+    const struct script_texts *beneath = &s->store->scripts, *changed = &s->overlay.store->scripts;
+    const size_t bytes = script_text_bytes(added), most = SHARE_TIMES * SCRIPT_TEXTS_BYTES_MAX;
+    if ((SHARE_TIMES + 1) * (beneath->bytes + changed->bytes + bytes) <= most) {
+        return true; /* even if all texts are its own */
+    }
+    const size_t all = bytes_that_stay(s, beneath, added->name) + bytes_that_stay(s, changed, added->name) + bytes;
+    const size_t own = (s->texts_flushed ? 0 : script_texts_owned_bytes(beneath, added->owner)) +
+                       script_texts_owned_bytes(changed, added->owner) + bytes;
+    return own + SHARE_TIMES * all <= most;
 }
 
 /* --- EVAL --------------------------------------------------------------------------------------------------------- */
@@ -223,11 +256,18 @@ static void run_script_load(struct store_scripts *s, const struct iovec *argv, s
     }
     struct script_text known;
     const bool loaded = find_text(s, sha, &known) && known.origin == SCRIPT_LOADED;
-    if (!loaded && !eval_text_fits(s, (struct iovec){sha, sizeof sha}, argv[2])) {
+    const bool charges = s->host.tenant != NULL && s->speculation.level >= STORE_LEVEL_TENANTS;
+    const struct script_text added = {
+        .name = {sha, sizeof sha}, .text = argv[2], .owner = charges ? s->host.tenant(s->host.ctx) : 0};
+    if (!loaded && !eval_text_fits(s, added.name, added.text)) {
         eval_reply_error(reply, SCRIPT_TEXTS_FULL);
         return;
     }
-    change_texts(s, "load", &argv[2], NULL);
+    if (!loaded && added.owner != 0 && !fits_share(s, &added)) {
+        eval_reply_error(reply, SCRIPT_SHARE_FULL);
+        return;
+    }
+    load_text(s, added.text, added.owner);
     reply->reply.ops->bulk(&reply->reply, sha, sizeof sha);
 }
 

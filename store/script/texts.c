@@ -11,7 +11,7 @@
 #define OVERHEAD_BYTES 64u
 
 struct script_row {
-    uint64_t revision;
+    uint64_t revision, owner;
     enum script_origin origin;
     size_t name_len, text_len;
     char bytes[]; /* name, text */
@@ -42,7 +42,8 @@ static struct script_text view(const struct script_row *row)
         .name = name_of(row),
         .text = {.iov_base = (void *)(uintptr_t)(row->bytes + row->name_len), .iov_len = row->text_len},
         .origin = row->origin,
-        .revision = row->revision};
+        .revision = row->revision,
+        .owner = row->owner};
 }
 
 size_t script_text_bytes(const struct script_text *text)
@@ -55,6 +56,7 @@ static struct script_row *row_new(const struct script_text *from)
     const size_t bytes = sizeof(struct script_row) + from->name.iov_len + from->text.iov_len;
     struct script_row *row = must_malloc(bytes);
     row->revision = from->revision;
+    row->owner = from->owner;
     row->origin = from->origin;
     row->name_len = from->name.iov_len;
     row->text_len = from->text.iov_len;
@@ -103,6 +105,16 @@ bool script_texts_find(const struct script_texts *texts, struct iovec name, stru
     bool found;
     const unsigned place = index_of(texts, name, &found);
     return found && script_texts_at(texts, place, text);
+}
+
+size_t script_texts_owned_bytes(const struct script_texts *texts, uint64_t owner)
+{
+    size_t bytes = 0;
+    for (unsigned i = 0; i < texts->n; i++) {
+        const struct script_text text = view(texts->rows[i]);
+        bytes += text.owner == owner ? script_text_bytes(&text) : 0;
+    }
+    return bytes;
 }
 
 static void remove_at(struct script_texts *texts, unsigned place)

@@ -7,6 +7,7 @@
  *   lockstep.script eval TEXT     a text that EVAL has sent: of these the newest SCRIPT_EVALUATED_MAX are kept
  *   lockstep.script used NAME     such a text becomes the newest; from STORE_LEVEL_SCRIPT_USE on
  *   lockstep.script load TEXT     a text of SCRIPT LOAD: stays until SCRIPT FLUSH
+ *   lockstep.script load TEXT OWNER     the same, charged to a tenant; from STORE_LEVEL_TENANTS on
  *   lockstep.script flush         forgets both kinds
  *   lockstep.script library NAME TEXT   a library of FUNCTION LOAD: replaces the one of this name
  *   lockstep.script forget [NAME]       forgets a library, or all
@@ -25,7 +26,9 @@
 /* SCRIPT LOAD is refused above this size, which counts names, texts and 64 bytes of overhead for each. */
 #define SCRIPT_TEXTS_BYTES_MAX ((size_t)16 * 1024 * 1024)
 #define SCRIPT_TEXTS_FULL "ERR the scripts of the cluster take too much room: SCRIPT FLUSH forgets them"
-#define SCRIPT_SHA_BYTES 40u /* hexadecimal, lower case */
+#define SCRIPT_SHARE_FULL "ERR the scripts of this user take too much room: SCRIPT FLUSH forgets them"
+#define SCRIPT_OWNER_BYTES 8u /* of an owner in the log, in snapshots and in moves */
+#define SCRIPT_SHA_BYTES 40u  /* hexadecimal, lower case */
 #define SCRIPT_LIBRARY_NAME_MAX 256u
 #define SCRIPT_INDEX_NAME_MAX 256u
 #define SCRIPT_INDEX_MARK '@' /* before the name of an index */
@@ -49,6 +52,7 @@ struct script_text {
     struct iovec name, text;
     enum script_origin origin;
     uint64_t revision; /* of the change that added or renewed the text */
+    uint64_t owner;    /* the id of the tenant that has loaded the script first; 0: it is charged to nobody */
 };
 
 struct script_texts {
@@ -71,6 +75,8 @@ bool script_texts_find(const struct script_texts *texts, struct iovec name, stru
 bool script_texts_at(const struct script_texts *texts, unsigned i, struct script_text *text);
 /* True for a text of EVAL that is halfway to eviction, by the number or the bytes of newer texts. */
 bool script_texts_is_aging(const struct script_texts *texts, const struct script_text *text);
+/* What the scripts of this tenant add to texts.bytes. */
+size_t script_texts_owned_bytes(const struct script_texts *texts, uint64_t owner);
 /* What a text adds to texts.bytes. */
 size_t script_text_bytes(const struct script_text *text);
 /* Add a text, or replace the one of the same name. The oldest text of EVAL goes if there are too many. Aborts when

@@ -211,10 +211,16 @@ static inline uint8_t *snapshot_prefix_encode(uint8_t *to, const struct store_pr
 }
 
 /* The encoded size of a script's records. */
+/* The owner of a script follows its name. */
+static inline size_t snapshot_script_name_bytes(const struct script_text *script)
+{
+    return script->name.iov_len + (script->owner != 0 ? SCRIPT_OWNER_BYTES : 0);
+}
+
 static inline size_t snapshot_script_bytes(const struct script_text *script)
 {
     const size_t pieces = script->text.iov_len / SNAPSHOT_SCRIPT_CHUNK + 1;
-    return script->text.iov_len + pieces * (SNAPSHOT_RECORD_HEADER_BYTES + script->name.iov_len);
+    return script->text.iov_len + pieces * (SNAPSHOT_RECORD_HEADER_BYTES + snapshot_script_name_bytes(script));
 }
 
 /* Returns the end of the records. The last chunk may be empty. */
@@ -228,11 +234,12 @@ static inline uint8_t *snapshot_script_encode(uint8_t *to, const struct script_t
         const struct snapshot_record record = {.kind = SNAPSHOT_SCRIPT,
                                                .type = script->origin | (more ? SNAPSHOT_MORE : 0u),
                                                .revision = script->revision,
-                                               .name_len = (uint32_t)script->name.iov_len,
+                                               .name_len = (uint32_t)snapshot_script_name_bytes(script),
                                                .value_len = (uint32_t)bytes};
         to = snapshot_record_encode(to, &record);
         memcpy(to, script->name.iov_base, script->name.iov_len);
         to += script->name.iov_len;
+        to = script->owner != 0 ? entry_store64(to, script->owner) : to;
         if (bytes > 0) {
             memcpy(to, text, bytes);
         }

@@ -480,9 +480,11 @@ static bool script_append(struct store_loader *loader, const uint8_t *piece, siz
 static bool script_read(struct store_loader *loader, const struct snapshot_record *record, const uint8_t *payload)
 {
     struct script_texts *scripts = &loader->store->scripts;
-    const struct iovec name = {.iov_base = (void *)(uintptr_t)payload, .iov_len = record->name_len};
     struct script_text known;
     const unsigned origin = record->type & ~SNAPSHOT_MORE;
+    const bool has_owner = origin == SCRIPT_LOADED && record->name_len == SCRIPT_SHA_BYTES + SCRIPT_OWNER_BYTES;
+    const uint64_t owner = has_owner ? entry_load64(payload + SCRIPT_SHA_BYTES) : 0;
+    const struct iovec name = {(void *)(uintptr_t)payload, owner != 0 ? SCRIPT_SHA_BYTES : record->name_len};
     if (origin > SCRIPT_INDEX || record->database != 0 || record->has_deadline) {
         return refuse_newer(loader, "a script of type %u", record->type);
     }
@@ -499,7 +501,8 @@ static bool script_read(struct store_loader *loader, const struct snapshot_recor
     const struct script_text script = {.name = name,
                                        .text = {.iov_base = loader->script, .iov_len = loader->script_len},
                                        .origin = (enum script_origin)origin,
-                                       .revision = record->revision};
+                                       .revision = record->revision,
+                                       .owner = owner};
     const bool too_many = script.origin == SCRIPT_EVALUATED && scripts->n_evaluated == SCRIPT_EVALUATED_MAX;
     if (script_texts_find(scripts, name, &known) || too_many ||
         scripts->bytes + script_text_bytes(&script) > SCRIPT_TEXTS_BYTES_MAX) {

@@ -130,11 +130,30 @@ void finder_check_memory(struct finder *f, const struct state_group *group)
     }
 }
 
+static void warn_of_scripts(struct finder *f)
+{
+    struct warning *w = add(f, WARNING_NORMAL, "script-cache", 0);
+
+    title(w, "The script cache is full: scripts were refused.");
+    explain(w,
+            "Loaded scripts stay until they are flushed, and share 16 MiB with functions and index definitions. A user "
+            "that is limited to databases is refused earlier, so that others can go on.");
+    step(w, "Fix the client that loads ever new scripts. It should pass values as arguments, not in the text.", NULL,
+         NULL);
+    step(w, "Then empty the cache. Clients get -NOSCRIPT, and load their scripts again.", NULL,
+         "lockstep cli %s SCRIPT FLUSH", f->addresses);
+}
+
 /* One oversized request is enough for these warnings, so they are not critical. The client's node counts a refusal,
  * and does not know which shard it came from. */
 void finder_check_refusals(struct finder *f)
 {
-    for (unsigned left = refusals_of(f->facts) & ~f->explained; left != 0; left &= left - 1) {
+    const unsigned refusals = refusals_of(f->facts) & ~f->explained;
+
+    if ((refusals & REFUSED_SCRIPTS) != 0) {
+        warn_of_scripts(f);
+    }
+    for (unsigned left = refusals & ~(unsigned)REFUSED_SCRIPTS; left != 0; left &= left - 1) {
         const unsigned bit = (unsigned)__builtin_ctz(left);
         struct warning *w = add(f, WARNING_NORMAL, bit < STORE_DATABASES ? "database-limit" : "memory", 0);
         explain(w,
@@ -147,7 +166,9 @@ void finder_check_refusals(struct finder *f)
             advise_on_database(f, w, bit);
         } else if (1u << bit == REFUSED_IDMP) {
             title(w, "Writes with IDMP were refused for lack of memory.");
-            explain(w, "The replies that IDMP keeps may take a quarter of maxmemory, and stay until they expire.");
+            explain(w, "The replies that IDMP keeps may take a quarter of maxmemory, and stay until they expire. If "
+                       "some users are limited to databases, a database with less than an equal share of that quarter "
+                       "is not refused.");
             step(w, "Let clients give IDMP a shorter time (EX).", NULL, NULL);
             finder_raise_maxmemory(f, w);
         } else {

@@ -13,25 +13,30 @@ struct fanout_call {
     uint64_t round;
 };
 
-static uint64_t select_shards(const struct shards *via, bool needs_leader)
+static uint64_t select_shards(const struct shards *via, bool needs_leader, unsigned level)
 {
     uint64_t set = 0;
 
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
         const struct shard *shard = shards_get(via, number);
-        set |= shard != NULL && (shard->is_led || !needs_leader) ? fanout_bit(number) : 0;
+        set |= shard != NULL && (shard->is_led || !needs_leader) && shard->level >= level ? fanout_bit(number) : 0;
     }
     return set;
 }
 
 uint64_t fanout_listed(const struct shards *via)
 {
-    return select_shards(via, false);
+    return select_shards(via, false, 0);
 }
 
 uint64_t fanout_led(const struct shards *via)
 {
-    return select_shards(via, true);
+    return select_shards(via, true, 0);
+}
+
+uint64_t fanout_at_level(const struct shards *via, unsigned level)
+{
+    return select_shards(via, false, level);
 }
 
 static void ended_cb(void *ctx, struct reply_reader *reply)

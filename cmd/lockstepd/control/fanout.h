@@ -39,6 +39,8 @@ static inline uint64_t fanout_bit(unsigned shard)
 /* The shards that are listed, and those of them that have a leader. */
 uint64_t fanout_listed(const struct shards *via);
 uint64_t fanout_led(const struct shards *via);
+/* The listed shards that are known to have this feature level. */
+uint64_t fanout_at_level(const struct shards *via, unsigned level);
 
 /* Returns the shards that were called: all of `to`, unless memory is exhausted or the node stops. */
 uint64_t fanout_send(struct fanout *fanout, struct shards *via, uint64_t to, const struct iovec *argv, unsigned argc);

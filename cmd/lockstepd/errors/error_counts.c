@@ -8,12 +8,12 @@
 /* Only the text of a forwarded error is known, and EXEC and scripts put their own words before it. */
 static unsigned refusal_of(const char *text, size_t len)
 {
-    static const char database[] = "OOM command not allowed when database ";
+    static const char database[] = "OOM command not allowed when database ", scripts[] = "ERR the scripts of ";
     const char *oom = memmem(text, len, "OOM ", 4);
     char why[64];
 
     if (oom == NULL) {
-        return 0;
+        return len >= sizeof scripts - 1 && memcmp(text, scripts, sizeof scripts - 1) == 0 ? REFUSED_SCRIPTS : 0;
     }
     (void)snprintf(why, sizeof why, "%.*s", (int)(text + len - oom), oom);
     if (strstr(why, database) == why) {

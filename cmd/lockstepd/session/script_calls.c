@@ -5,6 +5,7 @@
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/session/messages/monitor.h"
 #include "cmd/lockstepd/session/messages/subscribe.h"
+#include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 
@@ -86,8 +87,20 @@ static void observe_cb(void *ctx, const struct store_script_call *call, unsigned
     }
 }
 
+/* A user that this node does not know yet may be one. */
+static bool is_tenant_cb(void *ctx, uint64_t id)
+{
+    const struct acl_user *user = acl_users_find_id(&((struct sessions *)ctx)->permissions->users, id);
+
+    return user == NULL || user->has_database_rules;
+}
+
 struct store_script_node script_calls_node(struct sessions *owner)
 {
-    return (struct store_script_node){
-        .find = find_cb, .called = called_cb, .observe = observe_cb, .is_monitored = is_monitored_cb, .ctx = owner};
+    return (struct store_script_node){.find = find_cb,
+                                      .called = called_cb,
+                                      .observe = observe_cb,
+                                      .is_monitored = is_monitored_cb,
+                                      .is_tenant = is_tenant_cb,
+                                      .ctx = owner};
 }

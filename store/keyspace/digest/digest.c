@@ -156,7 +156,7 @@ uint64_t digest_prefix(const struct store_prefix *row)
 
 uint64_t digest_script(const struct script_text *text)
 {
-    uint64_t words[4] = {XXH3_64bits(text->name.iov_base, text->name.iov_len),
+    uint64_t words[4] = {XXH3_64bits(text->name.iov_base, text->name.iov_len) + text->owner,
                          (uint64_t)text->name.iov_len << 8 | SCRIPT_ORIGINS | (unsigned)text->origin,
                          XXH3_64bits(text->text.iov_base, text->text.iov_len), text->revision};
     return XXH3_64bits(words, sizeof words);

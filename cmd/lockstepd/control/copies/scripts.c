@@ -13,6 +13,7 @@
 #include "cmd/lockstepd/control/copies/change.h"
 #include "cmd/topology/answer.h"
 #include "store/libraries.h"
+#include "store/tenants.h"
 
 #define SHA_BYTES 40u
 #define LIST_WAIT_US 3000000u
@@ -175,12 +176,19 @@ static bool awaits_list(struct script_round *round)
     return false;
 }
 
+/* The effect of LOAD and KILL depends on whether a tenant has sent them, so the leaders that can are told that. */
 static void call_all(struct script_round *round, const struct iovec *argv, unsigned argc)
 {
-    const struct wait *wait = &round->wait;
+    const struct session *s = round->wait.session;
+    const bool names_user = s->user->has_database_rules && !s->user->allows_all && argc <= 3;
+    uint64_t user = s->user->id;
+    struct iovec as_user[5] = {arg_of(SHARD_CALL_AS), {&user, sizeof user}};
 
-    for (struct shards *at = wait->session->owner->shards; at != NULL; at = shards_next(at)) {
-        round->missing |= fanout_listed(at) & ~fanout_send(&round->calls, at, fanout_led(at), argv, argc);
+    memcpy(as_user + 2, argv, (names_user ? argc : 0) * sizeof *argv);
+    for (struct shards *at = s->owner->shards; at != NULL; at = shards_next(at)) {
+        const uint64_t led = fanout_led(at), told = names_user ? led & fanout_at_level(at, STORE_LEVEL_TENANTS) : 0;
+        const uint64_t called = fanout_send(&round->calls, at, told, as_user, argc + 2);
+        round->missing |= fanout_listed(at) & ~called & ~fanout_send(&round->calls, at, led & ~told, argv, argc);
     }
 }
 

@@ -141,6 +141,20 @@ static const char *check_user_cb(void *ctx, const struct store_queued *call)
                                                                 : NULL;
 }
 
+static bool is_tenant(const struct executor *ex, struct exec_user user)
+{
+    const struct store_script_node *node = ex->config.script_node;
+
+    return user.is_restricted && node != NULL && node->is_tenant != NULL && node->is_tenant(node->ctx, user.id);
+}
+
+static uint64_t tenant_cb(void *ctx)
+{
+    const struct executor *ex = ctx;
+
+    return is_tenant(ex, ex->scripts.request->user) ? ex->scripts.request->user.id : 0;
+}
+
 static bool has_backlog_cb(void *ctx, unsigned database, struct iovec name)
 {
     struct executor *ex = ctx;
@@ -493,13 +507,15 @@ bool scripts_answer_immediately(struct executor *ex, struct exec_request *reques
 {
     struct scripts *s = &ex->scripts;
     uint64_t since_us;
+    const bool sees_script =
+        in->argc == 2 && s->has_script && (s->request->user.id == request->user.id || !is_tenant(ex, request->user));
 
     if (in->argc == 2 && arg_is(in->argv[1], "kill")) { /* no other command of scripts has so few arguments */
-        s->killed = s->has_script;
-        queue_refuse(request, s->killed ? exec_ok : ERROR_NOTBUSY);
+        s->killed = s->killed || sees_script;
+        queue_refuse(request, sees_script ? exec_ok : ERROR_NOTBUSY);
         return true;
     }
-    if (in->argc != 2 || !arg_is(in->argv[0], "function") || !arg_is(in->argv[1], "stats") ||
+    if (!sees_script || !arg_is(in->argv[0], "function") || !arg_is(in->argv[1], "stats") ||
         scripts_running(ex, &since_us) != EXEC_FUNCTION) {
         return false;
     }
@@ -622,6 +638,7 @@ bool scripts_init(struct executor *ex)
                                            .calls = calls_cb,
                                            .called = called_cb,
                                            .check_user = check_user_cb,
+                                           .tenant = tenant_cb,
                                            .has_backlog = has_backlog_cb,
                                            .is_pending = pipelining_is_pending_cb,
                                            .ctx = ex};

@@ -82,7 +82,8 @@ bool scripts_take_failure(struct executor *ex, struct store_failure *failure);
 /* Abort the running speculation, which leaves no effect. */
 void scripts_abort(struct executor *ex);
 /* SCRIPT KILL and FUNCTION KILL don't queue behind the script that they are to end, nor does FUNCTION
- * STATS wait for the function that it is to show. True: the request is one of these, and is answered. */
+ * STATS wait for the function that it is to show. A tenant sees only its own user's script. True: the request is one
+ * of these, and is answered. */
 bool scripts_answer_immediately(struct executor *ex, struct exec_request *request, const struct store_request *input);
 /* The kind of script that is running and has not been killed. `*since_us`: when its request began, or 0. */
 enum exec_script scripts_running(const struct executor *ex, uint64_t *since_us);

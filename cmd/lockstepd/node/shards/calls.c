@@ -4,6 +4,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/node/groups/read_barrier.h"
@@ -241,9 +242,16 @@ static void execute(struct shard_calls *calls, struct shard_answer *answer, cons
     static const struct exec_request_ops ops = {.begin = request_begin_cb, .end = request_end_cb};
     static const char unknown[] = "ERR the leader of that shard does not know the command: upgrade its nodes";
     struct executor *executor = group_executor(shards_group(calls->shards));
-    const struct store_command *command = store_command_find(argv[0].iov_base, argv[0].iov_len);
     struct store_reply *reply = shard_answer_reply(answer);
+    struct exec_user user = {.id = 0};
 
+    if (argc > 2 && arg_is(argv[0], SHARD_CALL_AS) && argv[1].iov_len == sizeof user.id) {
+        memcpy(&user.id, argv[1].iov_base, sizeof user.id);
+        user.is_restricted = true;
+        argv += 2;
+        argc -= 2;
+    }
+    const struct store_command *command = store_command_find(argv[0].iov_base, argv[0].iov_len);
     if (command == NULL) {
         reply->ops->error(reply, unknown, sizeof unknown - 1);
     }
@@ -259,8 +267,9 @@ static void execute(struct shard_calls *calls, struct shard_answer *answer, cons
     }
     exec_request_init(&answer->request, &ops, 2);
     answer->request.reads_reply = answer->request.only_here = answer->request.is_internal_read = true;
-    executor_submit(executor, (command->flags & COMMAND_INTERNAL) != 0 ? &calls->internal : &calls->ordinary,
-                    &answer->request, command, argv, argc);
+    executor_submit_as((command->flags & COMMAND_INTERNAL) != 0 ? &calls->internal : &calls->ordinary, &answer->request,
+                       user, EXEC_LINEARIZABLE,
+                       &(struct store_request){.command = command, .argv = argv, .argc = argc});
 }
 
 static void serve_held(struct shard_calls *calls)
