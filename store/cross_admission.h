@@ -12,7 +12,7 @@ struct store_cross_admission {
     /* Called at a key's shard for a request that may use the reserve. True if the speculation may grow to `bytes`. */
     bool (*reserve_fits)(void *ctx, uint64_t bytes);
     /* Called at the shard of a new, lasting idempotency record. Returns an error if memory is short, else NULL. */
-    const char *(*refuse_record)(void *ctx, bool is_transaction, bool is_for_reserve);
+    const char *(*refuse_record)(void *ctx, unsigned database, bool is_transaction, bool is_for_reserve);
 };
 
 /* The callbacks get store_script_host.ctx. Borrows `admission` for the life of `scripts`. */

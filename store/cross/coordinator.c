@@ -259,7 +259,8 @@ static void send_idmp_lookup(struct store_scripts *s, const struct idmp_record *
         arg_of(""),
         {n_behind, number_format_integer(receipt->is_transaction ? (int64_t)receipt->n_behind : -1, n_behind)},
         {n_ok, number_format_integer(receipt->n_ok, n_ok)}};
-    struct operation operation = operation_of(OPERATION_IDMP_LOOKUP, argv, sizeof argv / sizeof argv[0], 0);
+    struct operation operation =
+        operation_of(OPERATION_IDMP_LOOKUP, argv, sizeof argv / sizeof argv[0], receipt->database);
     operation.flags =
         (needs_room ? OPERATION_CHECKS_MEMORY : 0u) | (s->cross.uses_reserve ? OPERATION_USES_RESERVE : 0u);
     operation.operand = slot;

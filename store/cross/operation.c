@@ -33,6 +33,7 @@ static bool read_idmp_lookup(const struct store_request *request, struct idmp_re
     *receipt = (struct idmp_record){.producer = argv[1],
                                     .id = argv[2],
                                     .hash = (uint64_t)hash,
+                                    .database = request->database,
                                     .is_transaction = n_behind >= 0,
                                     .n_behind = (unsigned)n_behind,
                                     .n_ok = (unsigned)n_ok};
@@ -231,7 +232,7 @@ static bool check_idmp_lookup(struct store_scripts *s, const struct operation *o
         s->cross.admission == NULL) {
         return false;
     }
-    const char *error = s->cross.admission->refuse_record(s->host.ctx, receipt.is_transaction,
+    const char *error = s->cross.admission->refuse_record(s->host.ctx, receipt.database, receipt.is_transaction,
                                                           (operation->flags & OPERATION_USES_RESERVE) != 0);
     if (error != NULL) {
         reply->ops->error(reply, error, strlen(error));

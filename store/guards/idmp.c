@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "store/commands/call.h"
 #include "store/commands/ledger/idmp_lookup.h"
 #include "store/guards/guarded.h"
@@ -90,6 +91,22 @@ uint64_t store_idmp_record_bytes(const struct store *store)
     return store->databases[DATABASE_IDMP].logical_bytes;
 }
 
+unsigned store_idmp_database(const struct store_request *request)
+{
+    struct idmp_record receipt;
+    return read_idmp_record(request, &receipt) ? receipt.database : 0;
+}
+
+bool store_idmp_share_is_used(const struct store *store, unsigned database, uint64_t pool_bytes)
+{
+    const unsigned own = idmp_record_new_scope(store, database);
+    unsigned n_sharing = 0;
+    for (unsigned scope = 0; scope < IDMP_SCOPES; scope++) {
+        n_sharing += scope == own || store->idmp_bytes[scope] > 0;
+    }
+    return store->idmp_bytes[own] >= pool_bytes / max_u64(n_sharing, 1);
+}
+
 /* The arguments of IDMP_LOOKUP_COMMAND: producer, id, hash, refusal; for a transaction, the number of commands after
  * its guards and of guards that reply OK; then the transfers. */
 #define LOOKUP_ARGS 5u
@@ -122,7 +139,8 @@ bool store_idmp_lookup_init(struct store_idmp_lookup *recall, const struct store
     recall->request =
         (struct store_request){.command = store_command_find(IDMP_LOOKUP_COMMAND, sizeof IDMP_LOOKUP_COMMAND - 1),
                                .argv = recall->argv,
-                               .argc = LOOKUP_ARGS_WITH_COUNTS};
+                               .argc = LOOKUP_ARGS_WITH_COUNTS,
+                               .database = receipt.database};
     /* Check transfers too: a ledger remembers longer than IDMP, and the first attempt may have had another IDMP id. */
     if (!ledger_idmp_lookup_append(recall, refused) && !receipt.is_transaction) {
         recall->request.argc = LOOKUP_ARGS;
@@ -147,6 +165,7 @@ void cmd_idmp_lookup(struct store_call *call)
     const struct idmp_record receipt = {.producer = call->argv[1],
                                         .id = call->argv[2],
                                         .hash = (uint64_t)hash,
+                                        .database = keyspace_selected(call->store),
                                         .is_transaction = has_counts && n_behind != NO_TRANSACTION,
                                         .n_behind = (unsigned)n_behind,
                                         .n_ok = (unsigned)n_ok};

@@ -88,7 +88,7 @@ void cmd_idmp_records(struct store_call *call)
         const struct iovec name = call->argv[i], value = call->argv[i + 1];
         int64_t deadline_ms = 0;
         (void)arg_integer(call->argv[i + 2], &deadline_ms);
-        if (deadline_ms > 0 && deadline_ms < INT64_MAX - MARGIN_MS && idmp_record_is_valid(name, value) &&
+        if (deadline_ms > 0 && deadline_ms < INT64_MAX - MARGIN_MS && idmp_record_may_arrive(store, name, value) &&
             keyspace_find(store, name) == NULL) {
             keyspace_set_string(store, name, value, (uint64_t)deadline_ms + MARGIN_MS, STORE_EVENT_SET);
         }

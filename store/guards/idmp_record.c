@@ -13,13 +13,17 @@
 #include "store/keyspace/state.h"
 #include "store/idmp.h"
 #include "store/plant.h"
+#include "store/settings.h"
+#include "store/tenants.h"
 
 /* The head of a value: hash, flags, length of the subject. */
 #define HEAD_BYTES 10u
 #define FLAG_TOO_LARGE 1u
 /* A transaction's hash input begins with this value, which is no command's number. */
 #define TRANSACTION UINT64_MAX
-#define NAME_BYTES_MAX (1u + 2 * GUARD_NAME_MAX)
+#define NAME_BYTES_MAX (2u + 2 * GUARD_NAME_MAX)
+static_assert(GUARD_NAME_MAX < IDMP_SCOPE_MARK, "the mark of a scope is no length of a producer");
+static_assert(IDMP_SCOPE_MARK + STORE_DATABASES == UINT8_MAX + 1, "each mark names a database");
 static_assert(HEAD_BYTES + IDMP_RECORD_SUBJECT_MAX + NAME_BYTES_MAX + KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES <=
                   IDMP_RECORD_BYTES_MAX,
               "the bound is one");
@@ -72,6 +76,7 @@ struct idmp_record idmp_record_of_command(const struct guard *guard, const struc
     (void)XXH3_64bits_reset(&state);
     hash_command(&state, command, words);
     receipt.hash = XXH3_64bits_digest(&state);
+    receipt.database = words->database;
     (void)store_command_keys(command, words->argv, words->argc, first_key, &receipt.subject);
     finish(&receipt, guard);
     return receipt;
@@ -88,11 +93,15 @@ struct idmp_record idmp_record_of_transaction(const struct guard *guard, const s
     const uint64_t head[2] = {TRANSACTION, receipt.n_behind};
     (void)XXH3_64bits_reset(&state);
     (void)XXH3_64bits_update(&state, head, sizeof head);
+    receipt.database = transaction->commands[receipt.n_behind > 0 ? n_guards : 0].database;
     for (unsigned i = n_guards; i < transaction->n_commands; i++) {
         const struct store_queued *words = &transaction->commands[i];
         const struct store_command *command = queued_command(words);
         hash_command(&state, command, words);
-        (void)store_command_keys(command, words->argv, words->argc, first_key, &receipt.subject);
+        if (receipt.subject.iov_base == NULL) {
+            (void)store_command_keys(command, words->argv, words->argc, first_key, &receipt.subject);
+            receipt.database = receipt.subject.iov_base != NULL ? words->database : receipt.database;
+        }
     }
     receipt.hash = XXH3_64bits_digest(&state);
     finish(&receipt, guard);
@@ -101,13 +110,23 @@ struct idmp_record idmp_record_of_transaction(const struct guard *guard, const s
 
 /* --- The key of an idempotency record ----------------------------------------------------------------------------- */
 
-/* Build the record's key name: the length of the producer, the producer, the id. */
-static struct iovec name_of(const struct idmp_record *receipt, uint8_t bytes[NAME_BYTES_MAX])
+unsigned idmp_record_new_scope(const struct store *store, unsigned database)
 {
-    bytes[0] = (uint8_t)receipt->producer.iov_len;
-    memcpy(bytes + 1, receipt->producer.iov_base, receipt->producer.iov_len);
-    memcpy(bytes + 1 + receipt->producer.iov_len, receipt->id.iov_base, receipt->id.iov_len);
-    return (struct iovec){.iov_base = bytes, .iov_len = 1 + receipt->producer.iov_len + receipt->id.iov_len};
+    assert(database < STORE_DATABASES);
+    return store_setting_find(store, STORE_TENANTS_SETTING, &(struct store_setting){0}) ? database : IDMP_SCOPE_ALL;
+}
+
+/* Build the record's key name: the mark of its scope, if any; the length of the producer, the producer, the id. */
+static struct iovec name_of(const struct idmp_record *receipt, unsigned scope, uint8_t bytes[NAME_BYTES_MAX])
+{
+    uint8_t *to = bytes;
+    if (scope != IDMP_SCOPE_ALL) {
+        *to++ = (uint8_t)(IDMP_SCOPE_MARK + scope);
+    }
+    *to++ = (uint8_t)receipt->producer.iov_len;
+    memcpy(to, receipt->producer.iov_base, receipt->producer.iov_len);
+    memcpy(to + receipt->producer.iov_len, receipt->id.iov_base, receipt->id.iov_len);
+    return (struct iovec){bytes, (size_t)(to - bytes) + receipt->producer.iov_len + receipt->id.iov_len};
 }
 
 struct iovec idmp_record_subject(const struct key *key)
@@ -124,9 +143,10 @@ struct iovec idmp_record_subject_of(struct iovec value)
 static bool name_is_valid(struct iovec name)
 {
     const uint8_t *bytes = name.iov_base;
-    const size_t producer = name.iov_len > 0 ? bytes[0] : 0;
-    return producer > 0 && producer <= GUARD_NAME_MAX && name.iov_len > 1 + producer &&
-           name.iov_len <= 1 + producer + GUARD_NAME_MAX;
+    const size_t head = database_idmp_scope(name) != IDMP_SCOPE_ALL ? 2 : 1;
+    const size_t producer = name.iov_len >= head ? bytes[head - 1] : 0;
+    return producer > 0 && producer <= GUARD_NAME_MAX && name.iov_len > head + producer &&
+           name.iov_len <= head + producer + GUARD_NAME_MAX;
 }
 
 bool idmp_record_is_valid(struct iovec name, struct iovec value)
@@ -142,6 +162,12 @@ bool idmp_record_is_valid(struct iovec name, struct iovec value)
     const size_t len = value.iov_len - before;
     return flags == FLAG_TOO_LARGE ? len == 0
                                    : flags == 0 && len <= IDMP_RECORD_REPLY_MAX && reply_check(head + before, len);
+}
+
+bool idmp_record_may_arrive(const struct store *store, struct iovec name, struct iovec value)
+{
+    return idmp_record_is_valid(name, value) &&
+           (database_idmp_scope(name) == IDMP_SCOPE_ALL || store->level >= STORE_LEVEL_TENANTS);
 }
 
 static void reply_error_text(struct store_reply *reply, const char *text)
@@ -185,15 +211,16 @@ static void play(const struct key *key, const struct idmp_record *receipt, struc
     }
 }
 
-const struct key *idmp_record_find(const struct store *store, const struct idmp_record *receipt)
+const struct key *idmp_record_find(const struct store *store, const struct idmp_record *receipt, unsigned scope)
 {
     uint8_t bytes[NAME_BYTES_MAX];
-    return keyspace_find_in(store, DATABASE_IDMP, name_of(receipt, bytes));
+    return store->idmp_bytes[scope] > 0 ? keyspace_find_in(store, DATABASE_IDMP, name_of(receipt, scope, bytes)) : NULL;
 }
 
 bool idmp_record_answers(const struct store *store, const struct idmp_record *receipt, struct store_reply *reply)
 {
-    const struct key *key = idmp_record_find(store, receipt);
+    const struct key *key = idmp_record_find(store, receipt, receipt->database);
+    key = key != NULL ? key : idmp_record_find(store, receipt, IDMP_SCOPE_ALL);
     if (key == NULL || reply == NULL) {
         return key != NULL;
     }
@@ -226,7 +253,7 @@ void idmp_record_put(struct store *store, const struct idmp_record *receipt, con
     const struct put_value value = {
         .type = KEYSPACE_STRING, .deadline_ms = store->time_ms + keep_ms, .pieces = pieces, .n = 2};
     database_select(store, DATABASE_IDMP);
-    put_new(store, name_of(receipt, name), &value, STORE_EVENT_SET);
+    put_new(store, name_of(receipt, idmp_record_new_scope(store, receipt->database), name), &value, STORE_EVENT_SET);
     database_select(store, selected);
 }
 
@@ -254,6 +281,7 @@ void cmd_idmp_record(struct store_call *call)
                                         .id = call->argv[2],
                                         .keep_ms = (uint64_t)keep_ms,
                                         .hash = (uint64_t)hash,
+                                        .database = keyspace_selected(call->store),
                                         .subject = call->argv[5]};
     const bool valid = receipt.producer.iov_len <= GUARD_NAME_MAX && receipt.id.iov_len <= GUARD_NAME_MAX &&
                        receipt.subject.iov_len <= IDMP_RECORD_SUBJECT_MAX && keep_ms > 0 &&

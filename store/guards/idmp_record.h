@@ -1,7 +1,11 @@
 /* Inside store/: idempotency records, which remember that an IDMP request was executed, and its reply. Each is a key of
  * DATABASE_IDMP, so that expiry, memory, digest and snapshots include it. Its name holds producer and id. Its value
  * (docs/internals/FORMATS.md, section Idempotency records) holds a hash of the command, the *subject* (the beginning of
- * the command's first key), and the reply. */
+ * the command's first key), and the reply.
+ *
+ * While the cluster has tenants (store/tenants.h), a new record has the scope of its command's database, and otherwise
+ * IDMP_SCOPE_ALL (store/keyspace/databases/database.h). A retry looks in both scopes, so it finds its record whenever
+ * that was written. */
 #ifndef LOCKSTEP_STORE_GUARDS_IDMP_RECORD_H
 #define LOCKSTEP_STORE_GUARDS_IDMP_RECORD_H
 
@@ -19,7 +23,7 @@ struct key;
 #define IDMP_RECORD_BYTES_MAX 512u
 
 /* Writes the idempotency record of a script, whose reply is known before it is logged. Arguments: producer, id,
- * milliseconds, hash, subject, and the reply unless it was too large. */
+ * milliseconds, hash, subject, and the reply unless it was too large. It runs in the record's database. */
 #define IDMP_RECORD_COMMAND "lockstep.receipt"
 
 /* The fields of an idempotency record, without the reply. */
@@ -27,6 +31,7 @@ struct idmp_record {
     struct iovec producer, id;
     uint64_t keep_ms;
     uint64_t hash;
+    unsigned database; /* of the subject, or else of the first command. The hash covers it, so a retry has the same */
     struct iovec subject;
     struct iovec first_key; /* the key of which `subject` is the beginning; not stored */
     /* For a transaction: the number of commands after its guards, and of guards that reply OK. A retry may have other
@@ -36,7 +41,7 @@ struct idmp_record {
 };
 
 /* The lookup that is logged instead of a refused request: see store/idmp.h. Arguments: producer, id, hash, the refusal,
- * and for a transaction n_behind and n_ok. */
+ * and for a transaction n_behind and n_ok. It runs in the record's database. */
 #define IDMP_LOOKUP_COMMAND "lockstep.recall"
 
 /* Build the record for a wrapped command, or for a transaction whose first `n_guards` commands are guards, of which
@@ -46,8 +51,10 @@ struct idmp_record idmp_record_of_command(const struct guard *guard, const struc
 struct idmp_record idmp_record_of_transaction(const struct guard *guard, const struct store_request *transaction,
                                               unsigned n_guards, unsigned n_silent);
 
-/* The key of the idempotency record, by producer and id; NULL: there is none. */
-const struct key *idmp_record_find(const struct store *store, const struct idmp_record *receipt);
+/* The scope that a new record gets if its command is in this database. */
+unsigned idmp_record_new_scope(const struct store *store, unsigned database);
+/* The key of the idempotency record in a scope, by producer and id; NULL: there is none. */
+const struct key *idmp_record_find(const struct store *store, const struct idmp_record *receipt, unsigned scope);
 /* True if the command was executed before. Then replies with the stored reply, or with an error if that is not
  * possible. */
 bool idmp_record_answers(const struct store *store, const struct idmp_record *receipt, struct store_reply *reply);
@@ -70,6 +77,8 @@ void idmp_writer_end(struct idmp_writer *writer, const struct idmp_record *recei
 
 /* True if name and value form a valid idempotency record. They may come from a damaged snapshot. */
 bool idmp_record_is_valid(struct iovec name, struct iovec value);
+/* As idmp_record_is_valid, for a record from another group. That group may have a higher feature level. */
+bool idmp_record_may_arrive(const struct store *store, struct iovec name, struct iovec value);
 /* The beginning of the first key that the command named: the idempotency record belongs to the group of that key. */
 struct iovec idmp_record_subject(const struct key *key);
 /* As idmp_record_subject, from a record's valid value. */

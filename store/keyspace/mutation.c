@@ -39,6 +39,9 @@ void mutation_count(struct store *store, const struct key *key, uint64_t by)
     store->logical_bytes += bytes;
     if (key_deadline_get(key) != KEYSPACE_NO_DEADLINE) {
         store->deadlines.volatile_bytes += bytes;
+        if (store->selected == DATABASE_IDMP) { /* each of its keys has a deadline */
+            store->idmp_bytes[database_idmp_scope(key_name(key))] += bytes;
+        }
     }
     if (type == KEYSPACE_STRING) {
         store->n_chunked += key_is_chunked(key) ? by : 0;

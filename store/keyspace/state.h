@@ -98,6 +98,7 @@ struct store {
     uint64_t victim_random;                           /* state of keyspace_victim_random; not replicated */
     uint64_t read_time_ms;                            /* see store_set_read_time; not replicated */
     uint64_t *ledger_marks;                           /* see ledger_marks.h; may be NULL; not replicated */
+    uint64_t idmp_bytes[IDMP_SCOPES]; /* what the idempotency records of each scope add to store_memory */
     /* Eviction; not replicated */
     enum store_policy policy;
     struct uses *uses;     /* NULL: the policy is neither LRU nor LFU */

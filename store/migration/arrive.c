@@ -91,7 +91,7 @@ static const char *put_whole(struct store *store, const struct batch_record *r, 
 static const char *put_idmp_record(struct store *store, const struct batch_record *r)
 {
     if (r->kind != BATCH_KEY || r->type != KEYSPACE_STRING || r->deadline_ms == KEYSPACE_NO_DEADLINE ||
-        !idmp_record_is_valid(r->name, r->body)) {
+        !idmp_record_may_arrive(store, r->name, r->body)) {
         return "an idempotency record is not valid";
     }
     const struct key *known = keyspace_find(store, r->name);

@@ -559,11 +559,13 @@ void overlay_touch_guard(struct overlay *o, const struct guard *guard)
         touch(&(struct touching){.overlay = o}, guard->conditions[i].key);
         expire_due(o, guard->conditions[i].key, false);
     }
-    const struct key *receipt =
-        guard->has_idmp && !idmp_record_answers(o->store, &wanted, NULL) ? idmp_record_find(o->beneath, &wanted) : NULL;
-    if (receipt != NULL && is_alive(o, receipt)) { /* commands never change it, so its name is not tracked */
-        database_select(o->store, DATABASE_IDMP);
-        copy_in(o, receipt, false);
+    /* The guard of a transaction does not tell the record's database, so all scopes are searched. */
+    for (unsigned scope = 0; guard->has_idmp && scope < IDMP_SCOPES; scope++) {
+        const struct key *receipt = idmp_record_find(o->beneath, &wanted, scope);
+        if (receipt != NULL && is_alive(o, receipt) && idmp_record_find(o->store, &wanted, scope) == NULL) {
+            database_select(o->store, DATABASE_IDMP);
+            copy_in(o, receipt, false); /* commands never change it, so its name is not tracked */
+        }
     }
     database_select(o->store, selected);
     o->ahead = o->ahead || guard_names_future_revision(o->store, guard);

@@ -188,9 +188,12 @@ static void write_idmp_record(struct store_scripts *s, const struct idmp_record 
                                   {.iov_base = hash, .iov_len = (size_t)hash_len},
                                   receipt->subject,
                                   {.iov_base = reply->data + begin, .iov_len = len}};
-    const struct store_queued words = {.argv = argv, .argc = len <= IDMP_RECORD_REPLY_MAX ? 7 : 6};
-    const struct store_request request = {
-        .command = store_command_find(IDMP_RECORD_COMMAND, argv[0].iov_len), .argv = argv, .argc = words.argc};
+    const struct store_queued words = {
+        .argv = argv, .argc = len <= IDMP_RECORD_REPLY_MAX ? 7 : 6, .database = receipt->database};
+    const struct store_request request = {.command = store_command_find(IDMP_RECORD_COMMAND, argv[0].iov_len),
+                                          .argv = argv,
+                                          .argc = words.argc,
+                                          .database = words.database};
     if (s->reach == STORE_REACH_CLUSTER) {
         cross_write_idmp_record(s, receipt, &request);
     } else {

@@ -5,6 +5,7 @@
 #include "tests/unit/suite.h"
 
 #define USED "-" STORE_IDREUSED
+#define TENANTS "lockstep.settings absent has-tenants number 1"
 #define NO_COMMAND "-ERR IDMP and CHECK need a command on keys behind them"
 
 static const struct probe_row rows[] = {
@@ -19,6 +20,13 @@ static const struct probe_row rows[] = {
     {"SET a 100; IDMP p 1 DECRBY a 5; IDMP p 1 DECRBY a 6", USED},
     {"SET a 100; IDMP p 1 DECRBY a 5; IDMP p 1 INCRBY a 5", USED},
     {"SET a 100; IDMP p 1 DECRBY a 5; SELECT 1; IDMP p 1 DECRBY a 5", USED},
+    /* With tenants, an id counts in its database. A retry finds its record whenever that was written */
+    {TENANTS "; IDMP p 1 INCR a; SELECT 1; IDMP p 1 INCRBY a 5; IDMP p 1 INCRBY a 5", ":5"},
+    {TENANTS "; IDMP p 1 INCR a; SELECT 1; IDMP p 1 INCRBY a 5; SELECT 0; IDMP p 1 INCR a", ":1"},
+    {TENANTS "; SELECT 15; IDMP p 1 INCR a; IDMP p 1 DECR a", USED},
+    {TENANTS "; SELECT 1; IDMP p 1 INCR a; SET b 1; FLUSHALL; IDMP p 1 INCR a; EXISTS a", ":0"},
+    {"SELECT 1; IDMP p 1 INCR a; " TENANTS "; IDMP p 1 INCR a", ":1"},
+    {TENANTS "; SELECT 1; IDMP p 1 INCR a; lockstep.settings remove has-tenants number 1; IDMP p 1 INCR a", ":1"},
     /* A command's own nil and errors are remembered */
     {"SET a 1; IDMP p 1 SET a 2 NX; DEL a; IDMP p 1 SET a 2 NX", "_"},
     {"SET a x; IDMP p 1 INCR a; SET a 1; IDMP p 1 INCR a", "-ERR value is not an integer or out of range"},

@@ -12,6 +12,7 @@
 #include "cmd/lockstepd/control/reconcile.h"
 #include "cmd/lockstepd/control/regions/share_recipient.h"
 #include "cmd/lockstepd/control/regions/renewal.h"
+#include "cmd/lockstepd/control/tenants.h"
 
 static void tick_cb(void *ctx)
 {
@@ -20,6 +21,7 @@ static void tick_cb(void *ctx)
     naming_tick(&control->naming, control->node);
     openings_tick(&control->openings);
     share_recipient_tick(control->node);
+    tenants_tick(control->sessions);
 }
 
 void control_iteration_end(struct control *control)

@@ -637,9 +637,8 @@ static bool ask_for_transfers(struct session *s)
         return false;
     }
     const struct store_request refused = {.commands = stored, .n_commands = list_stored(m, stored)};
-    const bool can_ask = store_idmp_lookup_init(&recall, &refused, aborted_error);
-    recall.request.database = s->database;
-    const bool asks = can_ask && submit_record(s, &recall.request, NULL, NULL);
+    const bool asks =
+        store_idmp_lookup_init(&recall, &refused, aborted_error) && submit_record(s, &recall.request, NULL, NULL);
     free(stored);
     return asks;
 }

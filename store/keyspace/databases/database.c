@@ -144,6 +144,7 @@ void database_exchange(struct store *store, unsigned a, unsigned b)
 void databases_init(struct store *store, uint64_t seed)
 {
     memset(store->databases, 0, sizeof store->databases);
+    memset(store->idmp_bytes, 0, sizeof store->idmp_bytes);
     store->others = (struct database_sums){0};
     store->selected = 0;
     store->n_databases = 1;
@@ -157,6 +158,7 @@ void databases_take(struct store *store, struct store *from)
 {
     put_away(from);
     memcpy(store->databases, from->databases, sizeof store->databases);
+    memcpy(store->idmp_bytes, from->idmp_bytes, sizeof store->idmp_bytes);
     store->others = from->others;
     store->n_databases = from->n_databases;
     take_out(store, 0);

@@ -24,6 +24,18 @@ static inline bool database_is_internal(unsigned number)
     return number >= STORE_DATABASES;
 }
 
+/* The *scope* of an idempotency record is the database in which its producer and id count, or IDMP_SCOPE_ALL. In the
+ * first case, its name begins with the byte IDMP_SCOPE_MARK plus the database. */
+#define IDMP_SCOPE_ALL STORE_DATABASES
+#define IDMP_SCOPES (STORE_DATABASES + 1u)
+#define IDMP_SCOPE_MARK 0xf0u
+
+static inline unsigned database_idmp_scope(struct iovec name)
+{
+    const unsigned first = name.iov_len > 0 ? *(const uint8_t *)name.iov_base : 0;
+    return first >= IDMP_SCOPE_MARK ? first - IDMP_SCOPE_MARK : IDMP_SCOPE_ALL;
+}
+
 /* The parts of a database that is not selected. */
 struct database {
     struct table table; /* without segments: the database was never selected */

@@ -141,7 +141,8 @@ void admission_update(struct executor *ex)
 
 /* --- Single writes ------------------------------------------------------------------------------------------------ */
 
-/* Idempotency records can't be evicted before they expire, so they may use at most 1/IDMP_RECORDS_PART of the limit. */
+/* Idempotency records can't be evicted before they expire, so they may use 1/IDMP_RECORDS_PART of the limit. Beyond
+ * that, only a database that has less than its share may add more. */
 #define IDMP_RECORDS_PART 4u
 
 static bool idmp_records_are_full(const struct executor *ex)
@@ -149,6 +150,11 @@ static bool idmp_records_are_full(const struct executor *ex)
     const uint64_t limit = ex->writes.admission.limit_bytes;
 
     return limit != 0 && store_idmp_record_bytes(ex->config.store) >= limit / IDMP_RECORDS_PART;
+}
+
+static bool idmp_share_is_used(const struct executor *ex, unsigned database)
+{
+    return store_idmp_share_is_used(ex->config.store, database, ex->writes.admission.limit_bytes / IDMP_RECORDS_PART);
 }
 
 /* True if the request leaves an idempotency record that lasts longer than those of a node's own IDMP. */
@@ -409,7 +415,8 @@ enum error_code admission_check(struct executor *ex, const struct store_request 
     if (needs && !replica_accepts_growth(ex->replica)) {
         return ERROR_CODE(ERROR_NOSPACE);
     }
-    if (needs && idmp_records_are_full(ex) && leaves_idmp_record(in)) {
+    if (needs && idmp_records_are_full(ex) && leaves_idmp_record(in) &&
+        idmp_share_is_used(ex, store_idmp_database(in))) {
         return in->command == NULL ? ERROR_CODE(ERROR_EXEC_RECEIPTS) : ERROR_CODE(ERROR_RECEIPTS);
     }
     if (admission_is_paused(ex) && (needs || store_request_has_script(in)) && !is_batch_of_move(in)) {
@@ -500,14 +507,14 @@ static bool reserve_fits_cb(void *ctx, uint64_t bytes)
     return replica_accepts_growth(ex->replica) && reserve_fits(ex, bytes, false);
 }
 
-static const char *refuse_record_cb(void *ctx, bool is_transaction, bool uses_reserve)
+static const char *refuse_record_cb(void *ctx, unsigned database, bool is_transaction, bool uses_reserve)
 {
     struct executor *ex = ctx;
 
     if (!replica_accepts_growth(ex->replica)) {
         return ERROR_NOSPACE;
     }
-    if (idmp_records_are_full(ex)) {
+    if (idmp_records_are_full(ex) && idmp_share_is_used(ex, database)) {
         return is_transaction ? ERROR_EXEC_RECEIPTS : ERROR_RECEIPTS;
     }
     if (left_for_scripts(ex) > 0 || (uses_reserve && reserve_fits(ex, 0, true))) {
