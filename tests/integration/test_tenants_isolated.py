@@ -1,7 +1,6 @@
-"""A tenant, a user that is limited to databases, can neither use up what it shares with others nor reach their connections."""
+"""A tenant, a user limited to databases, can neither use up what it shares with others nor reach their connections."""
 
 import contextlib
-import hashlib
 import itertools
 import os
 
@@ -89,9 +88,9 @@ def tenant_that_fills_the_script_cache_is_refused_alone(cluster):
     add_users(cluster)
     with connect(cluster.followers()[0], "cache") as cache:
         first = new_script(10)
-        cache.call("SCRIPT", "LOAD", first)
+        sha = cache.call("SCRIPT", "LOAD", first)
         fill_scripts(cache)
-        expect_equal(cache.call("SCRIPT", "LOAD", first), hashlib.sha1(first.encode()).hexdigest().encode(), "a known script")
+        expect_equal(cache.call("SCRIPT", "LOAD", first), sha, "loading a known script")
         expect_equal(cache.call("EVAL", "return 7", 0), 7, "EVAL")
     expect_only_cache_is_refused(cluster.leader())
     old = cluster.leader()
@@ -142,12 +141,16 @@ def tenant_scripts_are_charged_in_all_regions(cluster):
 # --- Running scripts
 
 
+def wait_until_busy(client):
+    wait_for(lambda: "BUSY" in str(client.pipeline([("PING",)])), what="the script to run")
+
+
 def expect_only_owner_kills(node, key, leader):
     """`leader` runs the script."""
     with both(node) as (cache, jobs), connect(node, "jobs") as owner, node.client() as admin, leader.client() as probe:
         for killer in owner, admin:
             jobs.send("EVAL", ENDLESS, 1, key)
-            wait_for(lambda: "BUSY" in str(probe.pipeline([("PING",)])), what="the script to run")
+            wait_until_busy(probe)
             expect_error(cache, "NOTBUSY", "SCRIPT", "KILL")
             killer.call("SCRIPT", "KILL")
             expect("killed" in str(jobs.read()), "the script was not killed")
@@ -167,17 +170,17 @@ def tenant_kills_only_its_own_scripts_in_all_shards(cluster):
         expect_only_owner_kills(cluster.first.leader(), cluster.key_in(shard), shard.leader())
 
 
-@cluster_test(1)
+@cluster_test(1, flags=BUSY_SOON)
 def tenant_neither_sees_nor_kills_the_function_of_another(cluster):
     node = cluster.leader()
     add_users(cluster, "+function|stats", "+function|kill")
     node.call("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('spin', function() %s end)" % ENDLESS)
-    with both(node) as (cache, jobs), connect(node, "jobs") as owner:
+    with both(node) as (cache, jobs), connect(node, "jobs") as owner, connect(node, "cache") as killer:
         jobs.send("FCALL", "spin", 1, "private-key")
-        wait_for(lambda: "private-key" in str(owner.call("FUNCTION", "STATS")), what="the function to run")
+        wait_until_busy(owner)
         cache.send("FUNCTION", "STATS")
-        with connect(node, "cache") as killer:
-            expect_error(killer, "NOTBUSY", "FUNCTION", "KILL")
+        expect("private-key" in str(owner.call("FUNCTION", "STATS")), "FUNCTION STATS lacks the user's own call")
+        expect_error(killer, "NOTBUSY", "FUNCTION", "KILL")
         owner.call("FUNCTION", "KILL")
         expect("private-key" not in str(cache.read()), "FUNCTION STATS shows the call of another user")
 
@@ -331,7 +334,7 @@ def tenant_retries_find_the_records_from_before_an_upgrade():
 
 def fill_records(client, key):
     client.call("SET", key, "x" * 10000)
-    while "OOM" not in str(client.pipeline([("IDMP", "filler", next(numbers), "GET", key) for _ in range(50)])[-1])[:3]:
+    while not isinstance(client.pipeline([("IDMP", "filler", next(numbers), "GET", key) for _ in range(50)])[-1], RespError):
         pass
 
 

@@ -176,7 +176,8 @@ static bool awaits_list(struct script_round *round)
     return false;
 }
 
-/* The effect of LOAD and KILL depends on whether a tenant has sent them, so the leaders that can are told that. */
+/* The effect of LOAD and KILL depends on whether a tenant has sent them, so the call names it to leaders that
+ * understand that. */
 static void call_all(struct script_round *round, const struct iovec *argv, unsigned argc)
 {
     const struct session *s = round->wait.session;
@@ -186,9 +187,9 @@ static void call_all(struct script_round *round, const struct iovec *argv, unsig
 
     memcpy(as_user + 2, argv, (names_user ? argc : 0) * sizeof *argv);
     for (struct shards *at = s->owner->shards; at != NULL; at = shards_next(at)) {
-        const uint64_t led = fanout_led(at), told = names_user ? led & fanout_at_level(at, STORE_LEVEL_TENANTS) : 0;
-        const uint64_t called = fanout_send(&round->calls, at, told, as_user, argc + 2);
-        round->missing |= fanout_listed(at) & ~called & ~fanout_send(&round->calls, at, led & ~told, argv, argc);
+        const uint64_t led = fanout_led(at), upgraded = names_user ? led & fanout_at_level(at, STORE_LEVEL_TENANTS) : 0;
+        const uint64_t called = fanout_send(&round->calls, at, upgraded, as_user, argc + 2);
+        round->missing |= fanout_listed(at) & ~called & ~fanout_send(&round->calls, at, led & ~upgraded, argv, argc);
     }
 }
 
