@@ -32,9 +32,8 @@ bool store_request_is_deduplicated(const struct store_request *request);
 uint64_t store_idmp_record_bytes(const struct store *store);
 /* The database to which the request's idempotency record is charged. */
 unsigned store_idmp_database(const struct store_request *request);
-/* True if this database's records take at least an equal share of `pool_bytes`, among the databases that have records.
- * Records that are written while the cluster has no tenants (store/tenants.h) count as one more database. */
-bool store_idmp_share_is_used(const struct store *store, unsigned database, uint64_t pool_bytes);
+/* The part of that which is charged to this database. Without tenants, that is all. */
+uint64_t store_idmp_charged_bytes(const struct store *store, unsigned database);
 
 /* How many of a transaction's transfers a lookup checks. A transaction is atomic, so more are not needed. */
 #define STORE_IDMP_LOOKUP_TRANSFERS 16u

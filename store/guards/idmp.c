@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/number.h"
 #include "store/commands/call.h"
 #include "store/commands/ledger/idmp_lookup.h"
 #include "store/guards/guarded.h"
@@ -97,14 +96,10 @@ unsigned store_idmp_database(const struct store_request *request)
     return read_idmp_record(request, &receipt) ? receipt.database : 0;
 }
 
-bool store_idmp_share_is_used(const struct store *store, unsigned database, uint64_t pool_bytes)
+uint64_t store_idmp_charged_bytes(const struct store *store, unsigned database)
 {
-    const unsigned own = idmp_record_new_scope(store, database);
-    unsigned n_sharing = 0;
-    for (unsigned scope = 0; scope < IDMP_SCOPES; scope++) {
-        n_sharing += scope == own || store->idmp_bytes[scope] > 0;
-    }
-    return store->idmp_bytes[own] >= pool_bytes / max_u64(n_sharing, 1);
+    const unsigned scope = idmp_record_new_scope(store, database);
+    return scope != IDMP_SCOPE_ALL ? store->idmp_bytes[scope] : store_idmp_record_bytes(store);
 }
 
 /* The arguments of IDMP_LOOKUP_COMMAND: producer, id, hash, refusal; for a transaction, the number of commands after

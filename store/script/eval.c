@@ -14,9 +14,6 @@
 #include "store/settings.h"
 #include "store/tenants.h"
 
-/* The scripts of a tenant may take this many times the room that they leave to others. */
-#define SHARE_TIMES 3u
-
 void eval_reply_error(struct reply_record *reply, const char *text)
 {
     reply->reply.ops->error(&reply->reply, text, strlen(text));
@@ -84,43 +81,42 @@ static void note_use(struct store_scripts *s, const char *sha)
     }
 }
 
-/* The bytes of `texts` that are neither flushed nor evictable when the entry adds a text of this name. */
-static size_t bytes_that_stay(const struct store_scripts *s, const struct script_texts *texts, struct iovec name)
+/* The bytes of texts, and of those with a certain owner. */
+struct text_sums {
+    size_t all, own;
+};
+
+/* Adds those of `texts` that are neither flushed nor evictable when the entry adds a text. */
+static void add_what_stays(const struct store_scripts *s, const struct script_texts *texts,
+                           const struct script_text *added, struct text_sums *sums)
 {
     struct script_text text;
-    size_t bytes = 0;
     for (unsigned i = 0; script_texts_at(texts, i, &text); i++) {
         const bool gone = texts == &s->store->scripts && text.origin != SCRIPT_INDEX &&
                           (text.origin == SCRIPT_LIBRARY ? s->libraries_copied : s->texts_flushed);
         const bool makes_room = s->speculation.level >= STORE_LEVEL_BOUNDS &&
-                                (text.origin == SCRIPT_EVALUATED || arg_equal(text.name, name));
-        bytes += gone || makes_room ? 0 : script_text_bytes(&text);
+                                (text.origin == SCRIPT_EVALUATED || arg_equal(text.name, added->name));
+        const size_t bytes = gone || makes_room ? 0 : script_text_bytes(&text);
+        sums->all += bytes;
+        sums->own += text.owner == added->owner ? bytes : 0;
     }
-    return bytes;
+}
+
+static bool text_fits(const struct store_scripts *s, const struct script_text *added)
+{
+    const struct script_texts *beneath = &s->store->scripts, *changed = &s->overlay.store->scripts;
+    struct text_sums sums = {script_text_bytes(added), script_text_bytes(added)};
+    if (beneath->bytes + changed->bytes + sums.all <= SCRIPT_TEXTS_BYTES_MAX) {
+        return true;
+    }
+    add_what_stays(s, beneath, added, &sums);
+    add_what_stays(s, changed, added, &sums);
+    return script_texts_allow(sums.all, sums.own);
 }
 
 bool eval_text_fits(const struct store_scripts *s, struct iovec name, struct iovec text)
 {
-    const struct script_texts *beneath = &s->store->scripts, *changed = &s->overlay.store->scripts;
-    const struct script_text added = {.name = name, .text = text};
-    const size_t bytes = script_text_bytes(&added);
-    return beneath->bytes + changed->bytes + bytes <= SCRIPT_TEXTS_BYTES_MAX ||
-           bytes_that_stay(s, beneath, name) + bytes_that_stay(s, changed, name) + bytes <= SCRIPT_TEXTS_BYTES_MAX;
-}
-
-/* As eval_text_fits, for the share of a tenant. Since a share depends on the room that is left, no number of tenants
- * can fill the cache: the first gets three quarters of it, the second three quarters of the rest, and so on. */
-static bool fits_share(const struct store_scripts *s, const struct script_text *added)
-{
-    const struct script_texts *beneath = &s->store->scripts, *changed = &s->overlay.store->scripts;
-    const size_t bytes = script_text_bytes(added), most = SHARE_TIMES * SCRIPT_TEXTS_BYTES_MAX;
-    if ((SHARE_TIMES + 1) * (beneath->bytes + changed->bytes + bytes) <= most) {
-        return true; /* even if all texts are its own */
-    }
-    const size_t all = bytes_that_stay(s, beneath, added->name) + bytes_that_stay(s, changed, added->name) + bytes;
-    const size_t own = (s->texts_flushed ? 0 : script_texts_owned_bytes(beneath, added->owner)) +
-                       script_texts_owned_bytes(changed, added->owner) + bytes;
-    return own + SHARE_TIMES * all <= most;
+    return text_fits(s, &(struct script_text){.name = name, .text = text});
 }
 
 /* --- EVAL --------------------------------------------------------------------------------------------------------- */
@@ -259,12 +255,8 @@ static void run_script_load(struct store_scripts *s, const struct iovec *argv, s
     const bool charges = s->host.tenant != NULL && s->speculation.level >= STORE_LEVEL_TENANTS;
     const struct script_text added = {
         .name = {sha, sizeof sha}, .text = argv[2], .owner = charges ? s->host.tenant(s->host.ctx) : 0};
-    if (!loaded && !eval_text_fits(s, added.name, added.text)) {
+    if (!loaded && !text_fits(s, &added)) {
         eval_reply_error(reply, SCRIPT_TEXTS_FULL);
-        return;
-    }
-    if (!loaded && added.owner != 0 && !fits_share(s, &added)) {
-        eval_reply_error(reply, SCRIPT_SHARE_FULL);
         return;
     }
     load_text(s, added.text, added.owner);

@@ -107,16 +107,6 @@ bool script_texts_find(const struct script_texts *texts, struct iovec name, stru
     return found && script_texts_at(texts, place, text);
 }
 
-size_t script_texts_owned_bytes(const struct script_texts *texts, uint64_t owner)
-{
-    size_t bytes = 0;
-    for (unsigned i = 0; i < texts->n; i++) {
-        const struct script_text text = view(texts->rows[i]);
-        bytes += text.owner == owner ? script_text_bytes(&text) : 0;
-    }
-    return bytes;
-}
-
 static void remove_at(struct script_texts *texts, unsigned place)
 {
     const struct script_text old = view(texts->rows[place]);
@@ -165,6 +155,12 @@ bool script_text_is_valid(const struct script_text *text)
     return false;
 }
 
+/* The size above which texts of EVAL are evicted, if the others take `bytes`. */
+static size_t limit_for(size_t bytes)
+{
+    return bytes > SCRIPT_TEXTS_BYTES_MAX ? SCRIPT_TEXTS_BYTES_LIMIT : SCRIPT_TEXTS_BYTES_MAX;
+}
+
 bool script_texts_is_aging(const struct script_texts *texts, const struct script_text *text)
 {
     unsigned n_newer = 0;
@@ -182,7 +178,7 @@ bool script_texts_is_aging(const struct script_texts *texts, const struct script
             older_bytes += script_text_bytes(&other);
         }
     }
-    const size_t bytes_left = SCRIPT_TEXTS_BYTES_MAX - texts->bytes + older_bytes; /* before `text` is evicted */
+    const size_t bytes_left = limit_for(texts->bytes) - texts->bytes + older_bytes; /* before `text` is evicted */
     return n_newer >= SCRIPT_EVALUATED_MAX / 2 || newer_bytes > bytes_left;
 }
 
@@ -201,17 +197,18 @@ static void remove_oldest(struct script_texts *texts)
 
 bool script_texts_evict_for(struct script_texts *texts, const struct script_text *text)
 {
-    size_t stay = script_text_bytes(text);
+    size_t stay = script_text_bytes(text), own = stay;
     for (unsigned i = 0; i < texts->n; i++) {
         const struct script_text other = view(texts->rows[i]);
         const bool goes = other.origin == SCRIPT_EVALUATED || compare(other.name, text->name) == 0;
         stay += goes ? 0 : script_text_bytes(&other);
+        own += goes || other.owner != text->owner ? 0 : script_text_bytes(&other);
     }
-    if (stay > SCRIPT_TEXTS_BYTES_MAX) {
+    if (!script_texts_allow(stay, own)) {
         return false;
     }
     script_texts_remove(texts, text->name);
-    while (texts->bytes + script_text_bytes(text) > SCRIPT_TEXTS_BYTES_MAX) {
+    while (texts->bytes + script_text_bytes(text) > limit_for(stay)) {
         remove_oldest(texts);
     }
     return true;

@@ -25,8 +25,9 @@
 #define SCRIPT_EVALUATED_MAX 500u
 /* SCRIPT LOAD is refused above this size, which counts names, texts and 64 bytes of overhead for each. */
 #define SCRIPT_TEXTS_BYTES_MAX ((size_t)16 * 1024 * 1024)
+/* Above that size there is a reserve for those who have not filled the cache: see script_texts_allow. */
+#define SCRIPT_TEXTS_BYTES_LIMIT (SCRIPT_TEXTS_BYTES_MAX + (size_t)4 * 1024 * 1024)
 #define SCRIPT_TEXTS_FULL "ERR the scripts of the cluster take too much room: SCRIPT FLUSH forgets them"
-#define SCRIPT_SHARE_FULL "ERR the scripts of this user take too much room: SCRIPT FLUSH forgets them"
 #define SCRIPT_OWNER_BYTES 8u /* of an owner in the log, in snapshots and in moves */
 #define SCRIPT_SHA_BYTES 40u  /* hexadecimal, lower case */
 #define SCRIPT_LIBRARY_NAME_MAX 256u
@@ -75,8 +76,12 @@ bool script_texts_find(const struct script_texts *texts, struct iovec name, stru
 bool script_texts_at(const struct script_texts *texts, unsigned i, struct script_text *text);
 /* True for a text of EVAL that is halfway to eviction, by the number or the bytes of newer texts. */
 bool script_texts_is_aging(const struct script_texts *texts, const struct script_text *text);
-/* What the scripts of this tenant add to texts.bytes. */
-size_t script_texts_owned_bytes(const struct script_texts *texts, uint64_t owner);
+/* True if the texts that can't be evicted may take `all` bytes, of which `own` have the owner of a new one. In the
+ * reserve an owner may have as much as stays free, so it is never used up. Without tenants, `own` equals `all`. */
+static inline bool script_texts_allow(size_t all, size_t own)
+{
+    return all <= SCRIPT_TEXTS_BYTES_MAX || all + own <= SCRIPT_TEXTS_BYTES_LIMIT;
+}
 /* What a text adds to texts.bytes. */
 size_t script_text_bytes(const struct script_text *text);
 /* Add a text, or replace the one of the same name. The oldest text of EVAL goes if there are too many. Aborts when

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "base/number.h"
 #include "store/arg.h"
 #include "store/guards/idmp_record.h"
 #include "store/keyspace/keys.h"
@@ -93,7 +94,7 @@ static void take_scripts(struct store *to, const struct store *from, enum script
 
     for (unsigned i = 0; script_texts_at(&from->scripts, i, &text); i++) {
         if (text.origin == origin && !script_texts_find(&to->scripts, text.name, &known) &&
-            to->scripts.bytes + script_text_bytes(&text) <= SCRIPT_TEXTS_BYTES_MAX &&
+            to->scripts.bytes + script_text_bytes(&text) <= max_u64(from->scripts.bytes, SCRIPT_TEXTS_BYTES_MAX) &&
             (origin != SCRIPT_INDEX || search_adopt(to, &text))) {
             script_texts_put(&to->scripts, &text);
         }

@@ -210,13 +210,13 @@ static inline uint8_t *snapshot_prefix_encode(uint8_t *to, const struct store_pr
     return to + row->prefix.iov_len + row->group.iov_len;
 }
 
-/* The encoded size of a script's records. */
 /* The owner of a script follows its name. */
 static inline size_t snapshot_script_name_bytes(const struct script_text *script)
 {
     return script->name.iov_len + (script->owner != 0 ? SCRIPT_OWNER_BYTES : 0);
 }
 
+/* The encoded size of a script's records. */
 static inline size_t snapshot_script_bytes(const struct script_text *script)
 {
     const size_t pieces = script->text.iov_len / SNAPSHOT_SCRIPT_CHUNK + 1;

@@ -505,7 +505,7 @@ static bool script_read(struct store_loader *loader, const struct snapshot_recor
                                        .owner = owner};
     const bool too_many = script.origin == SCRIPT_EVALUATED && scripts->n_evaluated == SCRIPT_EVALUATED_MAX;
     if (script_texts_find(scripts, name, &known) || too_many ||
-        scripts->bytes + script_text_bytes(&script) > SCRIPT_TEXTS_BYTES_MAX) {
+        scripts->bytes + script_text_bytes(&script) > SCRIPT_TEXTS_BYTES_LIMIT) {
         return refuse(loader, "a script comes twice, or there are too many");
     }
     if (script.origin == SCRIPT_INDEX && !search_adopt(loader->store, &script)) {

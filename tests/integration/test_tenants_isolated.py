@@ -16,7 +16,7 @@ OLDER = os.path.join(os.path.dirname(lockstepd_path()), "tests", "integration", 
 RULES = "~* +@all -@dangerous +info -function -script|flush".split()
 DATABASES = {"cache": 1, "jobs": 2}
 REGIONS = ("eu", "us", "asia")
-SHARE_FULL = "ERR the scripts of this user take too much room"
+FULL = "ERR the scripts of the cluster take too much room"
 BUSY_SOON = ["--busy-reply-threshold", "10"]
 ENDLESS = "while true do end"
 INCREMENT = "return redis.call('INCR', KEYS[1])"
@@ -69,7 +69,7 @@ def fill_scripts(client):
 def expect_only_cache_is_refused(node, keys=("k",)):
     with both(node) as (cache, jobs):
         error, loaded = fill_scripts(cache)
-        expect(error.startswith(SHARE_FULL) and loaded == 0, "after %d more bytes, the filler got %r", loaded, error)
+        expect(error.startswith(FULL) and loaded == 0, "after %d more bytes, the filler got %r", loaded, error)
         sha = jobs.call("SCRIPT", "LOAD", new_script(30000))
         for key in keys:
             jobs.call("EVALSHA", sha, 1, key)
@@ -89,9 +89,10 @@ def tenant_that_fills_the_script_cache_is_refused_alone(cluster):
     with connect(cluster.followers()[0], "cache") as cache:
         first = new_script(10)
         sha = cache.call("SCRIPT", "LOAD", first)
-        fill_scripts(cache)
+        expect(fill_scripts(cache)[1] > 16000000, "a tenant can't use the whole cache")
         expect_equal(cache.call("SCRIPT", "LOAD", first), sha, "loading a known script")
         expect_equal(cache.call("EVAL", "return 7", 0), 7, "EVAL")
+    cluster.leader().call("SCRIPT", "LOAD", new_script(30000))
     expect_only_cache_is_refused(cluster.leader())
     old = cluster.leader()
     old.kill()
@@ -111,7 +112,7 @@ def tenant_shares_of_scripts_bind_no_other_users(cluster):
     add_users(cluster, are_tenants=False)
     with connect(cluster.leader(), "cache") as cache:
         error, loaded = fill_scripts(cache)
-        expect(error.startswith("ERR the scripts of the cluster") and loaded > 16000000, "%r after %d bytes", error, loaded)
+        expect(error.startswith(FULL) and loaded > 16000000, "%r after %d bytes", error, loaded)
     wait_for(lambda: refusal_warning(cluster.leader(), "script-cache"), what="the warning")
 
 

@@ -135,9 +135,8 @@ static void warn_of_scripts(struct finder *f)
     struct warning *w = add(f, WARNING_NORMAL, "script-cache", 0);
 
     title(w, "The script cache is full: scripts were refused.");
-    explain(w,
-            "Loaded scripts stay until they are flushed, and share 16 MiB with functions and index definitions. A user "
-            "that is limited to databases is refused earlier, so that others can go on.");
+    explain(w, "Loaded scripts stay until they are flushed, and share 16 MiB with functions and index definitions. If "
+               "a user that is limited to databases has filled them, the others can go on.");
     step(w, "Fix the client that loads ever new scripts. It should pass values as arguments, not in the text.", NULL,
          NULL);
     step(w, "Then empty the cache. Clients get -NOSCRIPT, and load their scripts again.", NULL,
@@ -167,8 +166,7 @@ void finder_check_refusals(struct finder *f)
         } else if (1u << bit == REFUSED_IDMP) {
             title(w, "Writes with IDMP were refused for lack of memory.");
             explain(w, "The replies that IDMP keeps may take a quarter of maxmemory, and stay until they expire. If "
-                       "some users are limited to databases, a database with less than an equal share of that quarter "
-                       "is not refused.");
+                       "some users are limited to databases, a database with few replies is not refused.");
             step(w, "Let clients give IDMP a shorter time (EX).", NULL, NULL);
             finder_raise_maxmemory(f, w);
         } else {

@@ -142,7 +142,7 @@ void admission_update(struct executor *ex)
 /* --- Single writes ------------------------------------------------------------------------------------------------ */
 
 /* Idempotency records can't be evicted before they expire, so they may use 1/IDMP_RECORDS_PART of the limit. Beyond
- * that, only a database that has less than its share may add more. */
+ * that, a database may have as much as stays free of a second such part. */
 #define IDMP_RECORDS_PART 4u
 
 static bool idmp_records_are_full(const struct executor *ex)
@@ -154,7 +154,10 @@ static bool idmp_records_are_full(const struct executor *ex)
 
 static bool idmp_share_is_used(const struct executor *ex, unsigned database)
 {
-    return store_idmp_share_is_used(ex->config.store, database, ex->writes.admission.limit_bytes / IDMP_RECORDS_PART);
+    const struct store *store = ex->config.store;
+
+    return store_idmp_record_bytes(store) + store_idmp_charged_bytes(store, database) >=
+           2 * (ex->writes.admission.limit_bytes / IDMP_RECORDS_PART);
 }
 
 /* True if the request leaves an idempotency record that lasts longer than those of a node's own IDMP. */
