@@ -108,6 +108,7 @@ bool executor_change_prefixes(struct executor *executor, const struct iovec *arg
 bool executor_call(struct executor *executor, const struct iovec *argv, unsigned argc, executor_prefix_cb *done, void *ctx) { return false; }
 void exec_session_init(struct executor *executor, struct exec_session *session) {}
 void exec_session_detach(struct executor *executor, struct exec_session *session) {}
+void executor_submit(struct executor *executor, struct exec_session *session, struct exec_request *request, const struct store_command *command, const struct iovec *argv, unsigned argc) { abort(); }
 uint64_t shard_transport_bytes(struct node *node, const struct shard_node *to) { return 0; }
 /* clang-format on */
 
@@ -117,12 +118,13 @@ bool executor_command(struct executor *executor, const struct iovec *argv, unsig
     return true;
 }
 
-void executor_submit(struct executor *executor, struct exec_session *session, struct exec_request *request,
-                     const struct store_command *command, const struct iovec *argv, unsigned argc)
+void executor_submit_as(struct exec_session *session, struct exec_request *request, struct exec_user user,
+                        enum exec_read_mode mode, const struct store_request *input)
 {
     struct store_reply *reply = request->ops->begin(request);
+    const struct iovec last = input->argv[input->argc - 1];
 
-    reply->ops->bulk(reply, argv[argc - 1].iov_base, argv[argc - 1].iov_len);
+    reply->ops->bulk(reply, last.iov_base, last.iov_len);
     request->ops->end(request);
 }
 
