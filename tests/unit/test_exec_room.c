@@ -354,6 +354,11 @@ START_TEST(what_is_forwarded_and_not_answered_congests)
     mem_env_advance(mem, 60000000);
     executor_flush(ex);
     turn();
+    ck_assert_uint_eq(executor_outstanding(ex), 4); /* those above the budget are forwarded only now */
+    executor_peer_state(ex, 2, false);
+    mem_env_advance(mem, 60000000);
+    executor_flush(ex);
+    turn();
     ck_assert(!exec_session_must_pause(&session, true));
 }
 END_TEST

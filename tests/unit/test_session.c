@@ -134,7 +134,7 @@ START_TEST(connection_may_close_while_congested)
     ck_assert(!client_send(&a, "SET k 1"));
     ck_assert(!client_send(&b, "SET k 1"));
     client_close(&a);
-    fake_finish_status("OK");
+    fake_end(); /* a detached session gets no reply */
     fake_finish_status("OK");
     ck_assert_uint_eq(b.conn.resumed, 1);
 }

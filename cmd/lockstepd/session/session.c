@@ -116,7 +116,7 @@ void session_check(const struct session *s)
 {
     assert((s->kind == SESSION_REMOTE) == (s->remote != NULL));
     assert((s->replies.n_pending == 0) == (s->replies.youngest == NULL));
-    assert(((s->paused & SESSION_PAUSE_WAIT) != 0) == (s->wait != NULL));
+    assert(s->wait == NULL || (s->paused & SESSION_PAUSE_WAIT) != 0); /* a canceled wait leaves it paused */
     assert(((s->paused & SESSION_PAUSE_CLOSING) != 0) == s->closes);
     assert((s->paused & SESSION_PAUSE_BUDGET) == 0 || s->replies.n_pending > 0); /* the end of one resumes it */
     assert((s->paused & SESSION_PAUSE_ORDER) == 0);
