@@ -314,7 +314,8 @@ static void check_order_after_close(struct neighbours *all)
     connect_tenant(all, t, &closer);
     (void)groups_until(all->g, is_read, t, "the node reads what a closed connection has sent");
     (void)snprintf(line, sizeof line, "INCRBY %s 0", t->key);
-    if (strcmp(groups_ask(all->g, t->node, line), "1") != 0) {
+    (void)groups_ask(all->g, t->node, line);
+    if (all->g->caller.number != 1) {
         sim_world_violation(all->cluster->world, "order", "a later write overtakes that of the closed %s", t->key);
     }
 }

@@ -272,10 +272,12 @@ static void idle_mark(struct sim_cluster *cluster)
         memcpy(sim_file_find(&node->disk, checkpoint_name(i))->data, checkpoints[i], ENV_BLOCK);
     }
     sim_damage_zero(node, place.file, place.offset / ENV_BLOCK * ENV_BLOCK, ENV_BLOCK);
+    sim_cluster_isolate(cluster, node->position, true, true); /* or the leader would report the loss */
     sim_node_start(node);
     sim_cluster_run(cluster, 1 * SECOND);
     replica_damage_info(node->replica, &damage);
     step_require(cluster, damage.found == 1, "a node does not cut off an entry that it has confirmed");
+    sim_cluster_end_faults(cluster);
     sim_workload_start(&cluster->workload);
 }
 
