@@ -76,6 +76,13 @@ static bool are_incompatible(struct log_position a, struct log_position b)
            ((a.index <= b.index && a.term > b.term) || (b.index <= a.index && b.term > a.term));
 }
 
+/* True if `entry` has the term that `start` begins, or a later one, although it comes before `start`. Then that term
+ * was elected twice, which takes a majority that has forgotten its votes. */
+static bool precedes_term(struct log_position entry, struct log_position start)
+{
+    return start.term != 0 && entry.term >= start.term && entry.index < start.index;
+}
+
 bool replica_loss_contradicts(const struct replica *r, struct log_position entry)
 {
     const struct log_position *starts = r->votes.state.term_starts;
@@ -91,7 +98,8 @@ bool replica_loss_contradicts(const struct replica *r, struct log_position entry
     /* The entry is compacted, so it is compared with those of which this node still knows. */
     bool differs = are_incompatible(entry, (struct log_position){wal_term_of(r->log.wal, committed), committed});
     for (unsigned i = 0; i < SLOTS_TERM_STARTS && !differs; i++) {
-        differs = starts[i].index <= committed && are_incompatible(entry, starts[i]);
+        differs =
+            starts[i].index <= committed && (are_incompatible(entry, starts[i]) || precedes_term(entry, starts[i]));
     }
     return differs;
 }
@@ -115,8 +123,12 @@ void replica_loss_committed(struct replica *r)
     for (unsigned n = 0;
          n < SLOTS_TERM_STARTS && known < r->core.term && index >= wal_first(wal) && wal_term_of(wal, index) > known;
          n++) {
-        add_term_start(r, n, (struct log_position){wal_term_of(wal, index), wal_term_first(wal, index)});
-        index = wal_term_first(wal, index) - 1;
+        const struct log_position start = {wal_term_of(wal, index), wal_term_first(wal, index)};
+        index = start.index - 1;
+        if (index > 0 && (wal_term_of(wal, index) == 0 || wal_term_of(wal, index) == start.term)) {
+            return; /* the term may have begun before the log */
+        }
+        add_term_start(r, n, start);
     }
 }
 
@@ -142,7 +154,13 @@ void replica_loss_send_term_starts(struct replica *r, uint64_t peer)
 
 void replica_loss_receive_term_start(struct replica *r, const struct replica_peer *peer, const struct message *m)
 {
-    if (replica_loss_contradicts(r, m->position)) {
+    const struct log_position *starts = r->votes.state.term_starts;
+    bool differs = replica_loss_contradicts(r, m->position);
+
+    for (unsigned i = 0; i < SLOTS_TERM_STARTS && !differs; i++) {
+        differs = starts[i].index <= replica_log_known_commit(r) && precedes_term(starts[i], m->position);
+    }
+    if (differs) {
         replica_conflict_begin(r, peer, m->term);
     } else if (m->position.term > r->votes.state.term_starts[0].term && m->position.index > r->log.commit) {
         add_term_start(r, 0, m->position); /* this node's log will not have that entry */

@@ -46,7 +46,9 @@ static void file_is_missing(struct replica *r)
             replica_heal_snapshot(r, w->snapshot, "the newest snapshot is gone");
         }
     } else if (wal_find_file(r->log.wal, w->span.generation, &held)) {
-        if (w->stage == WATCH_SEGMENT ? held.generation == w->span.generation : !replica_is_healing(r)) {
+        if (w->stage == WATCH_SEGMENT
+                ? held.generation == w->span.generation && !wal_forget_spare(r->log.wal, held.generation)
+                : !replica_is_healing(r)) {
             write_anew(r, w->stage == WATCH_SEGMENT ? held.name : SLOTS_NAME, held.generation);
         }
     }

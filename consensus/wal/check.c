@@ -76,7 +76,7 @@ uint32_t wal_generation_of(const struct wal *wal, uint64_t index)
 
 bool wal_find_file(const struct wal *wal, uint32_t from, struct wal_span *span)
 {
-    for (size_t i = wal->dropping; i <= wal->current; i++) {
+    for (size_t i = wal->dropping; i <= wal->current || i < wal->n_ready; i++) {
         const struct wal_segment *segment = &wal->segments[i];
         if (segment->generation >= from && segment->state == WAL_SEGMENT_READY && !segment->is_damaged &&
             (i < wal->current || segment->file != NULL)) {
@@ -86,6 +86,16 @@ bool wal_find_file(const struct wal *wal, uint32_t from, struct wal_span *span)
         }
     }
     return false;
+}
+
+bool wal_forget_spare(struct wal *wal, uint32_t generation)
+{
+    const bool is_spare = generation > wal->segments[wal->current].generation;
+
+    if (is_spare) {
+        wal_segment_close(wal, wal_segment_of(wal, generation));
+    }
+    return is_spare;
 }
 
 bool wal_mark_damaged(struct wal *wal, uint32_t generation)

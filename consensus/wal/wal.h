@@ -178,9 +178,11 @@ bool wal_check_compare(const struct wal *wal, const struct wal_span *span, const
 void wal_check_end(struct wal *wal);
 /* The segment of a held entry. */
 uint32_t wal_generation_of(const struct wal *wal, uint64_t index);
-/* Names the first segment from generation `from` on that is in use and not known to be damaged. False: there is none.
- */
+/* Names the first segment from generation `from` on that is in use or open, and not known to be damaged. False: there
+ * is none. */
 bool wal_find_file(const struct wal *wal, uint32_t from, struct wal_span *span);
+/* The segment's file is gone. True: it has no records yet, and the file is created again before it gets any. */
+bool wal_forget_spare(struct wal *wal, uint32_t generation);
 /* This segment is damaged: it gets no more records, and is not reused. False: it was marked already. */
 bool wal_mark_damaged(struct wal *wal, uint32_t generation);
 /* True if a segment is marked as damaged. Then wal_drop_prefix(*index) removes all such segments. */

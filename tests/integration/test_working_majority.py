@@ -94,6 +94,36 @@ def no_snapshot_replaces_the_last_copy_of_committed_writes() -> None:
         expect_kept(cluster, keeper)
 
 
+@test
+def a_term_that_was_elected_twice_does_not_hide_lost_writes() -> None:
+    with Cluster(3, flags=[*CALM, *SMALL_SEGMENTS, "--log-keep", "0"]) as cluster:
+        cluster.wait_leader(everywhere=True)
+        keeper = cluster.followers()[0]
+        copies = {node: copy_of(node) for node in cluster.nodes if node is not keeper}
+        write_values(cluster.leader(), 5)
+        cluster.leader().call("LOCKSTEP", "TRANSFER", keeper.id)
+        wait_for(lambda: cluster.leader() is keeper, what="the transfer")
+        write_values(keeper, 50)
+        for _ in range(3):
+            for n in range(40):
+                keeper.call("SET", "filler", os.urandom(50000 + n))
+            take(keeper)
+        wait_for(lambda: int(keeper.info()["log_start"]) > 70, what="the compaction")
+        keeper.stop()
+        for node, copy in copies.items():
+            node.kill()
+            shutil.rmtree(node.dir)
+            os.rename(copy, node.dir)
+        for node in copies:
+            node.start()
+        expect_equal(cluster.wait_leader().call("SET", "other", "history"), "OK", "a write")
+        expect_kept(cluster, keeper)
+
+
+def open_files(node: Node) -> list[str]:
+    return [os.path.realpath(path) for path in Path(f"/proc/{node.process.pid}/fd").iterdir()]
+
+
 def small_files(node: Node) -> set[str]:
     names = {"groups", "nodes", "uuid", "history", "state", "lock"}
     return {str(path.relative_to(node.dir)) for path in Path(node.dir).rglob("*") if path.name in names}
@@ -132,6 +162,25 @@ def an_old_segment_or_snapshot_that_is_deleted_is_noticed() -> None:
             wait_for(lambda n=repairs: node.log_text().count("REPAIRED") >= n, what=f"the repair of {pattern}")
         node.kill()
         cluster.start()
+        check_values(node, 20)
+
+
+@test
+def no_write_goes_to_a_spare_segment_that_was_deleted() -> None:
+    with Cluster(1, flags=[*SMALL_SEGMENTS, "--scrub-rate", "0"]) as cluster:
+        node = cluster.nodes[0]
+        for n in range(30):
+            node.call("SET", "filler", os.urandom(50000 + n))
+        wait_for(lambda: len(list(Path(node.files).glob("wal-*"))) > 2, what="a spare segment")
+        max(Path(node.files).glob("wal-*")).unlink()
+        wait_for(lambda: not any("wal-" in name and "(deleted)" in name for name in open_files(node)),
+                 what="the node to close the file")
+        for n in range(30):
+            node.call("SET", "filler", os.urandom(50000 + n))
+        write_values(node, 20)
+        node.kill()
+        node.start()
+        cluster.wait_leader()
         check_values(node, 20)
 
 

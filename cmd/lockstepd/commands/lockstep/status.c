@@ -38,7 +38,8 @@ static void run_permit(struct call *call)
     const struct sessions *owner = call->session->owner;
 
     if (permit_is_overused(&owner->services->control->permit, owner)) {
-        call_error(call, ERROR_CHANGE_LATER, "this node has not used its permit to stop, so others go first");
+        call_error(call, ERROR_CHANGE_LATER,
+                   "this node has not used its permit to stop, so others go first for up to 150 seconds");
     } else {
         stop_wait_for_permit(call, permit_reply_cb);
     }
