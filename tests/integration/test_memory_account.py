@@ -344,3 +344,21 @@ def merge_groups_stay_within_a_small_address_space() -> None:
         expect(len(stored) >= 4, "only the values %r were stored", stored)
         with cluster.nodes[1].client() as client:
             wait_for(lambda: client.call("EXISTS", *("m:k%d" % n for n in stored)) == len(stored), what="the merge")
+
+
+@test
+def a_cache_keeps_its_keys_under_a_ulimit_that_leaves_no_room() -> None:
+    need_real_sizes()
+    with Cluster(1, flags=["--maxmemory-policy", "allkeys-lru"]) as cluster:
+        node = cluster.nodes[0]
+        with node.client() as client:
+            client.pipeline([("SET", n, "x" * 100) for n in range(1500)])
+            client.pipeline([("HSET", f"doc:{n}", "text", f"word{n}") for n in range(500)])
+            client.call("FT.CREATE", "docs", "PREFIX", 1, "doc:", "SCHEMA", "text", "TEXT")
+        node.stop()
+        limited(cluster, "ulimit -d 60000; exec")
+        node.start()
+        wait_for(lambda: "leaves no room" in node.log_text(), what="the node to report the limit")
+        with node.client() as client:
+            expect_error(client, "OOM", "SET", "k", "v")
+            expect_equal(client.call("DBSIZE"), 2000, "the keys")

@@ -186,14 +186,20 @@ static uint64_t merge_limit(const struct node_memory *m, const struct usage *u, 
     return memory_budget_alike(data, node_groups(m->node), u->n_merging, taken);
 }
 
-/* True if a resource limit is too low for so many groups. The node then takes no writes, and evicts nothing for that.
- */
+/* True if a resource limit leaves no more than the groups map for their first keys. No eviction could make room then,
+ * so the node only refuses writes. */
 static bool lacks_address_space(const struct node_memory *m)
 {
     const struct config *c = node_config(m->node);
+    uint64_t least = 0;
 
-    return m->budget.counts_mappings && (c->maxmemory <= c->maxmemory_safe || m->least.bound.tier_bytes != 0) &&
-           memory_budget_mapped(&m->budget, m->stack_bytes) == 0;
+    if (!m->budget.counts_mappings || (c->maxmemory > c->maxmemory_safe && m->least.bound.tier_bytes == 0)) {
+        return false;
+    }
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        least += min_u64(m->groups[i].overhead_bytes + m->groups[i].hole_bytes, MEMORY_GROUP_HOLES_BYTES);
+    }
+    return memory_budget_mapped(&m->budget, m->stack_bytes) <= least;
 }
 
 static enum store_policy policy_of(const struct node_memory *m)
@@ -266,9 +272,6 @@ static void limit_group(struct node_memory *m, const struct usage *u, unsigned i
     const uint64_t limit = min_u64(g->limit_bytes + g->credit_bytes, most);
     c->maxmemory_of_group[i] = tiers ? min_u64(limit + to_come, most) : limit;
     executor_set_maxmemory(group_executor(group), limit, grace, policy_of(m));
-    if (lacks_address_space(m)) {
-        return; /* the indexes stay, too */
-    }
     const bool evicts = c->maxmemory_policy != STORE_NOEVICTION;
     store_search_set_peak(group_store(group), evicts ? max_u64(limit, share + g->credit_bytes) + grace : limit,
                           g->credit_bytes != 0 && limit < most);

@@ -5,6 +5,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* What a store maps for its first keys. */
+#define MEMORY_GROUP_HOLES_BYTES ((uint64_t)8 * 1024 * 1024)
+
 struct memory_budget {
     uint64_t bytes;
     const char *from;      /* what sets it, for the log: "this machine", "the cgroup", "ulimit -v", "ulimit -d" */
