@@ -20,7 +20,8 @@ static void put(struct store_call *call, struct script_text *text, bool replaces
         return;
     }
     const bool full = texts->bytes + script_text_bytes(text) > SCRIPT_TEXTS_BYTES_MAX;
-    if (full && (call->level < STORE_LEVEL_BOUNDS || !script_texts_evict_for(texts, text))) {
+    const bool is_admitted = text->origin == SCRIPT_LOADED && call->argc == 4; /* it comes with its owner, or 0 */
+    if (full && (call->level < STORE_LEVEL_BOUNDS || !script_texts_evict_for(texts, text, is_admitted))) {
         reply_error(call, SCRIPT_TEXTS_FULL);
         return;
     }

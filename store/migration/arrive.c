@@ -151,12 +151,13 @@ static const char *put_deadline(struct store *store, const struct batch_record *
 /* If the script cache is full, the script is left out: its clients get -NOSCRIPT, and send it again. */
 static const char *put_script(struct store *store, const struct batch_record *r)
 {
-    const struct iovec argv[] = {arg_of(SCRIPT_TEXT_COMMAND), arg_of("load"), r->body, r->name};
-    const bool has_owner = r->name.iov_len == SCRIPT_OWNER_BYTES && store->level >= STORE_LEVEL_TENANTS;
+    uint8_t nobody[SCRIPT_OWNER_BYTES] = {0};
+    const struct iovec owner = r->name.iov_len == sizeof nobody ? r->name : (struct iovec){nobody, sizeof nobody};
+    const struct iovec argv[] = {arg_of(SCRIPT_TEXT_COMMAND), arg_of("load"), r->body, owner};
     struct store_call call = {.store = store,
                               .command = store_command_find(argv[0].iov_base, argv[0].iov_len),
                               .argv = argv,
-                              .argc = has_owner ? 4 : 3,
+                              .argc = store->level >= STORE_LEVEL_TENANTS ? 4 : 3,
                               .level = store->level};
 
     call.command->exec(&call);

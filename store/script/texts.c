@@ -195,7 +195,7 @@ static void remove_oldest(struct script_texts *texts)
     remove_at(texts, oldest);
 }
 
-bool script_texts_evict_for(struct script_texts *texts, const struct script_text *text)
+bool script_texts_evict_for(struct script_texts *texts, const struct script_text *text, bool is_admitted)
 {
     size_t stay = script_text_bytes(text), own = stay;
     for (unsigned i = 0; i < texts->n; i++) {
@@ -204,7 +204,7 @@ bool script_texts_evict_for(struct script_texts *texts, const struct script_text
         stay += goes ? 0 : script_text_bytes(&other);
         own += goes || other.owner != text->owner ? 0 : script_text_bytes(&other);
     }
-    if (!script_texts_allow(stay, own)) {
+    if (!script_texts_allow(stay, is_admitted ? 0 : own)) {
         return false;
     }
     script_texts_remove(texts, text->name);

@@ -88,8 +88,8 @@ size_t script_text_bytes(const struct script_text *text);
  * memory is exhausted: a replica that skips an operation has diverged. */
 void script_texts_put(struct script_texts *texts, const struct script_text *text);
 /* Removes the text of the same name, then evicts those of EVAL, oldest first, until `text` fits. False: that would not
- * be enough, and nothing is removed. */
-bool script_texts_evict_for(struct script_texts *texts, const struct script_text *text);
+ * be enough, and nothing is removed. A text that a leader has admitted already may use all of the reserve. */
+bool script_texts_evict_for(struct script_texts *texts, const struct script_text *text, bool is_admitted);
 void script_texts_remove(struct script_texts *texts, struct iovec name);
 /* Remove all scripts, or all libraries. */
 void script_texts_flush(struct script_texts *texts, bool libraries);

@@ -140,7 +140,7 @@ static void define(struct store *store, struct search_index *old, struct iovec s
     }
     struct script_text text = {
         .name = text_name(marked, search_index_name(index)), .text = stored, .origin = SCRIPT_INDEX};
-    if (!script_texts_evict_for(&store->scripts, &text)) {
+    if (!script_texts_evict_for(&store->scripts, &text, false)) {
         search_fail(error, SCRIPT_TEXTS_FULL);
         search_index_free(index, store->memory);
         return;

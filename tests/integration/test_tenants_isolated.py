@@ -131,6 +131,17 @@ def tenant_scripts_are_charged_in_all_shards(cluster):
     expect(len(set(counts)) == 1, "some shards took scripts that others refused: %r", counts)
 
 
+@sharded_test([1])
+def a_new_shard_gets_the_scripts_in_the_reserve(cluster):
+    add_users(cluster)
+    with both(cluster.first.leader()) as clients:
+        for client in clients:
+            fill_scripts(client)
+    new = cluster.add_shard()
+    cluster.move("100-199", new)
+    expect_equal(*(shard.leader().info()["number_of_cached_scripts"] for shard in cluster.shards), "the scripts")
+
+
 @cluster_test(3, regions=REGIONS)
 def tenant_scripts_are_charged_in_all_regions(cluster):
     add_users(cluster)
