@@ -187,6 +187,54 @@ def closed_connections_keep_their_order_among_themselves_and_before_a_flush(clus
         expect_equal(later.call(*PROBE), 0, "the scripts after the flush")
 
 
+@cluster_test(3, flags=CALM)
+def closed_connections_hold_up_no_other_database(cluster):
+    leader, follower = cluster.leader(), cluster.followers()[0]
+    for last, first in ((("FLUSHDB",), ("SET", "k", 1)), (("SCRIPT", "LOAD", "return 1"), ("SET", "k", 1)),
+                        (COSTLY, ("FLUSHDB",)), (COSTLY, ("SCRIPT", "LOAD", "return 2"))):
+        leader.call("SET", "{a}done", 0)
+        with follower.client() as other:
+            other.call("SELECT", 1)
+            with stopped(leader):
+                send_and_close(follower, [COSTLY] * 3 * DEPTH + [last])
+                send_through(follower, other, [first])
+            other.read()
+            done = other.pipeline([("SELECT", 0), ("GET", "{a}done")])[1]
+        expect(done is not None and int(done) < 2 * DEPTH, "%s waited for %s scripts before %s", first[0], done, last[0])
+        expect_equal(follower.call(*PROBE), {"FLUSHDB": 0, "SCRIPT": 3 * DEPTH}.get(last[0], 3 * DEPTH + 1), "the scripts")
+
+
+def expect_none_comes_back(node, leader, tag, padding):
+    """Each connection sends a script and a SET, and closes. Then another deletes the keys."""
+    keys, done = [f"{tag}{n}" for n in range(2 * DEPTH)], tag + "done"
+    clients = [node.client() for _ in keys]
+    with node.client() as later:
+        for client in *clients, later:  # opens the tunnels, and shows the leader what the script costs
+            client.call("EVAL", SPIN, 1, done, COSTLY[-1])
+        with stopped(leader):
+            for client, key in zip(clients, keys):
+                send(client, [("EVAL", SPIN, 1, done, COSTLY[-1], "x" * padding), ("SET", key, 1)])
+                client.socket.shutdown(socket.SHUT_WR)
+            for _ in range(5):  # each is a loop iteration
+                node.call("PING")
+            send(later, [("DEL", key) for key in reversed(keys)])
+        expect_equal(sum(later.read() for _ in keys), len(keys), "the keys that DEL has found")
+    for client in clients:
+        client.close()
+
+
+@cluster_test(3, flags=[*CALM, "--inflight-limit", "1mb"])
+def closed_connections_keep_their_order_above_the_budget(cluster):
+    for tag, padding in ("small", 3000), ("large", 12000):
+        expect_none_comes_back(cluster.followers()[0], cluster.leader(), tag, padding)
+
+
+@sharded_test((1, 1), flags=CALM)
+def closed_connections_keep_their_order_in_another_shard(cluster):
+    owner = cluster.shards[1]
+    expect_none_comes_back(cluster.first.leader(), owner.leader(), "{%s}" % cluster.key_in(owner), 1)
+
+
 @cluster_test(3, flags=[*CALM, "--maxclients", "20"])
 def clients_that_have_gone_leave_their_places_to_others(cluster):
     leader, follower = cluster.leader(), cluster.followers()[0]

@@ -172,6 +172,25 @@ START_TEST(a_waiting_read_of_a_client_outlives_leadership)
 }
 END_TEST
 
+/* Other clients wait for that write, so it must not wait for a client that reads nothing. */
+START_TEST(unread_replies_hold_no_write_of_a_closed_connection)
+{
+    set_leader(2, 6);
+    fake.local = true;
+    receive_entry(1, "SET a 1");
+    session_backlog = 20u << 20;
+    struct test_request *read = submit("GET a");
+    (void)submit("SET b 1");
+    fake.applied = 1;
+    turn();
+    ck_assert_uint_eq(read->ended + n_frames, 0);
+    exec_session_hang_up(ex, &session);
+    turn();
+    ck_assert_uint_eq(read->ended, 1);
+    assert_sent(0, 2, "SET b 1");
+}
+END_TEST
+
 /* The text of the reply to a request, and its flags. */
 static const char *find_reply(uint64_t number, uint32_t *flags)
 {
@@ -381,6 +400,7 @@ int main(void)
     tcase_add_test(tcase, each_leader_is_told_to_stop_and_to_go_on);
     tcase_add_test(tcase, a_slow_client_stops_the_leader);
     tcase_add_test(tcase, a_slow_client_that_goes_lets_the_leader_go_on);
+    tcase_add_test(tcase, unread_replies_hold_no_write_of_a_closed_connection);
     tcase_add_test(tcase, what_is_forwarded_and_not_answered_congests);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);

@@ -102,6 +102,7 @@ struct upstream {
     uint64_t received, silent_ms; /* tunnel.received at the last tick, and for how long a reply has been awaited */
     bool tracks;                  /* the client relies on its invalidations */
     bool reports;                 /* requests are sent with FORWARD_REPORTS */
+    bool knows_input_ended;       /* FORWARD_INPUT_ENDED has been sent */
     bool is_unfit;                /* the tunnel takes no new request, and closes when it has none left */
 };
 

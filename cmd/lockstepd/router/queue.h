@@ -124,6 +124,8 @@ void router_submit(struct router_queue *queue, struct exec_request *request, con
 void router_resubmit(struct exec_request *local, const struct router_input *input);
 /* Send a message without a reply to the remote session at which the oldest request blocks, if there is one. */
 void router_signal(struct router_queue *queue, enum forward_kind kind, uint8_t flags);
+/* Notify the remote sessions that have requests that the client can send nothing more. */
+void router_input_ended(struct router_queue *queue);
 /* True if some request has not been sent yet. */
 static inline bool router_queue_waits(const struct router_queue *queue)
 {

@@ -221,6 +221,25 @@ void router_signal(struct router_queue *q, enum forward_kind kind, uint8_t flags
     }
 }
 
+/* The remote session has to know, so that its writes keep their order and a blocking command ends. */
+static void send_input_ended(struct upstream *u, bool blocks)
+{
+    if (blocks || (!u->knows_input_ended && u->protocol != 0)) {
+        send_head(u, (struct forward_head){.kind = FORWARD_INPUT_ENDED});
+        u->knows_input_ended = true;
+    }
+}
+
+void router_input_ended(struct router_queue *q)
+{
+    for (struct list *l = q->upstreams.next; l != &q->upstreams; l = l->next) {
+        struct upstream *u = LIST_OWNER(l, struct upstream, link);
+        if (!lane_is_empty(&u->lane)) {
+            send_input_ended(u, false);
+        }
+    }
+}
+
 const char *upstream_send(struct upstream *u, struct routed *r)
 {
     const char *error = routed_copy_body(r, r->input.in);
@@ -246,8 +265,8 @@ const char *upstream_send(struct upstream *u, struct routed *r)
     }
     send_head(u, r->input.head);
     resp_buffer_append(&u->tunnel->out, r->body, r->input.head.len);
-    if ((r->input.flags & ROUTER_BLOCKS) != 0 && u->queue->input_ended) {
-        send_head(u, (struct forward_head){.kind = FORWARD_INPUT_ENDED});
+    if (u->queue->input_ended) {
+        send_input_ended(u, (r->input.flags & ROUTER_BLOCKS) != 0);
     }
     if ((r->input.flags & ROUTER_BLOCKS) != 0 && u->protocol == 0 && u->queue->ops->blocked != NULL) {
         u->queue->ops->blocked(u->queue); /* protocol 0 has no FORWARD_BLOCKED */

@@ -28,7 +28,7 @@
 
 void dispatch_check_load(struct session *s)
 {
-    if (exec_session_must_pause(&s->at->exec, false) && s->replies.n_pending > 0) {
+    if (exec_session_must_pause(&s->at->exec, false) && s->replies.n_pending > 0 && !s->input_ended) {
         session_pause(s, SESSION_PAUSE_BUDGET);
     }
 }

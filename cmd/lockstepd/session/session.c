@@ -198,6 +198,10 @@ bool session_eof(void *data, struct conn *conn)
     }
     forward_input_ended(s);
     hang_up_watch(s);
+    if ((s->paused & SESSION_PAUSE_BUDGET) != 0) { /* the rest is in memory already, and must keep its place */
+        session_unpause(s, SESSION_PAUSE_BUDGET);
+        return true;
+    }
     if (s->paused == 0 && s->replies.n_pending > 0) {
         session_finish(s);
     }

@@ -10,8 +10,10 @@
 /* Further keys are not held, so that holds take at most a few megabytes. */
 #define HOLDS_MAX 131072u
 
-/* Two hashes stand for no key. Each holder has the first, and one with a command such as FLUSHALL has the second. */
-enum { SOME_KEY = 1, ALL_KEYS };
+/* Each database has two hashes that stand for no key. Whoever writes there holds the first, and whoever has a command
+ * such as FLUSHDB holds the second. */
+#define SOME_KEY(database) (2 * (uint64_t)(database) + 1)
+#define ALL_KEYS(database) (2 * (uint64_t)(database) + 2)
 
 struct closed_hold {
     struct hashed by_key;
@@ -31,15 +33,27 @@ static struct exec_session *holder_of(const struct hashed *at)
     return LIST_OWNER(at, struct closed_hold, by_key)->session;
 }
 
-static bool concerns_all_keys(const struct store_request *in)
-{
-    bool does = false;
+/* Sets of databases, by bit. */
+struct databases {
+    uint32_t written; /* the request may write there */
+    uint32_t covered; /* also to keys that it does not name */
+};
 
-    for (unsigned i = 0; i < store_request_count(in) && !does; i++) {
-        const struct store_command *command = store_request_at(in, i).command;
-        does = command != NULL && (command->flags & COMMAND_ALL_KEYS) != 0 && exec_is_write(command);
+static struct databases databases_of(const struct store_request *in)
+{
+    struct databases found = {0, 0};
+
+    for (unsigned i = 0; i < store_request_count(in); i++) {
+        const struct store_request one = store_request_at(in, i);
+        if (one.command == NULL || !exec_is_write(one.command)) {
+            continue;
+        }
+        const bool spans = one.command->id == COMMAND_ID_FLUSHALL || one.command->id == COMMAND_ID_SWAPDB;
+        const uint32_t bits = spans ? (1u << STORE_DATABASES) - 1 : 1u << one.database;
+        found.written |= bits;
+        found.covered |= (~one.command->flags & (COMMAND_WRITE | COMMAND_ALL_KEYS)) == 0 ? bits : 0;
     }
-    return does;
+    return found;
 }
 
 /* --- Holding ------------------------------------------------------------------------------------------------------ */
@@ -77,9 +91,14 @@ void closed_hold(const struct exec_request *write)
 
     assert(s->hung_up_at != 0);
     if (store_request_read(reader, write->record->bytes) && !PLANT(PLANT_CLOSED_OVERTAKEN)) {
-        hold(s, SOME_KEY);
-        if (concerns_all_keys(&reader->request)) {
-            hold(s, ALL_KEYS);
+        const struct databases databases = databases_of(&reader->request);
+        for (unsigned i = 0; databases.written >> i != 0; i++) {
+            if ((databases.written >> i & 1) != 0) {
+                hold(s, SOME_KEY(i));
+            }
+            if ((databases.covered >> i & 1) != 0) {
+                hold(s, ALL_KEYS(i));
+            }
         }
         store_request_each_key(&reader->request, hold_cb, s);
     }
@@ -131,7 +150,12 @@ enum exec_outcome closed_check(const struct exec_request *write, const struct st
     if (exec_is_of_node(write)) {
         return EXEC_UNDECIDED;
     }
-    search(&v, concerns_all_keys(in) ? SOME_KEY : ALL_KEYS);
+    const struct databases databases = databases_of(in);
+    for (unsigned i = 0; databases.written >> i != 0; i++) {
+        if ((databases.written >> i & 1) != 0) {
+            search(&v, (databases.covered >> i & 1) != 0 ? SOME_KEY(i) : ALL_KEYS(i));
+        }
+    }
     store_request_each_key(in, search_cb, &v);
     if (v.holder == NULL) {
         return EXEC_UNDECIDED;

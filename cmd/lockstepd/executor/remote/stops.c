@@ -28,7 +28,8 @@ static void stop_free(struct stop *stop)
 
 void stops_check_backlog(struct executor *ex, struct exec_session *s)
 {
-    if (s->stop != NULL || s->detached || s->away <= 1 || s->backlog == NULL || s->backlog(s) <= STOP_BYTES) {
+    if (s->stop != NULL || s->detached || s->holds != NULL || s->away <= 1 || s->backlog == NULL ||
+        s->backlog(s) <= STOP_BYTES) {
         return;
     }
     struct stop *stop = malloc(sizeof *stop);
@@ -46,13 +47,13 @@ bool stops_apply_to(const struct exec_session *s)
     return s->stop != NULL && s->stop->peer == s->route.node;
 }
 
-/* True if the session's requests are still at the leader that was sent the STOP. */
+/* True if the session's requests are still at the leader that was sent the STOP, and no other client waits for them. */
 static bool is_needed(const struct stop *stop)
 {
     const struct exec_session *s = stop->session;
 
     return s != NULL && s->away > 0 && s->route.node == stop->peer && s->route.term == stop->term &&
-           s->backlog(s) > GO_BYTES;
+           s->backlog(s) > GO_BYTES && s->holds == NULL;
 }
 
 /* Send the GO. If the link refuses it, the next loop iteration tries again. */

@@ -133,6 +133,9 @@ void forward_input_ended(struct session *s)
     if (s->routing != NULL) {
         s->routing->queue.input_ended = s->input_ended;
         router_signal(&s->routing->queue, FORWARD_INPUT_ENDED, 0);
+        if (s->input_ended) {
+            router_input_ended(&s->routing->queue);
+        }
     }
 }
 
