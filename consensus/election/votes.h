@@ -12,13 +12,13 @@
 struct replica_votes {
     /* public */
     struct slots_state state;
+    bool has_new_term_start; /* since replica_loss_compacting last saved them */
     /* private */
     struct slots *slots;
-    bool is_new;             /* the directory was empty */
-    bool is_saving;          /* a write is in flight */
-    bool is_dirty;           /* `state` has changed since that write began */
-    bool has_new_term_start; /* since replica_loss_compacting last saved them */
-    bool needs_renewal;      /* the last replica_votes_renew has failed, or came while a write was in flight */
+    bool is_new;        /* the directory was empty */
+    bool is_saving;     /* a write is in flight */
+    bool is_dirty;      /* `state` has changed since that write began */
+    bool needs_renewal; /* the last replica_votes_renew has failed, or came while a write was in flight */
 };
 
 enum replica_status replica_votes_open(struct replica *r, const char **error);

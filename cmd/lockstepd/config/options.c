@@ -232,7 +232,8 @@ static const struct config_option options[] = {
      "add data "
      "get -NOSPACE."},
     {"inflight-limit", CONFIG_SIZE64, FIELD(inflight_bytes), MIB, 64 * GIB, "16mb", CONFIG_FIXED,
-     "Size of the writes that may be in flight to other nodes, shared by the users. Further writes wait (backpressure)."},
+     "Size of the writes that may be in flight to other nodes, shared by the users. Further writes wait "
+     "(backpressure)."},
     {"log-tail", CONFIG_SIZE64, FIELD(log_tail_bytes), 0, 64 * GIB, "4mb", CONFIG_FIXED,
      "Size of the newest part of the log that is kept in memory, to be sent to followers."},
     {"batch-size", CONFIG_SIZE32, FIELD(batch_bytes_max), KIB, 64 * MIB, "256kb", CONFIG_CLUSTER,
