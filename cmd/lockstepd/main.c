@@ -29,6 +29,7 @@
 #include "cmd/lockstepd/control/regions/renewal.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/bootstrap/twin.h"
+#include "cmd/lockstepd/node/inherited/cache.h"
 #include "cmd/lockstepd/node/join/join.h"
 #include "cmd/lockstepd/node/leave.h"
 #include "cmd/lockstepd/node/node.h"
@@ -464,6 +465,7 @@ static int prepare(struct program *program)
         fprintf(stderr, "lockstepd: %s\n", error);
         return EXIT_CONFIG;
     }
+    inherited_cache_apply(&program->config, node_dir_group(program->dir, 0));
     if (program->config.io_threads == 0) {
         program->config.io_threads = cores_io_threads(cores_available());
     }

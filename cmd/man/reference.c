@@ -86,14 +86,19 @@ static void allowed_put(const struct config_option *option)
 
 static void options_put(void)
 {
-    static const char *const changes[] = {
-        [CONFIG_FIXED] = "", [CONFIG_NODE] = "this node", [CONFIG_CLUSTER] = "all nodes"};
+    static const char *const kinds[] = {[CONFIG_FIXED] = "host | ",
+                                        [CONFIG_NODE] = "host | this node",
+                                        [CONFIG_CLUSTER] = "cluster | all nodes",
+                                        [CONFIG_INHERITED] = "inherited | this node",
+                                        [CONFIG_INHERITED_FIXED] = "inherited | ",
+                                        [CONFIG_INHERITED_AT_START] = "inherited at start | ",
+                                        [CONFIG_INHERITED_PORT] = "inherited at start | "};
     const struct config_option *option;
-    puts("| option | default | allowed | `CONFIG SET` | meaning |\n|---|---|---|---|---|");
+    puts("| option | default | allowed | kind | `CONFIG SET` | meaning |\n|---|---|---|---|---|---|");
     for (unsigned i = 0; (option = config_option_at(i)) != NULL; i++) {
         printf("| `%s` | %s | ", option->name, option->fallback);
         allowed_put(option);
-        printf(" | %s | ", changes[option->change]);
+        printf(" | %s | ", kinds[option->change]);
         printf("%s |\n", option->help);
     }
 }

@@ -107,7 +107,8 @@ START_TEST(a_dead_node_is_named_with_the_way_to_replace_it)
     ck_assert_str_eq(w->steps[0].command, "systemctl start lockstepd");
     ck_assert_str_eq(w->steps[1].command, "lockstep member --addr 10.0.0.1:7379 remove 2");
     ck_assert_str_eq(w->steps[2].command,
-                     "lockstepd --id 4 --port 7379 --dir /var/lib/lockstep --bind HOST --join 10.0.0.1:7379");
+                     "printf '%s\\n' 'id 4' 'port 7379' 'dir /var/lib/lockstep' 'bind HOST' 'join 10.0.0.1:7379' "
+                     ">/etc/lockstep.conf && systemctl enable --now lockstepd");
     ck_assert_str_eq(w->steps[4].command, "lockstep member --addr 10.0.0.1:7379 promote 4");
 }
 END_TEST
@@ -119,7 +120,8 @@ START_TEST(spares_replace_a_dead_node)
     end_node(2, 10);
     facts.spares[facts.n_spares++] = (struct config_member){.region = "us"};
     ck_assert_str_eq(find("node-down")->steps[1].command,
-                     "lockstepd --spare 'HOST:7379 eu' --dir /var/lib/lockstep --bind HOST --join 10.0.0.1:7379");
+                     "printf '%s\\n' 'spare HOST:7379 eu' 'dir /var/lib/lockstep' 'bind HOST' 'join 10.0.0.1:7379' "
+                     ">/etc/lockstep.conf && systemctl enable --now lockstepd");
     facts.spares[facts.n_spares++] = (struct config_member){.region = "eu"};
     ck_assert_str_eq(find("node-down")->steps[1].command, "lockstep member --addr 10.0.0.1:7379 replace 3");
     facts.replaced_id = 3;

@@ -53,7 +53,14 @@ struct config_group {
 /* The same for `per-user-limits`, which has the longest values of all options of the whole cluster. */
 #define CONFIG_USER_LIMITS_BYTES 2048u
 
-struct log;
+/* A member of this shard whose value of a setting is not the cluster's. */
+struct config_difference {
+    const struct config_option *option; /* NULL: there is none */
+    uint64_t node;
+    unsigned n_more;            /* how many further differences there are */
+    bool is_named;              /* the node's file or flags name its value */
+    char value[48], wanted[48]; /* the node's and the cluster's, possibly cut off */
+};
 
 struct config {
     uint64_t id;          /* of this node, from 1 */
@@ -182,6 +189,8 @@ struct config {
     char *more_errors;                     /* a line for each error after the first; NULL: none */
     bool unshared[CONFIG_OPTIONS_MAX];     /* by option number: CONFIG SET has changed this option of the whole cluster
                                               on this node only, since the feature level was too low */
+    bool inherited[CONFIG_OPTIONS_MAX];    /* by option number: config_inherit has set the value in force */
+    struct config_difference difference;   /* set by node/inherited/inherited.c */
     bool included[CONFIG_OPTIONS_MAX];     /* private: by option number: an included file has the option */
     bool flagged[CONFIG_OPTIONS_MAX];      /* private: by option number: a flag gave the option */
     bool given[CONFIG_OPTIONS_MAX];        /* private: by option number: the file or a flag gave the option */
@@ -245,12 +254,19 @@ enum config_type {
     CONFIG_MEMBER           /* may be given several times */
 };
 
-/* Whether CONFIG SET changes an option, and where. */
+/* Whose option it is, and what changes it. */
 enum config_change {
-    CONFIG_FIXED,  /* only a restart does */
-    CONFIG_NODE,   /* on this node */
-    CONFIG_CLUSTER /* on all nodes at once: the value is part of the replicated dataset (node/cluster_options.h). What
-                    * file and flags say is the first value of a new cluster */
+    /* Facts of a host: */
+    CONFIG_FIXED, /* only a restart changes it */
+    CONFIG_NODE,  /* CONFIG SET changes it on this node */
+    /* Settings of the cluster: */
+    CONFIG_CLUSTER, /* CONFIG SET changes it on all nodes at once: the value is part of the replicated dataset
+                     * (node/cluster_options.h). What file and flags say is the first value of a new cluster */
+    /* Settings that a node inherits unless its file or flags name them (node/inherited/inherited.h): */
+    CONFIG_INHERITED,          /* at once; CONFIG SET changes it on this node */
+    CONFIG_INHERITED_FIXED,    /* at once */
+    CONFIG_INHERITED_AT_START, /* when it starts */
+    CONFIG_INHERITED_PORT      /* when it starts, and only from its own shard */
 };
 
 struct config_option {
@@ -262,6 +278,23 @@ struct config_option {
     enum config_change change;
     const char *help; /* whole sentences, for --help and the reference */
 };
+
+static inline bool config_is_inheritable(const struct config_option *option)
+{
+    return option->change >= CONFIG_INHERITED;
+}
+
+/* True if CONFIG SET changes the option on one node. */
+static inline bool config_is_set_per_node(const struct config_option *option)
+{
+    return option->change == CONFIG_NODE || option->change == CONFIG_INHERITED;
+}
+
+/* True if CONFIG SET changes the option. */
+static inline bool config_is_settable(const struct config_option *option)
+{
+    return config_is_set_per_node(option) || option->change == CONFIG_CLUSTER;
+}
 
 /* True for the options that nodes below STORE_LEVEL_DATABASE_RULES would ignore. */
 static inline bool config_needs_level_11(const struct config_option *option)
@@ -310,6 +343,10 @@ bool config_read_flags(struct config *config, int argc, char **argv, int first, 
 /* Checks that the options fit together, and fills in those that follow from others. Call it once, after all values have
  * been read. Errors are reported as by config_read_file. */
 bool config_finish(struct config *config, char *error);
+
+/* Gives an option the cluster's value, or with NULL its default, unless it is given. Call it after config_finish.
+ * False: the value does not fit the other options, nothing has changed, and `error` says why. */
+bool config_inherit(struct config *config, const struct config_option *option, const char *value, char *error);
 
 /* The part of config_finish about certificates: also for a change of these options. */
 bool config_check_tls(const struct config *config, char *error);

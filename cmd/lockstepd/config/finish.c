@@ -145,19 +145,24 @@ static bool finish_ports(struct config *config, const struct config_member *own,
     if (config->tls_port != 0 && (config->tls_port == config->port || config->tls_port == config->peer_port)) {
         return REFUSE(error, "tls-port %u is port or peer-port, too: choose another", config->tls_port);
     }
+    if (!given(config, "sentinel-tls")) {
+        config->sentinel_tls = config->port == 0 || (own != NULL && own->port == config->tls_port);
+    }
+    return true;
+}
+
+static bool finish_health(const struct config *config, char *error)
+{
     return config->health_port == 0 ||
            (config->health_port != config->port && config->health_port != config->peer_port &&
             config->health_port != config->tls_port) ||
            REFUSE(error, "health-port %u is the port for clients or other nodes: choose another", config->health_port);
 }
 
-static bool finish_sentinel(struct config *config, const struct config_member *own, char *error)
+static bool finish_sentinel(const struct config *config, char *error)
 {
     const unsigned port = config->sentinel_port;
 
-    if (!given(config, "sentinel-tls")) {
-        config->sentinel_tls = config->port == 0 || (own != NULL && own->port == config->tls_port);
-    }
     for (const char *c = config->sentinel_name; *c != '\0'; c++) {
         if (*c <= ' ' || *c > '~' || *c == ',') {
             return REFUSE(error, "sentinel-master-name may hold only printable ASCII, without blanks and commas");
@@ -171,6 +176,12 @@ static bool finish_sentinel(struct config *config, const struct config_member *o
            (port != config->port && port != config->tls_port && port != config->peer_port &&
             port != config->health_port) ||
            REFUSE(error, "sentinel-port %u is another port of this node, too: choose another, such as 26379", port);
+}
+
+static bool finish_services(const struct config *config, char *error)
+{
+    return finish_health(config, error) && finish_sentinel(config, error) && finish_redirect_port(config, error) &&
+           finish_memcached(config, error);
 }
 
 bool config_check_tls(const struct config *config, char *error)
@@ -310,8 +321,7 @@ bool config_finish(struct config *config, char *error)
 
     note(&errors,
          finish_join(config, why) && finish_members(config, &own, why) && finish_spare(config, &own, why) &&
-             finish_ports(config, own, why) && finish_sentinel(config, own, why) && finish_redirect_port(config, why) &&
-             finish_memcached(config, why),
+             finish_ports(config, own, why) && finish_services(config, why),
          why);
     note(&errors, finish_shard_of(config, why), why);
     note(&errors, config_check_tls(config, why), why);
@@ -324,4 +334,27 @@ bool config_finish(struct config *config, char *error)
     note(&errors, finish_tier(config, why), why);
     note(&errors, finish_batches(config, why), why);
     return errors.n == 0;
+}
+
+/* A value that is refused is replaced by the one before, which has passed the same checks. */
+bool config_inherit(struct config *config, const struct config_option *option, const char *value, char *error)
+{
+    const unsigned number = config_option_number(option);
+    const bool was_inherited = config->inherited[number], reads = option->change == CONFIG_INHERITED_AT_START;
+    char before[CONFIG_VALUE_BYTES_MAX], ignored[CONFIG_ERROR_MAX];
+
+    assert(config_is_inheritable(option));
+    if (config->given[number]) {
+        return true;
+    }
+    (void)config_get(config, option, before, sizeof before);
+    const bool fits = config_set(config, option, value != NULL ? value : option->fallback, error) &&
+                      finish_services(config, error) && finish_redirect(config, error) &&
+                      (!reads || (finish_reads(config, error) && finish_batches(config, error)));
+    if (!fits && config_set(config, option, before, ignored) && reads) {
+        (void)finish_reads(config, ignored);
+    }
+    config->given[number] = false;
+    config->inherited[number] = fits ? value != NULL : was_inherited;
+    return fits;
 }

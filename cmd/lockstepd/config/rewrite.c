@@ -30,7 +30,7 @@ void config_changes_get(const struct config *config, struct config_changes *chan
 
     changes->n = 0;
     for (unsigned i = 0; (option = config_option_at(i)) != NULL; i++) {
-        if (option->change == CONFIG_FIXED) {
+        if (!config_is_settable(option)) {
             continue;
         }
         assert(changes->n < CONFIG_CHANGES_MAX);
@@ -39,9 +39,9 @@ void config_changes_get(const struct config *config, struct config_changes *chan
         config_show(config, option, value, sizeof changes->at->value);
         (void)normalize(option, option->fallback, fallback, sizeof fallback);
         changes->at[changes->n].option = option;
-        changes->at[changes->n].included = option->change == CONFIG_NODE && config->included[i];
-        changes->at[changes->n].add =
-            option->change == CONFIG_NODE && (config->included[i] || strcmp(value, fallback) != 0);
+        changes->at[changes->n].included = config_is_set_per_node(option) && config->included[i];
+        changes->at[changes->n].add = config_is_set_per_node(option) &&
+                                      (config->included[i] || (!config->inherited[i] && strcmp(value, fallback) != 0));
         changes->n++;
     }
 }

@@ -132,10 +132,11 @@ struct cluster_state {
     struct store_database_rules database_rules;
     uint64_t maxmemory, maxmemory_safe; /* the option, and each group's part of the limit if that were 0 */
     bool evicts_all_keys;               /* the policy is allkeys-* */
-    const char *dormant_option;         /* cluster_options_dormant */
-    const struct state_node *self;      /* NULL: this node is no member */
-    bool is_removed;                    /* this node was removed from the cluster */
-    uint64_t refused_by;                /* members refuse this node */
+    struct config_difference difference;
+    const char *dormant_option;    /* cluster_options_dormant */
+    const struct state_node *self; /* NULL: this node is no member */
+    bool is_removed;               /* this node was removed from the cluster */
+    uint64_t refused_by;           /* members refuse this node */
     char refused_why[192];
     bool has_met_other_history;   /* members refuse this node because it has another history id */
     bool awaits_init, is_claimed; /* it is empty, and waits for `lockstep init`, or yields to a cluster that knows it */

@@ -16,28 +16,35 @@ const char *const warning_severities[WARNING_SEVERITIES] = {"critical", "warning
 
 /* --- Writing ------------------------------------------------------------------------------------------------------ */
 
-/* The step that starts a new node with these `options`. */
-static void join_step(const struct finder *f, struct warning *w, const char *text, const char *options)
+/* The step that starts a new node. `flags` and `lines` name it, on a command line and in its file. The node inherits
+ * the cluster's settings. */
+static void join_step(const struct finder *f, struct warning *w, const char *text, const char *flags, const char *lines)
 {
-    char dir[sizeof(struct state_name) + 8] = "/var/lib/lockstep", both[sizeof w->steps->text];
+    const struct address_of seed = f->seed != NULL ? address_of(f->seed) : (struct address_of){"ANY-MEMBER"};
+    char both[sizeof w->steps->text];
 
-    if (f->facts->launcher != LAUNCHER_SYSTEMD) {
-        (void)snprintf(dir, sizeof dir, "node-%s", cluster_state_name(f->facts->next_id, f->facts->shard).text);
-    }
     (void)snprintf(both, sizeof both, "%s%s%s", text, text[0] != '\0' && f->facts->is_secured ? " " : "",
                    f->facts->is_secured ? "Add the options for TLS and the password that the other nodes have." : "");
-    step(w, both, "the new host", "lockstepd %s --dir %s --bind HOST --join %s", options, dir,
-         f->seed != NULL ? address_of(f->seed).text : "ANY-MEMBER");
+    if (f->facts->launcher == LAUNCHER_SYSTEMD) {
+        step(w, both, "the new host",
+             "printf '%%s\\n' %s 'dir /var/lib/lockstep' 'bind HOST' 'join %s' >/etc/lockstep.conf && "
+             "systemctl enable --now lockstepd",
+             lines, seed.text);
+    } else {
+        step(w, both, "the new host", "lockstepd %s --dir node-%s --bind HOST --join %s", flags,
+             cluster_state_name(f->facts->next_id, f->facts->shard).text, seed.text);
+    }
 }
 
 /* The steps that start a node and make it a voter. With a region, it gets its vote by itself. */
 static void add_node(struct finder *f, struct warning *w, const char *text, unsigned port, const char *region)
 {
     const struct state_name name = cluster_state_name(f->facts->next_id, f->facts->shard);
-    char options[48];
+    char flags[48], lines[48];
 
-    (void)snprintf(options, sizeof options, "--id %" PRIu64 " --port %u", f->facts->next_id, port);
-    join_step(f, w, text, options);
+    (void)snprintf(flags, sizeof flags, "--id %" PRIu64 " --port %u", f->facts->next_id, port);
+    (void)snprintf(lines, sizeof lines, "'id %" PRIu64 "' 'port %u'", f->facts->next_id, port);
+    join_step(f, w, text, flags, lines);
     step(w, "", NULL, "lockstep member %s add %s HOST:%u%s%s", f->addresses, name.text, port,
          region[0] != '\0' ? " " : "", region);
     if (region[0] == '\0') {
@@ -302,8 +309,6 @@ static bool has_spare(const struct cluster_state *facts, const char *region)
 
 void finder_replace_node(struct finder *f, const struct state_node *node, struct warning *w, const char *text)
 {
-    char options[48];
-
     if (finder_needs_all_nodes(f->facts)) {
         step(w, "Don't replace it now: the repair of a damaged log may need its files.", NULL, NULL);
     } else if (f->facts->replaced_id == node->id) {
@@ -314,9 +319,11 @@ void finder_replace_node(struct finder *f, const struct state_node *node, struct
     } else if (f->facts->launcher == LAUNCHER_KUBERNETES) {
         step(w, "If its volume is lost, replace the node, as docs/guides/kubernetes.md says.", NULL, NULL);
     } else if (f->facts->groups[0].level >= REPLACEMENT_FEATURE_LEVEL) {
-        (void)snprintf(options, sizeof options, "--spare 'HOST:%u%s%s'", node->port, node->region[0] != '\0' ? " " : "",
-                       node->region);
-        join_step(f, w, text, options);
+        const char *blank = node->region[0] != '\0' ? " " : "";
+        char flags[48], lines[48];
+        (void)snprintf(flags, sizeof flags, "--spare 'HOST:%u%s%s'", node->port, blank, node->region);
+        (void)snprintf(lines, sizeof lines, "'spare HOST:%u%s%s'", node->port, blank, node->region);
+        join_step(f, w, text, flags, lines);
         step(w, "", NULL, "lockstep member %s replace %s", f->addresses, node->name.text);
     } else {
         step(w, text, NULL, "lockstep member %s remove %s", f->addresses, node->name.text);
@@ -776,6 +783,26 @@ static void check_dormant_option(struct finder *f)
          "lockstep cli %s CONFIG SET %s VALUE", f->addresses, f->facts->dormant_option);
 }
 
+static void check_settings(struct finder *f)
+{
+    const struct config_difference *d = &f->facts->difference;
+
+    if (d->option == NULL) {
+        return;
+    }
+    const struct state_name name = cluster_state_name(d->node, f->facts->shard);
+    struct warning *w = add(f, WARNING_NORMAL, "setting-differs", d->node);
+    title(w, "%s is %s at node %s, but %s in the cluster.", d->option->name, d->value, name.text, d->wanted);
+    explain(w, "Clients are served differently, depending on the node that they reach.%s",
+            d->n_more > 0 ? " There are more such differences." : "");
+    step(w,
+         d->is_named ? "Remove the option from that node's configuration, or give a majority of the voters the same "
+                       "value. Then restart the node."
+                     : "Restart that node. If the difference stays, add the option to its configuration: its log tells "
+                       "if it can't use the value.",
+         NULL, NULL);
+}
+
 static void find(const struct cluster_state *facts, struct warnings *found, bool in_all_shards)
 {
     struct finder f = {.facts = facts, .found = found};
@@ -813,6 +840,7 @@ static void find(const struct cluster_state *facts, struct warnings *found, bool
     finder_check_jobs(&f);
     finder_check_users(&f);
     check_dormant_option(&f);
+    check_settings(&f);
     check_spares(&f);
     for (unsigned i = 0; i < facts->n_nodes; i++) {
         check_node(&f, i);

@@ -79,7 +79,7 @@ static bool is_of_former_member(const struct replica_info *info, const char *nam
 
 static void remove_obsolete(struct group *first)
 {
-    char name[RECORD_BYTES], text[RECORD_BYTES], node[RECORD_BYTES];
+    char name[RECORD_BYTES], text[STORE_SETTING_VALUE_MAX + 1], node[RECORD_BYTES];
     struct store_setting setting;
     struct replica_info info;
 
@@ -91,6 +91,7 @@ static void remove_obsolete(struct group *first)
         if ((text[0] == '\0' && arg_begins_with(setting.name, arg_of(REMOVED_CERTS_PENDING))) ||
             is_of_former_member(&info, name, "protection-of-node-") ||
             is_of_former_member(&info, name, "data-bound-of-node-") ||
+            is_of_former_member(&info, name, "options-of-node-") ||
             is_of_former_member(&info, name, "tier-bound-of-node-") ||
             (is_of_former_member(&info, name, "key-of-node-") && !removed_certs_find(first, text, node))) {
             records_remove(first, name, text);

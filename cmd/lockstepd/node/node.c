@@ -21,6 +21,7 @@
 #include "cmd/lockstepd/node/client_port.h"
 #include "cmd/lockstepd/node/clock_lag.h"
 #include "cmd/lockstepd/node/cluster_options.h"
+#include "cmd/lockstepd/node/inherited/inherited.h"
 #include "cmd/lockstepd/node/groups/groups.h"
 #include "cmd/lockstepd/node/members.h"
 #include "cmd/lockstepd/node/merge/merging.h"
@@ -63,6 +64,7 @@ struct node {
     uint64_t hold_until_ms; /* 0: the loop has not run yet */
     bool accepts_clients;
     struct cluster_options cluster_options;
+    struct inherited inherited;
     struct loop_watch watch;
     struct loop_metrics snapshot_turns;
 };
@@ -287,6 +289,9 @@ static void cron_cb(uv_timer_t *handle)
     cluster_options_tick(&node->cluster_options, node_first_group(node));
     for (unsigned i = 1; i < node_groups(node); i++) {
         cluster_options_copy(node_first_group(node), node_group(node, i));
+    }
+    if (inherited_tick(&node->inherited, node_first_group(node), uv_now(node->loop))) {
+        node_config_changed(node);
     }
     node_memory_resize(&node->memory, uv_now(node->loop));
     node_memory_tick(&node->memory, uv_now(node->loop));
@@ -584,6 +589,7 @@ enum start_error node_start(uv_loop_t *loop, struct config *config, const struct
     node->log = config->log;
     node->start_ms = uv_now(loop);
     cluster_options_init(&node->cluster_options, config);
+    inherited_init(&node->inherited, config, node_dir_group(dir, 0));
     loop_watch_init(&node->watch, loop);
     node_memory_init(&node->memory, node, node_dir_groups(dir));
     node_memory_log_limit(&node->memory);

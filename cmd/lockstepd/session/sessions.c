@@ -199,6 +199,16 @@ struct sessions *sessions_new(const struct sessions_hooks *hooks)
     return owner;
 }
 
+static void config_changed_cb(void *ctx)
+{
+    struct sessions *sessions = ctx;
+
+    accounting_follow_limits(sessions);
+    if (sessions->config != NULL) { /* the node may still be starting */
+        slow_calls_configure(sessions);
+    }
+}
+
 void sessions_callbacks(struct sessions *sessions, struct node_sessions *callbacks)
 {
     *callbacks = (struct node_sessions){
@@ -222,7 +232,7 @@ void sessions_callbacks(struct sessions *sessions, struct node_sessions *callbac
         .linked = linked_cb,
         .iteration_end = sessions->hooks.iteration_end,
         .leaders_changed = leaders_changed_cb,
-        .config_changed = accounting_follow_limits,
+        .config_changed = config_changed_cb,
         .ctx = sessions,
     };
 }

@@ -22,7 +22,6 @@
 #include "cmd/lockstepd/session/submit.h"
 #include "cmd/lockstepd/control/copies/change.h"
 #include "cmd/lockstepd/session/shards/outside.h"
-#include "cmd/lockstepd/session/slow_calls.h"
 #include "store/arg.h"
 #include "store/prepared.h"
 #include "store/settings.h"
@@ -127,7 +126,7 @@ static bool read_name(struct call *call, struct config_set *set, struct iovec ar
         call_error(call, "ERR Unknown option or number of arguments for CONFIG SET - '%s'", name);
         return false;
     }
-    if (option == NULL || option->change == CONFIG_FIXED) {
+    if (option == NULL || !config_is_settable(option)) {
         return set_failed(call, name, "can't set immutable config");
     }
     for (unsigned i = 0; i < set->n; i++) {
@@ -273,7 +272,6 @@ static void set_own(struct sessions *owner, const struct config_set *set)
         log_set_level(owner->config->log, owner->config->loglevel);
     }
     permissions_password_changed(owner->permissions);
-    slow_calls_configure(owner);
     audit_users_changed(owner);
     node_config_changed(owner->node);
 }

@@ -11,6 +11,7 @@
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/groups/membership.h"
+#include "cmd/lockstepd/node/inherited/lines.h"
 #include "cmd/lockstepd/node/join/join.h"
 #include "cmd/lockstepd/node/members.h"
 #include "cmd/lockstepd/session/session.h"
@@ -328,7 +329,27 @@ void run_lockstep_upgrade(struct call *call)
     reply_change(call, call->group, status, why);
 }
 
-void run_lockstep_join(struct call *call)
+/* Anybody may ask, so a password is replaced by a hash that nothing matches, and a user's name is left out. The new
+ * node finds both in its log. */
+static void reply_settings(struct call *call, bool is_for_shard)
+{
+    char text[LINES_BYTES] = "", value[LINES_VALUE_BYTES];
+
+    for (const struct config_option *option = NULL; (option = lines_next_option(option)) != NULL;) {
+        lines_stored_value(group_store(call->session->owner->first_group), option, value);
+        if (value[0] == '\0' || (is_for_shard && option->change == CONFIG_INHERITED_PORT) ||
+            option->offset == offsetof(struct config, memcached_user)) {
+            continue;
+        }
+        if (option->type == CONFIG_PASSWORD) {
+            memset(value + 1, '0', strlen(value + 1));
+        }
+        lines_add(text, LINES_INHERITED, option->name, value);
+    }
+    resp_write_bulk(call->out, text, strlen(text));
+}
+
+static void reply_groups(struct call *call)
 {
     struct sessions *owner = call->session->owner;
     struct config_group groups[CONFIG_GROUPS_MAX];
@@ -344,4 +365,15 @@ void run_lockstep_join(struct call *call)
 
     len += (size_t)snprintf(text + len, sizeof text - len, "peer-port %u\n", owner->config->peer_port);
     resp_write_bulk(call->out, text, len);
+}
+
+void run_lockstep_join(struct call *call)
+{
+    if (call->argc == 2) {
+        reply_groups(call);
+    } else if (call->argc == 3 && (arg_is(call->argv[2], "node") || arg_is(call->argv[2], "shard"))) {
+        reply_settings(call, arg_is(call->argv[2], "shard"));
+    } else {
+        call_syntax_error(call);
+    }
 }

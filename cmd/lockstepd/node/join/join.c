@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
@@ -11,7 +12,9 @@
 #include "cmd/lockstepd/util/systemd.h"
 #include "cmd/lockstepd/util/uuid.h"
 #include "consensus/members/region.h"
+#include "store/arg.h"
 #include "store/merge.h"
+#include "store/settings.h"
 
 static const char file_name[] = "joined";
 
@@ -82,32 +85,51 @@ bool join_parse(const char *text, struct config *config)
 
 /* --- Asking ------------------------------------------------------------------------------------------------------- */
 
+/* True for an error, or a whole bulk string. */
 static bool is_complete(const char *reply, size_t len)
 {
-    (void)len;
-    return reply[0] == '-' || strstr(reply, "\nend\n") != NULL;
+    const char *body = strchr(reply, '\n');
+
+    return body != NULL && (reply[0] != '$' || len >= (size_t)(body + 1 - reply) + strtoul(reply + 1, NULL, 10) + 2);
 }
 
-/* Send LOCKSTEP JOIN to the client port that `q` names, with or without TLS. False: `error` says why; retry. */
-static bool ask_member(const struct config *config, struct sync_request q, char text[JOIN_TEXT_MAX], char *error)
+/* Send a request to the client port that `q` names, with or without TLS. `text` gets the string that is the reply.
+ * False: `error` says why; retry. */
+static bool ask(const struct config *config, struct sync_request q, const char *request, struct iovec text, char *error)
 {
-    char request[] = "*2\r\n$8\r\nLOCKSTEP\r\n$4\r\nJOIN\r\n", reply[JOIN_TEXT_MAX + 16];
+    char reply[2 * STORE_SETTING_VALUE_MAX];
 
     q.keys = certificates_for_nodes(config->certificates);
     q.keys = q.keys != NULL ? q.keys : certificates_for_clients(config->certificates);
     q.plain_too = true;
-    q.request = (struct iovec){request, sizeof request - 1};
+    q.request = arg_of(request);
     q.is_complete = is_complete;
     if (sync_request_send(&q, reply, sizeof reply, error) == 0) {
         return false;
     }
     const char *body = strchr(reply, '\n');
-    if (reply[0] != '$' || body == NULL || strlen(body + 1) >= JOIN_TEXT_MAX) {
+    const size_t len = strtoul(reply + 1, NULL, 10);
+    if (reply[0] != '$' || body == NULL || len >= text.iov_len) {
         sync_request_fail(&q, reply, error);
         return false;
     }
-    (void)snprintf(text, JOIN_TEXT_MAX, "%s", body + 1);
+    (void)snprintf(text.iov_base, len + 1, "%s", body + 1);
     return true;
+}
+
+static bool ask_member(const struct config *config, struct sync_request q, char text[JOIN_TEXT_MAX], char *error)
+{
+    return ask(config, q, "*2\r\n$8\r\nLOCKSTEP\r\n$4\r\nJOIN\r\n", (struct iovec){text, JOIN_TEXT_MAX}, error);
+}
+
+bool join_ask_settings(const struct config *config, char *text, size_t capacity)
+{
+    const bool joins = config->join != NULL;
+    const struct sync_request q = {.option = "join", .address = joins ? config->join : config->shard_of};
+    const char *request = joins ? "LOCKSTEP JOIN NODE\r\n" : "LOCKSTEP JOIN SHARD\r\n";
+    char error[CONFIG_ERROR_MAX];
+
+    return q.address != NULL && ask(config, q, request, (struct iovec){text, capacity}, error);
 }
 
 bool join_ask_peer_port(const struct config *config, unsigned *port, char *error)

@@ -1,0 +1,81 @@
+#include "cmd/lockstepd/node/inherited/cache.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cmd/lockstepd/config/log.h"
+#include "cmd/lockstepd/node/join/join.h"
+#include "cmd/lockstepd/util/small_file.h"
+#include "net/socket.h"
+#include "store/arg.h"
+
+#define HEADER "lockstep-inherited 1\n"
+
+static const char file_name[] = "inherited";
+
+void inherited_cache_read(const char *folder, char text[LINES_BYTES])
+{
+    char all[sizeof HEADER - 1 + LINES_BYTES];
+    const bool is_good =
+        small_file_read(folder, file_name, all, sizeof all) && strncmp(all, HEADER, strlen(HEADER)) == 0;
+
+    (void)snprintf(text, LINES_BYTES, "%s", is_good ? all + strlen(HEADER) : "");
+}
+
+bool inherited_cache_write(const char *folder, const char *text)
+{
+    char all[sizeof HEADER - 1 + LINES_BYTES];
+
+    (void)snprintf(all, sizeof all, HEADER "%s", text);
+    return small_file_write(folder, file_name, all);
+}
+
+/* A port that the operator has not asked for must not keep the node from starting. */
+static bool is_free(const struct config *config, const char *port, char *error)
+{
+    char host[CONFIG_TOKEN_BYTES];
+    const char *why = NULL;
+
+    for (const char *rest = config->addresses; config_next_token(&rest, host);) {
+        const int fd = socket_listen(host, (unsigned)strtoul(port, NULL, 10), 1, &why);
+        if (fd < 0) {
+            (void)snprintf(error, CONFIG_ERROR_MAX, "%s", why != NULL ? why : "this node can't listen on it");
+            return false;
+        }
+        (void)close(fd);
+    }
+    return true;
+}
+
+static void take(struct config *config, const struct config_option *option, const char *value)
+{
+    char error[CONFIG_ERROR_MAX], text[2 * CONFIG_ERROR_MAX];
+
+    if ((option->change != CONFIG_INHERITED_PORT || is_free(config, value, error)) &&
+        config_inherit(config, option, value, error)) {
+        (void)snprintf(text, sizeof text, "%s is %.200s, as in the cluster", option->name,
+                       option->type == CONFIG_PASSWORD ? "set" : value);
+        log_write(config->log, LOG_LEVEL_INFO, 0, text);
+    } else {
+        (void)snprintf(text, sizeof text, "this node can't use the cluster's %s: %s", option->name, error);
+        log_write(config->log, LOG_LEVEL_WARNING, 0, text);
+    }
+}
+
+void inherited_cache_apply(struct config *config, const char *folder)
+{
+    char text[LINES_BYTES], value[LINES_VALUE_BYTES];
+
+    inherited_cache_read(folder, text);
+    if (text[0] == '\0' && !small_file_exists(folder, "state") && join_ask_settings(config, text, sizeof text) &&
+        text[0] != '\0') {
+        (void)inherited_cache_write(folder, text); /* it is written again once the node has caught up */
+    }
+    for (const struct config_option *option = NULL; (option = lines_next_option(option)) != NULL;) {
+        if (!config_is_given(config, option) && lines_find(arg_of(text), LINES_INHERITED, option->name, value)) {
+            take(config, option, value);
+        }
+    }
+}

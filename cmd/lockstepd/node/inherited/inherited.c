@@ -1,0 +1,357 @@
+#include "cmd/lockstepd/node/inherited/inherited.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cmd/files/shard_uuid.h"
+#include "cmd/lockstepd/node/address.h"
+#include "cmd/lockstepd/node/inherited/cache.h"
+#include "store/arg.h"
+
+#define RETRY_MS 1000u
+/* Members store their records one after the other, so a difference is reported only if it lasts. */
+#define DIFFERS_MS 2000u
+
+/* The records of the shard's members. That of this node is the one that it is about to store. */
+struct members {
+    struct group *group;
+    struct replica_info info;
+    struct iovec records[REPLICA_SERVERS_MAX];
+    unsigned self; /* info.n_servers: this node is no member */
+    unsigned majority;
+};
+
+/* The option's value as the cluster stores it: "" stands for the default. An option whose default follows from others
+ * has no such value. */
+static bool is_default(const struct config_option *option, const char *value)
+{
+    uint64_t size, fallback;
+
+    return option->offset != offsetof(struct config, sentinel_tls) &&
+           (strcmp(value, option->fallback) == 0 ||
+            (config_parse_size(value, &size) && config_parse_size(option->fallback, &fallback) && size == fallback));
+}
+
+static void add_in_force(char text[LINES_BYTES], enum lines_mark mark, const struct config *config,
+                         const struct config_option *option)
+{
+    char value[LINES_VALUE_BYTES];
+
+    config_show(config, option, value, sizeof value);
+    lines_add(text, mark, option->name, is_default(option, value) ? "" : value);
+}
+
+void inherited_init(struct inherited *h, struct config *config, const char *folder)
+{
+    *h = (struct inherited){.config = config, .folder = folder};
+    for (const struct config_option *option = NULL; (option = lines_next_option(option)) != NULL;) {
+        if (config_is_given(config, option)) {
+            add_in_force(h->named, LINES_NAMED, config, option);
+        }
+    }
+    inherited_cache_read(folder, h->cached);
+    h->keeps_defaults = lines_find(arg_of(h->cached), LINES_FLAG, LINES_KEEPS_DEFAULTS, NULL);
+}
+
+/* --- Records ------------------------------------------------------------------------------------------------------ */
+
+static struct iovec stored_record(struct group *group, uint64_t id, char name[STORE_SETTING_NAME_MAX])
+{
+    struct store_setting setting;
+
+    (void)snprintf(name, STORE_SETTING_NAME_MAX, INHERITED_RECORD_PREFIX "%" PRIu64, id);
+    return store_setting_find(group_store(group), name, &setting) ? setting.value : arg_of("");
+}
+
+static void store_text(struct group *group, const char *name, const char *text)
+{
+    const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("always"), arg_of(name), arg_of("text"),
+                                 arg_of(text)};
+
+    (void)executor_command(group_executor(group), argv, sizeof argv / sizeof argv[0], EXECUTOR_FOLLOW);
+}
+
+static void make_record(const struct inherited *h, struct group *group, struct iovec old, char record[LINES_BYTES])
+{
+    char stored[LINES_VALUE_BYTES];
+
+    memcpy(record, h->named, LINES_BYTES);
+    for (const struct config_option *option = NULL; (option = lines_next_option(option)) != NULL;) {
+        if (lines_find(arg_of(h->named), LINES_NAMED, option->name, NULL)) {
+            continue;
+        }
+        lines_stored_value(group_store(group), option, stored);
+        if (stored[0] != '\0' &&
+            (lines_find(old, LINES_NAMED, option->name, NULL) || lines_find(old, LINES_DROPPED, option->name, NULL))) {
+            lines_add(record, LINES_DROPPED, option->name, "");
+        }
+        if (h->config->inherited[config_option_number(option)]) {
+            add_in_force(record, LINES_INHERITED, h->config, option);
+        } else if (config_is_given(h->config, option)) { /* CONFIG SET has changed it until the next start */
+            lines_add(record, LINES_INHERITED, option->name, stored);
+        }
+    }
+}
+
+static void read_members(struct members *m, uint64_t own_id, const char *own_record)
+{
+    char name[STORE_SETTING_NAME_MAX];
+    unsigned n_voters = 0;
+
+    m->self = m->info.n_servers;
+    for (unsigned i = 0; i < m->info.n_servers; i++) {
+        const uint64_t id = m->info.servers[i].id;
+        m->records[i] = id == own_id ? arg_of(own_record) : stored_record(m->group, id, name);
+        m->self = id == own_id ? i : m->self;
+        n_voters += m->info.servers[i].voter;
+    }
+    m->majority = n_voters / 2 + 1;
+}
+
+/* --- The cluster's values ----------------------------------------------------------------------------------------- */
+
+static bool shard_decides(const struct members *m, const struct config_option *option)
+{
+    return option->change == CONFIG_INHERITED_PORT || !shard_uuid_is_further(group_uuid(m->group));
+}
+
+/* Applies the rules in inherited.h. If member `dropper` names the option, it counts as if it had dropped its line. */
+static void decide(const struct members *m, const struct config_option *option, unsigned dropper,
+                   char value[LINES_VALUE_BYTES])
+{
+    char own[LINES_VALUE_BYTES], other[LINES_VALUE_BYTES];
+    unsigned n_naming = 0, n_dropped = 0;
+
+    lines_stored_value(group_store(m->group), option, value);
+    for (unsigned i = 0; i < m->info.n_servers && shard_decides(m, option); i++) {
+        const bool names = m->info.servers[i].voter && lines_find(m->records[i], LINES_NAMED, option->name, own);
+        unsigned n_same = 0;
+        for (unsigned k = i; names && k < m->info.n_servers; k++) {
+            n_same += m->info.servers[k].voter && k != dropper &&
+                      lines_find(m->records[k], LINES_NAMED, option->name, other) && strcmp(own, other) == 0;
+        }
+        if (n_same >= m->majority) {
+            memcpy(value, own, LINES_VALUE_BYTES);
+            return;
+        }
+        n_naming += names && i != dropper;
+        n_dropped += names ? i == dropper
+                           : m->info.servers[i].voter && lines_find(m->records[i], LINES_DROPPED, option->name, NULL);
+    }
+    if (n_naming == 0 && n_dropped >= m->majority) {
+        value[0] = '\0';
+    }
+}
+
+/* False: the cluster has all values already. */
+static bool store_values(const struct members *m)
+{
+    char name[STORE_SETTING_NAME_MAX], stored[LINES_VALUE_BYTES], wanted[LINES_VALUE_BYTES];
+    bool stores = false;
+
+    for (const struct config_option *option = NULL; (option = lines_next_option(option)) != NULL;) {
+        lines_stored_value(group_store(m->group), option, stored);
+        decide(m, option, UINT32_MAX, wanted);
+        if (strcmp(stored, wanted) != 0) {
+            lines_setting_name(option, name);
+            store_text(m->group, name, wanted);
+            stores = true;
+        }
+    }
+    return stores;
+}
+
+/* --- Inheriting --------------------------------------------------------------------------------------------------- */
+
+/* Whichever of two nodes on a host started first would take the port. */
+static bool shares_host(const struct members *m)
+{
+    struct config_member own, other;
+    bool shares = false;
+
+    for (unsigned i = 0; i < m->info.n_servers && m->self < m->info.n_servers && !shares; i++) {
+        shares = i != m->self && address_parse(m->info.servers[m->self].address, &own) &&
+                 address_parse(m->info.servers[i].address, &other) && strcmp(own.host, other.host) == 0;
+    }
+    return shares;
+}
+
+/* What this node would inherit if it started without naming the option. "": the default. */
+static void find_inheritance(const struct inherited *h, const struct members *m, const struct config_option *option,
+                             char value[LINES_VALUE_BYTES])
+{
+    char own[LINES_VALUE_BYTES];
+
+    decide(m, option, m->self, value);
+    const bool has_had_it = lines_find(arg_of(h->cached), LINES_INHERITED, option->name, NULL) ||
+                            (lines_find(arg_of(h->named), LINES_NAMED, option->name, own) && strcmp(own, value) == 0);
+    const bool would_take_port = option->change == CONFIG_INHERITED_PORT &&
+                                 !h->config->inherited[config_option_number(option)] && shares_host(m);
+    if ((h->keeps_defaults && !has_had_it) || would_take_port) {
+        value[0] = '\0';
+    }
+}
+
+static void write_cache(struct inherited *h, const char *text)
+{
+    if (strcmp(text, h->cached) != 0 && inherited_cache_write(h->folder, text)) {
+        (void)snprintf(h->cached, sizeof h->cached, "%s", text);
+    }
+}
+
+/* True if the option has changed. */
+static bool take(struct inherited *h, struct group *group, const struct config_option *option, const char *value)
+{
+    char before[LINES_VALUE_BYTES], now[LINES_VALUE_BYTES], text[CONFIG_ERROR_MAX];
+
+    config_show(h->config, option, before, sizeof before);
+    (void)config_inherit(h->config, option, value[0] != '\0' ? value : NULL, text); /* else `status` reports it */
+    config_show(h->config, option, now, sizeof now);
+    if (strcmp(before, now) != 0) {
+        (void)snprintf(text, sizeof text, "%s is %.200s now, as in the cluster", option->name,
+                       option->type == CONFIG_PASSWORD ? "another" : now);
+        log_write(h->config->log, LOG_LEVEL_INFO, group_term(group), text);
+    }
+    return strcmp(before, now) != 0;
+}
+
+static bool follow(struct inherited *h, const struct members *m)
+{
+    char text[LINES_BYTES] = "", value[LINES_VALUE_BYTES];
+    bool has_changed = false;
+
+    for (const struct config_option *option = NULL; (option = lines_next_option(option)) != NULL;) {
+        find_inheritance(h, m, option, value);
+        if (value[0] != '\0') {
+            lines_add(text, LINES_INHERITED, option->name, value);
+        }
+        if (option->change < CONFIG_INHERITED_AT_START &&
+            (value[0] != '\0' || h->config->inherited[config_option_number(option)])) {
+            has_changed = take(h, m->group, option, value) || has_changed;
+        }
+    }
+    if (h->keeps_defaults) {
+        lines_add(text, LINES_FLAG, LINES_KEEPS_DEFAULTS, "");
+    }
+    write_cache(h, text);
+    return has_changed;
+}
+
+/* --- Differences -------------------------------------------------------------------------------------------------- */
+
+/* Nodes on one host need different ports, so a node differs only if it has none. `port` gets one that others have. */
+static bool is_port_expected(const struct members *m, const struct config_option *option, char port[LINES_VALUE_BYTES])
+{
+    const bool is_stored = port[0] != '\0';
+    char own[LINES_VALUE_BYTES];
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < m->info.n_servers && !is_stored; i++) {
+        if (m->info.servers[i].voter && lines_find(m->records[i], LINES_NAMED, option->name, own) && own[0] != '\0') {
+            memcpy(port, own, LINES_VALUE_BYTES);
+            n++;
+        }
+    }
+    return option->offset != offsetof(struct config, redirect_port) && (is_stored || n >= m->majority);
+}
+
+static void show(const struct config_option *option, const char *value, char *text, size_t capacity)
+{
+    value = value[0] == '\0' ? option->fallback : option->type == CONFIG_PASSWORD ? "a password" : value;
+    (void)snprintf(text, capacity, "%.*s", (int)capacity - 1, value[0] != '\0' ? value : "none");
+}
+
+static void compare(const struct members *m, const struct config_option *option, struct config_difference *found)
+{
+    char wanted[LINES_VALUE_BYTES], value[LINES_VALUE_BYTES];
+    const bool is_port = option->change == CONFIG_INHERITED_PORT;
+
+    decide(m, option, UINT32_MAX, wanted);
+    const bool expects_port = is_port && is_port_expected(m, option, wanted);
+    for (unsigned i = 0; i < m->info.n_servers; i++) {
+        const bool is_named = lines_find(m->records[i], LINES_NAMED, option->name, value);
+        if (!is_named && !lines_find(m->records[i], LINES_INHERITED, option->name, value)) {
+            value[0] = '\0';
+        }
+        const bool may_lag = !m->info.servers[i].voter && m->records[i].iov_len == 0;
+        const bool keeps_unwanted_port = !is_named && value[0] != '\0' && wanted[0] == '\0';
+        if (may_lag ||
+            (is_port ? !(expects_port && value[0] == '\0') && !keeps_unwanted_port : strcmp(value, wanted) == 0)) {
+            continue;
+        }
+        if (found->option != NULL) {
+            found->n_more++;
+            continue;
+        }
+        *found = (struct config_difference){.option = option, .node = m->info.servers[i].id, .is_named = is_named};
+        show(option, value, found->value, sizeof found->value);
+        show(option, wanted, found->wanted, sizeof found->wanted);
+    }
+}
+
+/* --- The tick ----------------------------------------------------------------------------------------------------- */
+
+/* Changes with everything that the rules depend on. */
+static uint64_t digest_of(const struct members *m)
+{
+    uint64_t digest = store_settings_digest(group_store(m->group)) + replica_is_leader(group_replica(m->group));
+
+    for (unsigned i = 0; i < m->info.n_servers; i++) {
+        digest = digest * 31 + 2 * m->info.servers[i].id + m->info.servers[i].voter;
+    }
+    return digest;
+}
+
+static bool advance(struct inherited *h, struct members *m, uint64_t now_ms)
+{
+    char name[STORE_SETTING_NAME_MAX], record[LINES_BYTES];
+    const struct iovec old = stored_record(m->group, h->config->id, name);
+
+    make_record(h, m->group, old, record);
+    read_members(m, h->config->id, record);
+    const bool has_changed = follow(h, m);
+    bool is_done = !has_changed && (m->self == m->info.n_servers || arg_equal(old, arg_of(record)));
+    h->found = (struct config_difference){.option = NULL};
+    for (const struct config_option *option = NULL; (option = lines_next_option(option)) != NULL;) {
+        compare(m, option, &h->found);
+    }
+    if (!is_done && !has_changed && now_ms >= h->next_ms) {
+        store_text(m->group, name, record);
+        h->next_ms = now_ms + RETRY_MS;
+    } else if (is_done && replica_is_leader(group_replica(m->group))) {
+        is_done = !store_values(m);
+    }
+    h->next_ms = is_done ? 0 : h->next_ms;
+    h->digest = is_done ? digest_of(m) : 0;
+    return has_changed;
+}
+
+bool inherited_tick(struct inherited *h, struct group *first, uint64_t now_ms)
+{
+    struct replica *replica = group_replica(first);
+    const bool is_current = !replica_is_loading(replica) && group_is_current(first);
+    struct members m = {.group = first};
+    bool has_changed = false;
+
+    /* A node that catches up passes through the levels of the past, which don't count. */
+    if (!h->keeps_defaults && (is_current || !h->has_ticked) &&
+        !replica_feature_level_may_be(replica, INHERITED_LEVEL)) {
+        char text[LINES_BYTES];
+        h->keeps_defaults = true;
+        memcpy(text, h->cached, sizeof text);
+        lines_add(text, LINES_FLAG, LINES_KEEPS_DEFAULTS, "");
+        write_cache(h, text);
+    }
+    h->has_ticked = true;
+    if (!is_current || replica_is_removed(replica) || replica_feature_level(replica) < INHERITED_LEVEL) {
+        return false;
+    }
+    replica_info(replica, &m.info);
+    if (h->digest != digest_of(&m)) {
+        has_changed = advance(h, &m, now_ms);
+    }
+    h->differs_since_ms = h->found.option == NULL ? 0 : h->differs_since_ms != 0 ? h->differs_since_ms : now_ms;
+    h->config->difference = now_ms >= h->differs_since_ms + DIFFERS_MS ? h->found : (struct config_difference){0};
+    return has_changed;
+}

@@ -1,0 +1,40 @@
+/* Settings that a node inherits from the cluster unless its own file or flags name them.
+ *
+ * Each member keeps a *record* in the replicated settings of its shard: what it names, what it has inherited, and what
+ * it has named before. The leader derives the cluster's value of each option from the records of the voters:
+ *
+ * - If a majority names the same value, that is the cluster's.
+ * - If none names a value, and a majority has dropped its line, the default is the cluster's value again.
+ * - Otherwise the value stays. So it outlives the nodes that have named it.
+ *
+ * The first shard decides for all shards, except about ports. A node that has run below INHERITED_LEVEL keeps the
+ * defaults that it had, so that no upgrade changes it. Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_NODE_INHERITED_INHERITED_H
+#define LOCKSTEP_LOCKSTEPD_NODE_INHERITED_INHERITED_H
+
+#include "cmd/lockstepd/node/groups/group.h"
+#include "cmd/lockstepd/node/inherited/lines.h"
+
+#define INHERITED_LEVEL 12u
+#define INHERITED_RECORD_PREFIX "options-of-node-"
+
+/* Embedded by the node. */
+struct inherited {
+    /* private */
+    struct config *config;
+    const char *folder;
+    char named[LINES_BYTES];  /* the lines of the record that file and flags give */
+    char cached[LINES_BYTES]; /* what cache.h holds */
+    bool keeps_defaults, has_ticked;
+    uint64_t digest;           /* of the settings and members, when there was last nothing to do */
+    uint64_t next_ms;          /* no write is submitted again before */
+    uint64_t differs_since_ms; /* 0: no member differs */
+    struct config_difference found;
+};
+
+/* `config` and `folder`, that of the first group, are borrowed. */
+void inherited_init(struct inherited *inherited, struct config *config, const char *folder);
+/* Call it every 100 ms or so. True: the configuration has changed. */
+bool inherited_tick(struct inherited *inherited, struct group *first, uint64_t now_ms);
+
+#endif

@@ -1,0 +1,34 @@
+/* The text in which inheritable settings are stored and sent: a line "KEY VALUE" for each, where the key is a mark and
+ * the option's name. Pure. Format: docs/internals/FORMATS.md, section Inherited settings. */
+#ifndef LOCKSTEP_LOCKSTEPD_NODE_INHERITED_LINES_H
+#define LOCKSTEP_LOCKSTEPD_NODE_INHERITED_LINES_H
+
+#include "cmd/lockstepd/config/config.h"
+#include "store/settings.h"
+
+/* All inheritable options fit, with their longest values. */
+#define LINES_BYTES (STORE_SETTING_VALUE_MAX + 1)
+#define LINES_VALUE_BYTES 2048u
+
+enum lines_mark {
+    LINES_NAMED = '=',     /* the node's file or flags have this value */
+    LINES_INHERITED = '~', /* this value comes from the cluster */
+    LINES_DROPPED = '-',   /* the node has named the option before, and no longer does */
+    LINES_FLAG = '!'       /* what follows is no option */
+};
+
+/* The flag of a node that keeps its defaults, since it ran in a cluster in which nothing was inherited. */
+#define LINES_KEEPS_DEFAULTS "keeps-defaults"
+
+/* False: there is no such line. `value` may be NULL. */
+bool lines_find(struct iovec text, enum lines_mark mark, const char *name, char value[LINES_VALUE_BYTES]);
+void lines_add(char text[LINES_BYTES], enum lines_mark mark, const char *name, const char *value);
+
+/* Iterates over the inheritable options. Begin with NULL; NULL follows the last. */
+const struct config_option *lines_next_option(const struct config_option *option);
+/* The name of the replicated setting that has the cluster's value of the option. */
+void lines_setting_name(const struct config_option *option, char name[STORE_SETTING_NAME_MAX]);
+/* The cluster's value, and "" if it has none or the default. */
+void lines_stored_value(const struct store *store, const struct config_option *option, char value[LINES_VALUE_BYTES]);
+
+#endif
