@@ -274,6 +274,31 @@ def sentinel_speaks_tls_if_the_port_that_it_names_does():
 
 
 @test
+def role_agrees_with_sentinel_on_standalone_nodes():
+    """Predis checks ROLE, Lettuce needs a list of replicas, and GLIDE needs a master in INFO behind a load balancer."""
+    with SentinelCluster(3, flags=["--standalone", "yes"]) as cluster:
+
+        def agrees(leader):
+            followers = sorted(node.port for node in cluster.nodes if node is not leader)
+            for node in cluster.nodes:
+                role = node.call("ROLE")
+                with cluster.sentinel(node) as sentinel:
+                    expect_equal(sorted(instances(sentinel, "REPLICAS")), followers, "the replicas")
+                if node is leader:
+                    expect_equal((role[0], sorted(int(one[1]) for one in role[2])), (b"master", followers), "ROLE")
+                else:
+                    expect_equal(role[:3], [b"slave", HOST.encode(), leader.port], "ROLE")
+                expect_equal(node.info()["role"], "master", "the role in INFO")
+
+        old = wait_agreed(cluster)
+        agrees(old)
+        old.kill()
+        cluster.wait_leader(other_than=old)
+        cluster.start()
+        agrees(wait_agreed(cluster))
+
+
+@test
 def sentinel_options_that_cannot_work_are_refused():
     cluster = Cluster(1)
     node = cluster.nodes[0]

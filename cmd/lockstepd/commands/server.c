@@ -42,17 +42,22 @@ static void role_leader(struct call *call, const struct replica_info *info, cons
 
 void run_role(struct call *call)
 {
+    struct node *node = call->session->owner->node;
     struct replica_info info;
-    struct member members[REPLICA_SERVERS_MAX];
-    const struct member *leader = NULL;
-    unsigned n = primary_members(call->session->owner->node, &info, members);
-    if (primary_is_self(call->session->owner->node)) {
-        const bool has_replicas = info.role == REPLICA_LEADER && !call->session->owner->config->standalone;
-        role_leader(call, &info, members, has_replicas ? n : 0);
-        return;
+    struct primary_view view;
+
+    primary_view_take(node, &view);
+    const bool has_sentinel = primary_view_has_sentinel(node, &view);
+    if (has_sentinel) {
+        replica_info(group_replica(view.group), &info);
+    } else {
+        view.n = primary_members(node, &info, view.members);
     }
-    for (unsigned i = 0; i < n; i++) {
-        leader = members[i].primary ? &members[i] : leader;
+    const struct member *leader = primary_of(&view);
+    if (has_sentinel ? leader->self && view.state == PRIMARY_UP : primary_is_self(node)) {
+        const bool has_replicas = has_sentinel || (info.role == REPLICA_LEADER && !node_config(node)->standalone);
+        role_leader(call, &info, view.members, has_replicas ? view.n : 0);
+        return;
     }
     resp_write_array(call->out, 5);
     call_pair_text(call, "slave", leader != NULL ? leader->host : "");
