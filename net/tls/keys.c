@@ -10,6 +10,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "base/text_list.h"
 #include "base/text.h"
 #include "net/tls/internal.h"
 
@@ -40,16 +41,14 @@ static bool fail(char error[TLS_ERROR_MAX], const char *what, const char *file, 
 static unsigned protocols_parse(const char *text)
 {
     unsigned found = 0;
-    for (text += strspn(text, " "); *text != '\0'; text += strspn(text, " ")) {
-        const size_t len = strcspn(text, " ");
-        if (len == 7 && strncasecmp(text, "TLSv1.2", len) == 0) {
+    for (struct text_item item = text_list_first(text); item.len > 0; item = text_list_next(item)) {
+        if (item.len == 7 && strncasecmp(item.at, "TLSv1.2", item.len) == 0) {
             found |= 1;
-        } else if (len == 7 && strncasecmp(text, "TLSv1.3", len) == 0) {
+        } else if (item.len == 7 && strncasecmp(item.at, "TLSv1.3", item.len) == 0) {
             found |= 2;
         } else {
             return 0;
         }
-        text += len;
     }
     return found;
 }

@@ -56,9 +56,10 @@ def invalid_database_rules_are_refused_and_change_nothing(cluster):
     node = cluster.nodes[0]
     expect_equal([option(node, "evict-databases"), option(node, "database-limits")], ["all", ""], "the defaults")
     configure(node, "evict-databases", "3,0", "database-limits", "2=512mb,1=4096MB")
-    wrong = [("evict-databases", value, "from 0 to 15") for value in ("", "16", "-1", "0,", ",0", "0 1", "none", "0,all")]
+    wrong = [("evict-databases", value, "from 0 to 15")
+             for value in ("", "16", "-1", "0,", ",0", "0,,1", "all 0", "none", "0,all")]
     wrong += [("database-limits", value, "DATABASE=SIZE") for value in ("1", "=1mb", "1=1mb,", "a=1mb", "1:1mb")]
-    wrong += [("database-limits", value, "a limit is a size") for value in ("1=", "1=0", "1=-1", "1=1xb", "1=1mb 2=1mb",
+    wrong += [("database-limits", value, "a limit is a size") for value in ("1=", "1=0", "1=-1", "1=1xb", "1=1mb;2=1mb",
                                                                             "1=1048577gb", "1=" + "9" * 40)]
     wrong += [("database-limits", "16=1mb", "0 to 15"), ("database-limits", "1=1mb,1=2mb", "twice"),
               ("database-limits", "1=1mb\0", "NUL")]

@@ -367,9 +367,9 @@ START_TEST(all_commands_of_an_audited_user_are_told)
     ck_assert_str_eq(client_output(&a), "+OK\r\n");
     client_assert(&a, "CONFIG SET audit-users bob-default-x", "+OK\r\n");
     client_assert(&a, "PING", "+PONG\r\n");
-    client_assert(&a, "CONFIG SET audit-users bob,default", "+OK\r\n");
+    client_assert(&a, "CONFIG SET audit-users bob,defaults", "+OK\r\n");
     client_assert(&a, "PING", "+PONG\r\n");
-    char *users = strdup("bob default");
+    char *users = strdup("bob ann,default");
     free(fake_config.audit_users);
     fake_config.audit_users = users;
     audit_users_changed(fake_sessions);
@@ -380,7 +380,7 @@ START_TEST(all_commands_of_an_audited_user_are_told)
     client_assert(&a, "CONFIG SET timeout 1", "+OK\r\n");
     ASSERT_LINES("config\",\"details\":{\"command\":\"config set\",\"arguments\":[\"audit-users\",\"bob-default-x\"],"
                  "\"result\":\"ok\"}}",
-                 "config\",\"details\":{\"command\":\"config set\",\"arguments\":[\"audit-users\",\"bob,default\"],"
+                 "config\",\"details\":{\"command\":\"config set\",\"arguments\":[\"audit-users\",\"bob,defaults\"],"
                  "\"result\":\"ok\"}}",
                  "command\",\"details\":{\"command\":\"mset\",\"keys\":[\"k1\",\"k2\"]}}",
                  "command\",\"details\":{\"command\":\"client id\"}}",

@@ -143,6 +143,7 @@ END_TEST
 static const struct {
     const char *bind, *addresses, *host; /* addresses NULL: refused, and `host` is in the error */
 } binds[] = {{"127.0.0.1 127.0.0.2  127.0.0.1", "127.0.0.1 127.0.0.2", "127.0.0.1"},
+             {"127.0.0.1,127.0.0.2, 127.0.0.3", "127.0.0.1 127.0.0.2 127.0.0.3", "127.0.0.1"},
              {"-192.0.2.1 -127.0.0.1", "127.0.0.1", "127.0.0.1"},
              {"127.0.0.1 192.0.2.1", "127.0.0.1 192.0.2.1", "192.0.2.1"},
              {"127.0.0.1 * ::1 ::*", "0.0.0.0 ::", "0.0.0.0"},
@@ -578,8 +579,8 @@ END_TEST
 
 START_TEST(nodes_behind_a_tunnel_have_another_address)
 {
-    static const char *const bad[] = {
-        "2", "2=a", "2=:1", "=a:1", "0=a:1", "2=a:0", "2=a:1,", "\"2=a:1 3=b:2\"", "2=a:65536", "2=[]:1"};
+    static const char *const bad[] = {"2",     "2=a",    "2=:1",         "=a:1",      "0=a:1",
+                                      "2=a:0", "2=a:1,", "2=a:1,,3=b:2", "2=a:65536", "2=[]:1"};
     struct config_via via;
     char line[64];
 
@@ -597,6 +598,57 @@ START_TEST(nodes_behind_a_tunnel_have_another_address)
         (void)snprintf(line, sizeof line, "peer-via %s\n", bad[i]);
         assert_unfit(line, "write ID=HOST:PORT");
     }
+}
+END_TEST
+
+static const struct {
+    const char *option, *value, *shown;
+} lists[] = {{"evict-databases", "3 0, 5", "0,3,5"},
+             {"database-limits", "2=1mb 1=2mb , 3=1kb", "1=2mb,2=1mb,3=1kb"},
+             {"per-user-limits", "a:connections=2,b:requests=3", "a:connections=2 b:requests=3"},
+             {"per-user-limits", "a:connections=2 requests=1, b:requests=3", "a:connections=2,requests=1 b:requests=3"},
+             {"per-user-limits", "cn=a,ou:b,c:requests=1 requests=2:requests=3",
+              "cn=a,ou:b,c:requests=1 requests=2:requests=3"}};
+
+START_TEST(lists_take_commas_and_blanks)
+{
+    char value[256];
+
+    ck_assert_msg(set(lists[_i].option, lists[_i].value), "%s", error);
+    (void)config_get(&config, config_option_find(lists[_i].option), value, sizeof value);
+    ck_assert_str_eq(value, lists[_i].shown);
+}
+END_TEST
+
+START_TEST(lists_of_texts_take_commas_and_blanks)
+{
+    static const char *const prefixes[] = {"a:", "b:", "my key", "1 c"};
+    struct config_via via;
+
+    ck_assert(read_text("peer-via 2=a:1 3=b:2, 4=c:3\ntls-protocols TLSv1.2,TLSv1.3\n"
+                        "prefix-read-modes a:=stale 100 b:=session, my key= stale 5,1 c=stale\n"));
+    ck_assert_msg(config_finish(&config, error), "%s", error);
+    ck_assert(config_find_via(&config, 3, &via) && config_find_via(&config, 4, &via));
+    ck_assert_uint_eq(config.prefix_modes.n, 4);
+    for (unsigned i = 0; i < 4; i++) {
+        ck_assert_uint_eq(config.prefix_modes.at[i].prefix.iov_len, strlen(prefixes[i]));
+        ck_assert_mem_eq(config.prefix_modes.at[i].prefix.iov_base, prefixes[i], strlen(prefixes[i]));
+    }
+}
+END_TEST
+
+START_TEST(an_equals_sign_after_the_name_is_refused)
+{
+    static const char *const lines[] = {"requirepass = secret", "requirepass=secret", "requirepass= secret",
+                                        "dir\t=\t/a", "requirepass ="};
+
+    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
+        assert_text_refused(lines[i], "without = between them");
+        ck_assert_ptr_null(strstr(error, "secret"));
+    }
+    ck_assert_msg(read_text("dir \"= a\"\nlogfile =b\n"), "%s", error);
+    ck_assert_str_eq(config.dir, "= a");
+    ck_assert_str_eq(config.logfile, "=b");
 }
 END_TEST
 
@@ -678,6 +730,9 @@ int main(void)
     tcase_add_test(tcase, tls_port_may_be_the_default_port);
     tcase_add_test(tcase, read_mode_is_parsed);
     tcase_add_test(tcase, nodes_behind_a_tunnel_have_another_address);
+    tcase_add_loop_test(tcase, lists_take_commas_and_blanks, 0, sizeof lists / sizeof lists[0]);
+    tcase_add_test(tcase, lists_of_texts_take_commas_and_blanks);
+    tcase_add_test(tcase, an_equals_sign_after_the_name_is_refused);
     tcase_add_test(tcase, too_many_members_are_refused);
     tcase_add_test(tcase, refused_value_changes_nothing);
     tcase_add_test(tcase, shown_value_is_cut_at_the_capacity);

@@ -219,8 +219,8 @@ static bool finish_reads(struct config *config, char *error)
     if (!prefix_modes_parse(config->prefix_read_modes, &config->prefix_modes)) {
         return REFUSE(
             error,
-            "bad prefix-read-modes \"%.200s\": write PREFIX=MODE, separated by commas, at most %u, for example "
-            "us:=session,feed:=stale 100",
+            "bad prefix-read-modes \"%.200s\": write PREFIX=MODE, separated by commas or blanks, at most %u, for "
+            "example us:=session,feed:=stale 100",
             config->prefix_read_modes, PREFIX_MODES_MAX);
     }
     return read_mode_parse_text(config->read_mode, &config->read_mode_parsed) ||
@@ -250,7 +250,7 @@ static bool finish_via(const struct config *config, char *error)
 {
     return config_via_is_good(config) ||
            REFUSE(error,
-                  "bad peer-via \"%.200s\": write ID=HOST:PORT, separated by commas, for example "
+                  "bad peer-via \"%.200s\": write ID=HOST:PORT, separated by commas or blanks, for example "
                   "2=127.0.0.1:9000,3=127.0.0.1:9001",
                   config->peer_via);
 }

@@ -2,12 +2,14 @@
  *
  * The format is Redis's: a name, white space, a value. A value may stand in double quotes, with the escapes \" \\ \n \t
  * and \xHH, or in single quotes. A # at the beginning of a word begins a comment. Names may be in any letter case,
- * lines may end as on any system, and a byte order mark is skipped. */
+ * lines may end as on any system, and a byte order mark is skipped. `name = value` is refused: Redis's format would
+ * make the = a part of the value. */
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/text.h"
+#include "base/text_list.h"
 #include "cmd/common/spelling.h"
 #include "cmd/files/saved_text.h"
 #include "cmd/lockstepd/config/internal.h"
@@ -209,11 +211,16 @@ bool config_read_line(const char *at, const char *end, struct config_line *line,
     while (at < end && !is_blank(*at)) {
         at++;
     }
-    line->option = config_read_name(name, (size_t)(at - name), line->name, error);
+    const char *equals = memchr(name, '=', (size_t)(at - name)); /* what follows it may be a password */
+    line->option = config_read_name(name, (size_t)((equals != NULL ? equals : at) - name), line->name, error);
     if (line->option == NULL) {
         return false;
     }
-    const char *wrong = read_value(at, end, line->value, &line->end);
+    skip_blanks(&at, end);
+    const char *wrong = equals != NULL || (at < end && *at == '=' && (at + 1 == end || is_blank(at[1])))
+                            ? "write the name and the value without = between them. If the value really begins with "
+                              "=, put it in quotes"
+                            : read_value(at, end, line->value, &line->end);
     if (wrong != NULL) {
         (void)snprintf(error, CONFIG_ERROR_MAX, "%s: %s", line->option->name, wrong);
     }
@@ -223,7 +230,7 @@ bool config_read_line(const char *at, const char *end, struct config_line *line,
 /* Without quotes, # at the beginning of a word begins a comment, and of several spaces one is read. */
 void config_write_value(FILE *out, const char *value)
 {
-    if (value[0] != '\0' && strpbrk(value, " #\"'") == NULL) {
+    if (value[0] != '\0' && strcmp(value, "=") != 0 && strpbrk(value, " #\"'") == NULL) {
         (void)fputs(value, out);
         return;
     }
@@ -239,9 +246,9 @@ void config_write_value(FILE *out, const char *value)
 
 bool config_next_token(const char **text, char word[CONFIG_TOKEN_BYTES])
 {
-    *text += strspn(*text, " ");
-    const size_t len = strcspn(*text, " ");
-    (void)snprintf(word, CONFIG_TOKEN_BYTES, "%.*s", (int)len, *text);
-    *text += len;
-    return len > 0;
+    const struct text_item item = text_list_first(*text);
+
+    (void)snprintf(word, CONFIG_TOKEN_BYTES, "%.*s", (int)item.len, item.at);
+    *text = item.at + item.len;
+    return item.len > 0;
 }

@@ -1,14 +1,14 @@
-/* The option `peer-via`: "ID=HOST:PORT", separated by commas. */
+/* The option `peer-via`: a list of ID=HOST:PORT. */
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text_list.h"
 #include "cmd/lockstepd/config/internal.h"
 
-/* Reads the entry at `text`, up to a comma or the end. False: it has another shape. */
-static bool parse_entry(const char *text, struct config_via *via)
+/* False: the item has another shape. */
+static bool parse_entry(struct text_item item, struct config_via *via)
 {
-    const size_t len = strcspn(text, ",");
-    const char *port = memrchr(text, ':', len), *host = text;
+    const char *port = memrchr(item.at, ':', item.len), *host = item.at;
     uint64_t number = 0;
 
     if (port == NULL || !config_parse_digits(&host, &via->id) || via->id == 0 || *host++ != '=' || host >= port) {
@@ -21,7 +21,7 @@ static bool parse_entry(const char *text, struct config_via *via)
     }
     (void)snprintf(via->host, sizeof via->host, "%.*s", (int)host_len, host + (brackets ? 1 : 0));
     port++;
-    if (strpbrk(via->host, "[] ") != NULL || !config_parse_digits(&port, &number) || port != text + len ||
+    if (strpbrk(via->host, "[]") != NULL || !config_parse_digits(&port, &number) || port != item.at + item.len ||
         number == 0 || number > CONFIG_PORT_MAX) {
         return false;
     }
@@ -29,16 +29,10 @@ static bool parse_entry(const char *text, struct config_via *via)
     return true;
 }
 
-static const char *next_entry(const char *text)
-{
-    text += strcspn(text, ",");
-    return *text == ',' ? text + 1 : NULL;
-}
-
 bool config_find_via(const struct config *config, uint64_t id, struct config_via *via)
 {
-    for (const char *text = config->peer_via; text != NULL; text = next_entry(text)) {
-        if (parse_entry(text, via) && via->id == id) {
+    for (struct text_item item = text_list_first(config->peer_via); item.len > 0; item = text_list_next(item)) {
+        if (parse_entry(item, via) && via->id == id) {
             return true;
         }
     }
@@ -49,10 +43,10 @@ bool config_via_is_good(const struct config *config)
 {
     struct config_via via;
 
-    for (const char *text = config->peer_via; text != NULL; text = next_entry(text)) {
-        if (!parse_entry(text, &via)) {
+    for (struct text_item item = text_list_first(config->peer_via); item.len > 0; item = text_list_next(item)) {
+        if (!parse_entry(item, &via)) {
             return false;
         }
     }
-    return true;
+    return !text_list_has_gap(config->peer_via);
 }

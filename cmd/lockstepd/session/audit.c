@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text_list.h"
 #include "cmd/lockstepd/acl/log.h"
 #include "cmd/lockstepd/audit/file.h"
 #include "cmd/lockstepd/audit/line.h"
@@ -376,23 +377,9 @@ void audit_admission(struct sessions *owner, struct session *s, const struct aud
 
 /* --- Audited users ------------------------------------------------------------------------------------------------ */
 
-static bool names(const char *users, const char *name)
-{
-    const size_t len = strlen(name);
-
-    for (const char *at = users; at != NULL && *at != '\0';) {
-        const size_t word = strcspn(at, " ");
-        if (word == len && memcmp(at, name, len) == 0) {
-            return true;
-        }
-        at += word + strspn(at + word, " ");
-    }
-    return false;
-}
-
 void audit_update_session(struct session *s)
 {
-    s->is_audited = is_on(s->owner) && names(s->owner->config->audit_users, s->login.user->name);
+    s->is_audited = is_on(s->owner) && text_list_has(s->owner->config->audit_users, s->login.user->name);
     s->read = (struct audit_read){.group = NULL};
 }
 

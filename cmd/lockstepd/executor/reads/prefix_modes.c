@@ -3,6 +3,7 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "base/text_list.h"
 #include "cmd/lockstepd/calls/command.h"
 
 /* Parse one `PREFIX=MODE` of `len` bytes. */
@@ -20,22 +21,35 @@ static bool parse_one(const char *text, size_t len, struct iovec *prefix, struct
            read_mode_parse_text(word, mode);
 }
 
+/* Returns the last item of the entry that begins with `item`. Blanks may stand inside an entry: in its prefix, after
+ * the equals sign, and before a number, as in "my key=stale 100". */
+static struct text_item last_of_entry(struct text_item item)
+{
+    const char *equals = item.at + strcspn(item.at, "=");
+
+    while (text_list_continues(item, " ")) {
+        const struct text_item next = text_list_next(item);
+        if (item.at + item.len > equals + 1 && memchr(next.at, '=', next.len) != NULL) {
+            break;
+        }
+        item = next;
+    }
+    return item;
+}
+
 bool prefix_modes_parse(const char *text, struct prefix_modes *modes)
 {
     modes->n = 0;
-    while (text != NULL && *text != '\0') {
-        const size_t len = strcspn(text, ",");
-        if (modes->n == PREFIX_MODES_MAX ||
-            !parse_one(text, len, &modes->at[modes->n].prefix, &modes->at[modes->n].mode)) {
+    for (struct text_item item = text_list_first(text); item.len > 0; item = text_list_next(item)) {
+        const char *entry = item.at;
+        item = last_of_entry(item);
+        if (modes->n == PREFIX_MODES_MAX || !parse_one(entry, (size_t)(item.at + item.len - entry),
+                                                       &modes->at[modes->n].prefix, &modes->at[modes->n].mode)) {
             return false;
         }
         modes->n++;
-        text += len;
-        if (*text == ',' && *++text == '\0') {
-            return false;
-        }
     }
-    return true;
+    return !text_list_has_gap(text);
 }
 
 static const struct read_mode *find_key(const struct prefix_modes *modes, struct iovec key,
