@@ -20,6 +20,7 @@ struct store_export {
                          first */
     /* Omit only ledgers: use the format of Valkey 9 with the streams of Redis 8.8, which only Lockstep reads. */
     bool for_import;
+    bool only_libraries; /* omit all keys and indexes, and don't report them as left out */
     /* To write several stores into one file, reuse this struct. `is_begun`: an earlier call has written the file's
      * header and the libraries. `has_more`: a later call will end the file. */
     bool is_begun, has_more;

@@ -101,7 +101,9 @@ static void write_head(struct saving *saving)
     snprintf(header, sizeof header, version == RDB_VERSION_VALKEY ? "VALKEY%03u" : "REDIS%04u", version);
     rdb_write(&saving->writer, header, strlen(header));
     write_libraries(saving);
-    report_indexes(saving);
+    if (!figures->only_libraries) {
+        report_indexes(saving);
+    }
 }
 
 void store_export_rdb(struct store *store, struct store_export *figures)
@@ -117,7 +119,7 @@ void store_export_rdb(struct store *store, struct store_export *figures)
     } else {
         write_head(&saving);
     }
-    for (saving.database = 0; saving.database < STORE_DATABASES; saving.database++) {
+    for (saving.database = 0; saving.database < STORE_DATABASES && !figures->only_libraries; saving.database++) {
         store_select(store, saving.database);
         write_database(&saving);
     }

@@ -4,8 +4,9 @@ import os
 import subprocess
 import time
 
-from cluster import HOST, Client, Process, free_ports, release_ports, wait_for
-from harness import cluster_test, expect, expect_equal, expect_error
+from cluster import HOST, Client, Cluster, Process, free_ports, release_ports, wait_for
+from harness import cluster_test, expect, expect_equal, expect_error, test
+from shards import sharded_test
 from test_sentinel import WAIT_S
 
 
@@ -95,3 +96,36 @@ def redis_cli_fetches_an_rdb_file_that_redis_loads(cluster):
     node.call("HEXPIRE", "h", 1000, "FIELDS", 1, "f")
     refused = redis_cli("-p", node.port, "--rdb", path)
     expect(refused.returncode != 0 and "lockstep export" in refused.stderr, "a file would lack something: %r", refused)
+
+
+def expect_only_functions(port, path):
+    with Client(port) as client:
+        client.call("FUNCTION", "LOAD", "#!lua name=greetings\nredis.register_function('hello', function() return 1 end)")
+        client.call("HSET", "some-key", "f", "v")
+        client.call("HEXPIRE", "some-key", 1000, "FIELDS", 1, "f")  # a whole file has no place for these two
+        client.call("FT.CREATE", "index", "SCHEMA", "f", "TAG")
+        expect("Unsupported" in expect_error(client, "ERR", "REPLCONF", "rdb-filter-only", "keys"), "another filter")
+    done = redis_cli("-p", port, "--functions-rdb", path)
+    expect_equal(done.returncode, 0, done.stderr)
+    with open(path, "rb") as file:
+        content = file.read()
+    expect(b"greetings" in content and b"some-key" not in content, "the file: %r", content)
+    check = subprocess.run(["redis-check-rdb", path], capture_output=True, text=True)
+    expect_equal(check.returncode, 0, check.stdout)
+
+
+@cluster_test(3)
+def redis_cli_fetches_the_functions_alone(cluster):
+    expect_only_functions(cluster.followers()[0].port, os.path.join(cluster.dir, "functions.rdb"))
+
+
+@sharded_test([1, 1])
+def redis_cli_fetches_the_functions_of_any_shard(cluster):
+    second = cluster.shards[1]
+    expect_only_functions(second.nodes[0].port, os.path.join(second.dir, "functions.rdb"))
+
+
+@test
+def redis_cli_fetches_the_functions_in_any_region():
+    with Cluster(2, regions=("eu", "us")) as cluster:
+        expect_only_functions(cluster.nodes[1].port, os.path.join(cluster.dir, "functions.rdb"))

@@ -1,4 +1,5 @@
-/* SYNC and REPLCONF, as far as `redis-cli --rdb` uses them: the dataset as an RDB file, without a replication stream.
+/* SYNC and REPLCONF, as far as `redis-cli --rdb` and `--functions-rdb` use them: the dataset or only its function
+ * libraries as an RDB file, without a replication stream.
  * As in Redis, a child process writes the file from its copy-on-write view of the memory, so the node goes on serving.
  * The file has all writes that were acknowledged before the command. The node passes it from a pipe to the client. */
 #include <errno.h>
@@ -72,7 +73,7 @@ static void volunteer_for_oom(void)
     }
 }
 
-__attribute__((noreturn)) static void run_child(struct store *store, int pipe)
+__attribute__((noreturn)) static void run_child(struct store *store, bool only_libraries, int pipe)
 {
     static const int signals[] = {SIGTERM, SIGINT, SIGHUP, SIGSEGV, SIGABRT, SIGBUS};
 
@@ -87,7 +88,8 @@ __attribute__((noreturn)) static void run_child(struct store *store, int pipe)
     }
     volunteer_for_oom();
     store_set_pause(store, &(struct store_pause){.ask = NULL});
-    struct store_export export = {.put = put_nowhere, .left_out = refuse_cb, .ctx = file};
+    struct store_export export = {
+        .put = put_nowhere, .left_out = refuse_cb, .ctx = file, .only_libraries = only_libraries};
     store_export_rdb(store, &export); /* the reply begins with the length */
     (void)fprintf(file, "$%" PRIu64 "\r\n", export.bytes);
     export.put = put_file;
@@ -109,7 +111,7 @@ static int start_child(struct sync *sync)
     (void)signal(SIGCHLD, SIG_IGN); /* the kernel reaps it; the client sees whether the file is whole */
     const pid_t pid = fork();
     if (pid == 0) {
-        run_child(group_store(owner->first_group), ends[1]);
+        run_child(group_store(owner->first_group), sync->wait.session->wants_only_functions, ends[1]);
     }
     const int error = pid < 0 ? errno : -uv_poll_init(owner->loop, &sync->poll, ends[0]);
     (void)close(ends[1]);
@@ -128,7 +130,8 @@ static bool try_start(struct sync *sync)
 {
     const struct sessions *owner = sync->wait.session->owner;
     struct replica *replica = group_replica(owner->first_group);
-    if (store_cold_memory(group_store(owner->first_group)) > 0 || owner->config->tier_spills_all) {
+    if (!sync->wait.session->wants_only_functions &&
+        (store_cold_memory(group_store(owner->first_group)) > 0 || owner->config->tier_spills_all)) {
         struct call call = wait_call(&sync->wait); /* a child could not keep the scratch file from being reused */
         call_error(&call, "ERR This node keeps values in tier-dir, and can't send an RDB file. Use lockstep export");
         return true;
@@ -225,10 +228,11 @@ static const char *refusal(const struct session *s)
         return "ERR Lockstep has no Redis replicas: SYNC is only for redis-cli --rdb. To follow changes, use lockstep "
                "feed";
     }
-    if (node_groups(s->owner->node) > 1) {
+    /* Every group of every shard has all function libraries. */
+    if (!s->wants_only_functions && node_groups(s->owner->node) > 1) {
         return "ERR A cluster with regions has several datasets: use lockstep export";
     }
-    if (session_forwards(s)) {
+    if (!s->wants_only_functions && session_forwards(s)) {
         return "ERR This node has only the keys of its shard: use lockstep export, or redirect-port for this shard "
                "alone";
     }
@@ -266,6 +270,13 @@ void run_replconf(struct call *call)
         char option[64];
         if (arg_is(call->argv[i], "rdb-only")) {
             call->session->wants_rdb = arg_is(call->argv[i + 1], "1");
+        } else if (arg_is(call->argv[i], "rdb-filter-only")) {
+            if (!arg_is(call->argv[i + 1], "functions")) {
+                (void)arg_text(call->argv[i + 1], option, sizeof option);
+                call_error(call, "ERR Unsupported rdb-filter-only option: %s", option);
+                return;
+            }
+            call->session->wants_only_functions = true;
         } else if (!arg_is(call->argv[i], "capa")) {
             (void)arg_text(call->argv[i], option, sizeof option);
             call_error(call, "ERR Unrecognized REPLCONF option: %s", option);

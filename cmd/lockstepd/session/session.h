@@ -110,10 +110,10 @@ struct session {
     bool in_multi;
     unsigned conditions; /* the session's bits of enum condition (checks.h); 0: requests can take the fast path */
     struct client_state state;
-    bool is_audited;            /* the audit log has all commands of its user */
-    struct audit_read read;     /* the backup read that was logged last: its further chunks need no line */
-    struct audit_note *audited; /* the change to be logged when it is answered; NULL: none */
-    bool wants_rdb;
+    bool is_audited;                      /* the audit log has all commands of its user */
+    struct audit_read read;               /* the backup read that was logged last: its further chunks need no line */
+    struct audit_note *audited;           /* the change to be logged when it is answered; NULL: none */
+    bool wants_rdb, wants_only_functions; /* REPLCONF */
     /* The client is cluster-aware: it gets -MOVED for keys of other shards, and commands over all keys cover only this
      * shard. It has connected to redirect-port, or it is a node that forwards (shards/forward.h). */
     bool is_routed;
