@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <linux/magic.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +14,8 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
+
+#include "cmd/files/file_system.h"
 
 #define NAME_PREFIX "lockstep-tier-"
 #define NAME_DIGITS 16u
@@ -139,8 +140,7 @@ static int probe(struct scratch_file *file, bool wants_direct)
     struct store_tier_io io = {.kind = STORE_TIER_WRITE, .buf = (void *)(uintptr_t)zeros, .len = sizeof zeros};
     struct statfs system;
 
-    file->is_in_memory = fstatfs(file->fd, &system) == 0 &&
-                         ((uint32_t)system.f_type == TMPFS_MAGIC || (uint32_t)system.f_type == RAMFS_MAGIC);
+    file->is_in_memory = fstatfs(file->fd, &system) == 0 && file_system_is_in_memory(&system);
     (void)signal(SIGXFSZ, SIG_IGN); /* at ulimit -f, a write fails as on a full disk */
     file->is_direct = wants_direct && fcntl(file->fd, F_SETFL, O_DIRECT) == 0;
     run_cb(&file->device, &io);

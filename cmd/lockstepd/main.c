@@ -25,6 +25,7 @@
 #include "cmd/lockstepd/memcached/port.h"
 #include "cmd/lockstepd/node/limits/cores.h"
 #include "cmd/lockstepd/node/limits/descriptors.h"
+#include "cmd/lockstepd/node/limits/host.h"
 #include "cmd/lockstepd/node/groups/lost/failures.h"
 #include "cmd/lockstepd/control/regions/renewal.h"
 #include "cmd/lockstepd/node/certificates.h"
@@ -484,6 +485,7 @@ static int start(struct program *program)
     if (config->audit_log != NULL && config->audit == NULL) {
         return cannot_create("audit-log", config->audit_log, errno);
     }
+    host_check(config);
     program->startup = health_startup_open(config);
     int code = prepare(program);
     if (code == 0) {

@@ -307,7 +307,11 @@ enum env_status env_uv_new(const struct env_uv_config *config, struct env **out,
     status = env_uv_disk_start(env);
     if (status != ENV_OK) {
         if (env->handles == 0) {
-            env_free(env); /* else when the loop has closed the handles */
+            env_free(env);
+        } else { /* it is freed when the loop has closed the handles */
+            snprintf(text, sizeof text,
+                     "a thread for the disk can't be started: raise the limits on threads (ulimit -u, TasksMax=, "
+                     "pids.max) and memory");
         }
         return status;
     }

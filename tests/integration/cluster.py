@@ -47,6 +47,9 @@ def sanitizer():
 for options in ("ASAN_OPTIONS", "UBSAN_OPTIONS") if sanitizer() == "asan" else ():
     os.environ[options] = "abort_on_error=1 " + os.environ.get(options, "")
 
+# Test data is often on tmpfs, of which nodes would warn.
+os.environ["LOCKSTEP_DISPOSABLE_DATA"] = "yes"
+
 
 def lockstep_path():
     """The operator's command line, beside the server."""

@@ -83,7 +83,7 @@ class Machine:
             ["unshare", "--net", "--mount", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "--norc"],
             stdin=subprocess.PIPE, stdout=end, stderr=end, cwd=ROOT, start_new_session=True,
             env={"PATH": path, "HOME": home, "LANG": "C.UTF-8", "TERM": "dumb", "USER": "root",
-                 "TSAN_OPTIONS": os.environ.get("TSAN_OPTIONS", "")})
+                 "LOCKSTEP_DISPOSABLE_DATA": "yes", "TSAN_OPTIONS": os.environ.get("TSAN_OPTIONS", "")})
         os.close(end)
 
     def run(self, text, timeout=120):

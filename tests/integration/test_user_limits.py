@@ -378,6 +378,16 @@ def user_limits_of_the_configuration_hold(cluster):
         expect_turned_away(stack.enter_context(node.client()), ("AUTH", "batch", "secret"))
 
 
+@cluster_test(1, flags=["--per-user-limits", "batch:connections=1,wbe:connections=1"])
+def status_names_a_limit_for_an_unknown_user(cluster):
+    node = cluster.nodes[0]
+    add_users([node], "batch")
+    status = lockstep("status", "--addr", "%s:%d" % (HOST, node.port))
+    expect(status.returncode == 0 and "names the user wbe," in " ".join(status.stdout.split()), "status: %r", status)
+    add_users([node], "wbe")
+    wait_for(lambda: b"unknown-user" not in node.call("LOCKSTEP", "WARNINGS"), what="the end of the warning")
+
+
 @test
 def user_limits_wait_for_feature_level_11():
     """Nodes of the release before would limit nobody."""

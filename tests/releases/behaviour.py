@@ -107,6 +107,7 @@ def gather(to: Path, tree: Path, tools: Path) -> Path:
 
 def run_tests(tree: Path, programs: Path, pattern: str, options: list[str], **variables: str) -> Outcome:
     inherited = {name: value for name, value in os.environ.items() if name not in ("LOCKSTEP", "LOCKSTEP_SYNC")}
+    inherited["LOCKSTEP_DISPOSABLE_DATA"] = "yes"  # a release's tests keep their data on tmpfs, and expect no warning
     with tempfile.NamedTemporaryFile() as results:
         subprocess.run([sys.executable, Path(__file__).with_name("run_tree.py"), tree, results.name, pattern, *options],
                        cwd=tree, env=inherited | variables | {"LOCKSTEPD": str(programs / "lockstepd")}, check=True)

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "cmd/lockstepd/config/user_limits.h"
 #include "cmd/lockstepd/console/health_poll.h"
 #include "cmd/lockstepd/console/overview.h"
 #include "cmd/lockstepd/control/jobs/runner.h"
@@ -199,6 +200,24 @@ static void measure_spares(struct sessions *owner, struct cluster_state *facts)
     facts->replacement_waits = status.waits;
 }
 
+static void find_unknown_user(const struct sessions *owner, struct cluster_state *facts)
+{
+    struct replica *replica = group_replica(owner->first_group);
+    struct user_limits_entry entry;
+    char name[STORE_USER_NAME_MAX + 1];
+
+    if (replica_is_loading(replica) || replica_lacks_dataset(replica)) {
+        return; /* this node does not know all users yet */
+    }
+    for (const char *rest = owner->config->user_limits; user_limits_next(&rest, &entry);) {
+        (void)snprintf(name, sizeof name, "%.*s", (int)entry.user_len, entry.user);
+        if (acl_users_find(&owner->permissions->users, arg_of(name)) == NULL) {
+            (void)snprintf(facts->unknown_user, sizeof facts->unknown_user, "%.63s", user_label_of(name).text);
+            return;
+        }
+    }
+}
+
 void cluster_state_measure(struct cluster_state *facts, struct sessions *owner)
 {
     struct member members[REPLICA_SERVERS_MAX];
@@ -212,6 +231,7 @@ void cluster_state_measure(struct cluster_state *facts, struct sessions *owner)
     measure_shards(owner, facts);
     measure_spares(owner, facts);
     measure_founding(owner, facts);
+    find_unknown_user(owner, facts);
     facts->n_nodes = members_get(owner->node, &info, members);
     for (unsigned i = 0; i < facts->n_nodes; i++) {
         measure_node(owner, &info, &members[i], &facts->nodes[i]);

@@ -133,6 +133,7 @@ struct cluster_state {
     uint64_t maxmemory, maxmemory_safe; /* the option, and each group's part of the limit if that were 0 */
     bool evicts_all_keys;               /* the policy is allkeys-* */
     const char *dormant_option;         /* cluster_options_dormant */
+    char unknown_user[64];              /* user_label_of the first one in per-user-limits, cut off; "": none */
     const struct state_node *self;      /* NULL: this node is no member */
     bool is_removed;                    /* this node was removed from the cluster */
     uint64_t refused_by;                /* members refuse this node */

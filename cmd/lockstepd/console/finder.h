@@ -4,10 +4,10 @@
  *   warnings_invariants.c   its history ids, slots and security settings
  *   warnings_health.c       its half-broken nodes and links
  *   warnings_memory.c       its data and databases near their limits
- *   warnings_users.c        its users that keep others waiting
+ *   warnings_users.c        its users that keep others waiting, or don't exist
  *   warnings_damage.c       its damaged files
  *   warnings_stall.c        its log entries that end nodes
- *   warnings_unfinished.c   its nodes that load, refuse keys, or could not rejoin
+ *   warnings_unfinished.c   its nodes that load, refuse keys, have no disk, or could not rejoin
  *   warnings_backups.c      its backups and restore points
  *   warnings_shards.c       the other shards, and the cluster as a whole */
 #ifndef LOCKSTEP_LOCKSTEPD_CONSOLE_FINDER_H

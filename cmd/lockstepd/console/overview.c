@@ -10,6 +10,7 @@
 #include "cmd/lockstepd/join/gate.h"
 #include "cmd/lockstepd/metrics/shards.h"
 #include "cmd/lockstepd/metrics/table.h"
+#include "cmd/lockstepd/node/limits/host.h"
 #include "cmd/lockstepd/node/backups/notices.h"
 #include "cmd/lockstepd/node/tier/tiering.h"
 #include "cmd/lockstepd/session/session.h"
@@ -101,6 +102,7 @@ static uint64_t troubles_of(struct overview *o, const struct sample *s)
     uint64_t troubles = s->owner->audit.fails ? TROUBLE_AUDIT : 0u;
 
     troubles |= of_scratch[node_tiering(s->owner->node)->state];
+    troubles |= host_has_data_in_memory() ? TROUBLE_DATA_IN_MEMORY : 0u;
     troubles |= shards_refuse_keys(s->owner->shards) ? TROUBLE_REFUSES_KEYS : 0u;
     troubles |= gate_refuses_own_credential(s->owner->services->gate) ? TROUBLE_CREDENTIAL : 0u;
     for (unsigned i = 0; i < s->n_groups; i++) {

@@ -1,5 +1,5 @@
-/* Warnings of nodes that answer, but are not in a finished state: they load, refuse keys, or could not rejoin. The
- * texts name no prefix, because readers without a password may see them. */
+/* Warnings of nodes that answer, but are not in a finished state: they load, refuse keys, have no disk, or could not
+ * rejoin. The texts name no prefix, because readers without a password may see them. */
 #include "cmd/lockstepd/console/finder.h"
 
 static void warn_of_loading(struct finder *f, const struct state_node *node)
@@ -44,6 +44,15 @@ static void warn_of_credential(struct finder *f, const struct state_node *node)
          NULL, NULL);
 }
 
+static void warn_of_data_in_memory(struct finder *f, const struct state_node *node)
+{
+    struct warning *w = add(f, WARNING_NORMAL, "data-in-memory", node->id);
+
+    title(w, "The data directory of node %s is in memory (tmpfs or ramfs).", node->name.text);
+    explain(w, "The node loses its data when its host or container restarts, although it has acknowledged the writes.");
+    step(w, "Stop the node, move the directory to a disk, change the option dir, and start the node.", NULL, NULL);
+}
+
 void finder_check_unfinished(struct finder *f, const struct state_node *node, uint64_t troubles)
 {
     if ((troubles & TROUBLE_LOADING) != 0 && node->readings[NODE_METRIC_UPTIME] >= STATE_DOWN_S) {
@@ -51,6 +60,9 @@ void finder_check_unfinished(struct finder *f, const struct state_node *node, ui
     }
     if ((troubles & TROUBLE_REFUSES_KEYS) != 0) {
         warn_of_refused_keys(f, node);
+    }
+    if ((troubles & TROUBLE_DATA_IN_MEMORY) != 0) {
+        warn_of_data_in_memory(f, node);
     }
     if ((troubles & TROUBLE_CREDENTIAL) != 0) {
         warn_of_credential(f, node);

@@ -1,8 +1,24 @@
-/* The warning of a user whose writes keep those of others waiting. */
+/* Warnings of a user whose writes keep those of others waiting, and of limits for a user who does not exist. */
 #include "cmd/lockstepd/console/finder.h"
+
+/* Users and their limits are the same in all shards, so only the first one warns. */
+static void check_limited_users(struct finder *f)
+{
+    const char *shard = f->facts->shard;
+
+    if (f->facts->unknown_user[0] == '\0' || (shard[0] != '\0' && strcmp(shard, SHARD_FIRST_NAME) != 0)) {
+        return;
+    }
+    struct warning *w = add(f, WARNING_NORMAL, "unknown-user", 0);
+    title(w, "The option per-user-limits names the user %s, who does not exist.", f->facts->unknown_user);
+    explain(w, "That entry limits nobody. Correct the name, create the user, or remove the entry.");
+    step(w, "Compare the option with the users.", NULL, "lockstep cli %s CONFIG GET per-user-limits", f->addresses);
+    step(w, "", NULL, "lockstep cli %s ACL USERS", f->addresses);
+}
 
 void finder_check_users(struct finder *f)
 {
+    check_limited_users(f);
     for (const struct state_node *node = f->facts->nodes; node < f->facts->nodes + f->facts->n_nodes; node++) {
         if (node->delaying_user[0] == '\0') {
             continue;

@@ -25,6 +25,7 @@
 #include "cmd/lockstepd/node/members.h"
 #include "cmd/lockstepd/node/merge/merging.h"
 #include "cmd/lockstepd/node/limits/cores.h"
+#include "cmd/lockstepd/node/limits/host.h"
 #include "cmd/lockstepd/node/limits/memory.h"
 #include "cmd/lockstepd/node/groups/routing.h"
 #include "cmd/lockstepd/node/links/shard_links.h"
@@ -587,12 +588,15 @@ enum start_error node_start(uv_loop_t *loop, struct config *config, const struct
     loop_watch_init(&node->watch, loop);
     node_memory_init(&node->memory, node, node_dir_groups(dir));
     node_memory_log_limit(&node->memory);
-    node->shards = shards_new(node);
+    if (!host_start_thread_pool(config)) {
+        return START_IO;
+    }
     if (config->scratch != NULL && !scratch_attach(config->scratch, loop)) {
         node_log(node, 0,
                  "the threads for tier-dir can't be started: raise the limits on memory, threads and open files");
         return START_IO;
     }
+    node->shards = shards_new(node);
     error = node->shards != NULL ? open_groups(node, dir) : START_IO;
     if (error == START_OK) {
         node_memory_enforce(&node->memory);

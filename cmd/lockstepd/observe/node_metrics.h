@@ -95,8 +95,9 @@ enum trouble {
     TROUBLE_SCRATCH_FULL = 1u << 18, /* this and the next two: enum tiering_state */
     TROUBLE_SCRATCH_FAILING = 1u << 19,
     TROUBLE_SCRATCH_STALLED = 1u << 20,
-    TROUBLE_INDEX = 1u << 21,  /* a search index does not fit into its memory */
-    TROUBLE_MISMATCH = 1u << 8 /* a script's effects gave other replies than in speculation */
+    TROUBLE_INDEX = 1u << 21,          /* a search index does not fit into its memory */
+    TROUBLE_DATA_IN_MEMORY = 1u << 22, /* node/limits/host.h */
+    TROUBLE_MISMATCH = 1u << 8         /* a script's effects gave other replies than in speculation */
 };
 
 /* From this bit on, the troubles say why the node's clients were refused lately: errors/error_counts.h. */

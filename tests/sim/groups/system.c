@@ -6,6 +6,7 @@
 #include <time.h>
 #include <xxhash.h>
 
+#include "cmd/lockstepd/node/limits/host.h"
 #include "cmd/lockstepd/node/limits/machine_memory.h"
 #include "tests/sim/groups/process.h"
 
@@ -123,6 +124,19 @@ void loop_watch_reset(struct loop_watch *watch)
 uint64_t loop_watch_cpu_us(void)
 {
     return 0;
+}
+
+/* --- Host --------------------------------------------------------------------------------------------------------- */
+
+bool host_start_thread_pool(const struct config *config)
+{
+    (void)config;
+    return true;
+}
+
+bool host_has_data_in_memory(void)
+{
+    return false;
 }
 
 /* --- Memory ------------------------------------------------------------------------------------------------------- */

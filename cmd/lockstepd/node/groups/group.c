@@ -383,7 +383,11 @@ static enum start_error open_env(struct group *group)
 
     if (status != ENV_OK) {
         group->env = NULL;
-        group_log(group, LOG_LEVEL_ERROR, "can't use the data directory %s: %s", c->dir, error);
+        if (status == ENV_NO_MEMORY) { /* the directory is not to blame */
+            group_log(group, LOG_LEVEL_ERROR, "%s", error);
+        } else {
+            group_log(group, LOG_LEVEL_ERROR, "can't use the data directory %s: %s", c->dir, error);
+        }
         return status == ENV_DENIED ? START_DENIED : START_IO;
     }
     return START_OK;
