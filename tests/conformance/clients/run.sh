@@ -16,7 +16,8 @@
 # number, or "-" and an error. redis-py, go-redis, ioredis and lettuce also take GET; several commands on a line are a
 # pipeline. These four, jedis, rueidis and valkey-glide have the modes default and default-cluster, with the library's
 # default options, and take a suffix for the key: INCR:7 increments KEY:7. redis-py's mode idmp retries with IDMP.
-# lettuce's mode refreshing-cluster adds what it needs to learn of new shards.
+# lettuce's mode refreshing-cluster adds what it needs to learn of new shards. predis and phpredis take GET, and have no
+# cluster mode.
 #
 # A QUEUE is sidekiq or celery, in Sentinel mode. The producer adds a job for each number that it reads, and replies with
 # that number. The worker appends the numbers of its jobs to FILE. Ruby's clients are Debian's ruby-redis and ruby-sidekiq.
@@ -55,6 +56,8 @@ install_client() { # NAME
     php-memcached | rails) "$HERE/../../../dev" deps clients ;;
     rueidis) go build -mod=readonly -o relay . ;;
     ruby) ruby -e 'require "redis"' || { echo "install Debian's package ruby-redis" && false; } ;;
+    predis) php -r 'require "Predis/Autoloader.php";' || { echo "install Debian's package php-predis" && false; } ;;
+    phpredis) php -r 'new Redis();' || { echo "install Debian's package php-redis" && false; } ;;
     sidekiq) ruby -e 'require "sidekiq"' || { echo "install Debian's package ruby-sidekiq" && false; } ;;
     ioredis | node-redis) npm ci --no-audit --no-fund --loglevel=error ;;
     jedis | lettuce) mvn -q -B -Dbuild.place="$PWD/target" compile dependency:copy-dependencies ;;
@@ -101,6 +104,7 @@ relay() { # NAME MODE KEY HOST:PORT...
     ioredis:* | node-redis:*) exec node relay.js "$@" ;;
     jedis:* | lettuce:*) exec java -XX:TieredStopAtLevel=1 -cp "target/classes:target/dependency/*" Relay "$@" ;;
     redis-rs:*) exec target/debug/relay "$@" ;;
+    predis:* | phpredis:*) exec php relay.php "$@" ;;
     ruby:* | sidekiq:*) exec ruby relay.rb "$@" ;;
     esac
     exit 1
