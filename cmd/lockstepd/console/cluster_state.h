@@ -134,6 +134,7 @@ struct cluster_state {
     bool evicts_all_keys;               /* the policy is allkeys-* */
     struct config_difference difference;
     const char *dormant_option;    /* cluster_options_dormant */
+    char unknown_user[64];         /* user_label_of the first one in per-user-limits, cut off; "": none */
     const struct state_node *self; /* NULL: this node is no member */
     bool is_removed;               /* this node was removed from the cluster */
     uint64_t refused_by;           /* members refuse this node */
