@@ -60,6 +60,9 @@ static void tick_cb(struct sessions *sessions)
 
 static bool metrics_cb(struct sessions *sessions, uint64_t id, const void *frame, size_t len)
 {
+    if (*(const uint8_t *)frame == READERS_CHANNEL) {
+        return readers_receive(&sessions->services->readers, frame, len, uv_now(sessions->loop));
+    }
     return *(const uint8_t *)frame == NODE_METRICS_CHANNEL ? overview_receive(sessions, id, frame, len)
                                                            : notices_receive(sessions->services->notices, frame, len);
 }

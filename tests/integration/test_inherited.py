@@ -17,7 +17,8 @@ from test_backup import run
 OLDER = os.path.join(os.path.dirname(lockstepd_path()), "tests", "integration", "lockstepd_level_10")
 PORTS = ("health-port", "sentinel-port", "memcached-port", "redirect-port")
 VALUES = {
-    "sentinel-master-name": "shop", "sentinel-requirepass": "#" + hashlib.sha256(b"secret").hexdigest(), "sentinel-tls": "no",
+    "sentinel-master-name": "shop", "sentinel-requirepass": "#" + hashlib.sha256(b"secret").hexdigest(),
+    "sentinel-tls": "no",
     "health-tls": "no", "memcached-database": "3", "memcached-user": "default", "memcached-max-item-size": "2097152",
     "read-mode": "session", "prefix-read-modes": "feed:=stale 100", "protected-mode": "yes", "redirect": "no",
     "standalone": "yes", "max-entry-size": "8388608", "maxclients": "300", "client-output-limit": "67108864",
@@ -46,8 +47,8 @@ class Hosts:
     def start(self, n, options, binary=None):
         """Nodes 1 to 3 are the founders."""
         self.stop(n)
-        argv = [binary or lockstepd_path(), "--id", n, "--dir", f"{self.folder}/{n}", "--bind", f"127.0.0.{n}", "--port", self.port,
-                "--peer-port", self.peer_port, "--election-timeout-ms", 1000]
+        argv = [binary or lockstepd_path(), "--id", n, "--dir", f"{self.folder}/{n}", "--bind", f"127.0.0.{n}",
+                "--port", self.port, "--peer-port", self.peer_port, "--election-timeout-ms", 1000]
         argv += [word for i in (1, 2, 3) for word in ("--member", f"{i} {self.address(i)}")] if n <= 3 else [
             "--join", f"127.0.0.{min(self.running)}:{self.port}"]
         self.running[n] = Process(argv + [word for name, value in options.items() for word in ("--" + name, value)],
@@ -70,6 +71,9 @@ class Hosts:
 
     def expect(self, n, name, value):
         wait_for(lambda: self.get(n, name) == value, what=f"{name} to be {value} at node {n}")
+
+    def cache(self, n):
+        return Path(self.folder, str(n), "group-1", "inherited").read_text(encoding="utf-8")
 
     def difference(self, n):
         warnings = json.loads(self.call(n, "LOCKSTEP", "WARNINGS"))
@@ -158,12 +162,12 @@ def the_default_returns_when_the_last_line_is_removed():
         for n in 1, 2, 3:
             h.start(n, {"timeout": 900, "maxclients": 300})
         for n in 1, 2, 3:
-            wait_for(lambda n=n: "~maxclients" in Path(h.folder, str(n), "group-1", "inherited").read_text(), what="the cache")
+            wait_for(lambda n=n: "~maxclients" in h.cache(n), what="the cache")
         for n in 1, 2:
             h.start(n, {})
             h.serve()
             expect_equal([h.get(n, "timeout"), h.get(n, "maxclients")], ["900", "300"], "the values")
-        wait_for(lambda: not Path(h.folder, "3", "group-1", "inherited").read_text().count("~"), what="the last namer to know")
+        wait_for(lambda: "~" not in h.cache(3), what="the last namer to know")
         h.start(3, {})
         for n in h.running:
             h.expect(n, "timeout", "0")

@@ -1,5 +1,6 @@
 """The Sentinel port: whom it names, what it announces, and who may use it."""
 
+import socket
 import subprocess
 import time
 
@@ -278,20 +279,31 @@ def role_agrees_with_sentinel_on_standalone_nodes():
     """Predis checks ROLE, Lettuce needs a list of replicas, and GLIDE needs a master in INFO behind a load balancer."""
     with SentinelCluster(3, flags=["--standalone", "yes"]) as cluster:
 
+        def role_if_told(node, leader):
+            with cluster.sentinel(leader) as sentinel:
+                instances(sentinel, "REPLICAS")
+            role = node.call("ROLE")
+            return role if node is leader or role[0] == b"slave" else None
+
         def agrees(leader):
             followers = sorted(node.port for node in cluster.nodes if node is not leader)
             for node in cluster.nodes:
-                role = node.call("ROLE")
-                with cluster.sentinel(node) as sentinel:
+                with cluster.sentinel(leader) as sentinel:
                     expect_equal(sorted(instances(sentinel, "REPLICAS")), followers, "the replicas")
+                role = wait_for(lambda node=node: role_if_told(node, leader), what="ROLE to agree")
                 if node is leader:
                     expect_equal((role[0], sorted(int(one[1]) for one in role[2])), (b"master", followers), "ROLE")
                 else:
                     expect_equal(role[:3], [b"slave", HOST.encode(), leader.port], "ROLE")
                 expect_equal(node.info()["role"], "master", "the role in INFO")
 
+        expect_equal({node.call("ROLE")[0] for node in cluster.nodes}, {b"master"}, "ROLE before anybody has asked")
         old = wait_agreed(cluster)
         agrees(old)
+        for node in cluster.nodes:
+            with socket.create_connection((HOST, node.port), 10, ("127.0.0.2", 0)) as other:
+                other.sendall(b"ROLE\r\n")
+                expect(b"master" in other.recv(100), "ROLE has changed for another host")
         old.kill()
         cluster.wait_leader(other_than=old)
         cluster.start()

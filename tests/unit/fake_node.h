@@ -226,11 +226,6 @@ uint64_t node_last_leader(struct node *node, const struct group *group)
     (void)node, (void)group;
     return fake_last_leader;
 }
-unsigned node_sentinel_port(struct node *node, uint64_t id)
-{
-    (void)node, (void)id;
-    return 0;
-}
 bool node_has_duplicate(struct node *node, uint64_t member)
 {
     (void)node, (void)member;

@@ -42,20 +42,23 @@ static void role_leader(struct call *call, const struct replica_info *info, cons
 
 void run_role(struct call *call)
 {
-    struct node *node = call->session->owner->node;
+    const struct session *s = call->session;
+    struct node *node = s->owner->node;
     struct replica_info info;
     struct primary_view view;
 
     primary_view_take(node, &view);
-    const bool has_sentinel = primary_view_has_sentinel(node, &view);
-    if (has_sentinel) {
+    const bool follows_sentinel =
+        readers_have(&s->owner->services->readers, conn_peer_name(s->conn), uv_now(s->owner->loop)) &&
+        primary_view_has_self(&view);
+    if (follows_sentinel) {
         replica_info(group_replica(view.group), &info);
     } else {
         view.n = primary_members(node, &info, view.members);
     }
     const struct member *leader = primary_of(&view);
-    if (has_sentinel ? leader->self && view.state == PRIMARY_UP : primary_is_self(node)) {
-        const bool has_replicas = has_sentinel || (info.role == REPLICA_LEADER && !node_config(node)->standalone);
+    if (follows_sentinel ? leader->self && view.state == PRIMARY_UP : primary_is_self(node)) {
+        const bool has_replicas = follows_sentinel || (info.role == REPLICA_LEADER && !node_config(node)->standalone);
         role_leader(call, &info, view.members, has_replicas ? view.n : 0);
         return;
     }

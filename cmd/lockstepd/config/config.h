@@ -180,7 +180,7 @@ struct config {
     char *logfile;                         /* NULL: standard error */
     char *pidfile;                         /* NULL: none */
     char *audit_log;                       /* NULL: none */
-    char *audit_users;                     /* separated by blanks; NULL: none */
+    char *audit_users;                     /* a list; NULL: none */
     struct log *log;                       /* borrowed, set by main; NULL: standard error */
     struct audit_file *audit;              /* borrowed, set by main; NULL: there is no audit log */
     struct certificates *certificates;     /* borrowed, set by main; NULL: this node has none */

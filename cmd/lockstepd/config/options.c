@@ -24,7 +24,8 @@ static const struct config_option options[] = {
      "Read another file at this point, or all files that match a pattern such as /etc/lockstep.d/*.conf. May be given "
      "several times. Of an option in several files, the last value counts."},
     {"bind", CONFIG_TEXT, FIELD(bind), 1, 2000, "127.0.0.1", CONFIG_FIXED,
-     "Addresses or host names to listen on, for clients and for other nodes: up to 16, separated by blanks. * is all "
+     "Addresses or host names to listen on, for clients and for other nodes: up to 16, separated by commas or blanks. "
+     "* is all "
      "IPv4 addresses, ::* all IPv6 addresses. With - before it, an address is skipped if this machine does not have "
      "it. Without certificates (tls-cert-file) nothing is "
      "encrypted: only your own machines may reach them."},
@@ -59,7 +60,7 @@ static const struct config_option options[] = {
      "Port for other nodes. 0: the PEERPORT in this node's member line, or port + 10000."},
     {"peer-via", CONFIG_TEXT, FIELD(peer_via), 0, 2000, "", CONFIG_FIXED,
      "Connect to the peer ports of some nodes at other addresses than their own, for example through a tunnel: "
-     "ID=HOST:PORT, separated by commas."},
+     "ID=HOST:PORT, separated by commas or blanks."},
     {"health-port", CONFIG_NUMBER32, FIELD(health_port), 0, CONFIG_PORT_MAX, "0", CONFIG_INHERITED_PORT,
      "Port for HTTP: browsers get the console, load balancers ask for /live and /ready, and Prometheus for /metrics. "
      "0: "
@@ -148,7 +149,7 @@ static const struct config_option options[] = {
     {"read-mode", CONFIG_TEXT, FIELD(read_mode), 1, 64, "linearizable", CONFIG_INHERITED_AT_START,
      "READMODE of new connections: linearizable, session, stale, or \"stale MAX-MS\"."},
     {"prefix-read-modes", CONFIG_TEXT, FIELD(prefix_read_modes), 0, 2000, "", CONFIG_INHERITED_AT_START,
-     "Other modes for keys that begin with certain prefixes: PREFIX=MODE, separated by commas. They hold for "
+     "Other modes for keys that begin with certain prefixes: PREFIX=MODE, separated by commas or blanks. They hold for "
      "connections that don't use READMODE, so unmodified clients can read the replicas in their own region."},
     {"rebuild", CONFIG_BOOL, FIELD(rebuild), 0, 0, "yes", CONFIG_NODE,
      "What a node does when its data differs from the majority's. yes: it takes the leader's data. no: it waits for an "
@@ -336,7 +337,7 @@ static const struct config_option options[] = {
      "line. After a rotation, send SIGHUP to open it again."},
     {"audit-users", CONFIG_TEXT, FIELD(audit_users), 0, 4000, "", CONFIG_NODE,
      "Users whose commands are all written to the audit log of this node, with their keys: names, separated by "
-     "blanks."},
+     "commas or blanks."},
     {"pidfile", CONFIG_TEXT, FIELD(pidfile), 0, 4000, "", CONFIG_FIXED, "File for the process id."},
 };
 #define OPTIONS (sizeof options / sizeof options[0])

@@ -5,6 +5,7 @@
 
 #include "cmd/lockstepd/control/control.h"
 #include "cmd/lockstepd/observe/ledgers.h"
+#include "cmd/lockstepd/sentinel/readers.h"
 
 struct services {
     struct control *control;
@@ -21,6 +22,7 @@ struct services {
     uint64_t ops_per_second, ops_sampled, ops_sampled_ms;
     uint64_t memory_peak;
     struct ledgers_scan ledgers[CONFIG_GROUPS_MAX];
+    struct replica_readers readers;
 };
 
 #endif

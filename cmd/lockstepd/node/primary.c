@@ -99,15 +99,14 @@ const struct member *primary_of(const struct primary_view *view)
     return NULL;
 }
 
-bool primary_view_has_sentinel(struct node *node, const struct primary_view *view)
+bool primary_view_has_self(const struct primary_view *view)
 {
-    bool has_self = false, has_sentinel = false;
+    bool has_self = false;
 
     for (unsigned i = 0; i < view->n; i++) {
         has_self = has_self || view->members[i].self;
-        has_sentinel = has_sentinel || node_sentinel_port(node, view->members[i].id) != 0;
     }
-    return has_self && has_sentinel && primary_of(view) != NULL;
+    return has_self && primary_of(view) != NULL;
 }
 
 bool primary_is_self(struct node *node)

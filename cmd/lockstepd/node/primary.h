@@ -41,12 +41,11 @@ void primary_view_take(struct node *node, struct primary_view *view);
 /* NULL: this node knows no members. */
 const struct member *primary_of(const struct primary_view *view);
 
-/* True if this node is in the view, and some member of it has a Sentinel port. ROLE then follows the view, also with
- * `standalone yes`: Sentinel's clients check with ROLE that a node is what Sentinel has called it. */
-bool primary_view_has_sentinel(struct node *node, const struct primary_view *view);
+/* True if the view has a primary, and this node. */
+bool primary_view_has_self(const struct primary_view *view);
 
-/* True if this node calls itself `master` in INFO and HELLO, and in ROLE if there is no Sentinel. Every node with
- * `standalone yes` does, and so does the node that CLUSTER or its own Sentinel port names, since clients check that. */
+/* True if this node calls itself `master`. Every node with `standalone yes` does (but see sentinel/readers.h), and so
+ * does the node that CLUSTER or its own Sentinel port names, since clients check that. */
 bool primary_is_self(struct node *node);
 
 #endif

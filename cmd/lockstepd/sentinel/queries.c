@@ -6,7 +6,9 @@
 
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/links/handover.h"
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/sentinel/internal.h"
+#include "cmd/lockstepd/session/sessions.h"
 #include "store/glob.h"
 
 #define NO_SUCH_MASTER "ERR No such master with that name"
@@ -203,6 +205,10 @@ void sentinel_run_replicas(struct sentinel_client *c, struct call *call)
     if (!find_named(c, call, &primary)) {
         call_error(call, NO_SUCH_MASTER);
         return;
+    }
+    uint8_t frame[READERS_FRAME_BYTES];
+    if (readers_add(&s->sessions->services->readers, conn_peer_name(c->conn), uv_now(s->loop), frame)) {
+        node_broadcast(s->node, frame, sizeof frame);
     }
     resp_write_array(call->out, s->view.n - 1);
     for (unsigned i = 0; i < s->view.n; i++) {

@@ -18,6 +18,7 @@ struct members {
     struct group *group;
     struct replica_info info;
     struct iovec records[REPLICA_SERVERS_MAX];
+    char own_record[LINES_BYTES];
     unsigned self; /* info.n_servers: this node is no member */
     unsigned majority;
 };
@@ -94,7 +95,7 @@ static void make_record(const struct inherited *h, struct group *group, struct i
     }
 }
 
-static void read_members(struct members *m, uint64_t own_id, const char *own_record)
+static void read_members(struct members *m, uint64_t own_id)
 {
     char name[STORE_SETTING_NAME_MAX];
     unsigned n_voters = 0;
@@ -102,7 +103,7 @@ static void read_members(struct members *m, uint64_t own_id, const char *own_rec
     m->self = m->info.n_servers;
     for (unsigned i = 0; i < m->info.n_servers; i++) {
         const uint64_t id = m->info.servers[i].id;
-        m->records[i] = id == own_id ? arg_of(own_record) : stored_record(m->group, id, name);
+        m->records[i] = id == own_id ? arg_of(m->own_record) : stored_record(m->group, id, name);
         m->self = id == own_id ? i : m->self;
         n_voters += m->info.servers[i].voter;
     }
@@ -305,11 +306,11 @@ static uint64_t digest_of(const struct members *m)
 
 static bool advance(struct inherited *h, struct members *m, uint64_t now_ms)
 {
-    char name[STORE_SETTING_NAME_MAX], record[LINES_BYTES];
+    char name[STORE_SETTING_NAME_MAX], *record = m->own_record;
     const struct iovec old = stored_record(m->group, h->config->id, name);
 
     make_record(h, m->group, old, record);
-    read_members(m, h->config->id, record);
+    read_members(m, h->config->id);
     const bool has_changed = follow(h, m);
     bool is_done = !has_changed && (m->self == m->info.n_servers || arg_equal(old, arg_of(record)));
     h->found = (struct config_difference){.option = NULL};

@@ -7,6 +7,7 @@
 #include "cmd/lockstepd/node/links/handover.h"
 #include "cmd/lockstepd/node/links/waiter_message.h"
 #include "cmd/lockstepd/observe/node_metrics.h"
+#include "cmd/lockstepd/sentinel/readers.h"
 
 bool deliver_frame(const struct node_links_config *to, uint64_t peer, uint64_t connection, struct iovec frame)
 {
@@ -15,6 +16,7 @@ bool deliver_frame(const struct node_links_config *to, uint64_t peer, uint64_t c
     case NODE_METRICS_CHANNEL:
     case REPOSITORIES_CHANNEL:
     case REHEARSALS_CHANNEL:
+    case READERS_CHANNEL:
         return to->figures(to->ctx, peer, frame.iov_base, frame.iov_len);
     case WAITERS_CHANNEL:
     case SUBSCRIBERS_CHANNEL:

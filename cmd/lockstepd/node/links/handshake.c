@@ -53,7 +53,7 @@ struct hello handshake_own_hello(const struct link_handshake *g, uint64_t peer)
                           .feature_level = info.feature_level_max,
                           .port = self.peer_port,
                           .takes = HELLO_METRICS | HELLO_WAITERS | HELLO_SUBSCRIBERS | HELLO_HANDOVER | HELLO_JOBS |
-                                   HELLO_RESTART | HELLO_REPOSITORIES | HELLO_REHEARSALS,
+                                   HELLO_RESTART | HELLO_REPOSITORIES | HELLO_REHEARSALS | HELLO_READERS,
                           .sentinel_port = (uint16_t)config->sentinel_port,
                           .redirect_port = (uint16_t)config_redirect_port(config),
                           .process = g->process,

@@ -24,7 +24,8 @@ enum hello_channels {
     HELLO_RESTART = 16,      /* RESTART_CHANNEL (restarts.h) */
     HELLO_REPOSITORIES = 32, /* REPOSITORIES_CHANNEL (node/backups/repositories.h) */
     HELLO_JOBS = 64,         /* JOBS_CHANNEL (deliver.h) */
-    HELLO_REHEARSALS = 128   /* REHEARSALS_CHANNEL (node/backups/repositories.h) */
+    HELLO_REHEARSALS = 128,  /* REHEARSALS_CHANNEL (node/backups/repositories.h) */
+    HELLO_READERS = 256      /* READERS_CHANNEL (sentinel/readers.h) */
 };
 
 struct hello {

@@ -10,6 +10,7 @@
 #include "cmd/lockstepd/node/subscriber_counts.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/links/deliver.h"
+#include "cmd/lockstepd/sentinel/readers.h"
 #include "cmd/lockstepd/node/links/handshake.h"
 #include "cmd/lockstepd/node/links/handover.h"
 #include "cmd/lockstepd/node/links/linked.h"
@@ -799,6 +800,7 @@ void node_links_broadcast(struct node_links *l, const void *frame, size_t len)
     const uint8_t channel = *(const uint8_t *)frame;
     const uint32_t needs = channel == REPOSITORIES_CHANNEL ? HELLO_REPOSITORIES
                            : channel == REHEARSALS_CHANNEL ? HELLO_REHEARSALS
+                           : channel == READERS_CHANNEL    ? HELLO_READERS
                                                            : HELLO_METRICS;
 
     for (unsigned i = 0; i < l->nodes.n && l->peers != NULL; i++) {

@@ -1,0 +1,58 @@
+#include "cmd/lockstepd/sentinel/readers.h"
+
+#include <string.h>
+
+/* A client that connects later gets an unexpected role, and asks Sentinel again. */
+#define KEPT_S 60u
+
+/* FNV-1a, which is the same on all nodes. */
+static uint32_t hash_of(const char *peer_name)
+{
+    const char *end = strrchr(peer_name, ':');
+    uint32_t hash = 2166136261u;
+
+    for (const char *c = peer_name; end != NULL && c < end; c++) {
+        hash = (hash ^ (uint8_t)*c) * 16777619u;
+    }
+    return hash;
+}
+
+/* False: the host was noted in this second already. */
+static bool note(struct replica_readers *readers, uint32_t hash, uint64_t now_ms)
+{
+    const uint32_t slot = hash % READERS_SLOTS, until_s = (uint32_t)(now_ms / 1000) + KEPT_S;
+    const bool is_new = readers->slots[slot].hash != hash || readers->slots[slot].until_s != until_s;
+
+    readers->slots[slot].hash = hash;
+    readers->slots[slot].until_s = until_s;
+    return is_new;
+}
+
+bool readers_add(struct replica_readers *readers, const char *peer_name, uint64_t now_ms,
+                 uint8_t frame[READERS_FRAME_BYTES])
+{
+    const uint32_t hash = hash_of(peer_name);
+
+    frame[0] = READERS_CHANNEL;
+    memcpy(frame + 1, &hash, sizeof hash);
+    return note(readers, hash, now_ms);
+}
+
+bool readers_receive(struct replica_readers *readers, const void *frame, size_t len, uint64_t now_ms)
+{
+    uint32_t hash;
+
+    if (len != READERS_FRAME_BYTES) {
+        return false;
+    }
+    memcpy(&hash, (const uint8_t *)frame + 1, sizeof hash);
+    (void)note(readers, hash, now_ms);
+    return true;
+}
+
+bool readers_have(const struct replica_readers *readers, const char *peer_name, uint64_t now_ms)
+{
+    const uint32_t hash = hash_of(peer_name), slot = hash % READERS_SLOTS;
+
+    return readers->slots[slot].hash == hash && readers->slots[slot].until_s > now_ms / 1000;
+}
