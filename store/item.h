@@ -1,13 +1,13 @@
 /* The commands behind the Memcached port. An item is a string key with 32 bits of flags, and its CAS value is the key's
  * revision. A key of another type is no item. The commands are hidden from COMMAND, and each needs the permission of
- * the Redis command that does the same (store/commands/strings/item.def). Constants only.
+ * the Redis command that does the same (store/commands/strings/item.def).
  *
  *   memcached.get     key
  *   memcached.gat     key [EXPTIME time] [VIVIFY time] [RECACHE time]
  *   memcached.touch   key EXPTIME time
  *   memcached.set     key value [FLAGS n] [EXPTIME time] [CAS n] [NX|XX]
  *   memcached.append  key value [MAXLEN bytes] [PREPEND] [CAS n] [VIVIFY time] [FLAGS n]
- *   memcached.delete  key [CAS n]
+ *   memcached.delete  key [CAS n | REFUSED error]
  *   memcached.incr    key delta [CAS n] [EXPTIME time] [VIVIFY time] [INITIAL n]; so does memcached.decr
  *
  * A time is Memcached's: 0 is never, up to ITEM_RELATIVE_S_MAX are seconds from now, more is a Unix time, and a
@@ -17,6 +17,11 @@
  * A command that fails replies an item_result. Otherwise it replies an array of the item_fields. */
 #ifndef LOCKSTEP_STORE_ITEM_H
 #define LOCKSTEP_STORE_ITEM_H
+
+#include "store/store.h"
+
+/* The feature level that brought the option REFUSED. */
+#define STORE_LEVEL_ITEM_REMOVAL 12u
 
 #define ITEM_RELATIVE_S_MAX (30 * 24 * 60 * 60)
 /* The highest MAXLEN, which counts the value and its flags. A string with flags is copied and hashed whole at each
@@ -44,5 +49,16 @@ enum item_field {
     ITEM_FIELD_VALUE, /* empty, except for get, gat, incr and decr. All other fields are integers */
     ITEM_FIELDS
 };
+
+/* When Memcached has no memory for a `set`, it deletes the old value, lest clients read that for the new one. So the
+ * leader logs a *removal* in place of such a write: memcached.delete with REFUSED, which replies the error. */
+struct item_removal {
+    struct store_request request; /* borrows from the refused one, from `error` and from this struct */
+    /* private */
+    struct iovec argv[4];
+};
+/* False unless `refused` is a memcached.set without a condition, `error` is -OOM, and the level allows a removal. */
+bool item_removal_init(struct item_removal *removal, const struct store_request *refused, const char *error,
+                       unsigned feature_level);
 
 #endif

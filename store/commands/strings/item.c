@@ -299,10 +299,36 @@ uint64_t growth_item_append(struct store_growth *growth, const struct iovec *arg
     return growth_append(growth, argv, argc) + KEYSPACE_DEADLINE_BYTES + KEY_FLAGS_BYTES;
 }
 
+static bool is_oom(struct iovec error)
+{
+    return arg_begins_with(error, arg_of("OOM "));
+}
+
+bool item_removal_init(struct item_removal *removal, const struct store_request *refused, const char *error,
+                       unsigned feature_level)
+{
+    static const char *const conditions[] = {"CAS", "NX", "XX"};
+    bool removes = feature_level >= STORE_LEVEL_ITEM_REMOVAL && refused->command != NULL &&
+                   strcmp(refused->command->name, "memcached.set") == 0 && is_oom(arg_of(error));
+    for (unsigned i = 3; removes && i < refused->argc; i++) {
+        removes = !arg_is_one_of(refused->argv[i], conditions, sizeof conditions / sizeof *conditions);
+    }
+    if (removes) {
+        const struct iovec name = arg_of("memcached.delete");
+        *removal = (struct item_removal){*refused, {name, refused->argv[1], arg_of("REFUSED"), arg_of(error)}};
+        removal->request.command = store_command_find(name.iov_base, name.iov_len);
+        removal->request.argv = removal->argv;
+        removal->request.argc = sizeof removal->argv / sizeof *removal->argv;
+    }
+    return removes;
+}
+
 void cmd_item_delete(struct store_call *call)
 {
-    struct options options;
-    if (!parse_options(call, 2, BIT(CAS), &options)) {
+    const bool is_removal = call->argc == 4 && arg_is(call->argv[2], "REFUSED") && is_oom(call->argv[3]) &&
+                            call->level >= STORE_LEVEL_ITEM_REMOVAL;
+    struct options options = {0};
+    if (!is_removal && !parse_options(call, 2, BIT(CAS), &options)) {
         return;
     }
     struct key *found = keyspace_find(call->store, call->argv[1]), *key = item_only(found);
@@ -313,7 +339,11 @@ void cmd_item_delete(struct store_call *call)
     if (key == found) {
         keyspace_remove(call->store, call->argv[1], key); /* without a key, it ends a fill */
     }
-    reply_integer(call, key != NULL ? ITEM_OK : ITEM_NOT_FOUND);
+    if (is_removal) {
+        reply_error(call, "%.*s", (int)call->argv[3].iov_len, (const char *)call->argv[3].iov_base);
+    } else {
+        reply_integer(call, key != NULL ? ITEM_OK : ITEM_NOT_FOUND);
+    }
 }
 
 /* --- Counters ----------------------------------------------------------------------------------------------------- */

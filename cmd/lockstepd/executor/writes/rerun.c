@@ -3,9 +3,9 @@
 #include <assert.h>
 
 #include "cmd/lockstepd/executor/transactions/state.h"
+#include "cmd/lockstepd/executor/writes/substitute.h"
 #include "consensus/plant.h"
 #include "store/arg.h"
-#include "store/idmp.h"
 
 /* True if an earlier request of the session has left its batch, and may be executed later. */
 static bool would_overtake(const struct exec_request *request)
@@ -47,22 +47,24 @@ static enum exec_outcome outcome_of(struct executor *ex, struct exec_request *wr
     }
 }
 
-/* As in write_submit, a write that lacks memory or disk space is replaced with a lookup of an earlier run. */
+/* As in write_submit, a write that lacks memory or disk space is replaced with its substitute. */
 static void refuse(struct exec_batch *to, struct exec_request *write, const struct store_request *in, const char *error)
 {
     const enum error_code code = error_code_find(error);
     const unsigned full = store_full_database_of(arg_of(error));
     const bool is_oom = code == ERROR_CODE(ERROR_OOM);
     const bool lacks_space = is_oom || code == ERROR_CODE(ERROR_NOSPACE) || full < STORE_DATABASES;
-    struct store_idmp_lookup recall;
+    union substitute substitute;
 
     error = is_oom && in->command == NULL ? ERROR_EXEC_OOM : error;
     error = full < STORE_DATABASES ? store_full_database_error(full, in->command == NULL) : error;
-    const bool looks_up = lacks_space && (write->reach == EXEC_REACH_CLUSTER || write->write.is_measured);
+    const bool is_admission = lacks_space && (write->reach == EXEC_REACH_CLUSTER || write->write.is_measured);
+    const struct store_request *instead =
+        is_admission ? substitute_init(&substitute, in, error, replica_feature_level(to->executor->replica)) : NULL;
     write->write.is_measured = false;
-    if (!looks_up || !store_idmp_lookup_init(&recall, in, error)) {
+    if (instead == NULL) {
         queue_refuse(write, error);
-    } else if (batch_add(to, write, &recall.request) != STORE_OK) {
+    } else if (batch_add(to, write, instead) != STORE_OK) {
         queue_refuse(write, ERROR_NO_MEMORY);
     }
 }

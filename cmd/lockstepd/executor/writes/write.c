@@ -8,8 +8,8 @@
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "cmd/lockstepd/executor/writes/rerun.h"
 #include "cmd/lockstepd/executor/writes/request_ids.h"
+#include "cmd/lockstepd/executor/writes/substitute.h"
 #include "store/merge.h"
-#include "store/idmp.h"
 #include "store/script.h"
 
 /* Deadlines of keys are compared with the cluster time, which may run a little faster or slower than the timer: so the
@@ -73,9 +73,9 @@ static enum error_code refusal_of(const struct store_request *in, enum error_cod
     return error == ERROR_CODE(ERROR_NOSPACE) && store_request_has_script(in) ? ERROR_CODE(ERROR_UNKNOWN) : error;
 }
 
-/* Admission control: returns an error if memory or disk space is lacking. But if the command may have been executed
- * before, this succeeds, and points `*in` to a request in `recall` that only looks up the first reply. */
-static enum error_code admit(struct executor *ex, const struct store_request **in, struct store_idmp_lookup *recall,
+/* Admission control: returns an error if memory or disk space is lacking. But if the refused write has a substitute,
+ * this succeeds, and points `*in` to that. */
+static enum error_code admit(struct executor *ex, const struct store_request **in, union substitute *substitute,
                              struct admitted *admitted)
 {
     const struct writes *w = &ex->writes;
@@ -88,9 +88,13 @@ static enum error_code admit(struct executor *ex, const struct store_request **i
         return ERROR_NONE; /* another region has acknowledged the write. The merger checks that it fits */
     }
     const enum error_code error = admission_check(ex, *in, admitted);
-    if (error != ERROR_NONE && error != ERROR_CODE(ERROR_TRYAGAIN) &&
-        store_idmp_lookup_init(recall, *in, admission_error_text(error, admitted))) {
-        *in = &recall->request;
+    const bool is_refused = error != ERROR_NONE && error != ERROR_CODE(ERROR_TRYAGAIN);
+    const struct store_request *instead = is_refused
+                                              ? substitute_init(substitute, *in, admission_error_text(error, admitted),
+                                                                replica_feature_level(ex->replica))
+                                              : NULL;
+    if (instead != NULL) {
+        *in = instead;
         return ERROR_NONE;
     }
     return refusal_of(*in, error);
@@ -104,7 +108,7 @@ static enum error_code admit_across(const struct executor *ex)
 
 enum exec_outcome write_submit(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
-    struct store_idmp_lookup recall;
+    union substitute substitute;
     struct admitted admitted = {.needed_bytes = request->history.needed_bytes};
 
     if (request->tag != NULL && !in_doubt_admit(ex, request->tag)) {
@@ -122,7 +126,7 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
     }
     admitted.takes_turns = !exec_is_of_node(request);
     const enum error_code error =
-        is_sharded && request->reach == EXEC_REACH_CLUSTER ? admit_across(ex) : admit(ex, &in, &recall, &admitted);
+        is_sharded && request->reach == EXEC_REACH_CLUSTER ? admit_across(ex) : admit(ex, &in, &substitute, &admitted);
     if (error == ERROR_CODE(ERROR_TRYAGAIN) && request->session != &ex->own) {
         return EXEC_NOT_READY; /* not the node's own commands: evictions would wait behind them */
     }
