@@ -196,6 +196,28 @@ void server_set_codec(struct server *server, const struct server_codec *codec)
     server->ports->codec = codec;
 }
 
+void server_close_port(struct server *server, const struct server_codec *codec)
+{
+    struct server_port **link = &server->ports;
+
+    assert(codec != NULL);
+    while (*link != NULL && (*link)->codec != codec) {
+        link = &(*link)->next;
+    }
+    if (*link != NULL) {
+        struct server_port *port = *link;
+        *link = port->next;
+        server->n_ports--;
+        listener_close(&port->listener);
+    }
+    for (struct list *l = server->conns.next; l != &server->conns; l = l->next) {
+        struct conn *conn = LIST_OWNER(l, struct conn, all);
+        if (conn->codec == codec && conn->session == NULL) { /* in the TLS handshake */
+            conn_close(conn, "the port has closed");
+        }
+    }
+}
+
 int server_listen_unix(struct server *server, const char *path, unsigned mode, const char **error)
 {
     assert(server->unix_name[0] == '\0');

@@ -122,6 +122,8 @@ int server_listen_mixed(struct server *server, const char *host, unsigned port, 
                         const char **error);
 /* The clients of the port that was opened last speak the protocol of `codec`, which is borrowed. */
 void server_set_codec(struct server *server, const struct server_codec *codec);
+/* Stop listening on the port with this codec. Connections that the owner has accepted stay open. */
+void server_close_port(struct server *server, const struct server_codec *codec);
 /* Listen on one Unix socket (socket_listen_unix). Both ends of its connections are named "PATH:0", as in Redis. */
 int server_listen_unix(struct server *server, const char *path, unsigned mode, const char **error);
 unsigned server_port(const struct server *server);

@@ -21,6 +21,8 @@
 #include "net/http/http_server.h"
 
 #define OBSERVE_MS 100u
+/* An election may take longer than READINESS_DOWN_MS, but rarely so many election timeouts. */
+#define OUTAGE_ELECTION_TIMEOUTS 3u
 /* A staler replica still serves `session` and `stale` reads, but shows that the region is partitioned. */
 #define COPY_AGE_MS_MAX 1000u
 
@@ -33,7 +35,7 @@ struct service {
 struct health_port {
     struct node *node;
     struct sessions *sessions;
-    struct http_server *server;
+    struct http_server *server; /* NULL: there is no health port */
     struct console *console;
     uv_timer_t timer;
     struct {
@@ -44,6 +46,7 @@ struct health_port {
         bool is_excused;       /* it does not count for /ready */
         uint64_t progress_ms;  /* when it last loaded data or reached a leader; at first, the start */
     } groups[GROUPS_MAX];
+    uint64_t no_outage_until_ms; /* until then health_outage does not observe again */
     bool leaving;
     bool https;
     unsigned certificates; /* version that the server uses */
@@ -224,6 +227,11 @@ static bool awaits_catching_up(const struct health_port *h, unsigned i)
            uv_now(h->timer.loop) - h->groups[i].progress_ms < READINESS_DOWN_MS;
 }
 
+static bool is_needed(const struct health_port *h, unsigned i)
+{
+    return h->groups[i].is_home && !h->groups[i].is_excused;
+}
+
 /* A node is ready if all groups with their home in its region work. If there are none, the first group decides. */
 static struct http_answer ready_page(const struct health_port *h)
 {
@@ -231,7 +239,7 @@ static struct http_answer ready_page(const struct health_port *h)
     bool found = false;
 
     for (unsigned i = 0; i < node_groups(h->node) && i < GROUPS_MAX; i++) {
-        if (h->groups[i].is_home && !h->groups[i].is_excused && (!found || !h->groups[i].member.steady.ready)) {
+        if (is_needed(h, i) && (!found || !h->groups[i].member.steady.ready)) {
             worst = i;
             found = true;
         }
@@ -252,6 +260,40 @@ static char *not_ready_cb(void *ctx)
         return NULL;
     }
     return page.body;
+}
+
+/* After the start, the outage lasts until the group has a leader. Requests can then wait while the node catches up. */
+static const char *outage_of_group(const struct health_port *h, unsigned i)
+{
+    const struct service *member = &h->groups[i].member;
+    const uint64_t election_ms = (uint64_t)OUTAGE_ELECTION_TIMEOUTS * node_config(h->node)->election_timeout_ms;
+    const uint64_t lasted_ms = uv_now(h->timer.loop) - member->steady.since_ms;
+
+    if (!h->groups[i].leader.steady.has_served) {
+        return h->groups[i].leader.trouble;
+    }
+    return lasted_ms >= READINESS_DOWN_MS && lasted_ms >= election_ms ? member->trouble : NULL;
+}
+
+const char *health_outage(void *health)
+{
+    struct health_port *h = health;
+    const char *why = NULL;
+    const uint64_t now_ms = uv_now(h->timer.loop);
+    bool found = false, is_starting = false;
+
+    if (now_ms < h->no_outage_until_ms) {
+        return NULL;
+    }
+    observe(h);
+    for (unsigned i = 0; i < node_groups(h->node) && i < GROUPS_MAX && why == NULL; i++) {
+        why = is_needed(h, i) ? outage_of_group(h, i) : NULL;
+        found = found || is_needed(h, i);
+        is_starting = is_starting || (is_needed(h, i) && !h->groups[i].has_caught_up);
+    }
+    why = found ? why : outage_of_group(h, 0);
+    h->no_outage_until_ms = why == NULL && !is_starting ? now_ms + OBSERVE_MS : 0; /* notice a recovery at once */
+    return why;
 }
 
 /* The group of a prefix. */
@@ -325,10 +367,9 @@ static void paused_cb(void *ctx, const char *why)
     node_log(h->node, 1, "the health port accepts no connections for a second: %s", why);
 }
 
-enum start_error health_open(struct node *node, struct sessions *sessions, uv_loop_t *loop, struct health_port **out)
+static enum start_error listen_http(struct health_port *h, uv_loop_t *loop)
 {
-    const struct config *c = node_config(node);
-    struct health_port *h = c->health_port != 0 ? calloc(1, sizeof *h) : NULL;
+    const struct config *c = node_config(h->node);
     const bool https = c->certificates != NULL && c->health_tls;
     const struct http_config config = {.loop = loop,
                                        .host = c->addresses,
@@ -340,31 +381,42 @@ enum start_error health_open(struct node *node, struct sessions *sessions, uv_lo
                                        .paused = paused_cb};
     const char *error = "out of memory";
 
-    *out = NULL;
-    if (c->health_port == 0) {
-        return START_OK;
-    }
-    const bool ready =
-        h != NULL && (h->console = console_new(sessions, https)) != NULL && (!https || load_keys(c, &error));
+    const bool ready = (h->console = console_new(h->sessions, https)) != NULL && (!https || load_keys(c, &error));
     const int status = ready ? http_server_open(&config, &h->server, &error) : UV_ENOMEM;
     if (status != 0) {
-        node_log(node, 0, "health port %u: %s", c->health_port, error);
+        node_log(h->node, 0, "health port %u: %s", c->health_port, error);
         http_keys_free();
-        if (h != NULL) {
-            console_free(h->console);
-        }
-        free(h);
+        console_free(h->console);
         return status == UV_EACCES ? START_DENIED : status == UV_ENOMEM ? START_IO : START_PORT;
+    }
+    h->sessions->services->not_ready = not_ready_cb;
+    h->sessions->services->not_ready_ctx = h;
+    h->https = https;
+    h->certificates = certificates_version(c->certificates);
+    return START_OK;
+}
+
+enum start_error health_open(struct node *node, struct sessions *sessions, uv_loop_t *loop, struct health_port **out)
+{
+    struct health_port *h = calloc(1, sizeof *h);
+
+    *out = NULL;
+    if (h == NULL) {
+        node_log(node, 0, "out of memory");
+        return START_IO;
     }
     h->node = node;
     h->sessions = sessions;
-    sessions->services->not_ready = not_ready_cb;
-    sessions->services->not_ready_ctx = h;
-    h->https = https;
-    h->certificates = certificates_version(c->certificates);
+    const enum start_error status = node_config(node)->health_port != 0 ? listen_http(h, loop) : START_OK;
+    if (status != START_OK) {
+        free(h);
+        return status;
+    }
     (void)uv_timer_init(loop, &h->timer);
     h->timer.data = h;
-    (void)uv_timer_start(&h->timer, timer_cb, 0, OBSERVE_MS);
+    if (h->server != NULL) {
+        (void)uv_timer_start(&h->timer, timer_cb, 0, OBSERVE_MS);
+    }
     *out = h;
     return START_OK;
 }
@@ -386,10 +438,12 @@ static void closed_cb(uv_handle_t *handle)
 
 void health_close(struct health_port *h)
 {
-    if (h != NULL) {
+    if (h != NULL && h->server != NULL) {
         h->sessions->services->not_ready = NULL;
         http_server_close(h->server);
         http_keys_free();
+    }
+    if (h != NULL) {
         uv_close((uv_handle_t *)&h->timer, closed_cb);
     }
 }

@@ -9,10 +9,15 @@
 struct health_port;
 struct sessions;
 
-/* Open the port. `node` and `sessions` are borrowed until health_close. Without the option `health-port`, `*health`
- * becomes NULL, which the other functions allow. On failure `*health` is NULL too, and the log says what to do. */
+/* Opens the port if the option `health-port` is set. `node` and `sessions` are borrowed until health_close. On failure
+ * the log says what to do, and `*health` is NULL, which health_leave and health_close allow. */
 enum start_error health_open(struct node *node, struct sessions *sessions, uv_loop_t *loop,
                              struct health_port **health);
+/* For a port that closes while clients had better use another node. Returns why the node can't serve, as /ready would,
+ * or NULL if it can. An interruption counts once it has outlasted an election. Unlike /ready, this has no delay when
+ * the node recovers, since no client could be served meanwhile if all nodes recover together. Call it in each
+ * loop iteration. */
+const char *health_outage(void *health);
 /* Call when the node begins to stop: it then reports that it is not ready. */
 void health_leave(struct health_port *health);
 /* Call before the node is stopped. The loop frees the memory. */

@@ -16,8 +16,7 @@ struct readiness {
     bool ready;
     bool serves;       /* as last observed */
     uint64_t since_ms; /* when `serves` last changed */
-    /* private */
-    bool has_served; /* false: the first observed service makes it ready at once */
+    bool has_served;   /* false: the first observed service makes it ready at once */
 };
 
 /* Call it every 100 ms or so with what was observed. */
