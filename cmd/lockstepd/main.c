@@ -62,6 +62,7 @@ struct program {
     struct sessions *sessions;
     struct health_startup *startup; /* until `health` takes over */
     struct health_port *health;
+    struct memcached_port *memcached;
     struct sentinel *sentinel;
     uv_signal_t signals[3];
     uv_async_t shutdown;
@@ -171,6 +172,7 @@ static void left_cb(void *ctx)
     if (!sessions_restarts(program->sessions) && !program->becomes_spare) {
         stop_watchdog_start(program->log, EXIT_IO);
     }
+    memcached_port_close(program->memcached);
     health_close(program->health);
     sentinel_close(program->sentinel);
     gate_close(program->sessions->services->gate);
@@ -371,7 +373,9 @@ static int run(struct program *program)
         status = services->gate != NULL
                      ? health_open(program->node, program->sessions, &program->loop, &program->health)
                      : START_IO;
-        status = status == START_OK ? memcached_port_open(program->sessions) : status;
+        status = status == START_OK
+                     ? memcached_port_open(program->sessions, health_outage, program->health, &program->memcached)
+                     : status;
         status = status == START_OK ? sentinel_open(program->sessions, &program->sentinel) : status;
         if (status != START_OK) {
             program->stopping = true;

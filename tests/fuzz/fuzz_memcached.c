@@ -21,6 +21,7 @@ struct server {
     struct store *store;
     struct resp_buffer resp, out;
     struct render render;
+    struct item_counts counts;
     size_t chunk;
     bool needs_login, is_finished;
 };
@@ -150,7 +151,8 @@ static struct resp_buffer serve(const uint8_t *data, size_t size, size_t chunk)
     struct server s = {.store = store_new(&(struct store_config){0}), .chunk = chunk, .needs_login = data[0] >= 0xf0};
 
     check(s.store != NULL);
-    translator_init(&s.translator, &ops, ITEM_BYTES_MAX, 0);
+    translator_init(&s.translator, &ops, &s.counts);
+    s.translator.item_bytes_max = ITEM_BYTES_MAX;
     offer(&s, (const char *)data + 1, size - 1, take_requests);
     offer(&s, s.resp.data, s.resp.len, take_replies);
     check(s.translator.is_broken || s.translator.pending.len == 0); /* each command has had one reply */

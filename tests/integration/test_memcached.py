@@ -4,6 +4,7 @@ import contextlib
 import hashlib
 import os
 import re
+import signal
 import socket
 import struct
 
@@ -55,6 +56,14 @@ class Memcached:
             line = self.line()
         return items
 
+    def stats(self, group=""):
+        stats, line = {}, self.say(f"stats {group}")
+        while line != "END":
+            expect(line.startswith("STAT "), "stats replied %r", line)
+            _, name, stats[name] = line.split()
+            line = self.line()
+        return stats
+
     def binary(self, opcode, key, value=b"", extras=b""):
         """Returns the status."""
         body = extras + key + value
@@ -67,6 +76,11 @@ class Memcached:
 def say(node, *lines):
     with Memcached(node) as client:
         return client.say(*lines)
+
+
+def is_closed(node):
+    with socket.socket() as probe:
+        return probe.connect_ex((HOST, node.memcached_port)) != 0
 
 
 @contextlib.contextmanager
@@ -211,6 +225,116 @@ def a_write_of_unknown_outcome_is_never_reported_as_not_stored():
 
 
 @test
+def memcached_port_is_closed_while_its_node_cannot_serve():
+    """And it opens again, even if another program has taken it for a while."""
+    with running(3, ["--election-timeout-ms", "1000"]) as cluster:
+        node, other = cluster.followers()
+        with Memcached(node) as text, Memcached(node) as binary:
+            expect_equal([text.set("k", b"v"), binary.binary(GET, b"k")], ["STORED", 0], "the replies")
+            for stopped in cluster.leader(), other:
+                stopped.kill()
+            expect_equal([text.file.read(), binary.file.read()], [b"", b""], "what idle clients get")
+        expect(is_closed(node), "the port is open without a majority")
+        with socket.create_server((HOST, node.memcached_port)):
+            other.start()
+            wait_for(lambda: "can't be opened" in node.log_text(), what="the failure to bind")
+        wait_for(lambda: not is_closed(node), what="the port to open")
+        expect_items(node, {"k": (0, b"v")})
+
+
+@test
+def memcached_port_opens_when_a_restarted_node_serves():
+    with running(3, ["--election-timeout-ms", "500"]) as cluster:
+        node = cluster.nodes[0]
+        store(node, {"k": (0, b"v")})
+        cluster.kill_all()
+        node.start()
+        wait_for(node.info, what="the start")
+        expect(is_closed(node), "the port is open before the node has a leader")
+        cluster.start()
+        expect_items(node, {"k": (0, b"v")})
+
+
+@test
+def memcached_connections_outlast_an_election():
+    with running(3, ["--election-timeout-ms", "1000"]) as cluster:
+        leader, node = cluster.leader(), cluster.followers()[0]
+        with Memcached(node) as client:
+            leader.pause()
+            cluster.wait_leader(other_than=leader)
+            expect_equal(client.set("k", b"v"), "STORED", "a write after the election")
+        leader.resume()
+        expect("is closed" not in node.log_text(), "the port has closed")
+
+
+@test
+def memcached_clients_of_a_stopping_node_get_no_errors():
+    with running(3, STEADY) as cluster:
+        for node in cluster.followers()[0], cluster.leader():
+            with Memcached(node) as client, contextlib.suppress(ConnectionError):
+                expect_equal(client.set("k", b"v"), "STORED", "a write")
+                node.process.signal(signal.SIGTERM)
+                while reply := client.set("k", b"v"):
+                    expect_equal(reply, "STORED", "a write while the node stops")
+            node.process.wait()
+            cluster.start()
+
+
+def expect_refused_sets_to_delete(node):
+    big, oom = b"x" * 200000, "SERVER_ERROR out of memory storing object"
+    with Memcached(node) as client, Memcached(node) as binary:
+        old = {key: (0, b"old") for key in ("text", "quiet", "meta", "binary", "large", "session", "kept")}
+        store(node, old)
+        expect(any(client.set(f"filler:{i}", big) == oom for i in range(100)), "the cluster does not get full")
+        expect_equal(client.set("text", big), oom, "set")
+        expect_equal(client.say(f"ms meta {len(big)} q", big), oom, "ms")
+        expect_equal(binary.binary(SET, b"binary", big, bytes(8)), 0x82, "the binary status")
+        expect(client.set("large", big * 10).startswith("SERVER_ERROR"), "an item above the limit was stored")
+        cas = client.say("mg kept c").removeprefix("HD c")
+        for line in "add kept 0 0 %d", "replace kept 0 0 %d", "append kept 0 0 %d", f"cas kept 0 0 %d {cas}":
+            expect_equal(client.say(line % len(big), big), oom, line)
+        reply = client.say(f"set quiet 0 0 {len(big)} noreply", big, "flush_all 10 noreply", "delete session noreply",
+                           "mg quiet")
+        expect_equal(reply, "EN", "a read in the pipeline of the refused set")
+        expect_equal(list(client.get(*old)), ["kept"], "the items that are left")
+
+
+@test
+def a_full_cluster_keeps_memcached_connections_and_drops_old_values():
+    with running(3, [*STEADY, "--maxmemory", "8mb"]) as cluster:
+        expect_refused_sets_to_delete(cluster.followers()[0])
+        expect_same_content(cluster)
+
+
+@test
+def a_full_database_keeps_memcached_connections_and_drops_old_values():
+    with running(3, [*STEADY, "--memcached-database", 1]) as cluster:
+        cluster.leader().call("CONFIG", "SET", "database-limits", "1=2mb")
+        expect_refused_sets_to_delete(cluster.leader())
+        expect_same_content(cluster)
+
+
+@test
+def memcached_stats_have_what_the_exporter_needs():
+    with running(3, STEADY) as cluster, Memcached(cluster.followers()[0]) as client:
+        client.set("k", b"1")
+        cas = client.say("mg k c").removeprefix("HD c")
+        for lines in ([f"cas k 0 0 1 {cas}", "2"], [f"cas k 0 0 1 {cas}", "3"], [f"ms k 1 C{cas}", "4"],
+                      ["cas none 0 0 1 1", "5"], ["incr k 1"], ["decr none 1"], ["touch k 0"], ["md k"], ["delete k"]):
+            client.say(*lines)
+        wanted = {"cmd_set": 5, "cas_hits": 1, "cas_badval": 2, "cas_misses": 1, "incr_hits": 1, "incr_misses": 0,
+                  "decr_hits": 0, "decr_misses": 1, "touch_hits": 1, "touch_misses": 0, "delete_hits": 1,
+                  "delete_misses": 1}
+        stats = client.stats()
+        expect_equal({name: int(stats[name]) for name in wanted}, wanted, "the counts")
+        expect(re.fullmatch(r"\d+\.\d{6}", stats["rusage_user"]), "rusage_user is %r", stats["rusage_user"])
+        expect(client.stats("settings")["maxconns"].isdigit(), "maxconns is no number")
+        expect_equal([client.stats("slabs"), client.stats("items")], [{}, {}], "the slabs")
+        expect_equal(client.say("stats cachedump 1 0"), "ERROR", "cachedump")
+        expect_equal([client.say("stats reset"), client.stats()["cas_hits"]], ["RESET", "0"], "a reset")
+
+
+@test
 def requests_above_the_limits_leave_the_connection_in_step():
     with running(1, ["--memcached-max-item-size", "2mb"]) as cluster, Memcached(cluster.nodes[0]) as client:
         smuggled, large = b"flush_all\r\n", b"flush_all\r\n" * 200000
@@ -284,8 +408,9 @@ def memcached_port_needs_a_login_and_obeys_acls():
             for line in "get other", "delete app:k", "incr app:k 1", "gat 1 app:k", "touch app:k 1", "flush_all", "stats":
                 expect(client.say(line).startswith("CLIENT_ERROR NOPERM"), "%r was permitted", line)
             expect("too large" in client.set("app:big", b"x" * 2000000), "a large item needs another permission")
-            expect_equal(client.say("delete app:k noreply"), "", "a refusal under noreply")
-        expect_equal(say(node, "set app:k 0 0 13 noreply", "private value"), "", "noreply without a login")
+            expect_equal(client.say("delete app:k noreply", "mn"), "MN", "what follows a refusal under noreply")
+        reply = say(node, "set app:k 0 0 13 noreply", "private value", "mn")
+        expect_equal(reply, "CLIENT_ERROR unauthenticated", "what follows noreply without a login")
         with Memcached(node) as client:
             expect_equal(client.binary(GET, b"app:k"), 0x20, "a binary request without a login")
         with Memcached(node) as client:
@@ -296,6 +421,23 @@ def memcached_port_needs_a_login_and_obeys_acls():
         wait_for(lambda: sum(line["user"] == "app" for line in lines_of(path_of(node))) >= 10, what="the audit log")
         with open(path_of(node), encoding="utf-8") as file:
             expect(not re.search("two words|private", file.read()), "the audit log has a password or a value")
+
+
+@test
+def a_value_that_is_taken_for_a_login_is_not_logged():
+    with running(1, ["--slowlog-log-slower-than", 0], protected) as cluster, Memcached(cluster.nodes[0]) as client:
+        node = cluster.nodes[0]
+        for value in b"private value", b"default private":
+            expect_equal(client.set("k", value), "CLIENT_ERROR authentication failure", "a set without a login")
+        with Memcached(node) as binary:
+            expect_equal(binary.binary(SASL_AUTH, b"PLAIN", b"\0private\0value"), 0x20, "a binary login")
+
+        def failures():
+            return [line["user"] for line in lines_of(path_of(node)) if line["event"] == "login-failed"]
+
+        wait_for(lambda: len(failures()) == 3, what="the audit log")
+        expect_equal(failures(), ["(unknown)", "default", "(unknown)"], "the users")
+        expect("private" not in str([node.call("ACL", "LOG"), node.call("SLOWLOG", "GET", 100)]), "a log has the value")
 
 
 @test

@@ -4,6 +4,7 @@
 #define LOCKSTEP_LOCKSTEPD_CONTROL_SERVICES_H
 
 #include "cmd/lockstepd/control/control.h"
+#include "cmd/lockstepd/observe/item_counts.h"
 #include "cmd/lockstepd/observe/ledgers.h"
 
 struct services {
@@ -21,6 +22,7 @@ struct services {
     uint64_t ops_per_second, ops_sampled, ops_sampled_ms;
     uint64_t memory_peak;
     struct ledgers_scan ledgers[CONFIG_GROUPS_MAX];
+    struct item_counts items;
 };
 
 #endif

@@ -82,6 +82,25 @@ static void add_arguments(struct words *words, const struct translator *t, const
     }
 }
 
+static enum item_counted counted_as(const struct request *r)
+{
+    switch (r->verb) {
+    case VERB_GET:
+        return ITEM_COUNTED_OTHER;
+    case VERB_GAT:
+    case VERB_TOUCH:
+        return r->has_exptime ? ITEM_COUNTED_TOUCH : ITEM_COUNTED_OTHER;
+    case VERB_DELETE:
+        return ITEM_COUNTED_DELETE;
+    case VERB_INCR:
+        return ITEM_COUNTED_INCR;
+    case VERB_DECR:
+        return ITEM_COUNTED_DECR;
+    default:
+        return r->has_cas && r->verb < VERB_APPEND ? ITEM_COUNTED_CAS : ITEM_COUNTED_SET;
+    }
+}
+
 bool command_submit(struct translator *t, const struct request *request, const struct pending *pending,
                     struct iovec context)
 {
@@ -104,6 +123,7 @@ bool command_submit(struct translator *t, const struct request *request, const s
     words.n_numbers = 0;
     p.is_read = request->verb == VERB_GET;
     if (!p.is_read) {
+        p.counted = (uint8_t)counted_as(request);
         add_arguments(&words, t, request);
     }
     return translator_submit(t, words.argv, words.argc, &p, context);

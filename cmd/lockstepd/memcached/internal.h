@@ -36,11 +36,23 @@ struct pending {
     };
     uint16_t context_len;
     uint8_t opcode;    /* binary: as the client sent it; otherwise an enum verb */
+    uint8_t counted;   /* the enum item_counted under which its result counts */
     bool is_quiet;     /* `noreply`, the meta flag q, or a quiet opcode */
     bool is_read;      /* it changes nothing */
     bool is_too_large; /* the command deletes the old value of an item that was refused */
     bool with_cas, with_value, is_last;
 };
+
+static inline bool answer_has_code(const struct answer *answer, const char *code)
+{
+    return answer->failure != FAILURE_NONE && arg_begins_with(answer->text, arg_of(code));
+}
+
+/* True if the command has failed, but may have been executed, as a whole or in part (docs/reference/errors.md). */
+static inline bool answer_is_unknown(const struct answer *answer)
+{
+    return answer_has_code(answer, "UNKNOWN ") || answer_has_code(answer, "INCOMPLETE ");
+}
 
 static inline bool answer_is_success(const struct answer *answer)
 {

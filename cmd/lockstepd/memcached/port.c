@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/memcached/translator.h"
 #include "cmd/lockstepd/node/client_port.h"
@@ -13,6 +14,17 @@
 #define BACKLOG_BYTES_MAX ((size_t)64 * 1024)
 /* More than a log entry needs beside the key and the value of an item. */
 #define ENTRY_OVERHEAD_BYTES 1024u
+/* The pause after a failure to bind the port again. */
+#define RETRY_MS 1000u
+
+struct memcached_port {
+    uv_prepare_t iteration; /* the node's own timers wake the loop often enough */
+    struct sessions *sessions;
+    memcached_outage *outage;
+    void *outage_ctx;
+    unsigned number;   /* on which it listens; 0: it is closed */
+    uint64_t retry_ms; /* when to bind again, on the scale of uv_now; 0: the last attempt has not failed */
+};
 
 struct client {
     struct translator translator; /* first */
@@ -82,6 +94,21 @@ static void finish_cb(struct translator *translator)
 
 /* --- What the connection calls ------------------------------------------------------------------------------------ */
 
+/* The options may change while a client is connected. */
+static void follow_options(struct client *client)
+{
+    struct session *s = client->session;
+    const struct config *config = s->owner->config;
+    const uint64_t fitting = config->entry_bytes_max - ENTRY_OVERHEAD_BYTES, wanted = config->memcached_item_bytes_max;
+
+    client->translator.item_bytes_max = wanted < fitting ? wanted : fitting;
+    client->translator.database = config->memcached_database;
+    if (s->settings.database != config->memcached_database) {
+        s->settings.database = config->memcached_database;
+        parts_update(s);
+    }
+}
+
 static void *open_cb(void *session)
 {
     static const struct translator_ops ops = {needs_login_cb, submit_cb, echo_cb, prefetch_cb, finish_cb};
@@ -91,15 +118,12 @@ static void *open_cb(void *session)
     if (client == NULL) {
         return NULL;
     }
-    const struct config *config = s->owner->config;
-    const uint64_t fitting = config->entry_bytes_max - ENTRY_OVERHEAD_BYTES, wanted = config->memcached_item_bytes_max;
-    translator_init(&client->translator, &ops, wanted < fitting ? wanted : fitting, config->memcached_database);
+    translator_init(&client->translator, &ops, &s->owner->services->items);
     client->session = s;
     client->first_logins = s->login.changes;
-    s->knows_no_redirects = true;
+    s->speaks_memcached = true;
     s->settings.pipeline_order = PIPELINE_ORDER_SLOT; /* for the commands that may overtake */
-    s->settings.database = config->memcached_database;
-    parts_update(s);
+    follow_options(client);
     session_set_text(&s->lib_name, arg_of("memcached"));
     return client;
 }
@@ -108,7 +132,11 @@ static enum codec_step decode_cb(void *state, struct iovec input, size_t *used)
 {
     struct client *client = state;
 
-    if (client->session->paused == 0 && !translator_decode(&client->translator, input, used)) {
+    if (client->session->paused != 0) {
+        return CODEC_WAIT;
+    }
+    follow_options(client);
+    if (!translator_decode(&client->translator, input, used)) {
         return CODEC_NEEDS_INPUT;
     }
     return client->session->paused == 0 ? CODEC_GO_ON : CODEC_WAIT;
@@ -116,7 +144,10 @@ static enum codec_step decode_cb(void *state, struct iovec input, size_t *used)
 
 static bool encode_cb(void *state, struct iovec resp, size_t *used, struct resp_buffer *out)
 {
-    return translator_encode(state, resp, used, out);
+    struct client *client = state;
+
+    client->translator.is_leaderless = !executor_has_leader(client->session->owner->executor);
+    return translator_encode(&client->translator, resp, used, out);
 }
 
 static size_t memory_cb(const void *state)
@@ -130,26 +161,121 @@ static void close_cb(void *state)
     free(state);
 }
 
-enum start_error memcached_port_open(struct sessions *sessions)
-{
-    static const struct server_codec codec = {open_cb,
-                                              translator_guess_key,
-                                              decode_cb,
-                                              encode_cb,
-                                              memory_cb,
-                                              close_cb,
-                                              "ERROR Too many open connections\r\n"};
-    const unsigned port = sessions->config->memcached_port;
-    const char *error = NULL;
+static const struct server_codec codec = {
+    open_cb, translator_guess_key, decode_cb, encode_cb, memory_cb, close_cb, "ERROR Too many open connections\r\n"};
 
-    if (port == 0) {
-        return START_OK;
+/* --- Opening and closing ------------------------------------------------------------------------------------------ */
+
+/* The result is that of server_listen. */
+static int start_listening(struct memcached_port *port, const char **error)
+{
+    const struct config *config = port->sessions->config;
+    struct server *server = node_server(port->sessions->node);
+    const int status = client_port_open(server, config, config->memcached_port, error);
+
+    if (status == 0) {
+        server_set_codec(server, &codec);
+        port->number = config->memcached_port;
     }
-    const int status = client_port_open(node_server(sessions->node), sessions->config, port, &error);
+    return status;
+}
+
+/* A node that stops still answers the requests that it has begun. In an outage, those would keep their clients waiting,
+ * and the closed connection tells them that the outcome is unknown. */
+static void stop_listening(struct memcached_port *port)
+{
+    struct sessions *sessions = port->sessions;
+
+    server_close_port(node_server(sessions->node), &codec);
+    port->number = 0;
+    for (struct session *s = sessions_first(sessions); s != NULL; s = sessions_next(s)) {
+        if (s->speaks_memcached && sessions->is_stopping && s->wait == NULL) {
+            session_finish(s);
+        } else if (s->speaks_memcached) {
+            conn_close_after_write(s->conn);
+        }
+    }
+}
+
+static void reopen(struct memcached_port *port, uint64_t now_ms)
+{
+    struct node *node = port->sessions->node;
+    const unsigned number = port->sessions->config->memcached_port;
+    const char *error = NULL;
+    const bool has_failed = start_listening(port, &error) != 0;
+
+    if (!has_failed) {
+        node_log(node, 2, "memcached-port %u is open", number);
+    } else if (port->retry_ms == 0) {
+        node_log(node, 0, "memcached-port %u can't be opened, trying again each second: %s", number, error);
+    }
+    port->retry_ms = has_failed ? now_ms + RETRY_MS : 0;
+}
+
+/* NULL: the port should be open. */
+static const char *reason_to_close(const struct memcached_port *port)
+{
+    const struct sessions *sessions = port->sessions;
+
+    if (sessions->is_stopping) {
+        return "this node is stopping";
+    }
+    if (sessions->config->memcached_port == 0 ||
+        (port->number != 0 && port->number != sessions->config->memcached_port)) {
+        return "the option has changed";
+    }
+    const char *why = port->outage(port->outage_ctx);
+    return why == NULL && sessions->permissions->users_unknown ? "this node does not know the users yet" : why;
+}
+
+static void iteration_cb(uv_prepare_t *handle)
+{
+    struct memcached_port *port = handle->data;
+    const uint64_t now_ms = uv_now(handle->loop);
+    const char *why = reason_to_close(port);
+
+    if (port->number != 0 && why != NULL) {
+        node_log(port->sessions->node, port->sessions->is_stopping ? 2 : 1, "memcached-port %u is closed: %s",
+                 port->number, why);
+        stop_listening(port);
+    } else if (port->number == 0 && why == NULL && now_ms >= port->retry_ms) {
+        reopen(port, now_ms);
+    }
+}
+
+enum start_error memcached_port_open(struct sessions *sessions, memcached_outage *outage, void *ctx,
+                                     struct memcached_port **out)
+{
+    struct memcached_port *port = malloc(sizeof *port);
+    const char *error = "out of memory";
+    int status = UV_ENOMEM;
+
+    *out = NULL;
+    if (port != NULL) {
+        *port = (struct memcached_port){.sessions = sessions, .outage = outage, .outage_ctx = ctx};
+        status = sessions->config->memcached_port != 0 ? start_listening(port, &error) : 0;
+    }
     if (status != 0) {
-        node_log(sessions->node, 0, "memcached-port %u: %s", port, error);
-        return status == UV_EACCES ? START_DENIED : START_PORT;
+        node_log(sessions->node, 0, "memcached-port %u: %s", sessions->config->memcached_port, error);
+        free(port);
+        return status == UV_EACCES ? START_DENIED : status == UV_ENOMEM ? START_IO : START_PORT;
     }
-    server_set_codec(node_server(sessions->node), &codec);
+    stop_listening(port); /* the port is free. It opens when the node serves */
+    (void)uv_prepare_init(sessions->loop, &port->iteration);
+    port->iteration.data = port;
+    (void)uv_prepare_start(&port->iteration, iteration_cb);
+    *out = port;
     return START_OK;
+}
+
+static void closed_cb(uv_handle_t *handle)
+{
+    free(handle->data);
+}
+
+void memcached_port_close(struct memcached_port *port)
+{
+    if (port != NULL) {
+        uv_close((uv_handle_t *)&port->iteration, closed_cb);
+    }
 }

@@ -1,5 +1,5 @@
-/* Memcached's statistics, made of the reply to INFO. So they need that command's permission, and count the node's Redis
- * clients too. */
+/* Memcached's statistics, mostly made of the reply to INFO. So they need that command's permission, and count the
+ * node's Redis clients too. */
 #include "cmd/lockstepd/memcached/internal.h"
 
 #include <stdio.h>
@@ -35,7 +35,6 @@ static const struct statistic general[] = {
     FIELD("total_connections", "total_connections_received:"),
     FIELD("rejected_connections", "rejected_connections:"),
     {"cmd_get", CALLS("memcached.get"), "0", CALLS("memcached.gat")},
-    {"cmd_set", CALLS("memcached.set"), "0", CALLS("memcached.append")},
     FIELD("cmd_flush", CALLS("flushdb")),
     {"cmd_touch", CALLS("memcached.touch"), "0", CALLS("memcached.gat")},
     FIELD("get_hits", "keyspace_hits:"),
@@ -121,6 +120,33 @@ static void give_all(const struct statistic *s, struct iovec info, const struct 
     }
 }
 
+/* The port's own counts. cmd_set is one of them because Prometheus's exporter subtracts the three of `cas` from it. */
+static void give_counts(const struct item_counts *counts, const struct stats_sink *sink)
+{
+#define HITS_AND_MISSES(name, kind)                                                                                    \
+    {name "_hits", kind, ITEM_OK},                                                                                     \
+    {                                                                                                                  \
+        name "_misses", kind, ITEM_NOT_FOUND                                                                           \
+    }
+    static const struct {
+        const char *name;
+        enum item_counted kind;
+        enum item_result result;
+    } rows[] = {HITS_AND_MISSES("delete", ITEM_COUNTED_DELETE), HITS_AND_MISSES("incr", ITEM_COUNTED_INCR),
+                HITS_AND_MISSES("decr", ITEM_COUNTED_DECR),     HITS_AND_MISSES("touch", ITEM_COUNTED_TOUCH),
+                HITS_AND_MISSES("cas", ITEM_COUNTED_CAS),       {"cas_badval", ITEM_COUNTED_CAS, ITEM_EXISTS}};
+#undef HITS_AND_MISSES
+    uint64_t sets = 0;
+
+    for (unsigned i = 0; i < ITEM_RESULTS; i++) {
+        sets += counts->results[ITEM_COUNTED_SET][i] + counts->results[ITEM_COUNTED_CAS][i];
+    }
+    give_number(sink, "cmd_set", sets);
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        give_number(sink, rows[i].name, counts->results[rows[i].kind][rows[i].result]);
+    }
+}
+
 void stats_each(const struct translator *t, enum stats_group group, struct iovec info, const struct stats_sink *sink)
 {
     char keys[sizeof "db4294967295:keys="];
@@ -128,6 +154,7 @@ void stats_each(const struct translator *t, enum stats_group group, struct iovec
     if (group == STATS_GENERAL) {
         (void)snprintf(keys, sizeof keys, "db%u:keys=", t->database);
         give_all(general, info, sink);
+        give_counts(t->counts, sink);
         give_number(sink, "curr_items", find_number(info, keys));
     } else if (group == STATS_SETTINGS) {
         give_all(settings, info, sink);

@@ -25,8 +25,9 @@ void text_write_failure(const struct answer *answer, struct resp_buffer *out)
     put_text(out, "\r\n");
 }
 
-/* A client that has said `noreply` would take an error for the reply to its next request. So it learns of a failure by
- * losing the connection. */
+/* A client that has said `noreply` would take an error for the reply to its next request. As in Memcached, it does
+ * not learn of a refusal. But if the outcome is unknown, it loses the connection. So it does at a node
+ * without a leader, which would refuse all that follows, too. */
 static void write_line(struct translator *t, const struct pending *p, struct iovec success, const struct answer *answer,
                        struct resp_buffer *out)
 {
@@ -36,7 +37,7 @@ static void write_line(struct translator *t, const struct pending *p, struct iov
                                           [ITEM_NOT_NUMERIC] = ERROR_NOT_NUMERIC};
 
     if (p->is_quiet) {
-        t->is_broken = answer->failure != FAILURE_NONE;
+        t->is_broken = answer_is_unknown(answer) || (t->is_leaderless && answer_has_code(answer, "CLUSTERDOWN "));
     } else if (answer->failure != FAILURE_NONE) {
         text_write_failure(answer, out);
     } else {
@@ -205,8 +206,6 @@ static void run_flush(struct line *line, const struct command *command)
     (void)command;
     if (line->n_words > 1u + line->is_quiet && !line_parse_time(line->words[1], &delay)) {
         line_reply(line, ERROR_EXPTIME);
-    } else if (delay > 0 && line->is_quiet) {
-        line->t->ops->finish(line->t);
     } else if (delay > 0) {
         line_reply(line, "CLIENT_ERROR " REFUSAL_OF_DELAY);
     } else {
@@ -340,16 +339,23 @@ static void refuse(const struct line *line, const struct command *command, const
     }
 }
 
+static bool has_noreply(const struct line *line, const struct command *command)
+{
+    const bool is_key = command != NULL && line->n_words == 2 && command->verb == VERB_DELETE;
+
+    return command != NULL && command->takes_noreply && !is_key &&
+           line_word_is(line->words[line->n_words - 1], "noreply");
+}
+
 /* The login is a `set` of any key, whose data is the user's name, a blank and the password. */
 static void log_in(struct line *line, const struct command *command)
 {
     struct iovec data;
     uint64_t len;
 
-    if (command != NULL && command->takes_noreply && line_word_is(line->words[line->n_words - 1], "noreply")) {
-        line->t->ops->finish(line->t); /* as after any other failure; and its data is no password */
-    } else if (command == NULL || strcmp(command->name, "set") != 0 || line->n_words < 5 ||
-               !line_parse_length(line->words[4], &len)) {
+    line->is_quiet = has_noreply(line, command); /* then its data is no password */
+    if (command == NULL || line->is_quiet || strcmp(command->name, "set") != 0 || line->n_words < 5 ||
+        !line_parse_length(line->words[4], &len)) {
         refuse(line, command, ERROR_NO_LOGIN);
     } else if (len > LINE_BYTES_MAX) {
         line_refuse(line, "CLIENT_ERROR auth token too long", len);
@@ -377,8 +383,7 @@ static void run(struct line *line, const struct command *command)
     } else if (command->run_meta != NULL) {
         command->run_meta(line);
     } else {
-        const bool is_key = line->n_words == 2 && command->verb == VERB_DELETE;
-        line->is_quiet = command->takes_noreply && !is_key && line_word_is(line->words[line->n_words - 1], "noreply");
+        line->is_quiet = has_noreply(line, command);
         command->run(line, command);
     }
 }

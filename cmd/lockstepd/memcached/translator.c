@@ -5,9 +5,9 @@
 /* An idle connection keeps a queue of this size. */
 #define PENDING_KEPT_BYTES 4096u
 
-void translator_init(struct translator *t, const struct translator_ops *ops, uint64_t item_bytes_max, unsigned database)
+void translator_init(struct translator *t, const struct translator_ops *ops, struct item_counts *counts)
 {
-    *t = (struct translator){.ops = ops, .item_bytes_max = item_bytes_max, .database = database};
+    *t = (struct translator){.ops = ops, .counts = counts};
 }
 
 void translator_fini(struct translator *t)
@@ -177,6 +177,7 @@ static void write_answer(struct translator *t, const struct answer *answer, stru
         memcpy(&p, at, sizeof p);
         t->oldest += sizeof p + p.context_len;
         t->n_writes -= !p.is_read;
+        t->counts->results[p.counted][answer->result] += answer->failure == FAILURE_NONE;
         p.write(t, &p, (struct iovec){at + sizeof p, p.context_len}, answer, out);
     } else if (t->protocol == PROTOCOL_BINARY) { /* the session tells why it closes */
         binary_write_failure(&p, answer, out);

@@ -6,6 +6,7 @@
 #ifndef LOCKSTEP_LOCKSTEPD_MEMCACHED_TRANSLATOR_H
 #define LOCKSTEP_LOCKSTEPD_MEMCACHED_TRANSLATOR_H
 
+#include "cmd/lockstepd/observe/item_counts.h"
 #include "net/resp.h"
 
 /* The version of Memcached whose protocols are spoken. Clients parse it, and choose features by it. */
@@ -29,11 +30,15 @@ struct translator_ops {
 
 enum translator_protocol { PROTOCOL_UNKNOWN, PROTOCOL_TEXT, PROTOCOL_BINARY };
 
-/* Embedded by its owner. All fields are private. */
+/* Embedded by its owner. */
 struct translator {
-    const struct translator_ops *ops;
+    /* public: set before translator_decode, and changed at any time */
     uint64_t item_bytes_max;
-    unsigned database;                 /* whose keys `stats` counts */
+    unsigned database;  /* whose keys `stats` counts */
+    bool is_leaderless; /* the node itself reaches no leader */
+    /* private */
+    const struct translator_ops *ops;
+    struct item_counts *counts;
     enum translator_protocol protocol; /* the first byte decides. The text protocol includes the meta commands */
     /* Input */
     uint64_t skip_bytes; /* left of a refused request */
@@ -48,8 +53,8 @@ struct translator {
     bool is_broken;             /* nothing more is sent */
 };
 
-void translator_init(struct translator *translator, const struct translator_ops *ops, uint64_t item_bytes_max,
-                     unsigned database);
+/* Borrows `ops`, and `counts`, which the connections share. */
+void translator_init(struct translator *translator, const struct translator_ops *ops, struct item_counts *counts);
 void translator_fini(struct translator *translator);
 size_t translator_memory(const struct translator *translator);
 /* The key of the request with which `input` may begin, or any other part of it. For prefetching. */

@@ -191,6 +191,10 @@ void permissions_note_refusal(struct session *s, struct iovec name)
     const struct acl_decision refused = {ACL_WRONG_PASSWORD, arg_of("AUTH")};
     char shown[ACL_LOG_TEXT_MAX];
 
+    /* In Memcached's text protocol any `set` may be a login, so the name may be the start of an item's value. */
+    if (s->speaks_memcached && acl_users_find(&s->owner->permissions->users, name) == NULL) {
+        name = arg_of("(unknown)");
+    }
     (void)arg_text(name, shown, sizeof shown);
     note(s->owner->permissions, &refused, shown, s);
     audit_login(s, name, false);

@@ -118,7 +118,7 @@ struct session {
      * shard. It has connected to redirect-port, or it is a node that forwards (shards/forward.h). */
     bool is_routed;
     bool takes_redirects;                /* CLIENT CAPA */
-    bool knows_no_redirects;             /* it is served as without `redirect yes` */
+    bool speaks_memcached;               /* it has connected to memcached-port, and knows no redirects */
     bool closes;                         /* close the connection once all requests are answered */
     bool input_ended;                    /* the client can send nothing more */
     char *name, *lib_name, *lib_version; /* NULL: none */

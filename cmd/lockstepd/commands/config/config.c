@@ -131,5 +131,6 @@ void run_config_resetstat(struct call *call)
     meter_reset(&owner->observer.meter);
     user_usages_reset(&owner->observer.users);
     owner->services->ops_sampled = 0;
+    owner->services->items = (struct item_counts){0};
     call_ok(call);
 }

@@ -228,7 +228,7 @@ bool redirect_refuses(struct session *s, const struct store_command *command, co
     if ((command->flags & COMMAND_BLOCKING) != 0 && !s->in_multi && redirects != NULL && redirects->check.is_running) {
         shard_check_blocking(&redirects->check, &request);
     }
-    return s->owner->config->redirect && !s->knows_no_redirects && command->keys[0].use != 0 &&
+    return s->owner->config->redirect && !s->speaks_memcached && command->keys[0].use != 0 &&
            sends_to_leader(s, &request, out);
 }
 
