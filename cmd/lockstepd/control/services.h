@@ -4,6 +4,7 @@
 #define LOCKSTEP_LOCKSTEPD_CONTROL_SERVICES_H
 
 #include "cmd/lockstepd/control/control.h"
+#include "cmd/lockstepd/observe/item_counts.h"
 #include "cmd/lockstepd/observe/ledgers.h"
 #include "cmd/lockstepd/sentinel/readers.h"
 
@@ -23,6 +24,7 @@ struct services {
     uint64_t memory_peak;
     struct ledgers_scan ledgers[CONFIG_GROUPS_MAX];
     struct replica_readers readers;
+    struct item_counts items;
 };
 
 #endif
