@@ -128,6 +128,7 @@ static void unlinked(struct replica *r, struct replica_peer *peer)
 {
     peer->has_contact = false;
     replica_replicate_forget(peer);
+    replica_loss_unlinked(peer);
     replica_schedule_unlinked(peer);
     replica_removed_unlinked(r, peer->id);
 }

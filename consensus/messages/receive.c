@@ -8,8 +8,8 @@ static void receive_snapshot(struct replica *r, struct replica_peer *peer, const
     case MESSAGE_SNAPSHOT_OFFER:
         replica_fetch_offered(r, peer, m);
         break;
-    case MESSAGE_TERM_START:
-        if (replica_follows(r, peer->id, m->term)) {
+    case MESSAGE_TERM_START: /* it may come before the leader's first append */
+        if (m->term > r->core.term || (m->term == r->core.term && r->core.role != CORE_LEADER)) {
             replica_loss_receive_term_start(r, peer, m);
         }
         break;

@@ -31,7 +31,8 @@ void replica_loss_noticed(struct replica *r, struct replica_peer *peer, uint64_t
     const bool is_news = peer->loss.term != r->core.term;
 
     if (is_news) {
-        peer->loss = (struct peer_loss){r->core.term, replica_now_us(r)};
+        peer->loss.term = r->core.term;
+        peer->loss.since_us = replica_now_us(r);
     }
     if (peer->renewed_term == r->core.term) { /* it has no vote, so it needs no floor */
         if (replica_now_us(r) >= peer->loss.since_us + RENEWED_TIMEOUTS * replica_timeout_us(r)) {
@@ -150,6 +151,19 @@ void replica_loss_send_term_starts(struct replica *r, uint64_t peer)
                 r, peer, &(struct message){.type = MESSAGE_TERM_START, .term = r->core.term, .position = starts[i]});
         }
     }
+}
+
+void replica_loss_appending(struct replica *r, struct replica_peer *peer)
+{
+    if (peer->loss.starts_term != r->core.term && peer->connected) {
+        peer->loss.starts_term = r->core.term;
+        replica_loss_send_term_starts(r, peer->id);
+    }
+}
+
+void replica_loss_unlinked(struct replica_peer *peer)
+{
+    peer->loss.starts_term = 0;
 }
 
 void replica_loss_receive_term_start(struct replica *r, const struct replica_peer *peer, const struct message *m)

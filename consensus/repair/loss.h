@@ -20,6 +20,7 @@ struct replica_peer;
 struct peer_loss {
     /* private */
     uint64_t term, since_us; /* when this node, as leader of that term, first noticed that the peer lacks entries */
+    uint64_t starts_term;    /* in which the peer has got the starts of terms on this link */
 };
 
 /* Leader: the peer's log ends at `last`, although it has confirmed the entries up to `match`. */
@@ -30,6 +31,10 @@ void replica_loss_receive(struct replica *r, struct log_position floor);
 bool replica_loss_contradicts(const struct replica *r, struct log_position entry);
 /* Call when the commit index has advanced. Notes where terms begin, since that outlasts the log's compaction. */
 void replica_loss_committed(struct replica *r);
+/* Call before each append. The first in a term or on a link could match a log of another history, so the starts of
+ * terms go before it. */
+void replica_loss_appending(struct replica *r, struct replica_peer *peer);
+void replica_loss_unlinked(struct replica_peer *peer);
 /* Call before offering a snapshot, which the peer could not compare with its log otherwise. */
 void replica_loss_send_term_starts(struct replica *r, uint64_t peer);
 /* The leader has sent one of them, the oldest first. */

@@ -2,6 +2,7 @@
 stopped together, and what `lockstep status` says of it. The simulator's scenarios `lasting-*` cover pairs of faults."""
 
 import os
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -66,6 +67,7 @@ def expect_kept(cluster: Cluster, keeper: Node) -> None:
         expect_equal(keeper.stop(), 0, "the exit status")
     with RestoredCluster(1, keeper.dir, "--accept-data-loss", command="recover") as new:
         check_values(new.nodes[0], 50)
+        expect_equal(new.nodes[0].call("EXISTS", "other"), 0, "the keys of the other history")
 
 
 @test
@@ -110,13 +112,20 @@ def a_term_that_was_elected_twice_does_not_hide_lost_writes() -> None:
             take(keeper)
         wait_for(lambda: int(keeper.info()["log_start"]) > 70, what="the compaction")
         keeper.stop()
+        term = max(int(term) for term in re.findall(r" term=(\d+) ", keeper.log_text()))
         for node, copy in copies.items():
             node.kill()
             shutil.rmtree(node.dir)
             os.rename(copy, node.dir)
         for node in copies:
             node.start()
-        expect_equal(cluster.wait_leader().call("SET", "other", "history"), "OK", "a write")
+        while cluster.reign()[1] < term:  # or the keeper would depose the leader, and the others would have the conflict
+            cluster.leader().call("LOCKSTEP", "TRANSFER", cluster.followers()[0].id)
+        with cluster.wait_leader().client() as client:
+            for n in range(300):  # so that the next leader's first append may match the keeper's last entry
+                client.call("SET", "other", n)
+        cluster.leader().call("LOCKSTEP", "TRANSFER", cluster.followers()[0].id)
+        cluster.reign()
         expect_kept(cluster, keeper)
 
 
