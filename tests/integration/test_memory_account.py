@@ -360,5 +360,7 @@ def a_cache_keeps_its_keys_under_a_ulimit_that_leaves_no_room() -> None:
         node.start()
         wait_for(lambda: "leaves no room" in node.log_text(), what="the node to report the limit")
         with node.client() as client:
-            expect_error(client, "OOM", "SET", "k", "v")
-            expect_equal(client.call("DBSIZE"), 2000, "the keys")
+            wait_for(lambda: client.call("DBSIZE") == 2000, what="all keys")
+            replies = [client.pipeline([("SET", f"new:{n}", "x" * 20000)])[0] for n in range(500)]
+            expect(str(replies[-1]).startswith("OOM"), "the last write got %r", replies[-1])
+            expect_equal(client.call("DBSIZE"), 2000 + replies.count("OK"), "the keys")

@@ -191,15 +191,9 @@ static uint64_t merge_limit(const struct node_memory *m, const struct usage *u, 
 static bool lacks_address_space(const struct node_memory *m)
 {
     const struct config *c = node_config(m->node);
-    uint64_t least = 0;
 
-    if (!m->budget.counts_mappings || (c->maxmemory > c->maxmemory_safe && m->least.bound.tier_bytes == 0)) {
-        return false;
-    }
-    for (unsigned i = 0; i < node_groups(m->node); i++) {
-        least += min_u64(m->groups[i].overhead_bytes + m->groups[i].hole_bytes, MEMORY_GROUP_HOLES_BYTES);
-    }
-    return memory_budget_mapped(&m->budget, m->stack_bytes) <= least;
+    return m->budget.counts_mappings && (c->maxmemory <= c->maxmemory_safe || m->least.bound.tier_bytes != 0) &&
+           memory_budget_mapped(&m->budget, m->stack_bytes) <= node_groups(m->node) * MEMORY_GROUP_HOLES_BYTES;
 }
 
 static enum store_policy policy_of(const struct node_memory *m)
@@ -406,7 +400,9 @@ static void log_lack_of_memory(struct node_memory *m)
 {
     if (!m->has_reported_lack && lacks_address_space(m)) {
         m->has_reported_lack = true;
-        node_log(m->node, 1, "%s leaves no room for the data of %u groups, so writes get -OOM: raise it to %llu MB",
+        node_log(m->node, 1,
+                 "%s leaves no room for the data of %u groups, so writes get -OOM and nothing is evicted: raise it to "
+                 "%llu MB",
                  m->budget.from, m->budget.n_groups,
                  (unsigned long long)(3 * m->stack_bytes + m->budget.rlimit_used) >> 20);
     }
