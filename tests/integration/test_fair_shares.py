@@ -204,6 +204,39 @@ def closed_connections_hold_up_no_other_database(cluster):
         expect_equal(follower.call(*PROBE), {"FLUSHDB": 0, "SCRIPT": 3 * DEPTH}.get(last[0], 3 * DEPTH + 1), "the scripts")
 
 
+@cluster_test(3, flags=CALM)
+def closed_connections_keep_their_order_across_databases_and_with_functions(cluster):
+    leader, follower = cluster.leader(), cluster.followers()[0]
+    library = "#!lua name=shop\nredis.register_function('seven', function() return 7 end)"
+    for last, later, reply in ((("MOVE", "k", 1), ("DEL", "k"), 1), (("FUNCTION", "LOAD", library), ("FCALL", "seven", 0), 7),
+                               (("FLUSHDB",), ("COPY", "kept", "copy", "DB", 0), 1)):
+        leader.call("SET", "k", 1)
+        with follower.client() as other:
+            other.pipeline([("SELECT", 1), ("SET", "kept", 1)])
+            with stopped(leader):
+                send_and_close(follower, [COSTLY] * DEPTH + [last])
+                send_through(follower, other, [later])
+            expect_equal(other.read(), reply, f"{later[0]} after {last[0]}")
+        follower.call(*PROBE)
+    expect_equal(leader.call("GET", "copy"), b"1", "the copy")
+
+
+@cluster_test(3, flags=[*CALM, "--inflight-limit", "1mb"])
+def closed_connections_do_not_escape_the_budget(cluster):
+    follower, count = cluster.followers()[0], 2000
+    clients = [follower.client() for _ in range(DEPTH)]
+    before = int(follower.info()["forwarded_out"])
+    with stopped(cluster.leader()):
+        for client in clients:
+            send(client, [("INCR", "n")] * count)
+            client.socket.shutdown(socket.SHUT_WR)
+        for _ in range(100):  # each is a loop iteration
+            follower.call("PING")
+        forwarded = int(follower.info()["forwarded_out"]) - before
+    expect(forwarded < DEPTH * count / 4, "%d commands are in flight", forwarded)
+    expect_equal(max(client.read() for client in clients for _ in range(count)), DEPTH * count, "the last reply")
+
+
 def expect_none_comes_back(node, leader, tag, padding):
     """Each connection sends a script and a SET, and closes. Then another deletes the keys."""
     keys, done = [f"{tag}{n}" for n in range(2 * DEPTH)], tag + "done"

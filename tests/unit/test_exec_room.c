@@ -186,6 +186,11 @@ START_TEST(unread_replies_hold_no_write_of_a_closed_connection)
     ck_assert_uint_eq(read->ended + n_frames, 0);
     exec_session_hang_up(ex, &session);
     turn();
+    ck_assert_uint_eq(read->ended + n_frames, 0);
+    static struct exec_session other;
+    exec_session_init(ex, &other);
+    (void)submit_of(&other, request_new(), "DEL b");
+    turn();
     ck_assert_uint_eq(read->ended, 1);
     assert_sent(0, 2, "SET b 1");
 }

@@ -28,7 +28,8 @@
 
 void dispatch_check_load(struct session *s)
 {
-    if (exec_session_must_pause(&s->at->exec, false) && s->replies.n_pending > 0 && !s->input_ended) {
+    if (exec_session_must_pause(&s->at->exec, false) &&
+        s->replies.n_pending > (s->input_ended ? DISPATCH_ENDED_PENDING_MAX : 0)) {
         session_pause(s, SESSION_PAUSE_BUDGET);
     }
 }

@@ -6,6 +6,10 @@
 #include "net/server.h"
 #include "store/command.h"
 
+/* A connection whose input has ended may have so many requests above its user's budget, so that they keep their place
+ * before later writes. */
+#define DISPATCH_ENDED_PENDING_MAX 16u
+
 struct call;
 struct command_entry;
 struct session;

@@ -198,7 +198,7 @@ bool session_eof(void *data, struct conn *conn)
     }
     forward_input_ended(s);
     hang_up_watch(s);
-    if ((s->paused & SESSION_PAUSE_BUDGET) != 0) { /* the rest is in memory already, and must keep its place */
+    if ((s->paused & SESSION_PAUSE_BUDGET) != 0 && s->replies.n_pending <= DISPATCH_ENDED_PENDING_MAX) {
         session_unpause(s, SESSION_PAUSE_BUDGET);
         return true;
     }

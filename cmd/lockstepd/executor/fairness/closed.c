@@ -1,10 +1,13 @@
 #include "cmd/lockstepd/executor/fairness/closed.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/util/name_hash.h"
 #include "consensus/plant.h"
+#include "store/arg.h"
+#include "store/command_databases.h"
 #include "store/overdue.h"
 
 /* Further keys are not held, so that holds take at most a few megabytes. */
@@ -33,33 +36,85 @@ static struct exec_session *holder_of(const struct hashed *at)
     return LIST_OWNER(at, struct closed_hold, by_key)->session;
 }
 
+/* Scripts and functions count as one more database: a call writes there, and SCRIPT FLUSH covers it. */
+#define SCRIPTS STORE_DATABASES
+
 /* Sets of databases, by bit. */
 struct databases {
     uint32_t written; /* the request may write there */
     uint32_t covered; /* also to keys that it does not name */
+    uint32_t targets; /* its keys may be moved or copied there */
 };
 
-static struct databases databases_of(const struct store_request *in)
+/* Tenants may use SCRIPT LOAD, and it changes no result, so it keeps no order. */
+static bool changes_scripts(const struct store_request *in)
 {
-    struct databases found = {0, 0};
+    return in->argc > 1 &&
+           (arg_is(in->argv[1], "flush") || arg_is(in->argv[1], "delete") || arg_is(in->argv[1], "restore") ||
+            (arg_is(in->argv[1], "load") && strcmp(in->command->name, "function") == 0));
+}
 
+static void add_databases(struct databases *found, const struct store_request *in)
+{
+    const bool is_keyless = (in->command->flags & COMMAND_ALL_KEYS) != 0;
+    const bool is_script = (in->command->flags & COMMAND_SCRIPT) != 0;
+    unsigned named[COMMAND_DATABASES];
+    uint32_t bits = in->command->id == COMMAND_ID_FLUSHALL ? (1u << STORE_DATABASES) - 1 : 1u << in->database;
+
+    for (unsigned i = command_databases(in->command, in->argv, in->argc, named); i-- > 0;) {
+        bits |= 1u << named[i];
+        found->targets |= 1u << named[i];
+    }
+    if (is_script) {
+        bits = !is_keyless ? bits | 1u << SCRIPTS : changes_scripts(in) ? 1u << SCRIPTS : 0;
+    }
+    found->written |= bits;
+    found->covered |= is_keyless ? bits : 0;
+}
+
+/* Calls `each` with the hash of each key of the request, and with those that stand for its databases. */
+struct hashes {
+    void (*each)(void *ctx, uint64_t hash);
+    void *ctx;
+    bool holds; /* false: the hashes that the request must wait for */
+    struct databases databases;
+};
+
+static void key_cb(void *ctx, unsigned database, struct iovec name)
+{
+    const struct hashes *h = ctx;
+
+    for (uint32_t left = h->databases.targets | 1u << database; left != 0; left &= left - 1) {
+        h->each(h->ctx, name_hash(name, (unsigned)__builtin_ctz(left)));
+    }
+}
+
+static void each_hash(const struct store_request *in, struct hashes h)
+{
     for (unsigned i = 0; i < store_request_count(in); i++) {
         const struct store_request one = store_request_at(in, i);
-        if (one.command == NULL || !exec_is_write(one.command)) {
-            continue;
+        if (one.command != NULL && exec_is_write(one.command)) {
+            add_databases(&h.databases, &one);
         }
-        const bool spans = one.command->id == COMMAND_ID_FLUSHALL || one.command->id == COMMAND_ID_SWAPDB;
-        const uint32_t bits = spans ? (1u << STORE_DATABASES) - 1 : 1u << one.database;
-        found.written |= bits;
-        found.covered |= (~one.command->flags & (COMMAND_WRITE | COMMAND_ALL_KEYS)) == 0 ? bits : 0;
     }
-    return found;
+    for (uint32_t left = h.databases.written; left != 0; left &= left - 1) {
+        const unsigned database = (unsigned)__builtin_ctz(left);
+        const bool covers = (h.databases.covered >> database & 1) != 0;
+        if (h.holds || covers) {
+            h.each(h.ctx, SOME_KEY(database));
+        }
+        if (!h.holds || covers) {
+            h.each(h.ctx, ALL_KEYS(database));
+        }
+    }
+    store_request_each_key(in, key_cb, &h);
 }
 
 /* --- Holding ------------------------------------------------------------------------------------------------------ */
 
-static void hold(struct exec_session *s, uint64_t hash)
+static void hold_cb(void *session, uint64_t hash)
 {
+    struct exec_session *s = session;
     struct buckets *holds = &s->executor->closed.holds;
     struct hashed *at = buckets_last(holds, hash), *later = NULL;
 
@@ -79,11 +134,6 @@ static void hold(struct exec_session *s, uint64_t hash)
     }
 }
 
-static void hold_cb(void *session, unsigned database, struct iovec name)
-{
-    hold(session, name_hash(name, database));
-}
-
 void closed_hold(const struct exec_request *write)
 {
     struct exec_session *s = write->session;
@@ -91,16 +141,7 @@ void closed_hold(const struct exec_request *write)
 
     assert(s->hung_up_at != 0);
     if (store_request_read(reader, write->record->bytes) && !PLANT(PLANT_CLOSED_OVERTAKEN)) {
-        const struct databases databases = databases_of(&reader->request);
-        for (unsigned i = 0; databases.written >> i != 0; i++) {
-            if ((databases.written >> i & 1) != 0) {
-                hold(s, SOME_KEY(i));
-            }
-            if ((databases.covered >> i & 1) != 0) {
-                hold(s, ALL_KEYS(i));
-            }
-        }
-        store_request_each_key(&reader->request, hold_cb, s);
+        each_hash(&reader->request, (struct hashes){.each = hold_cb, .ctx = s, .holds = true});
     }
 }
 
@@ -124,8 +165,9 @@ struct search {
 };
 
 /* A write waits for the latest holder, so that the holders of one key wake each other one by one. */
-static void search(struct search *v, uint64_t hash)
+static void search_cb(void *search, uint64_t hash)
 {
+    struct search *v = search;
     const struct hashed *at = buckets_first(v->holds, hash);
 
     if (at == NULL || holder_of(at)->hung_up_at >= v->before) {
@@ -137,11 +179,6 @@ static void search(struct search *v, uint64_t hash)
     v->holder = v->holder == NULL || holder_of(at)->hung_up_at > v->holder->hung_up_at ? holder_of(at) : v->holder;
 }
 
-static void search_cb(void *v, unsigned database, struct iovec name)
-{
-    search(v, name_hash(name, database));
-}
-
 enum exec_outcome closed_check(const struct exec_request *write, const struct store_request *in)
 {
     struct exec_session *s = write->session;
@@ -150,13 +187,7 @@ enum exec_outcome closed_check(const struct exec_request *write, const struct st
     if (exec_is_of_node(write)) {
         return EXEC_UNDECIDED;
     }
-    const struct databases databases = databases_of(in);
-    for (unsigned i = 0; databases.written >> i != 0; i++) {
-        if ((databases.written >> i & 1) != 0) {
-            search(&v, (databases.covered >> i & 1) != 0 ? SOME_KEY(i) : ALL_KEYS(i));
-        }
-    }
-    store_request_each_key(in, search_cb, &v);
+    each_hash(in, (struct hashes){.each = search_cb, .ctx = &v});
     if (v.holder == NULL) {
         return EXEC_UNDECIDED;
     }

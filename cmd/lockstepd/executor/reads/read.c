@@ -118,11 +118,11 @@ void reads_confirm(struct executor *ex)
 
 /* True if the session's client has so many unread replies that its reads should be deferred. They are not while a
  * write waits for them: the client may read nothing until it has sent its whole pipeline, and once it has hung up,
- * other clients wait for that write. */
+ * other clients may wait for that write. */
 static bool is_full(const struct exec_session *s)
 {
     return s->backlog != NULL && !s->detached && s->backlog(s) > EXEC_BACKLOG_BYTES &&
-           !(s->awaits_reads && s->parked > 0) && s->holds == NULL;
+           !(s->awaits_reads && s->parked > 0) && list_empty(&s->waiters);
 }
 
 enum read_action { ACTION_WAIT, ACTION_ANSWER, ACTION_PARK, ACTION_ASK_LEADER, ACTION_TIME_OUT, ACTION_REFUSE };
