@@ -208,7 +208,8 @@ def closed_connections_hold_up_no_other_database(cluster):
 def closed_connections_keep_their_order_across_databases_and_with_functions(cluster):
     leader, follower = cluster.leader(), cluster.followers()[0]
     library = "#!lua name=shop\nredis.register_function('seven', function() return 7 end)"
-    for last, later, reply in ((("MOVE", "k", 1), ("DEL", "k"), 1), (("FUNCTION", "LOAD", library), ("FCALL", "seven", 0), 7),
+    for last, later, reply in ((("MOVE", "k", 1), ("DEL", "k"), 1),
+                               (("FUNCTION", "LOAD", library), ("FCALL", "seven", 0), 7),
                                (("FLUSHDB",), ("COPY", "kept", "copy", "DB", 0), 1)):
         leader.call("SET", "k", 1)
         with follower.client() as other:

@@ -6,7 +6,7 @@
 #include "cmd/lockstepd/control/control.h"
 #include "cmd/lockstepd/observe/item_counts.h"
 #include "cmd/lockstepd/observe/ledgers.h"
-#include "cmd/lockstepd/sentinel/readers.h"
+#include "cmd/lockstepd/node/replica_readers.h"
 
 struct services {
     struct control *control;

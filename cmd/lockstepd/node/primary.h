@@ -44,8 +44,8 @@ const struct member *primary_of(const struct primary_view *view);
 /* True if the view has a primary, and this node. */
 bool primary_view_has_self(const struct primary_view *view);
 
-/* True if this node calls itself `master`. Every node with `standalone yes` does (but see sentinel/readers.h), and so
- * does the node that CLUSTER or its own Sentinel port names, since clients check that. */
+/* True if this node calls itself `master`. Every node with `standalone yes` does (but see node/replica_readers.h), and
+ * so does the node that CLUSTER or its own Sentinel port names, since clients check that. */
 bool primary_is_self(struct node *node);
 
 #endif

@@ -7,7 +7,7 @@
 #include "cmd/lockstepd/node/links/handover.h"
 #include "cmd/lockstepd/node/links/waiter_message.h"
 #include "cmd/lockstepd/observe/node_metrics.h"
-#include "cmd/lockstepd/sentinel/readers.h"
+#include "cmd/lockstepd/node/replica_readers.h"
 
 bool deliver_frame(const struct node_links_config *to, uint64_t peer, uint64_t connection, struct iovec frame)
 {

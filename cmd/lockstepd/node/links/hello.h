@@ -25,7 +25,7 @@ enum hello_channels {
     HELLO_REPOSITORIES = 32, /* REPOSITORIES_CHANNEL (node/backups/repositories.h) */
     HELLO_JOBS = 64,         /* JOBS_CHANNEL (deliver.h) */
     HELLO_REHEARSALS = 128,  /* REHEARSALS_CHANNEL (node/backups/repositories.h) */
-    HELLO_READERS = 256      /* READERS_CHANNEL (sentinel/readers.h) */
+    HELLO_READERS = 256      /* READERS_CHANNEL (node/replica_readers.h) */
 };
 
 struct hello {

@@ -10,7 +10,7 @@
 #include "cmd/lockstepd/node/subscriber_counts.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/links/deliver.h"
-#include "cmd/lockstepd/sentinel/readers.h"
+#include "cmd/lockstepd/node/replica_readers.h"
 #include "cmd/lockstepd/node/links/handshake.h"
 #include "cmd/lockstepd/node/links/handover.h"
 #include "cmd/lockstepd/node/links/linked.h"

@@ -2,8 +2,8 @@
  * replica, while other clients rely on `standalone yes` to make every node a master. So a standalone node answers ROLE
  * as Sentinel does only to these hosts. A node that is asked for the replicas notifies the other members. Loop thread
  * only. */
-#ifndef LOCKSTEP_LOCKSTEPD_SENTINEL_READERS_H
-#define LOCKSTEP_LOCKSTEPD_SENTINEL_READERS_H
+#ifndef LOCKSTEP_LOCKSTEPD_NODE_REPLICA_READERS_H
+#define LOCKSTEP_LOCKSTEPD_NODE_REPLICA_READERS_H
 
 #include <stdbool.h>
 #include <stddef.h>

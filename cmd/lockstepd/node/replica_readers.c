@@ -1,4 +1,4 @@
-#include "cmd/lockstepd/sentinel/readers.h"
+#include "cmd/lockstepd/node/replica_readers.h"
 
 #include <string.h>
 
