@@ -21,6 +21,7 @@ struct fetch_read {
     struct store_tier_io io; /* must be the first member */
     struct tier *tier;
     struct tier_fetch *first;
+    struct fetch_read *next; /* in its queue */
 };
 
 void tier_fetches_init(struct tier_fetches *f, uint64_t n_buckets)
@@ -187,12 +188,13 @@ void tier_fetches_clear(struct tier *tier)
 
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
 
+/* Has no buffer yet. */
 static struct store_tier_io io_of(enum store_tier_io_kind kind, uint64_t from, uint64_t to)
 {
     const uint64_t offset = from / STORE_TIER_BLOCK * STORE_TIER_BLOCK;
     const size_t len = (size_t)(to - offset + STORE_TIER_BLOCK - 1) / STORE_TIER_BLOCK * STORE_TIER_BLOCK;
 
-    return (struct store_tier_io){.kind = kind, .offset = offset, .len = len, .buf = tier_io_buffer(len)};
+    return (struct store_tier_io){.kind = kind, .offset = offset, .len = len};
 }
 
 /* Takes the value from a finished read. False: the read has failed, or has brought other bytes than were written. */
@@ -215,10 +217,33 @@ static void load_now(struct tier *tier, struct tier_fetch *fetch)
     struct store_tier_device *device = tier->config.device;
     struct store_tier_io io = io_of(STORE_TIER_READ, fetch->stub.offset, fetch->stub.offset + fetch->stub.len);
 
+    io.buf = tier_io_buffer(io.len);
     for (device->run(device, &io); !fill(fetch, &io); device->run(device, &io)) {
         device->fail(device, STORE_TIER_UNREADABLE, io.error);
     }
     free(io.buf);
+}
+
+static struct fetch_queue *queue_of(struct tier *tier, enum store_tier_io_kind kind)
+{
+    return &tier->fetches.queues[kind == STORE_TIER_READ_AHEAD];
+}
+
+/* Scattered small values need many times their size in whole blocks, so only some reads have a buffer at a time. */
+static void submit_reads(struct tier *tier, struct fetch_queue *queue)
+{
+    while (queue->first != NULL &&
+           (queue->running_bytes == 0 || queue->running_bytes < tier->config.limits.buffer_bytes)) {
+        struct fetch_read *read = queue->first;
+        queue->first = read->next;
+        if (tier->store == NULL) {
+            free(read);
+            continue;
+        }
+        queue->running_bytes += read->io.len;
+        read->io.buf = tier_io_buffer(read->io.len);
+        tier_io_begin(tier, &read->io, tier->config.is_blocking);
+    }
 }
 
 /* After a bad read, the value gets a second one of its own: the damage may be in a gap, or the error may pass. */
@@ -234,8 +259,13 @@ static void read_done_cb(struct store_tier_io *io)
         }
         tier_fetch_put(tier, fetch);
     }
+    struct fetch_queue *queue = queue_of(tier, io->kind);
+    queue->running_bytes -= io->len;
     free(io->buf);
     free(read);
+    if (!tier->config.is_blocking) { /* otherwise submit_reads is the caller */
+        submit_reads(tier, queue);
+    }
     tier_io_end(tier);
 }
 
@@ -264,6 +294,7 @@ void tier_fetches_start(struct tier *tier, enum store_tier_io_kind kind)
     struct tier_fetch **all = (void *)starting->data;
     const size_t n = starting->len / sizeof(struct tier_fetch *);
     const uint64_t segment_bytes = tier->config.device->segment_bytes;
+    struct fetch_queue *queue = queue_of(tier, kind);
 
     if (n > 1) {
         qsort((void *)all, n, sizeof(struct tier_fetch *), by_offset);
@@ -282,9 +313,11 @@ void tier_fetches_start(struct tier *tier, enum store_tier_io_kind kind)
         read->tier = tier;
         read->io = io_of(kind, from, to);
         read->io.done = read_done_cb;
-        tier_io_begin(tier, &read->io, tier->config.is_blocking);
+        *(queue->first != NULL ? &queue->last->next : &queue->first) = read;
+        queue->last = read;
     }
     buffer_clear(starting);
+    submit_reads(tier, queue);
 }
 
 struct tier_fetch *tier_fetch_load(struct tier *tier, const struct key *stub)

@@ -28,6 +28,12 @@ struct tier_fetch {
     uint8_t copy[];
 };
 
+/* Reads that wait for a buffer. */
+struct fetch_queue {
+    struct fetch_read *first, *last;
+    uint64_t running_bytes; /* the buffers of those that the device has */
+};
+
 struct tier_fetches {
     /* public, read only */
     uint64_t prefetched_bytes;
@@ -38,7 +44,8 @@ struct tier_fetches {
     uint64_t unused_bytes;
     struct tier_fetch **buckets;
     uint64_t buckets_mask;
-    struct buffer starting; /* pointers to the fetches for tier_fetches_start */
+    struct buffer starting;       /* pointers to the fetches for tier_fetches_start */
+    struct fetch_queue queues[2]; /* for commands, and for reading ahead */
 };
 
 void tier_fetches_init(struct tier_fetches *fetches, uint64_t n_buckets);
