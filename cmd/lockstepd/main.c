@@ -494,6 +494,9 @@ static int start(struct program *program)
     host_check(config);
     program->startup = health_startup_open(config);
     int code = prepare(program);
+    if (code == 0 && program->startup == NULL) { /* the node may have inherited the port */
+        program->startup = health_startup_open(config);
+    }
     if (code == 0) {
         code = write_pidfile(program);
     }

@@ -10,9 +10,10 @@ import socket
 import tempfile
 from pathlib import Path
 
-from cluster import ROOT, Client, Process, free_ports, lockstepd_path, release_ports, wait_for
+from cluster import ROOT, Client, Cluster, Process, free_ports, lockstepd_path, release_ports, wait_for
 from harness import expect, expect_equal, test
-from test_backup import run
+from shards import sharded_test
+from test_backup import RestoredCluster, addr, run
 
 OLDER = os.path.join(os.path.dirname(lockstepd_path()), "tests", "integration", "lockstepd_level_10")
 PORTS = ("health-port", "sentinel-port", "memcached-port", "redirect-port")
@@ -132,7 +133,7 @@ def all_settings_outlive_the_nodes_that_named_them():
         for n in 1, 2, 3:
             h.start(n, options)
         h.serve()
-        wait_for(lambda: b"~standalone" in h.call(1, "LOCKSTEP", "JOIN", "NODE"), what="the cluster to adopt the values")
+        wait_for(lambda: b"~standalone" in h.call(1, "LOCKSTEP", "JOIN", "SHARD"), what="the cluster to adopt the values")
         for n in 4, 5, 6:
             h.add(n, {})
             run("member", "--addr", h.seeds(), "--wait", "60", "remove", str(n - 3))
@@ -141,7 +142,9 @@ def all_settings_outlive_the_nodes_that_named_them():
         h.serve()
         for n in h.running:
             expect_settings(h, n, options)
-        expect(VALUES["sentinel-requirepass"].encode() not in h.call(4, "LOCKSTEP", "JOIN", "NODE"), "anybody gets the hash")
+        answers = [h.call(4, "LOCKSTEP", "JOIN", "NODE", "127.0.0.5", port) for port in (h.port, 1)]
+        expect(VALUES["sentinel-requirepass"].encode() not in answers[0], "anybody gets the hash")
+        expect_equal([b"-port " in answer for answer in answers], [True, False], "ports for a replacement, and a neighbour")
 
 
 @test
@@ -173,6 +176,45 @@ def the_default_returns_when_the_last_line_is_removed():
             h.expect(n, "timeout", "0")
         expect(h.get(3, "maxclients") != "300", "the last node has inherited its own line")
         wait_for(lambda: "maxclients is 300 at node 1" in h.difference(3), what="the warning")
+
+
+@test
+def a_setting_outlives_the_loss_of_the_last_node_that_names_it():
+    with hosts() as h:
+        for n in 1, 2, 3:
+            h.start(n, {"memcached-database": 1})
+        for n in 1, 2:
+            wait_for(lambda n=n: "~memcached-database" in h.cache(n), what="the cache")
+            h.start(n, {})
+            h.serve()
+        wait_for(lambda: "~" not in h.cache(3), what="the others to store their records")
+        h.stop(3)
+        run("member", "--addr", h.seeds(), "--wait", "60", "remove", "3")
+        h.add(4, {})
+        h.expect(4, "memcached-database", "1")
+        expect_equal([h.get(n, "memcached-database") for n in h.running], ["1"] * 3, "the databases")
+
+
+@test
+def a_restored_cluster_inherits_the_settings_of_its_backup():
+    with Cluster(1, flags=["--memcached-database", 1]) as cluster:
+        node, backup = cluster.nodes[0], os.path.join(cluster.dir, "backup")
+        wait_for(lambda: b"~memcached-database" in node.call("LOCKSTEP", "JOIN", "SHARD"), what="the cluster's value")
+        run("backup", backup, "--addr", addr(cluster))
+        with RestoredCluster(1, backup) as new:
+            wait_for(lambda: new.nodes[0].call("CONFIG", "GET", "memcached-database")[1] == b"1", what="the setting")
+
+
+@sharded_test([1])
+def a_new_shard_inherits_from_the_first_one(cluster):
+    first = cluster.first.nodes[0]
+    first.restart(["--timeout", 900])
+    wait_for(lambda: b"~timeout" in first.call("LOCKSTEP", "JOIN", "SHARD"), what="the cluster's value")
+    node = cluster.add_shard().nodes[0]
+    expect_equal(node.call("CONFIG", "GET", "timeout")[1], b"900", "the timeout")
+    expect("timeout is 0 now" not in node.log_text(), "the new shard has had the default")
+    first.restart(["--timeout", 800])
+    wait_for(lambda: node.call("CONFIG", "GET", "timeout")[1] == b"800", what="the new value")
 
 
 @test

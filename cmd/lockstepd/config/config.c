@@ -302,7 +302,6 @@ bool config_set(struct config *config, const struct config_option *option, const
     }
     if (ok) {
         config->given[config_option_number(option)] = true;
-        config->inherited[config_option_number(option)] = false;
     }
     return ok;
 }

@@ -156,6 +156,7 @@ struct config {
     bool redirect;            /* answer -MOVED instead of forwarding */
     bool standalone;          /* look like one Redis primary */
     uint32_t maxclients;
+    uint32_t maxclients_wanted;                 /* before descriptors_prepare has lowered it; 0: it has not */
     char user_limits[CONFIG_USER_LIMITS_BYTES]; /* config/user_limits.h */
     uint64_t client_output_bytes, client_query_bytes, proto_max_bulk_len;
     uint64_t tracking_keys_max; /* 0: no limit but that of the clients' memory */
@@ -186,10 +187,12 @@ struct config {
     struct certificates *certificates;     /* borrowed, set by main; NULL: this node has none */
     struct account *account;               /* borrowed, set by node_start; NULL before */
     char *file;                            /* absolute path of the configuration file; NULL: none */
+    unsigned n_rewrites;                   /* counts CONFIG REWRITE */
     char *more_errors;                     /* a line for each error after the first; NULL: none */
     bool unshared[CONFIG_OPTIONS_MAX];     /* by option number: CONFIG SET has changed this option of the whole cluster
                                               on this node only, since the feature level was too low */
-    bool inherited[CONFIG_OPTIONS_MAX];    /* by option number: config_inherit has set the value in force */
+    bool inherited[CONFIG_OPTIONS_MAX];    /* by option number: config_inherit has set it, and unless it is given since,
+                                              that value is in force */
     struct config_difference difference;   /* set by node/inherited/inherited.c */
     bool included[CONFIG_OPTIONS_MAX];     /* private: by option number: an included file has the option */
     bool flagged[CONFIG_OPTIONS_MAX];      /* private: by option number: a flag gave the option */

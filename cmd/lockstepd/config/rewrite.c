@@ -40,8 +40,9 @@ void config_changes_get(const struct config *config, struct config_changes *chan
         (void)normalize(option, option->fallback, fallback, sizeof fallback);
         changes->at[changes->n].option = option;
         changes->at[changes->n].included = config_is_set_per_node(option) && config->included[i];
-        changes->at[changes->n].add = config_is_set_per_node(option) &&
-                                      (config->included[i] || (!config->inherited[i] && strcmp(value, fallback) != 0));
+        changes->at[changes->n].add =
+            config_is_set_per_node(option) &&
+            (config->included[i] || (config->inherited[i] ? config->given[i] : strcmp(value, fallback) != 0));
         changes->n++;
     }
 }

@@ -331,13 +331,13 @@ void run_lockstep_upgrade(struct call *call)
 
 /* Anybody may ask, so a password is replaced by a hash that nothing matches, and a user's name is left out. The new
  * node finds both in its log. */
-static void reply_settings(struct call *call, bool is_for_shard)
+static void reply_settings(struct call *call, bool has_ports)
 {
     char text[LINES_BYTES] = "", value[LINES_VALUE_BYTES];
 
     for (const struct config_option *option = NULL; (option = lines_next_option(option)) != NULL;) {
         lines_stored_value(group_store(call->session->owner->first_group), option, value);
-        if (value[0] == '\0' || (is_for_shard && option->change == CONFIG_INHERITED_PORT) ||
+        if (value[0] == '\0' || (!has_ports && option->change == CONFIG_INHERITED_PORT) ||
             option->offset == offsetof(struct config, memcached_user)) {
             continue;
         }
@@ -347,6 +347,24 @@ static void reply_settings(struct call *call, bool is_for_shard)
         lines_add(text, LINES_INHERITED, option->name, value);
     }
     resp_write_bulk(call->out, text, strlen(text));
+}
+
+/* LOCKSTEP JOIN NODE HOST PORT. A node that listens on all addresses is taken to be where its request comes from. */
+static bool may_have_ports(const struct call *call)
+{
+    const char *peer = conn_peer_name(call->session->conn), *end = strrchr(peer, ':');
+    const int bracket = peer[0] == '[';
+    char host[128], port[8];
+    struct replica_info info;
+
+    if (!arg_text(call->argv[3], host, sizeof host) || !arg_text(call->argv[4], port, sizeof port)) {
+        return false;
+    }
+    if (address_is_wildcard(host) && end != NULL) {
+        (void)snprintf(host, sizeof host, "%.*s", (int)(end - peer) - 2 * bracket, peer + bracket);
+    }
+    replica_info(group_replica(call->session->owner->first_group), &info);
+    return !lines_ports_may_clash(&info, host, (unsigned)strtoul(port, NULL, 10));
 }
 
 static void reply_groups(struct call *call)
@@ -371,8 +389,10 @@ void run_lockstep_join(struct call *call)
 {
     if (call->argc == 2) {
         reply_groups(call);
-    } else if (call->argc == 3 && (arg_is(call->argv[2], "node") || arg_is(call->argv[2], "shard"))) {
-        reply_settings(call, arg_is(call->argv[2], "shard"));
+    } else if (call->argc == 3 && arg_is(call->argv[2], "shard")) {
+        reply_settings(call, false);
+    } else if (call->argc == 5 && arg_is(call->argv[2], "node")) {
+        reply_settings(call, may_have_ports(call));
     } else {
         call_syntax_error(call);
     }

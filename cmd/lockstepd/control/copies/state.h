@@ -4,11 +4,12 @@
 #ifndef LOCKSTEP_LOCKSTEPD_CONTROL_COPIES_STATE_H
 #define LOCKSTEP_LOCKSTEPD_CONTROL_COPIES_STATE_H
 
+#include "cmd/lockstepd/node/join/records.h"
 #include "store/reply_record.h"
 #include "store/settings.h"
 
 /* The setting in which a secondary shard stores the version of its copy. */
-#define COPIES_VERSION_SETTING "shared-version"
+#define COPIES_VERSION_SETTING RECORD_SHARED_VERSION
 /* The maximum number of users or options that one command changes. */
 #define COPIES_ITEMS_PER_COMMAND 128u
 

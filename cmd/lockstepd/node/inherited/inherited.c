@@ -7,6 +7,8 @@
 #include "cmd/files/shard_uuid.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/inherited/cache.h"
+#include "cmd/lockstepd/node/join/records.h"
+#include "cmd/lockstepd/util/uuid.h"
 #include "store/arg.h"
 
 #define RETRY_MS 1000u
@@ -20,7 +22,9 @@ struct members {
     struct iovec records[REPLICA_SERVERS_MAX];
     char own_record[LINES_BYTES];
     unsigned self; /* info.n_servers: this node is no member */
-    unsigned majority;
+    unsigned n_voters;
+    char voters[24]; /* a digest of their ids */
+    char uuid[33];
 };
 
 /* The option's value as the cluster stores it: "" stands for the default. An option whose default follows from others
@@ -40,29 +44,50 @@ static void add_in_force(char text[LINES_BYTES], enum lines_mark mark, const str
     char value[LINES_VALUE_BYTES];
 
     config_show(config, option, value, sizeof value);
+    if (option->offset == offsetof(struct config, maxclients) && config->maxclients_wanted != 0) {
+        (void)snprintf(value, sizeof value, "%" PRIu32, config->maxclients_wanted); /* not this host's limit */
+    }
     lines_add(text, mark, option->name, is_default(option, value) ? "" : value);
+}
+
+static void find_named(struct inherited *h)
+{
+    h->named[0] = '\0';
+    h->n_rewrites = h->config->n_rewrites;
+    h->digest = 0;
+    for (const struct config_option *option = NULL; (option = lines_next_option(option)) != NULL;) {
+        if (config_is_given(h->config, option)) {
+            add_in_force(h->named, LINES_NAMED, h->config, option);
+        }
+    }
 }
 
 void inherited_init(struct inherited *h, struct config *config, const char *folder)
 {
     *h = (struct inherited){.config = config, .folder = folder};
-    for (const struct config_option *option = NULL; (option = lines_next_option(option)) != NULL;) {
-        if (config_is_given(config, option)) {
-            add_in_force(h->named, LINES_NAMED, config, option);
-        }
-    }
+    find_named(h);
     inherited_cache_read(folder, h->cached);
     h->keeps_defaults = lines_find(arg_of(h->cached), LINES_FLAG, LINES_KEEPS_DEFAULTS, NULL);
 }
 
 /* --- Records ------------------------------------------------------------------------------------------------------ */
 
-static struct iovec stored_record(struct group *group, uint64_t id, char name[STORE_SETTING_NAME_MAX])
+static bool has_line(struct iovec record, enum lines_mark mark, const char *name, const char *value)
+{
+    char found[LINES_VALUE_BYTES];
+
+    return lines_find(record, mark, name, found) && strcmp(found, value) == 0;
+}
+
+static struct iovec stored_record(const struct members *m, uint64_t id, char name[STORE_SETTING_NAME_MAX])
 {
     struct store_setting setting;
 
     (void)snprintf(name, STORE_SETTING_NAME_MAX, INHERITED_RECORD_PREFIX "%" PRIu64, id);
-    return store_setting_find(group_store(group), name, &setting) ? setting.value : arg_of("");
+    return store_setting_find(group_store(m->group), name, &setting) &&
+                   has_line(setting.value, LINES_FLAG, LINES_GROUP, m->uuid)
+               ? setting.value
+               : arg_of("");
 }
 
 static void store_text(struct group *group, const char *name, const char *text)
@@ -73,41 +98,52 @@ static void store_text(struct group *group, const char *name, const char *text)
     (void)executor_command(group_executor(group), argv, sizeof argv / sizeof argv[0], EXECUTOR_FOLLOW);
 }
 
-static void make_record(const struct inherited *h, struct group *group, struct iovec old, char record[LINES_BYTES])
+static void make_record(const struct inherited *h, struct members *m, struct iovec old)
 {
-    char stored[LINES_VALUE_BYTES];
+    char stored[LINES_VALUE_BYTES], *record = m->own_record;
 
     memcpy(record, h->named, LINES_BYTES);
     for (const struct config_option *option = NULL; (option = lines_next_option(option)) != NULL;) {
         if (lines_find(arg_of(h->named), LINES_NAMED, option->name, NULL)) {
             continue;
         }
-        lines_stored_value(group_store(group), option, stored);
-        if (stored[0] != '\0' &&
-            (lines_find(old, LINES_NAMED, option->name, NULL) || lines_find(old, LINES_DROPPED, option->name, NULL))) {
-            lines_add(record, LINES_DROPPED, option->name, "");
+        lines_stored_value(group_store(m->group), option, stored);
+        if (stored[0] != '\0' && (lines_find(old, LINES_NAMED, option->name, NULL) ||
+                                  has_line(old, LINES_DROPPED, option->name, m->voters))) {
+            lines_add(record, LINES_DROPPED, option->name, m->voters);
         }
-        if (h->config->inherited[config_option_number(option)]) {
-            add_in_force(record, LINES_INHERITED, h->config, option);
-        } else if (config_is_given(h->config, option)) { /* CONFIG SET has changed it until the next start */
+        if (config_is_given(h->config, option)) { /* CONFIG SET has changed it until the next start */
             lines_add(record, LINES_INHERITED, option->name, stored);
+        } else if (h->config->inherited[config_option_number(option)]) {
+            add_in_force(record, LINES_INHERITED, h->config, option);
         }
+    }
+    if (record[0] != '\0') {
+        lines_add(record, LINES_FLAG, LINES_GROUP, m->uuid);
     }
 }
 
-static void read_members(struct members *m, uint64_t own_id)
+/* Returns the record that this node has stored. `name` gets the name of that setting. */
+static struct iovec read_members(const struct inherited *h, struct members *m, char name[STORE_SETTING_NAME_MAX])
 {
-    char name[STORE_SETTING_NAME_MAX];
-    unsigned n_voters = 0;
+    uint64_t voters = 0;
 
+    uuid_format(group_uuid(m->group), m->uuid);
     m->self = m->info.n_servers;
     for (unsigned i = 0; i < m->info.n_servers; i++) {
-        const uint64_t id = m->info.servers[i].id;
-        m->records[i] = id == own_id ? arg_of(m->own_record) : stored_record(m->group, id, name);
-        m->self = id == own_id ? i : m->self;
-        n_voters += m->info.servers[i].voter;
+        const struct replica_server *server = &m->info.servers[i];
+        m->records[i] = stored_record(m, server->id, name);
+        m->self = server->id == h->config->id ? i : m->self;
+        m->n_voters += server->voter;
+        voters += server->voter ? server->id * server->id * server->id + (server->id << 32) : 0;
     }
-    m->majority = n_voters / 2 + 1;
+    (void)snprintf(m->voters, sizeof m->voters, "%" PRIx64, voters);
+    const struct iovec old = stored_record(m, h->config->id, name);
+    make_record(h, m, old);
+    if (m->self < m->info.n_servers) {
+        m->records[m->self] = arg_of(m->own_record);
+    }
+    return old;
 }
 
 /* --- The cluster's values ----------------------------------------------------------------------------------------- */
@@ -121,26 +157,26 @@ static bool shard_decides(const struct members *m, const struct config_option *o
 static void decide(const struct members *m, const struct config_option *option, unsigned dropper,
                    char value[LINES_VALUE_BYTES])
 {
-    char own[LINES_VALUE_BYTES], other[LINES_VALUE_BYTES];
-    unsigned n_naming = 0, n_dropped = 0;
+    char own[LINES_VALUE_BYTES];
+    unsigned n_dropped = 0;
 
     lines_stored_value(group_store(m->group), option, value);
     for (unsigned i = 0; i < m->info.n_servers && shard_decides(m, option); i++) {
         const bool names = m->info.servers[i].voter && lines_find(m->records[i], LINES_NAMED, option->name, own);
         unsigned n_same = 0;
         for (unsigned k = i; names && k < m->info.n_servers; k++) {
-            n_same += m->info.servers[k].voter && k != dropper &&
-                      lines_find(m->records[k], LINES_NAMED, option->name, other) && strcmp(own, other) == 0;
+            n_same +=
+                m->info.servers[k].voter && k != dropper && has_line(m->records[k], LINES_NAMED, option->name, own);
         }
-        if (n_same >= m->majority) {
+        if (n_same > m->n_voters / 2) {
             memcpy(value, own, LINES_VALUE_BYTES);
             return;
         }
-        n_naming += names && i != dropper;
-        n_dropped += names ? i == dropper
-                           : m->info.servers[i].voter && lines_find(m->records[i], LINES_DROPPED, option->name, NULL);
+        n_dropped += names
+                         ? i == dropper
+                         : m->info.servers[i].voter && has_line(m->records[i], LINES_DROPPED, option->name, m->voters);
     }
-    if (n_naming == 0 && n_dropped >= m->majority) {
+    if (n_dropped > 0 && n_dropped == m->n_voters) {
         value[0] = '\0';
     }
 }
@@ -165,17 +201,12 @@ static bool store_values(const struct members *m)
 
 /* --- Inheriting --------------------------------------------------------------------------------------------------- */
 
-/* Whichever of two nodes on a host started first would take the port. */
 static bool shares_host(const struct members *m)
 {
-    struct config_member own, other;
-    bool shares = false;
+    struct config_member own;
 
-    for (unsigned i = 0; i < m->info.n_servers && m->self < m->info.n_servers && !shares; i++) {
-        shares = i != m->self && address_parse(m->info.servers[m->self].address, &own) &&
-                 address_parse(m->info.servers[i].address, &other) && strcmp(own.host, other.host) == 0;
-    }
-    return shares;
+    return m->self < m->info.n_servers && address_parse(m->info.servers[m->self].address, &own) &&
+           lines_ports_may_clash(&m->info, own.host, own.port);
 }
 
 /* What this node would inherit if it started without naming the option. "": the default. */
@@ -187,8 +218,7 @@ static void find_inheritance(const struct inherited *h, const struct members *m,
     decide(m, option, m->self, value);
     const bool has_had_it = lines_find(arg_of(h->cached), LINES_INHERITED, option->name, NULL) ||
                             (lines_find(arg_of(h->named), LINES_NAMED, option->name, own) && strcmp(own, value) == 0);
-    const bool would_take_port = option->change == CONFIG_INHERITED_PORT &&
-                                 !h->config->inherited[config_option_number(option)] && shares_host(m);
+    const bool would_take_port = option->change == CONFIG_INHERITED_PORT && shares_host(m);
     if ((h->keeps_defaults && !has_had_it) || would_take_port) {
         value[0] = '\0';
     }
@@ -254,7 +284,7 @@ static bool is_port_expected(const struct members *m, const struct config_option
             n++;
         }
     }
-    return option->offset != offsetof(struct config, redirect_port) && (is_stored || n >= m->majority);
+    return option->offset != offsetof(struct config, redirect_port) && (is_stored || n > m->n_voters / 2);
 }
 
 static void show(const struct config_option *option, const char *value, char *text, size_t capacity)
@@ -306,11 +336,9 @@ static uint64_t digest_of(const struct members *m)
 
 static bool advance(struct inherited *h, struct members *m, uint64_t now_ms)
 {
-    char name[STORE_SETTING_NAME_MAX], *record = m->own_record;
-    const struct iovec old = stored_record(m->group, h->config->id, name);
-
-    make_record(h, m->group, old, record);
-    read_members(m, h->config->id);
+    char name[STORE_SETTING_NAME_MAX];
+    const struct iovec old = read_members(h, m, name);
+    const char *record = m->own_record;
     const bool has_changed = follow(h, m);
     bool is_done = !has_changed && (m->self == m->info.n_servers || arg_equal(old, arg_of(record)));
     h->found = (struct config_difference){.option = NULL};
@@ -347,6 +375,13 @@ bool inherited_tick(struct inherited *h, struct group *first, uint64_t now_ms)
     h->has_ticked = true;
     if (!is_current || replica_is_removed(replica) || replica_feature_level(replica) < INHERITED_LEVEL) {
         return false;
+    }
+    if (shard_uuid_is_further(group_uuid(first)) &&
+        !store_setting_find(group_store(first), RECORD_SHARED_VERSION, &(struct store_setting){0})) {
+        return false; /* until its shard is added, the node keeps what it got at its start */
+    }
+    if (h->n_rewrites != h->config->n_rewrites) {
+        find_named(h);
     }
     replica_info(replica, &m.info);
     if (h->digest != digest_of(&m)) {

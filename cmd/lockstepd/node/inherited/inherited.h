@@ -4,7 +4,7 @@
  * it has named before. The leader derives the cluster's value of each option from the records of the voters:
  *
  * - If a majority names the same value, that is the cluster's.
- * - If none names a value, and a majority has dropped its line, the default is the cluster's value again.
+ * - If each has dropped its line since the voters last changed, the default is the cluster's value again.
  * - Otherwise the value stays. So it outlives the nodes that have named it.
  *
  * The first shard decides for all shards, except about ports. A node that has run below INHERITED_LEVEL keeps the
@@ -26,6 +26,7 @@ struct inherited {
     char named[LINES_BYTES];  /* the lines of the record that file and flags give */
     char cached[LINES_BYTES]; /* what cache.h holds */
     bool keeps_defaults, has_ticked;
+    unsigned n_rewrites;       /* of the configuration, when `named` was made */
     uint64_t digest;           /* of the settings and members, when there was last nothing to do */
     uint64_t next_ms;          /* no write is submitted again before */
     uint64_t differs_since_ms; /* 0: no member differs */

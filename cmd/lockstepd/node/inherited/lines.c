@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/join/records.h"
 
 bool lines_find(struct iovec text, enum lines_mark mark, const char *name, char value[LINES_VALUE_BYTES])
@@ -64,4 +65,15 @@ void lines_stored_value(const struct store *store, const struct config_option *o
         (void)snprintf(value, LINES_VALUE_BYTES, "%.*s", (int)setting.value.iov_len,
                        (const char *)setting.value.iov_base);
     }
+}
+
+bool lines_ports_may_clash(const struct replica_info *info, const char *host, unsigned port)
+{
+    struct config_member member;
+    bool may = false;
+
+    for (unsigned i = 0; i < info->n_servers && !may; i++) {
+        may = address_parse(info->servers[i].address, &member) && strcmp(member.host, host) == 0 && member.port != port;
+    }
+    return may;
 }

@@ -13,12 +13,15 @@
 enum lines_mark {
     LINES_NAMED = '=',     /* the node's file or flags have this value */
     LINES_INHERITED = '~', /* this value comes from the cluster */
-    LINES_DROPPED = '-',   /* the node has named the option before, and no longer does */
+    LINES_DROPPED = '-',   /* the node no longer names the option. The value identifies the voters at that time */
     LINES_FLAG = '!'       /* what follows is no option */
 };
 
 /* The flag of a node that keeps its defaults, since it ran in a cluster in which nothing was inherited. */
 #define LINES_KEEPS_DEFAULTS "keeps-defaults"
+
+/* The flag that ties a record to a group's uuid: a restored cluster has the records of the old one, and its ids. */
+#define LINES_GROUP "group"
 
 /* False: there is no such line. `value` may be NULL. */
 bool lines_find(struct iovec text, enum lines_mark mark, const char *name, char value[LINES_VALUE_BYTES]);
@@ -30,5 +33,8 @@ const struct config_option *lines_next_option(const struct config_option *option
 void lines_setting_name(const struct config_option *option, char name[STORE_SETTING_NAME_MAX]);
 /* The cluster's value, and "" if it has none or the default. */
 void lines_stored_value(const struct store *store, const struct config_option *option, char value[LINES_VALUE_BYTES]);
+/* True if another member is on the host of the node with this client port. Such a node inherits no port, since
+ * whichever started first would take it. A node with the same address replaces that member. */
+bool lines_ports_may_clash(const struct replica_info *info, const char *host, unsigned port);
 
 #endif

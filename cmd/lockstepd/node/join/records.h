@@ -7,6 +7,8 @@
 
 /* Records with this prefix are written in the first shard, and all other shards copy them (control/copies/). */
 #define RECORD_SHARED "admission-"
+/* A shard has this setting once it has such a copy. */
+#define RECORD_SHARED_VERSION "shared-version"
 #define RECORD_CLUSTER_NAME RECORD_SHARED "name"
 /* The `requirepass` of the first shard's members (join/protection.h), as config/password.h has it. */
 #define RECORD_PASSWORD RECORD_SHARED "password"

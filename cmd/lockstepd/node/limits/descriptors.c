@@ -82,6 +82,7 @@ bool descriptors_prepare(struct config *config, unsigned n_groups)
                        "Raise the limit (ulimit -n, or LimitNOFILE= in the systemd unit)",
                        clients, config->maxclients, (unsigned long long)limit, own);
         log_write(config->log, LOG_LEVEL_WARNING, 0, text);
+        config->maxclients_wanted = config->maxclients;
         config->maxclients = clients;
     }
     return true;
