@@ -1,5 +1,6 @@
 #include "consensus/election/votes.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "consensus/replica/internal.h"
@@ -91,10 +92,31 @@ static void saved_cb(void *ctx, enum slots_status status)
         return;
     }
     v->is_saving = false;
+    if (!v->is_awaited) {
+        return;
+    }
+    v->is_awaited = false;
     replica_send_release(r);
     replica_election_vote_saved(r);
     wal_hold(r->log.wal, false);
     replica_advance(r);
+}
+
+static void start_saving(struct replica *r)
+{
+    struct replica_votes *v = &r->votes;
+
+    v->is_dirty = v->is_saving;
+    if (!v->is_saving) {
+        v->is_saving = true;
+        slots_write_start(v->slots, &v->state, saved_cb, r);
+    }
+}
+
+void replica_votes_save_aside(struct replica *r)
+{
+    assert(r->started);
+    start_saving(r);
 }
 
 bool replica_votes_save(struct replica *r)
@@ -104,17 +126,20 @@ bool replica_votes_save(struct replica *r)
     if (!r->started) {
         return check_write(r, slots_write(v->slots, &v->state));
     }
-    if (v->is_saving) {
-        v->is_dirty = true;
-    } else {
-        v->is_saving = true;
+    if (!v->is_awaited) {
+        v->is_awaited = true;
         wal_hold(r->log.wal, true);
-        slots_write_start(v->slots, &v->state, saved_cb, r);
     }
+    start_saving(r);
     return !r->dead;
 }
 
 bool replica_votes_are_saving(const struct replica *r)
+{
+    return r->votes.is_awaited;
+}
+
+bool replica_votes_file_changes(const struct replica *r)
 {
     return r->votes.is_saving;
 }
@@ -166,7 +191,7 @@ void replica_votes_stop(struct replica *r)
     replica_votes_lead_ends(r);
     r->votes.state.log = replica_log_end(r);
     r->votes.state.is_closed = true;
-    if (replica_log_is_stalled(r) || slots_write(r->votes.slots, &r->votes.state) != SLOTS_OK) {
+    if (r->votes.is_saving || replica_log_hangs(r) || slots_write(r->votes.slots, &r->votes.state) != SLOTS_OK) {
         replica_print(r, 1, "the end of the log can't be recorded: the next start takes this stop for a crash");
     }
 }

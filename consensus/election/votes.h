@@ -17,6 +17,7 @@ struct replica_votes {
     struct slots *slots;
     bool is_new;        /* the directory was empty */
     bool is_saving;     /* a write is in flight */
+    bool is_awaited;    /* messages and the log wait for it */
     bool is_dirty;      /* `state` has changed since that write began */
     bool needs_renewal; /* the last replica_votes_renew has failed, or came while a write was in flight */
 };
@@ -30,8 +31,12 @@ void replica_votes_close(struct replica *r);
 /* Before libraft has started, both functions return when the state is durable. False: this node has stopped. */
 bool replica_votes_write(struct replica *r, uint64_t term, uint64_t vote);
 bool replica_votes_save(struct replica *r); /* after a change of `state` */
-/* True while a change is not durable yet. */
+/* For a change that nothing has to wait for. On a slow disk, a wait could cost the leader its majority. */
+void replica_votes_save_aside(struct replica *r);
+/* True while a change that was saved with replica_votes_save is not durable yet. */
 bool replica_votes_are_saving(const struct replica *r);
+/* True while the file is being written. */
+bool replica_votes_file_changes(const struct replica *r);
 /* The log is open, and libraft is about to start. A sole voter elects itself, in a new term. False: this node has
  * stopped. */
 bool replica_votes_start(struct replica *r, bool has_entries, bool sole_voter);

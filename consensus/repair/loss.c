@@ -137,7 +137,7 @@ void replica_loss_compacting(struct replica *r)
 {
     if (r->votes.has_new_term_start && r->started) {
         r->votes.has_new_term_start = false;
-        (void)replica_votes_save(r);
+        replica_votes_save_aside(r);
     }
 }
 

@@ -102,7 +102,7 @@ static void read_cb(void *ctx, enum env_status status, const uint8_t *bytes)
     if (r->dead) {
         return;
     }
-    const bool is_changing = s->stage == SCRUB_STATE && replica_votes_are_saving(r);
+    const bool is_changing = s->stage == SCRUB_STATE && replica_votes_file_changes(r);
     if (tells && !is_changing && (status != ENV_OK || !is_intact(r, bytes))) {
         if ((s->stage == SCRUB_STATE && s->seq != replica_votes_seq(r)) || ++s->tries < TRIES_MAX) {
             read_again(r);
