@@ -48,8 +48,8 @@ class Hosts:
     def start(self, n, options, binary=None):
         """Nodes 1 to 3 are the founders."""
         self.stop(n)
-        argv = [binary or lockstepd_path(), "--id", n, "--dir", f"{self.folder}/{n}", "--bind", f"127.0.0.{n}",
-                "--port", self.port, "--peer-port", self.peer_port, "--election-timeout-ms", 1000]
+        options = {"bind": f"127.0.0.{n}", "port": self.port, "peer-port": self.peer_port} | options
+        argv = [binary or lockstepd_path(), "--id", n, "--dir", f"{self.folder}/{n}", "--election-timeout-ms", 1000]
         argv += [word for i in (1, 2, 3) for word in ("--member", f"{i} {self.address(i)}")] if n <= 3 else [
             "--join", f"127.0.0.{min(self.running)}:{self.port}"]
         self.running[n] = Process(argv + [word for name, value in options.items() for word in ("--" + name, value)],
@@ -142,9 +142,22 @@ def all_settings_outlive_the_nodes_that_named_them():
         h.serve()
         for n in h.running:
             expect_settings(h, n, options)
-        answers = [h.call(4, "LOCKSTEP", "JOIN", "NODE", "127.0.0.5", port) for port in (h.port, 1)]
-        expect(VALUES["sentinel-requirepass"].encode() not in answers[0], "anybody gets the hash")
-        expect_equal([b"-port " in answer for answer in answers], [True, False], "ports for a replacement, and a neighbour")
+        expect(VALUES["sentinel-requirepass"].encode() not in h.call(4, "LOCKSTEP", "JOIN", "NODE"), "anybody gets the hash")
+
+
+@test
+def a_joiner_leaves_the_ports_to_a_stopped_member_on_its_host():
+    with hosts() as h:
+        options = {"health-port": h.ports["health-port"]}
+        for n in 1, 2, 3:
+            h.start(n, options)
+        wait_for(lambda: b"~health-port" in h.call(2, "LOCKSTEP", "JOIN", "NODE"), what="the cluster to adopt the port")
+        h.stop(1)
+        port = int(h.ports["sentinel-port"])
+        h.start(4, {"bind": "localhost", "port": port, "peer-port": h.ports["memcached-port"]})
+        wait_for(lambda: h.call(1, "LOCKSTEP", "JOIN", port=port), what="the joiner to start")
+        h.start(1, options)
+        wait_for(lambda: h.call(1, "SET", "k", "v"), what="the member to serve")
 
 
 @test
@@ -163,7 +176,7 @@ def a_node_keeps_the_value_that_it_names_and_status_says_so():
 def the_default_returns_when_the_last_line_is_removed():
     with hosts() as h:
         for n in 1, 2, 3:
-            h.start(n, {"timeout": 900, "maxclients": 300})
+            h.start(n, {"timeout": 900, "maxclients": 300} if n > 1 else {})
         for n in 1, 2, 3:
             wait_for(lambda n=n: "~maxclients" in h.cache(n), what="the cache")
         for n in 1, 2:

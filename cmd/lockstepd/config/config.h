@@ -194,6 +194,7 @@ struct config {
     bool inherited[CONFIG_OPTIONS_MAX];    /* by option number: config_inherit has set it, and unless it is given since,
                                               that value is in force */
     struct config_difference difference;   /* set by node/inherited/inherited.c */
+    bool rewritten[CONFIG_OPTIONS_MAX];    /* by option number: it was given at the last CONFIG REWRITE */
     bool included[CONFIG_OPTIONS_MAX];     /* private: by option number: an included file has the option */
     bool flagged[CONFIG_OPTIONS_MAX];      /* private: by option number: a flag gave the option */
     bool given[CONFIG_OPTIONS_MAX];        /* private: by option number: the file or a flag gave the option */

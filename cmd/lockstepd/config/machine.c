@@ -166,6 +166,19 @@ bool config_can_listen(struct config *config, char *error)
     return errors.n == 0;
 }
 
+bool config_listens_at(const struct config *config, const char *host)
+{
+    struct addresses local = {.n = 0};
+    char word[CONFIG_TOKEN_BYTES];
+    bool listens = false;
+
+    (void)add_name(&local, host);
+    for (const char *rest = config->addresses; local.n > 0 && !listens && config_next_token(&rest, word);) {
+        listens = addresses_have(&local, word) || strcmp(word, "0.0.0.0") == 0 || strcmp(word, "::") == 0;
+    }
+    return listens;
+}
+
 /* --- Whose configuration it is ------------------------------------------------------------------------------------ */
 
 enum host_kind {

@@ -85,6 +85,7 @@ static void done_cb(uv_work_t *work, int status)
     r->owner->services->rewriting = false;
     if (status == 0 && r->error == 0) {
         memcpy(r->owner->permissions->configured_password, r->password, sizeof r->password);
+        memcpy(r->owner->config->rewritten, r->owner->config->given, sizeof r->owner->config->given);
         r->owner->config->n_rewrites++;
     }
     if (r->abandoned) {

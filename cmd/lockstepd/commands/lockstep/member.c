@@ -334,6 +334,7 @@ void run_lockstep_upgrade(struct call *call)
 static void reply_settings(struct call *call, bool has_ports)
 {
     char text[LINES_BYTES] = "", value[LINES_VALUE_BYTES];
+    bool gives_port = false;
 
     for (const struct config_option *option = NULL; (option = lines_next_option(option)) != NULL;) {
         lines_stored_value(group_store(call->session->owner->first_group), option, value);
@@ -345,26 +346,14 @@ static void reply_settings(struct call *call, bool has_ports)
             memset(value + 1, '0', strlen(value + 1));
         }
         lines_add(text, LINES_INHERITED, option->name, value);
+        gives_port = gives_port || option->change == CONFIG_INHERITED_PORT;
+    }
+    if (gives_port) {
+        struct replica_info info;
+        replica_info(group_replica(call->session->owner->first_group), &info);
+        lines_add_members(text, &info);
     }
     resp_write_bulk(call->out, text, strlen(text));
-}
-
-/* LOCKSTEP JOIN NODE HOST PORT. A node that listens on all addresses is taken to be where its request comes from. */
-static bool may_have_ports(const struct call *call)
-{
-    const char *peer = conn_peer_name(call->session->conn), *end = strrchr(peer, ':');
-    const int bracket = peer[0] == '[';
-    char host[128], port[8];
-    struct replica_info info;
-
-    if (!arg_text(call->argv[3], host, sizeof host) || !arg_text(call->argv[4], port, sizeof port)) {
-        return false;
-    }
-    if (address_is_wildcard(host) && end != NULL) {
-        (void)snprintf(host, sizeof host, "%.*s", (int)(end - peer) - 2 * bracket, peer + bracket);
-    }
-    replica_info(group_replica(call->session->owner->first_group), &info);
-    return !lines_ports_may_clash(&info, host, (unsigned)strtoul(port, NULL, 10));
 }
 
 static void reply_groups(struct call *call)
@@ -389,10 +378,8 @@ void run_lockstep_join(struct call *call)
 {
     if (call->argc == 2) {
         reply_groups(call);
-    } else if (call->argc == 3 && arg_is(call->argv[2], "shard")) {
-        reply_settings(call, false);
-    } else if (call->argc == 5 && arg_is(call->argv[2], "node")) {
-        reply_settings(call, may_have_ports(call));
+    } else if (call->argc == 3 && (arg_is(call->argv[2], "node") || arg_is(call->argv[2], "shard"))) {
+        reply_settings(call, arg_is(call->argv[2], "node"));
     } else {
         call_syntax_error(call);
     }

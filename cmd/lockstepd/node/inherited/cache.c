@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cmd/lockstepd/config/log.h"
+#include "cmd/lockstepd/config/machine.h"
 #include "cmd/lockstepd/node/join/join.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "net/socket.h"
@@ -32,12 +33,31 @@ bool inherited_cache_write(const char *folder, const char *text)
     return small_file_write(folder, file_name, all);
 }
 
-/* A port that the operator has not asked for must not keep the node from starting. */
-static bool is_free(const struct config *config, const char *port, char *error)
+/* True if another member is on this host. One with this node's client port is this node, or is replaced by it. */
+static bool has_neighbour(const struct config *config, const char *text)
+{
+    char members[LINES_VALUE_BYTES] = "", host[CONFIG_TOKEN_BYTES], port[CONFIG_TOKEN_BYTES];
+    const char *rest = members;
+    bool has = false;
+
+    (void)lines_find(arg_of(text), LINES_FLAG, LINES_MEMBERS, members);
+    while (!has && config_next_token(&rest, host) && config_next_token(&rest, port)) {
+        const unsigned long number = strtoul(port, NULL, 10);
+        has = number != config->port && number != config->tls_port && config_listens_at(config, host);
+    }
+    return has;
+}
+
+/* A port that the operator has not asked for must keep no node from starting, also none that is down just now. */
+static bool is_free(const struct config *config, const char *text, const char *port, char *error)
 {
     char host[CONFIG_TOKEN_BYTES];
     const char *why = NULL;
 
+    if (has_neighbour(config, text)) {
+        (void)snprintf(error, CONFIG_ERROR_MAX, "another member is on this host: give this node a port of its own");
+        return false;
+    }
     for (const char *rest = config->addresses; config_next_token(&rest, host);) {
         const int fd = socket_listen(host, (unsigned)strtoul(port, NULL, 10), 1, &why);
         if (fd < 0) {
@@ -49,11 +69,11 @@ static bool is_free(const struct config *config, const char *port, char *error)
     return true;
 }
 
-static void take(struct config *config, const struct config_option *option, const char *value)
+static void take(struct config *config, const char *cached, const struct config_option *option, const char *value)
 {
     char error[CONFIG_ERROR_MAX], text[2 * CONFIG_ERROR_MAX];
 
-    if ((option->change != CONFIG_INHERITED_PORT || is_free(config, value, error)) &&
+    if ((option->change != CONFIG_INHERITED_PORT || is_free(config, cached, value, error)) &&
         config_inherit(config, option, value, error)) {
         (void)snprintf(text, sizeof text, "%s is %.200s, as in the cluster", option->name,
                        option->type == CONFIG_PASSWORD ? "set" : value);
@@ -75,7 +95,7 @@ void inherited_cache_apply(struct config *config, const char *folder)
     }
     for (const struct config_option *option = NULL; (option = lines_next_option(option)) != NULL;) {
         if (!config_is_given(config, option) && lines_find(arg_of(text), LINES_INHERITED, option->name, value)) {
-            take(config, option, value);
+            take(config, text, option, value);
         }
     }
 }

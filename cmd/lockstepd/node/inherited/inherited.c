@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "cmd/files/shard_uuid.h"
-#include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/inherited/cache.h"
 #include "cmd/lockstepd/node/join/records.h"
 #include "cmd/lockstepd/util/uuid.h"
@@ -23,7 +22,7 @@ struct members {
     char own_record[LINES_BYTES];
     unsigned self; /* info.n_servers: this node is no member */
     unsigned n_voters;
-    char voters[24]; /* a digest of their ids */
+    char ids[24]; /* a digest of those of all members */
     char uuid[33];
 };
 
@@ -50,13 +49,13 @@ static void add_in_force(char text[LINES_BYTES], enum lines_mark mark, const str
     lines_add(text, mark, option->name, is_default(option, value) ? "" : value);
 }
 
-static void find_named(struct inherited *h)
+static void find_named(struct inherited *h, const bool is_named[CONFIG_OPTIONS_MAX])
 {
     h->named[0] = '\0';
     h->n_rewrites = h->config->n_rewrites;
     h->digest = 0;
     for (const struct config_option *option = NULL; (option = lines_next_option(option)) != NULL;) {
-        if (config_is_given(h->config, option)) {
+        if (is_named[config_option_number(option)]) {
             add_in_force(h->named, LINES_NAMED, h->config, option);
         }
     }
@@ -65,7 +64,7 @@ static void find_named(struct inherited *h)
 void inherited_init(struct inherited *h, struct config *config, const char *folder)
 {
     *h = (struct inherited){.config = config, .folder = folder};
-    find_named(h);
+    find_named(h, config->given);
     inherited_cache_read(folder, h->cached);
     h->keeps_defaults = lines_find(arg_of(h->cached), LINES_FLAG, LINES_KEEPS_DEFAULTS, NULL);
 }
@@ -108,9 +107,9 @@ static void make_record(const struct inherited *h, struct members *m, struct iov
             continue;
         }
         lines_stored_value(group_store(m->group), option, stored);
-        if (stored[0] != '\0' && (lines_find(old, LINES_NAMED, option->name, NULL) ||
-                                  has_line(old, LINES_DROPPED, option->name, m->voters))) {
-            lines_add(record, LINES_DROPPED, option->name, m->voters);
+        if (stored[0] != '\0' &&
+            (lines_find(old, LINES_NAMED, option->name, NULL) || has_line(old, LINES_DROPPED, option->name, m->ids))) {
+            lines_add(record, LINES_DROPPED, option->name, m->ids);
         }
         if (config_is_given(h->config, option)) { /* CONFIG SET has changed it until the next start */
             lines_add(record, LINES_INHERITED, option->name, stored);
@@ -126,7 +125,7 @@ static void make_record(const struct inherited *h, struct members *m, struct iov
 /* Returns the record that this node has stored. `name` gets the name of that setting. */
 static struct iovec read_members(const struct inherited *h, struct members *m, char name[STORE_SETTING_NAME_MAX])
 {
-    uint64_t voters = 0;
+    uint64_t ids = 0;
 
     uuid_format(group_uuid(m->group), m->uuid);
     m->self = m->info.n_servers;
@@ -135,9 +134,9 @@ static struct iovec read_members(const struct inherited *h, struct members *m, c
         m->records[i] = stored_record(m, server->id, name);
         m->self = server->id == h->config->id ? i : m->self;
         m->n_voters += server->voter;
-        voters += server->voter ? server->id * server->id * server->id + (server->id << 32) : 0;
+        ids += server->id * server->id * server->id + (server->id << 32);
     }
-    (void)snprintf(m->voters, sizeof m->voters, "%" PRIx64, voters);
+    (void)snprintf(m->ids, sizeof m->ids, "%" PRIx64, ids);
     const struct iovec old = stored_record(m, h->config->id, name);
     make_record(h, m, old);
     if (m->self < m->info.n_servers) {
@@ -159,10 +158,11 @@ static void decide(const struct members *m, const struct config_option *option, 
 {
     char own[LINES_VALUE_BYTES];
     unsigned n_dropped = 0;
+    bool is_named = false;
 
     lines_stored_value(group_store(m->group), option, value);
     for (unsigned i = 0; i < m->info.n_servers && shard_decides(m, option); i++) {
-        const bool names = m->info.servers[i].voter && lines_find(m->records[i], LINES_NAMED, option->name, own);
+        const bool names = lines_find(m->records[i], LINES_NAMED, option->name, own);
         unsigned n_same = 0;
         for (unsigned k = i; names && k < m->info.n_servers; k++) {
             n_same +=
@@ -172,11 +172,11 @@ static void decide(const struct members *m, const struct config_option *option, 
             memcpy(value, own, LINES_VALUE_BYTES);
             return;
         }
-        n_dropped += names
-                         ? i == dropper
-                         : m->info.servers[i].voter && has_line(m->records[i], LINES_DROPPED, option->name, m->voters);
+        is_named = is_named || (names && i != dropper);
+        n_dropped += m->info.servers[i].voter &&
+                     (names ? i == dropper : has_line(m->records[i], LINES_DROPPED, option->name, m->ids));
     }
-    if (n_dropped > 0 && n_dropped == m->n_voters) {
+    if (!is_named && n_dropped > m->n_voters / 2) {
         value[0] = '\0';
     }
 }
@@ -201,14 +201,6 @@ static bool store_values(const struct members *m)
 
 /* --- Inheriting --------------------------------------------------------------------------------------------------- */
 
-static bool shares_host(const struct members *m)
-{
-    struct config_member own;
-
-    return m->self < m->info.n_servers && address_parse(m->info.servers[m->self].address, &own) &&
-           lines_ports_may_clash(&m->info, own.host, own.port);
-}
-
 /* What this node would inherit if it started without naming the option. "": the default. */
 static void find_inheritance(const struct inherited *h, const struct members *m, const struct config_option *option,
                              char value[LINES_VALUE_BYTES])
@@ -218,8 +210,7 @@ static void find_inheritance(const struct inherited *h, const struct members *m,
     decide(m, option, m->self, value);
     const bool has_had_it = lines_find(arg_of(h->cached), LINES_INHERITED, option->name, NULL) ||
                             (lines_find(arg_of(h->named), LINES_NAMED, option->name, own) && strcmp(own, value) == 0);
-    const bool would_take_port = option->change == CONFIG_INHERITED_PORT && shares_host(m);
-    if ((h->keeps_defaults && !has_had_it) || would_take_port) {
+    if (h->keeps_defaults && !has_had_it) {
         value[0] = '\0';
     }
 }
@@ -250,10 +241,14 @@ static bool take(struct inherited *h, struct group *group, const struct config_o
 static bool follow(struct inherited *h, const struct members *m)
 {
     char text[LINES_BYTES] = "", value[LINES_VALUE_BYTES];
-    bool has_changed = false;
+    bool has_changed = false, gets_ports = false, has_ports = false;
 
     for (const struct config_option *option = NULL; (option = lines_next_option(option)) != NULL;) {
         find_inheritance(h, m, option, value);
+        if (option->change == CONFIG_INHERITED_PORT) {
+            gets_ports = gets_ports || value[0] != '\0';
+            has_ports = has_ports || h->config->inherited[config_option_number(option)];
+        }
         if (value[0] != '\0') {
             lines_add(text, LINES_INHERITED, option->name, value);
         }
@@ -261,6 +256,9 @@ static bool follow(struct inherited *h, const struct members *m)
             (value[0] != '\0' || h->config->inherited[config_option_number(option)])) {
             has_changed = take(h, m->group, option, value) || has_changed;
         }
+    }
+    if (gets_ports && !has_ports) { /* a node that has them yields to no later neighbour */
+        lines_add_members(text, &m->info);
     }
     if (h->keeps_defaults) {
         lines_add(text, LINES_FLAG, LINES_KEEPS_DEFAULTS, "");
@@ -381,7 +379,7 @@ bool inherited_tick(struct inherited *h, struct group *first, uint64_t now_ms)
         return false; /* until its shard is added, the node keeps what it got at its start */
     }
     if (h->n_rewrites != h->config->n_rewrites) {
-        find_named(h);
+        find_named(h, h->config->rewritten);
     }
     replica_info(replica, &m.info);
     if (h->digest != digest_of(&m)) {

@@ -4,7 +4,7 @@
  * it has named before. The leader derives the cluster's value of each option from the records of the voters:
  *
  * - If a majority names the same value, that is the cluster's.
- * - If each has dropped its line since the voters last changed, the default is the cluster's value again.
+ * - If no member names it, and a majority has dropped its line since the members last changed, the default returns.
  * - Otherwise the value stays. So it outlives the nodes that have named it.
  *
  * The first shard decides for all shards, except about ports. A node that has run below INHERITED_LEVEL keeps the

@@ -67,13 +67,16 @@ void lines_stored_value(const struct store *store, const struct config_option *o
     }
 }
 
-bool lines_ports_may_clash(const struct replica_info *info, const char *host, unsigned port)
+void lines_add_members(char text[LINES_BYTES], const struct replica_info *info)
 {
     struct config_member member;
-    bool may = false;
+    char value[REPLICA_SERVERS_MAX * (sizeof member.host + 8)] = "";
+    size_t len = 0;
 
-    for (unsigned i = 0; i < info->n_servers && !may; i++) {
-        may = address_parse(info->servers[i].address, &member) && strcmp(member.host, host) == 0 && member.port != port;
+    for (unsigned i = 0; i < info->n_servers; i++) {
+        if (address_parse(info->servers[i].address, &member)) {
+            len += (size_t)snprintf(value + len, sizeof value - len, "%s %u ", member.host, member.port);
+        }
     }
-    return may;
+    lines_add(text, LINES_FLAG, LINES_MEMBERS, value);
 }

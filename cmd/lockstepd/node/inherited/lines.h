@@ -13,7 +13,7 @@
 enum lines_mark {
     LINES_NAMED = '=',     /* the node's file or flags have this value */
     LINES_INHERITED = '~', /* this value comes from the cluster */
-    LINES_DROPPED = '-',   /* the node no longer names the option. The value identifies the voters at that time */
+    LINES_DROPPED = '-',   /* the node no longer names the option. The value identifies the members at that time */
     LINES_FLAG = '!'       /* what follows is no option */
 };
 
@@ -22,6 +22,9 @@ enum lines_mark {
 
 /* The flag that ties a record to a group's uuid: a restored cluster has the records of the old one, and its ids. */
 #define LINES_GROUP "group"
+
+/* The flag with the members' hosts and client ports, all separated by blanks. It comes with inherited ports. */
+#define LINES_MEMBERS "members"
 
 /* False: there is no such line. `value` may be NULL. */
 bool lines_find(struct iovec text, enum lines_mark mark, const char *name, char value[LINES_VALUE_BYTES]);
@@ -33,8 +36,7 @@ const struct config_option *lines_next_option(const struct config_option *option
 void lines_setting_name(const struct config_option *option, char name[STORE_SETTING_NAME_MAX]);
 /* The cluster's value, and "" if it has none or the default. */
 void lines_stored_value(const struct store *store, const struct config_option *option, char value[LINES_VALUE_BYTES]);
-/* True if another member is on the host of the node with this client port. Such a node inherits no port, since
- * whichever started first would take it. A node with the same address replaces that member. */
-bool lines_ports_may_clash(const struct replica_info *info, const char *host, unsigned port);
+/* Adds the flag LINES_MEMBERS. */
+void lines_add_members(char text[LINES_BYTES], const struct replica_info *info);
 
 #endif

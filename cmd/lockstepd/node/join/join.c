@@ -126,12 +126,9 @@ bool join_ask_settings(const struct config *config, char *text, size_t capacity)
 {
     const bool joins = config->join != NULL;
     const struct sync_request q = {.option = "join", .address = joins ? config->join : config->shard_of};
-    char request[sizeof config->host + 40] = "LOCKSTEP JOIN SHARD\r\n", error[CONFIG_ERROR_MAX];
+    const char *request = joins ? "LOCKSTEP JOIN NODE\r\n" : "LOCKSTEP JOIN SHARD\r\n";
+    char error[CONFIG_ERROR_MAX];
 
-    if (joins) {
-        (void)snprintf(request, sizeof request, "LOCKSTEP JOIN NODE %s %u\r\n",
-                       config->spare != NULL ? config->spare_address.host : config->host, config_client_port(config));
-    }
     return q.address != NULL && ask(config, q, request, (struct iovec){text, capacity}, error);
 }
 
