@@ -209,6 +209,22 @@ def a_setting_outlives_the_loss_of_the_last_node_that_names_it():
 
 
 @test
+def a_setting_outlives_the_demotion_of_a_voter():
+    with hosts() as h:
+        for n in 1, 2, 3:
+            h.start(n, {"timeout": 900} if n < 3 else {})
+        h.expect(3, "timeout", "900")
+        h.add(4, {})
+        for n in 1, 2:
+            h.start(n, {})
+            h.serve()
+        run("member", "--addr", h.seeds(), "--wait", "60", "demote", "4")
+        h.add(5, {})
+        h.expect(5, "timeout", "900")
+        expect_equal([h.get(n, "timeout") for n in h.running], ["900"] * 5, "the timeouts")
+
+
+@test
 def a_restored_cluster_inherits_the_settings_of_its_backup():
     with Cluster(1, flags=["--memcached-database", 1]) as cluster:
         node, backup = cluster.nodes[0], os.path.join(cluster.dir, "backup")

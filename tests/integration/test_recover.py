@@ -620,13 +620,9 @@ def awaits(node, name):
 
 
 def wait_in_vain(node, name):
-    """The node restarts to follow a group that has no leader any more. It is asked as a job asks, until it has restarted:
-    a node that was killed right after its own restart may still have the permit to stop."""
-
-    def has_restarted():
-        return node.call("LOCKSTEP", "RECOVER", "RENEW") != "OK this node restarts" and awaits(node, name)
-
-    wait_for(has_restarted, 2 * PATIENCE, "%r to wait for its copy" % node)
+    """The node restarts to follow a leaderless group. It is polled as by a job: a dead node may still have the permit."""
+    wait_for(lambda: node.call("LOCKSTEP", "RECOVER", "RENEW") != "OK this node restarts" and awaits(node, name),
+             2 * PATIENCE, "%r to wait for its copy" % node)
     wait_for(lambda: all(group["leader"] for group in node.status()["groups"] if group["name"] != name),
              what="%r to be back" % node)
 

@@ -166,13 +166,12 @@ bool config_can_listen(struct config *config, char *error)
     return errors.n == 0;
 }
 
-bool config_listens_at(const struct config *config, const char *host)
+bool config_shares_host(const struct config *config, const char *host)
 {
     struct addresses local = {.n = 0};
     char word[CONFIG_TOKEN_BYTES];
-    bool listens = false;
+    bool listens = add_name(&local, host) == NULL && !is_loopback(local.at[0]);
 
-    (void)add_name(&local, host);
     for (const char *rest = config->addresses; local.n > 0 && !listens && config_next_token(&rest, word);) {
         listens = addresses_have(&local, word) || strcmp(word, "0.0.0.0") == 0 || strcmp(word, "::") == 0;
     }

@@ -351,7 +351,7 @@ static void reply_settings(struct call *call, bool has_ports)
     if (gives_port) {
         struct replica_info info;
         replica_info(group_replica(call->session->owner->first_group), &info);
-        lines_add_members(text, &info);
+        lines_add_members(text, &info, 0);
     }
     resp_write_bulk(call->out, text, strlen(text));
 }

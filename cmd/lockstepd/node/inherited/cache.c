@@ -43,18 +43,20 @@ static bool has_neighbour(const struct config *config, const char *text)
     (void)lines_find(arg_of(text), LINES_FLAG, LINES_MEMBERS, members);
     while (!has && config_next_token(&rest, host) && config_next_token(&rest, port)) {
         const unsigned long number = strtoul(port, NULL, 10);
-        has = number != config->port && number != config->tls_port && config_listens_at(config, host);
+        has = number != config->port && number != config->tls_port && number != config->redirect_port &&
+              number != config->spare_address.port && config_shares_host(config, host);
     }
     return has;
 }
 
 /* A port that the operator has not asked for must keep no node from starting, also none that is down just now. */
-static bool is_free(const struct config *config, const char *text, const char *port, char *error)
+static bool is_free(const struct config *config, const char *text, const char *name, const char *port, char *error)
 {
-    char host[CONFIG_TOKEN_BYTES];
+    char host[CONFIG_TOKEN_BYTES], before[LINES_VALUE_BYTES] = "";
     const char *why = NULL;
 
-    if (has_neighbour(config, text)) {
+    (void)lines_find(arg_of(text), LINES_FLAG, name, before);
+    if (strcmp(before, port) != 0 && has_neighbour(config, text)) {
         (void)snprintf(error, CONFIG_ERROR_MAX, "another member is on this host: give this node a port of its own");
         return false;
     }
@@ -73,7 +75,7 @@ static void take(struct config *config, const char *cached, const struct config_
 {
     char error[CONFIG_ERROR_MAX], text[2 * CONFIG_ERROR_MAX];
 
-    if ((option->change != CONFIG_INHERITED_PORT || is_free(config, cached, value, error)) &&
+    if ((option->change != CONFIG_INHERITED_PORT || is_free(config, cached, option->name, value, error)) &&
         config_inherit(config, option, value, error)) {
         (void)snprintf(text, sizeof text, "%s is %.200s, as in the cluster", option->name,
                        option->type == CONFIG_PASSWORD ? "set" : value);

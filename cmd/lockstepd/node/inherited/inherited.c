@@ -22,7 +22,7 @@ struct members {
     char own_record[LINES_BYTES];
     unsigned self; /* info.n_servers: this node is no member */
     unsigned n_voters;
-    char ids[24]; /* a digest of those of all members */
+    char ids[24]; /* a digest of the members and their votes */
     char uuid[33];
 };
 
@@ -134,7 +134,7 @@ static struct iovec read_members(const struct inherited *h, struct members *m, c
         m->records[i] = stored_record(m, server->id, name);
         m->self = server->id == h->config->id ? i : m->self;
         m->n_voters += server->voter;
-        ids += server->id * server->id * server->id + (server->id << 32);
+        ids += (server->id * server->id * server->id + (server->id << 32)) * (server->voter ? 3 : 1);
     }
     (void)snprintf(m->ids, sizeof m->ids, "%" PRIx64, ids);
     const struct iovec old = stored_record(m, h->config->id, name);
@@ -240,14 +240,17 @@ static bool take(struct inherited *h, struct group *group, const struct config_o
 
 static bool follow(struct inherited *h, const struct members *m)
 {
-    char text[LINES_BYTES] = "", value[LINES_VALUE_BYTES];
-    bool has_changed = false, gets_ports = false, has_ports = false;
+    char text[LINES_BYTES] = "", value[LINES_VALUE_BYTES], port[8];
+    bool has_changed = false, gets_ports = false;
 
     for (const struct config_option *option = NULL; (option = lines_next_option(option)) != NULL;) {
         find_inheritance(h, m, option, value);
-        if (option->change == CONFIG_INHERITED_PORT) {
-            gets_ports = gets_ports || value[0] != '\0';
-            has_ports = has_ports || h->config->inherited[config_option_number(option)];
+        if (option->change == CONFIG_INHERITED_PORT && value[0] != '\0') {
+            gets_ports = true;
+            if (h->config->inherited[config_option_number(option)]) { /* it yields that port to no later neighbour */
+                (void)config_get(h->config, option, port, sizeof port);
+                lines_add(text, LINES_FLAG, option->name, port);
+            }
         }
         if (value[0] != '\0') {
             lines_add(text, LINES_INHERITED, option->name, value);
@@ -257,8 +260,8 @@ static bool follow(struct inherited *h, const struct members *m)
             has_changed = take(h, m->group, option, value) || has_changed;
         }
     }
-    if (gets_ports && !has_ports) { /* a node that has them yields to no later neighbour */
-        lines_add_members(text, &m->info);
+    if (gets_ports) {
+        lines_add_members(text, &m->info, h->config->id);
     }
     if (h->keeps_defaults) {
         lines_add(text, LINES_FLAG, LINES_KEEPS_DEFAULTS, "");

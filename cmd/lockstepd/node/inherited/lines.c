@@ -67,14 +67,14 @@ void lines_stored_value(const struct store *store, const struct config_option *o
     }
 }
 
-void lines_add_members(char text[LINES_BYTES], const struct replica_info *info)
+void lines_add_members(char text[LINES_BYTES], const struct replica_info *info, uint64_t except)
 {
     struct config_member member;
     char value[REPLICA_SERVERS_MAX * (sizeof member.host + 8)] = "";
     size_t len = 0;
 
     for (unsigned i = 0; i < info->n_servers; i++) {
-        if (address_parse(info->servers[i].address, &member)) {
+        if (info->servers[i].id != except && address_parse(info->servers[i].address, &member)) {
             len += (size_t)snprintf(value + len, sizeof value - len, "%s %u ", member.host, member.port);
         }
     }

@@ -14,7 +14,7 @@ enum lines_mark {
     LINES_NAMED = '=',     /* the node's file or flags have this value */
     LINES_INHERITED = '~', /* this value comes from the cluster */
     LINES_DROPPED = '-',   /* the node no longer names the option. The value identifies the members at that time */
-    LINES_FLAG = '!'       /* what follows is no option */
+    LINES_FLAG = '!'       /* with the name of a port: the node has had this port before */
 };
 
 /* The flag of a node that keeps its defaults, since it ran in a cluster in which nothing was inherited. */
@@ -36,7 +36,7 @@ const struct config_option *lines_next_option(const struct config_option *option
 void lines_setting_name(const struct config_option *option, char name[STORE_SETTING_NAME_MAX]);
 /* The cluster's value, and "" if it has none or the default. */
 void lines_stored_value(const struct store *store, const struct config_option *option, char value[LINES_VALUE_BYTES]);
-/* Adds the flag LINES_MEMBERS. */
-void lines_add_members(char text[LINES_BYTES], const struct replica_info *info);
+/* Adds the flag LINES_MEMBERS, without the member of this id. */
+void lines_add_members(char text[LINES_BYTES], const struct replica_info *info, uint64_t except);
 
 #endif
