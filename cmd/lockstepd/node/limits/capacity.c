@@ -13,7 +13,6 @@ void capacity_measure(struct memory_budget *budget, const struct config *c, unsi
     budget->buffer_bytes = c->log_tail_bytes + 4 * c->inflight_bytes;
     budget->entry_bytes = c->entry_bytes_max;
     if (budget->counts_mappings) {
-        (void)mallopt(M_ARENA_MAX, 1); /* another arena would map 64 MiB for each thread */
         /* By default, large entries soon come from the heap, and the holes that they leave are lost to the data. */
         const int heap_block_max = (int)min_u64(budget->bytes / 512, UINT64_C(4) << 20);
         (void)mallopt(M_MMAP_THRESHOLD, heap_block_max);

@@ -3,9 +3,11 @@
 #include <errno.h>
 #include <libgen.h>
 #include <limits.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <uv.h>
 
 #include "cmd/files/file_system.h"
@@ -122,8 +124,20 @@ bool host_start_thread_pool(const struct config *config)
     return true;
 }
 
+/* Another arena would map 64 MiB for each thread. The log's thread makes one for the first line. */
+static void limit_arenas(void)
+{
+    struct rlimit space, data;
+
+    if ((getrlimit(RLIMIT_AS, &space) == 0 && space.rlim_cur != RLIM_INFINITY) ||
+        (getrlimit(RLIMIT_DATA, &data) == 0 && data.rlim_cur != RLIM_INFINITY)) {
+        (void)mallopt(M_ARENA_MAX, 1);
+    }
+}
+
 void host_check(const struct config *config)
 {
+    limit_arenas();
     log_version_and_ports(config);
     check_data_directory(config);
 }
