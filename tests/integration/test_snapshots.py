@@ -129,7 +129,11 @@ def check_stopped_follower(log_keep):
             wait_for(lambda n=node: int(n.info("lockstep")["log_start"]) > applied + 1, 60, "%r to drop its log" % node)
         away.start()
         wait_for(lambda: int(away.info("lockstep")["snapshot_fetch_bytes"]) > 0, 60, "a transfer", check=away.check_alive)
-        fill_random(cluster, 36)
+        fill_random(cluster, 32)
+        for _ in range(4):  # a node keeps spare segments for the log between its last snapshots, however slow those were
+            fill_random(cluster, 1)
+            for node in others:
+                take(node)
         expect_equal(int(away.info("lockstep")["snapshot_installs"]), 0, "installations so far")
         held = max(disk_bytes(node) for node in others)
         expect(held > bound, "only %d bytes while the log is kept for a transfer", held)
