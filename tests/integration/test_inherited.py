@@ -21,7 +21,7 @@ VALUES = {
     "sentinel-master-name": "shop", "sentinel-requirepass": "#" + hashlib.sha256(b"secret").hexdigest(),
     "sentinel-tls": "no",
     "health-tls": "no", "memcached-database": "3", "memcached-user": "default", "memcached-max-item-size": "2097152",
-    "read-mode": "session", "prefix-read-modes": "feed:=stale 100", "protected-mode": "yes", "redirect": "no",
+    "read-mode": "session", "prefix-read-modes": "feed:=stale 100", "redirect": "no",
     "standalone": "yes", "max-entry-size": "8388608", "maxclients": "300", "client-output-limit": "67108864",
     "client-query-buffer-limit": "67108864", "proto-max-bulk-len": "33554432", "tracking-table-max-keys": "77",
     "timeout": "900", "tcp-keepalive": "45", "search-cancel-at-eof": "yes", "busy-reply-threshold": "777",

@@ -170,7 +170,7 @@ static const struct config_option options[] = {
     {"own-default-user", CONFIG_BOOL, FIELD(own_default_user), 0, 0, "no", CONFIG_FIXED,
      "yes: at this node, the user default may do everything and has the password of this node's configuration, "
      "whatever the cluster says. For the case that nobody can log in any more."},
-    {"protected-mode", CONFIG_BOOL, FIELD(protected_mode), 0, 0, "no", CONFIG_INHERITED,
+    {"protected-mode", CONFIG_BOOL, FIELD(protected_mode), 0, 0, "no", CONFIG_NODE,
      "yes: while the user default needs no password, only clients on the same machine are served."},
     {"notify-keyspace-events", CONFIG_EVENTS, FIELD(keyspace_events), 0, 0, "", CONFIG_CLUSTER,
      "Which changes of keys are published to subscribers, in the letters of Redis: K and E choose the channels, A all "
