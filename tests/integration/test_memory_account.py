@@ -362,5 +362,17 @@ def a_cache_keeps_its_keys_under_a_ulimit_that_leaves_no_room() -> None:
         with node.client() as client:
             wait_for(lambda: client.call("DBSIZE") == 2000, what="all keys")
             replies = [client.pipeline([("SET", f"new:{n}", "x" * 20000)])[0] for n in range(500)]
-            expect(str(replies[-1]).startswith("OOM"), "the last write got %r", replies[-1])
-            expect_equal(client.call("DBSIZE"), 2000 + replies.count("OK"), "the keys")
+            expect_equal({str(reply)[:3] for reply in replies}, {"OOM"}, "the replies")
+            expect_equal(client.call("DBSIZE"), 2000, "the keys")
+
+
+@test
+def a_cache_under_the_lowest_ulimit_with_room_goes_on_evicting() -> None:
+    need_real_sizes()
+    cluster = limited(Cluster(1, flags=["--maxmemory-policy", "allkeys-lru"]), "ulimit -s 8192; ulimit -d 73000; exec")
+    with cluster, cluster.nodes[0].client() as client:
+        for second in range(1, 4):  # the node measures its stacks again while it is idle
+            for batch in range(100):
+                replies = client.pipeline([("SET", f"{second}:{batch}:{n}", "x" * 1000) for n in range(100)])
+                expect_equal({str(reply) for reply in replies}, {"OK"}, f"the replies in second {second}")
+            wait_for(lambda s=second: int(client.info()["uptime_in_seconds"]) >= s, what="the next second")

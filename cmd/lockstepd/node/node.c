@@ -605,7 +605,7 @@ enum start_error node_start(uv_loop_t *loop, struct config *config, const struct
     node->shards = shards_new(node);
     error = node->shards != NULL ? open_groups(node, dir) : START_IO;
     if (error == START_OK) {
-        node_memory_enforce(&node->memory);
+        node_memory_start(&node->memory);
         error = open_server(node);
     }
     if (error == START_OK) {

@@ -186,14 +186,13 @@ static uint64_t merge_limit(const struct node_memory *m, const struct usage *u, 
     return memory_budget_alike(data, node_groups(m->node), u->n_merging, taken);
 }
 
-/* True if a resource limit leaves no more than the groups map for their first keys. No eviction could make room then,
- * so the node only refuses writes. */
+/* True if a resource limit leaves no room for data. No eviction could make room then, so the node only refuses
+ * writes. An operator who has set maxmemory above what is safe has overruled that. */
 static bool lacks_address_space(const struct node_memory *m)
 {
     const struct config *c = node_config(m->node);
 
-    return m->budget.counts_mappings && (c->maxmemory <= c->maxmemory_safe || m->least.bound.tier_bytes != 0) &&
-           memory_budget_mapped(&m->budget, m->stack_bytes) <= node_groups(m->node) * MEMORY_GROUP_HOLES_BYTES;
+    return m->has_no_room && (c->maxmemory <= c->maxmemory_safe || m->least.bound.tier_bytes != 0);
 }
 
 static enum store_policy policy_of(const struct node_memory *m)
@@ -209,6 +208,9 @@ static uint64_t mappable_data(const struct node_memory *m, const struct usage *u
 
     if (!m->budget.counts_mappings || (c->maxmemory > c->maxmemory_safe && m->least.bound.tier_bytes == 0)) {
         return UINT64_MAX;
+    }
+    if (m->has_no_room) {
+        return 0;
     }
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         waste += m->groups[i].overhead_bytes + m->groups[i].hole_bytes;
@@ -396,16 +398,18 @@ static void note_claims(struct node_memory *m)
     }
 }
 
-static void log_lack_of_memory(struct node_memory *m)
+void node_memory_start(struct node_memory *m)
 {
-    if (!m->has_reported_lack && lacks_address_space(m)) {
-        m->has_reported_lack = true;
+    const uint64_t stacks = machine_memory_untouched(&m->budget);
+
+    m->has_no_room = m->budget.counts_mappings && !memory_budget_has_room(&m->budget, stacks);
+    if (lacks_address_space(m)) {
         node_log(m->node, 1,
                  "%s leaves no room for the data of %u groups, so writes get -OOM and nothing is evicted: raise it to "
                  "%llu MB",
-                 m->budget.from, m->budget.n_groups,
-                 (unsigned long long)(3 * m->stack_bytes + m->budget.rlimit_used) >> 20);
+                 m->budget.from, m->budget.n_groups, (unsigned long long)(3 * stacks + m->budget.rlimit_used) >> 20);
     }
+    node_memory_enforce(m);
 }
 
 void node_memory_tick(struct node_memory *m, uint64_t now_ms)
@@ -429,7 +433,6 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
                                    memory_budget_backlog(&m->budget, m->held_bytes));
     }
     tick_account(m);
-    log_lack_of_memory(m);
     node_memory_enforce(m);
     note_claims(m);
 }

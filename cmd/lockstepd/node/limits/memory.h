@@ -47,10 +47,13 @@ struct node_memory {
     uint64_t refresh_ms;             /* when the budget is read again */
     struct member_least least;       /* the voter that can hold the least data */
     uint64_t told_limit, told_least; /* the values that were logged last */
-    bool has_reported_lack;
+    bool has_no_room;                /* see node_memory_start */
 };
 
 void node_memory_init(struct node_memory *memory, struct node *node, unsigned n_groups);
+/* Call it once the groups are open and all threads run. Decides, for the life of the process, whether a resource limit
+ * leaves room for data beside the stacks. */
+void node_memory_start(struct node_memory *memory);
 /* Call it when the members' memory bounds have changed. The limit for data must fit the voters of all groups. */
 void node_memory_follow(struct node_memory *memory);
 /* Call it every 100 ms or so: measures the real memory of the groups. `now_ms` is any clock that only goes forward. */

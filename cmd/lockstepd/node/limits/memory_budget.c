@@ -8,8 +8,11 @@
 /* The stacks of threads and coroutines, up to 8 MiB each: of the process, and of each group. */
 #define STACKS_BYTES ((uint64_t)64 * 1024 * 1024)
 #define GROUP_STACKS_BYTES ((uint64_t)48 * 1024 * 1024)
-/* What a group maps in all for its first keys, with the log's tail and a snapshot. */
-#define GROUP_MAPPED_BYTES ((uint64_t)20 * 1024 * 1024)
+/* What a store maps for its first keys. */
+#define GROUP_HOLES_BYTES ((uint64_t)8 * 1024 * 1024)
+/* What each group maps in all for its first keys, with the log's tail and a snapshot, and what the process adds. */
+#define GROUP_MAPPED_BYTES ((uint64_t)16 * 1024 * 1024)
+#define FIRST_MAPPED_BYTES ((uint64_t)12 * 1024 * 1024)
 /* A large write is in many places at once: the client's buffer, the request, the batch, the log, the link to each
  * follower, the change feed, a snapshot. Some of these grow by doubling. */
 #define ENTRY_COPIES 10u
@@ -43,15 +46,17 @@ uint64_t memory_budget_most(const struct memory_budget *b)
     return usable(b) - client_reserve(b);
 }
 
+bool memory_budget_has_room(const struct memory_budget *b, uint64_t stacks)
+{
+    return stacks + FIRST_MAPPED_BYTES + b->n_groups * GROUP_MAPPED_BYTES <= b->bytes;
+}
+
 uint64_t memory_budget_mapped(const struct memory_budget *b, uint64_t stacks)
 {
     const uint64_t unplanned = saturating_sub(stacks, b->bytes - without_stacks(b)), further = b->n_groups - 1;
 
-    if (stacks + further * GROUP_MAPPED_BYTES > b->bytes) {
-        return 0;
-    }
     return max_u64(saturating_sub((memory_budget_most(b) + memory_budget_fatal(b)) / 2, unplanned),
-                   b->bytes / 32 + further * MEMORY_GROUP_HOLES_BYTES);
+                   b->bytes / 32 + further * GROUP_HOLES_BYTES);
 }
 
 uint64_t memory_budget_fatal(const struct memory_budget *b)

@@ -5,9 +5,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* What a store maps for its first keys. */
-#define MEMORY_GROUP_HOLES_BYTES ((uint64_t)8 * 1024 * 1024)
-
 struct memory_budget {
     uint64_t bytes;
     const char *from;      /* what sets it, for the log: "this machine", "the cgroup", "ulimit -v", "ulimit -d" */
@@ -44,8 +41,10 @@ uint64_t memory_budget_most(const struct memory_budget *budget);
 /* Like memory_budget_most, if clients get only their guaranteed minimum. */
 uint64_t memory_budget_fatal(const struct memory_budget *budget);
 /* The most address space that data and its holes can take under a resource limit, of which stacks and other untouched
- * mappings take `stacks` bytes. 0: the limit is too low for so many groups. */
+ * mappings take `stacks` bytes. Never 0. */
 uint64_t memory_budget_mapped(const struct memory_budget *budget, uint64_t stacks);
+/* True if a resource limit has room for the first keys of all groups beside `stacks` bytes. */
+bool memory_budget_has_room(const struct memory_budget *budget, uint64_t stacks);
 /* By how much the data may pass `limit` (executor/admission/admission.h), if a limit of `safe` is what fits. */
 uint64_t memory_budget_grace(uint64_t limit, uint64_t safe);
 /* The limit of the node's account (util/account.h) while the stores hold `held` bytes of real memory. The rest of the
