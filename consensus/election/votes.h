@@ -12,7 +12,6 @@
 struct replica_votes {
     /* public */
     struct slots_state state;
-    bool has_new_term_start; /* since replica_loss_compacting last saved them */
     /* private */
     struct slots *slots;
     bool is_new;        /* the directory was empty */

@@ -47,7 +47,7 @@ static bool send_append(struct replica *r, struct replica_peer *peer, uint64_t p
     const uint64_t commit = core_raft(r)->commit_index, dropped = drops_after(&r->log.drops, prev_index + n).first;
     struct message m = {.type = MESSAGE_APPEND, .term = r->core.term};
 
-    replica_loss_appending(r, peer);
+    replica_loss_introduce(r, peer);
     m.append = (struct message_append){.wants_delays = true,
                                        .prev_index = prev_index,
                                        .prev_term = prev_index == 0 ? 0 : wal_term_of(r->log.wal, prev_index),

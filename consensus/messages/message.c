@@ -204,8 +204,13 @@ static bool layout_recovery(struct codec *c, struct message *m)
         FIELD(c, m->entries_ask);
         return true;
     case MESSAGE_FLOOR:
-    case MESSAGE_TERM_START:
         FIELD(c, m->position);
+        return true;
+    case MESSAGE_TERM_START:
+        flag(c, &m->term_start.leads, 1);
+        FIELD(c, m->term_start.start.first);
+        FIELD(c, m->term_start.start.nonce);
+        RESERVED(c);
         return true;
     default:
         return false;
@@ -325,6 +330,11 @@ static bool take_entries(struct codec *c, const struct message *m, struct messag
     return true;
 }
 
+static bool position_is_valid(struct log_position position, uint64_t term)
+{
+    return position.term != 0 && position.term <= term && position.index < UINT64_MAX / 2;
+}
+
 static bool range_is_valid(const struct log_range *range, uint64_t term)
 {
     return range->term != 0 && range->term <= term && range->prev_term <= range->term && range->first != 0 &&
@@ -386,8 +396,9 @@ static bool finish_decoding(struct codec *c, struct message *m, struct message_e
         return m->inventory.last.term <= m->term && m->inventory.led.term <= m->term &&
                m->inventory.n_ranges <= MESSAGE_RANGES_MAX && take_ranges(c, m);
     case MESSAGE_FLOOR:
+        return position_is_valid(m->position, m->term);
     case MESSAGE_TERM_START:
-        return m->position.term != 0 && m->position.term <= m->term && m->position.index < UINT64_MAX / 2;
+        return position_is_valid(m->term_start.start.first, m->term);
     case MESSAGE_ENTRIES_ASK:
         return range_is_valid(&m->entries_ask, m->term) && m->entries_ask.first <= m->entries_ask.last &&
                (m->entries_ask.first == 1) == (m->entries_ask.prev_term == 0);

@@ -53,7 +53,7 @@ enum message_type {
     MESSAGE_HEALTH,      /* any member to any other: my metrics (health/monitor.h) */
     MESSAGE_STALLED,     /* follower: I don't apply this entry (integrity/stall.h) */
     MESSAGE_FLOOR,       /* leader: you have lost entries, so take this vote floor (repair/loss.h) */
-    MESSAGE_TERM_START   /* before SNAPSHOT_OFFER: this committed entry is the first of its term */
+    MESSAGE_TERM_START   /* leader or candidate: this committed entry is the first of its term */
 };
 
 struct message_entry {
@@ -127,6 +127,11 @@ struct message_heartbeat_ack {
 struct message_time {
     uint64_t instant; /* message_heartbeat_ack.instant of the response being answered */
     uint64_t ms;
+};
+
+struct message_term_start {
+    struct term_start start;
+    bool leads; /* the sender leads; otherwise it is about to ask for votes */
 };
 
 struct message_pull {
@@ -264,7 +269,8 @@ struct message {
         struct message_inventory inventory;
         struct message_health health;
         struct message_stalled stalled;
-        struct log_position position; /* of FLOOR and TERM_START */
+        struct message_term_start term_start;
+        struct log_position position; /* of FLOOR */
         struct log_range entries_ask; /* `prev_term` may be the range's own */
     };
 };

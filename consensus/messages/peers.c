@@ -184,5 +184,6 @@ void replica_peer_state(struct replica *r, uint64_t id, bool connected)
         }
     } else if (r->started && !r->dead) {
         replica_fetch_connected(r, peer);
+        replica_monitor_send(r, peer, false); /* so that the peer forgets a permit to stop from before a restart */
     }
 }

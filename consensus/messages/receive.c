@@ -8,11 +8,6 @@ static void receive_snapshot(struct replica *r, struct replica_peer *peer, const
     case MESSAGE_SNAPSHOT_OFFER:
         replica_fetch_offered(r, peer, m);
         break;
-    case MESSAGE_TERM_START: /* it may come before the leader's first append */
-        if (m->term > r->core.term || (m->term == r->core.term && r->core.role != CORE_LEADER)) {
-            replica_loss_receive_term_start(r, peer, m);
-        }
-        break;
     case MESSAGE_SNAPSHOT_ASK:
         replica_ship_asked(r, peer, &m->snapshot_ask);
         break;
@@ -67,6 +62,9 @@ static void dispatch(struct replica *r, struct replica_peer *peer, struct messag
         if (replica_follows(r, peer->id, m->term)) {
             replica_loss_receive(r, m->position);
         }
+        break;
+    case MESSAGE_TERM_START:
+        replica_loss_receive_term_start(r, peer, m);
         break;
     case MESSAGE_TIME:
         if (replica_follows(r, peer->id, m->term)) {

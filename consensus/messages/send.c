@@ -205,6 +205,9 @@ void replica_send_core(struct replica *r, const struct raft_message *m)
         if (!replica_may_campaign(r)) {
             return;
         }
+        if (m->request_vote.pre_vote) {
+            replica_loss_introduce(r, peer);
+        }
         out = vote(r, &m->request_vote);
         break;
     case RAFT_REQUEST_VOTE_RESULT:

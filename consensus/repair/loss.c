@@ -86,7 +86,7 @@ static bool precedes_term(struct log_position entry, struct log_position start)
 
 bool replica_loss_contradicts(const struct replica *r, struct log_position entry)
 {
-    const struct log_position *starts = r->votes.state.term_starts;
+    const struct term_start *starts = r->votes.state.term_starts;
     const uint64_t committed = replica_log_known_commit(r), index = entry.index < committed ? entry.index : committed;
 
     if (index == 0 || PLANT(PLANT_COMMITTED_DISCARDED)) {
@@ -99,61 +99,73 @@ bool replica_loss_contradicts(const struct replica *r, struct log_position entry
     /* The entry is compacted, so it is compared with those of which this node still knows. */
     bool differs = are_incompatible(entry, (struct log_position){wal_term_of(r->log.wal, committed), committed});
     for (unsigned i = 0; i < SLOTS_TERM_STARTS && !differs; i++) {
-        differs =
-            starts[i].index <= committed && (are_incompatible(entry, starts[i]) || precedes_term(entry, starts[i]));
+        const struct log_position first = starts[i].first;
+        differs = first.index <= committed && (are_incompatible(entry, first) || precedes_term(entry, first));
     }
     return differs;
 }
 
-/* Inserts `start` after the `n` newest. */
-static void add_term_start(struct replica *r, unsigned n, struct log_position start)
+/* The log has no nonces, and is compacted, so a restart finds the starts of terms only in the slots. */
+static void save_term_starts(struct replica *r)
 {
-    struct log_position *starts = r->votes.state.term_starts;
+    if (r->started) {
+        replica_votes_save_aside(r);
+    }
+}
+
+/* Inserts `start` after the `n` newest. */
+static void add_term_start(struct replica *r, unsigned n, struct term_start start)
+{
+    struct term_start *starts = r->votes.state.term_starts;
 
     memmove(&starts[n + 1], &starts[n], (SLOTS_TERM_STARTS - n - 1) * sizeof *starts);
     starts[n] = start;
-    r->votes.has_new_term_start = true;
+    save_term_starts(r);
+}
+
+/* Gives the nonce of a term that this node leads, and has the next appends tell it to the followers. */
+static uint32_t announce_nonce(struct replica *r)
+{
+    for (struct replica_peer *peer = r->peers.list; peer < r->peers.list + r->peers.n; peer++) {
+        peer->loss.starts_term = 0;
+    }
+    return (uint32_t)(replica_now_us(r) + r->votes.state.incarnation) | 1u;
 }
 
 void replica_loss_committed(struct replica *r)
 {
     const struct wal *wal = r->log.wal;
-    const uint64_t known = r->votes.state.term_starts[0].term;
+    const uint64_t known = r->votes.state.term_starts[0].first.term;
     uint64_t index = r->log.commit;
 
     for (unsigned n = 0;
          n < SLOTS_TERM_STARTS && known < r->core.term && index >= wal_first(wal) && wal_term_of(wal, index) > known;
          n++) {
-        const struct log_position start = {wal_term_of(wal, index), wal_term_first(wal, index)};
-        index = start.index - 1;
-        if (index > 0 && (wal_term_of(wal, index) == 0 || wal_term_of(wal, index) == start.term)) {
+        const struct log_position first = {wal_term_of(wal, index), wal_term_first(wal, index)};
+        index = first.index - 1;
+        if (index > 0 && (wal_term_of(wal, index) == 0 || wal_term_of(wal, index) == first.term)) {
             return; /* the term may have begun before the log */
         }
-        add_term_start(r, n, start);
-    }
-}
-
-void replica_loss_compacting(struct replica *r)
-{
-    if (r->votes.has_new_term_start && r->started) {
-        r->votes.has_new_term_start = false;
-        replica_votes_save_aside(r);
+        const bool leads = r->core.role == CORE_LEADER && first.term == r->core.term;
+        add_term_start(r, n, (struct term_start){first, leads ? announce_nonce(r) : 0});
     }
 }
 
 void replica_loss_send_term_starts(struct replica *r, uint64_t peer)
 {
-    const struct log_position *starts = r->votes.state.term_starts;
+    const struct term_start *starts = r->votes.state.term_starts;
+    struct message m = {
+        .type = MESSAGE_TERM_START, .term = r->core.term, .term_start.leads = r->core.role == CORE_LEADER};
 
     for (unsigned i = SLOTS_TERM_STARTS; i-- > 0 && replica_features_shared(r, peer) >= LOSS_FEATURE_LEVEL;) {
-        if (starts[i].term != 0) {
-            (void)replica_send(
-                r, peer, &(struct message){.type = MESSAGE_TERM_START, .term = r->core.term, .position = starts[i]});
+        if (starts[i].first.term != 0 && starts[i].first.term <= r->core.term) {
+            m.term_start.start = starts[i];
+            (void)replica_send(r, peer, &m);
         }
     }
 }
 
-void replica_loss_appending(struct replica *r, struct replica_peer *peer)
+void replica_loss_introduce(struct replica *r, struct replica_peer *peer)
 {
     if (peer->loss.starts_term != r->core.term && peer->connected) {
         peer->loss.starts_term = r->core.term;
@@ -164,20 +176,55 @@ void replica_loss_appending(struct replica *r, struct replica_peer *peer)
 void replica_loss_unlinked(struct replica_peer *peer)
 {
     peer->loss.starts_term = 0;
+    peer->loss.has_other_history = false;
 }
 
-void replica_loss_receive_term_start(struct replica *r, const struct replica_peer *peer, const struct message *m)
+/* True if `start` and a term whose first entry this node knows to be committed can't be in one history. */
+static bool start_contradicts(const struct replica *r, struct term_start start)
 {
-    const struct log_position *starts = r->votes.state.term_starts;
-    bool differs = replica_loss_contradicts(r, m->position);
+    bool differs = replica_loss_contradicts(r, start.first);
 
-    for (unsigned i = 0; i < SLOTS_TERM_STARTS && !differs; i++) {
-        differs = starts[i].index <= replica_log_known_commit(r) && precedes_term(starts[i], m->position);
+    for (unsigned i = 0; i < SLOTS_TERM_STARTS && !differs && !PLANT(PLANT_COMMITTED_DISCARDED); i++) {
+        const struct term_start *own = &r->votes.state.term_starts[i];
+        const bool is_elected_twice =
+            own->first.term == start.first.term && own->nonce != 0 && start.nonce != 0 && own->nonce != start.nonce;
+        differs = own->first.index <= replica_log_known_commit(r) &&
+                  (is_elected_twice || precedes_term(own->first, start.first));
     }
-    if (differs) {
+    return differs;
+}
+
+static void adopt_term_start(struct replica *r, struct term_start start)
+{
+    struct term_start *starts = r->votes.state.term_starts;
+
+    if (start.first.term > starts[0].first.term && start.first.index > r->log.commit) {
+        add_term_start(r, 0, start); /* this node's log may never have that entry */
+    }
+    for (unsigned i = 0; i < SLOTS_TERM_STARTS && start.nonce != 0; i++) {
+        if (starts[i].first.term == start.first.term && starts[i].nonce != start.nonce) {
+            starts[i] = start;
+            save_term_starts(r);
+        }
+    }
+}
+
+void replica_loss_receive_term_start(struct replica *r, struct replica_peer *peer, const struct message *m)
+{
+    const bool is_of_leader = m->term_start.leads && (m->term > r->core.term || r->core.role != CORE_LEADER);
+
+    if (!start_contradicts(r, m->term_start.start)) {
+        if (is_of_leader && m->term >= r->core.term) {
+            adopt_term_start(r, m->term_start.start);
+        }
+    } else if (is_of_leader) {
         replica_conflict_begin(r, peer, m->term);
-    } else if (m->position.term > r->votes.state.term_starts[0].term && m->position.index > r->log.commit) {
-        add_term_start(r, 0, m->position); /* this node's log will not have that entry */
+    } else if (!peer->loss.has_other_history) {
+        peer->loss.has_other_history = true;
+        replica_print(r, 1,
+                      "node %llu has committed other entries than this node, so it gets no vote: files of some nodes "
+                      "have gone back to an older state. Start all nodes, then see `lockstep status`",
+                      (unsigned long long)peer->id);
     }
 }
 

@@ -4,7 +4,8 @@
  * - A leader notices that a follower lacks entries which it has confirmed. It gives that follower a vote floor.
  * - A follower notices that its leader lacks a committed entry. That is a *conflict*: the follower may have the only
  *   copy of acknowledged writes. So it keeps its files, and takes no further part in the group, also after a restart.
- *   A conflict is stored as a vote floor that no log can reach. */
+ *   A conflict is stored as a vote floor that no log can reach.
+ * - A voter notices that a candidate lacks a committed entry. It gives that candidate no vote. */
 #ifndef LOCKSTEP_CONSENSUS_REPAIR_LOSS_H
 #define LOCKSTEP_CONSENSUS_REPAIR_LOSS_H
 
@@ -21,6 +22,8 @@ struct peer_loss {
     /* private */
     uint64_t term, since_us; /* when this node, as leader of that term, first noticed that the peer lacks entries */
     uint64_t starts_term;    /* in which the peer has got the starts of terms on this link */
+    /* public: changed by loss.c alone */
+    bool has_other_history; /* on this link, the peer has named a committed entry that contradicts this node's */
 };
 
 /* Leader: the peer's log ends at `last`, although it has confirmed the entries up to `match`. */
@@ -31,16 +34,14 @@ void replica_loss_receive(struct replica *r, struct log_position floor);
 bool replica_loss_contradicts(const struct replica *r, struct log_position entry);
 /* Call when the commit index has advanced. Notes where terms begin, since that outlasts the log's compaction. */
 void replica_loss_committed(struct replica *r);
-/* Call before each append. The first in a term or on a link could match a log of another history, so the starts of
- * terms go before it. */
-void replica_loss_appending(struct replica *r, struct replica_peer *peer);
+/* Call before each append and pre-vote. The first in a term or on a link could match a log of another history, so the
+ * starts of terms go before it. */
+void replica_loss_introduce(struct replica *r, struct replica_peer *peer);
 void replica_loss_unlinked(struct replica_peer *peer);
 /* Call before offering a snapshot, which the peer could not compare with its log otherwise. */
 void replica_loss_send_term_starts(struct replica *r, uint64_t peer);
-/* The leader has sent one of them, the oldest first. */
-void replica_loss_receive_term_start(struct replica *r, const struct replica_peer *peer, const struct message *m);
-/* Call before entries are dropped. Saves the starts of terms, which a restart could no longer find in the log. */
-void replica_loss_compacting(struct replica *r);
+/* The peer has sent one of them, the oldest first. What is committed stays so, whatever the message's term is. */
+void replica_loss_receive_term_start(struct replica *r, struct replica_peer *peer, const struct message *m);
 /* The log of `peer`, which leads `term`, contradicts this node's. */
 void replica_conflict_begin(struct replica *r, const struct replica_peer *peer, uint64_t term);
 bool replica_is_in_conflict(const struct replica *r);

@@ -122,7 +122,6 @@ static void drop_log(struct replica *r, uint64_t drop)
 {
     if (drop >= r->compaction.log_start) {
         r->compaction.log_start = drop + 1;
-        replica_loss_compacting(r);
     }
     wal_drop_prefix(r->log.wal, drop);
 }

@@ -10,6 +10,13 @@ struct log_position {
     uint64_t term, index;
 };
 
+/* The first entry of a term, once it is committed. */
+struct term_start {
+    struct log_position first;
+    /* Chosen by the term's leader; 0: unknown. It tells two elections of the same term apart (repair/loss.h). */
+    uint32_t nonce;
+};
+
 /* The order in which Raft compares logs by their last entries (Raft thesis, section 3.6.1). */
 static inline bool log_position_reaches(struct log_position a, struct log_position b)
 {

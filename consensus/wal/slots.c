@@ -70,6 +70,7 @@ enum {
     SLOT_LED = 152,
     SLOT_LOG_COMMIT = 168,
     SLOT_TERM_STARTS = 176,
+    SLOT_TERM_NONCES = 432,
     SLOT_CHECK = 504
 };
 enum { FLAG_CHECKED = 1, FLAG_CLOSED = 2, FLAG_SETS_ASIDE = 4 };
@@ -133,7 +134,8 @@ static void slot_encode(uint8_t *block, uint64_t seq, const struct slots_state *
     le_put32(block + SLOT_REPAIRS, state->repairs);
     le_put64(block + SLOT_REPAIRED, state->repaired_s);
     for (unsigned i = 0; i < SLOTS_TERM_STARTS; i++) {
-        put_position(block + SLOT_TERM_STARTS + 16 * (size_t)i, state->term_starts[i]);
+        put_position(block + SLOT_TERM_STARTS + 16 * (size_t)i, state->term_starts[i].first);
+        le_put32(block + SLOT_TERM_NONCES + 4 * (size_t)i, state->term_starts[i].nonce);
     }
     le_put64(block + SLOT_CHECK, XXH3_64bits(block, SLOT_CHECK));
 }
@@ -182,7 +184,8 @@ static void slot_decode(const uint8_t *block, struct slot *slot)
     slot->state.repairs = le_get32(block + SLOT_REPAIRS);
     slot->state.repaired_s = le_get64(block + SLOT_REPAIRED);
     for (unsigned i = 0; i < SLOTS_TERM_STARTS; i++) {
-        slot->state.term_starts[i] = get_position(block + SLOT_TERM_STARTS + 16 * (size_t)i);
+        slot->state.term_starts[i] = (struct term_start){get_position(block + SLOT_TERM_STARTS + 16 * (size_t)i),
+                                                         le_get32(block + SLOT_TERM_NONCES + 4 * (size_t)i)};
     }
     slot->check = le_get64(block + SLOT_CHECK);
     slot->condition = slot->seq > 0 && slot->state.id > 0 ? SLOT_GOOD : SLOT_BAD;

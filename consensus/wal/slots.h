@@ -32,7 +32,7 @@ struct slots_state {
     uint32_t repairs;          /* consecutive repairs, each soon after the previous one */
     uint64_t repaired_s;       /* Unix time of the last repair */
     /* The first committed entries of the last terms, the newest first; zero: none. Zeros before 0.7.0. */
-    struct log_position term_starts[SLOTS_TERM_STARTS];
+    struct term_start term_starts[SLOTS_TERM_STARTS];
 };
 
 struct slots;

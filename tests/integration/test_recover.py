@@ -8,7 +8,7 @@ import re
 import shutil
 import subprocess
 
-from cluster import HOST, PATIENCE, Cluster, free_ports, lockstep_path, release_ports, wait_for
+from cluster import HOST, Cluster, free_ports, lockstep_path, release_ports, wait_for
 from harness import expect, expect_equal, test
 from test_cli import lockstep
 from test_groups import damage, refusal, start_without, voters
@@ -620,9 +620,9 @@ def awaits(node, name):
 
 
 def wait_in_vain(node, name):
-    """The node restarts to follow a leaderless group. It is polled as by a job: a dead node may still have the permit."""
+    """The node restarts to follow a leaderless group. It is polled as by a job."""
     wait_for(lambda: node.call("LOCKSTEP", "RECOVER", "RENEW") != "OK this node restarts" and awaits(node, name),
-             2 * PATIENCE, "%r to wait for its copy" % node)
+             what="%r to wait for its copy" % node)
     wait_for(lambda: all(group["leader"] for group in node.status()["groups"] if group["name"] != name),
              what="%r to be back" % node)
 

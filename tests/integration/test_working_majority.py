@@ -119,13 +119,65 @@ def a_term_that_was_elected_twice_does_not_hide_lost_writes() -> None:
             os.rename(copy, node.dir)
         for node in copies:
             node.start()
-        while cluster.reign()[1] < term:  # or the keeper would depose the leader, and the others would have the conflict
+        while cluster.reign()[1] < term:
             cluster.leader().call("LOCKSTEP", "TRANSFER", cluster.followers()[0].id)
         with cluster.wait_leader().client() as client:
             for n in range(300):  # so that the next leader's first append may match the keeper's last entry
                 client.call("SET", "other", n)
         cluster.leader().call("LOCKSTEP", "TRANSFER", cluster.followers()[0].id)
         cluster.reign()
+        expect_kept(cluster, keeper)
+
+
+def put_back_majority(cluster: Cluster, transfers: int) -> Node:
+    """Copies the directories of a stopped cluster, writes, and puts two of them back. Returns the third node."""
+    keeper, *others = cluster.nodes
+    cluster.wait_leader(everywhere=True).call("SET", "base", 1)
+    cluster.wait_converged()
+    for node in cluster.nodes:
+        node.pause()
+    for node in cluster.nodes:
+        node.kill()
+        shutil.copytree(node.dir, node.dir + ".copy")
+    for node in cluster.nodes:
+        node.start()
+    for _ in range(transfers):
+        leader, term = cluster.reign()
+        leader.call("LOCKSTEP", "TRANSFER", cluster.followers()[0].id)
+        wait_for(lambda t=term: cluster.reign()[1] > t, what="the transfer")
+    write_values(cluster.wait_leader(), 50)
+    cluster.wait_converged()
+    for node in others:
+        node.kill()
+    keeper.stop()
+    for node in others:
+        shutil.rmtree(node.dir)
+        os.rename(node.dir + ".copy", node.dir)
+        node.start()
+    expect_equal(cluster.wait_leader().call("SET", "other", "history"), "OK", "a write")
+    return keeper
+
+
+@test
+def cold_copies_that_elect_the_same_term_again_do_not_hide_lost_writes() -> None:
+    with Cluster(3, flags=CALM) as cluster:
+        expect_kept(cluster, put_back_majority(cluster, 0))
+
+
+@test
+def the_majority_serves_although_the_last_copy_has_a_later_term() -> None:
+    with Cluster(3, flags=CALM) as cluster:
+        keeper = put_back_majority(cluster, 4)
+        first, second = cluster.live()
+        for node in (first, second):
+            node.stop()
+        for node in (keeper, first):
+            node.start()
+        wait_for(lambda: "so it gets no vote" in first.log_text(), what="the refusal of a vote")
+        second.start()
+        expect_equal(wait_warning(first, "log-conflict")["node"], keeper.id, "the node of the warning")
+        keeper.stop()
+        expect_equal(cluster.wait_leader().call("GET", "other"), b"history", "the majority's write")
         expect_kept(cluster, keeper)
 
 

@@ -58,8 +58,10 @@ static inline struct message sample_of_catching_up(enum message_type type)
         m.snapshot_refused = (struct message_snapshot_refused){SAMPLE_FILE_ID, 0x61, MESSAGE_REFUSED_OTHER};
         break;
     case MESSAGE_FLOOR:
-    case MESSAGE_TERM_START:
         m.position = (struct log_position){6, 0x91};
+        break;
+    case MESSAGE_TERM_START:
+        m.term_start = (struct message_term_start){{{6, 0x91}, 0x92}, true};
         break;
     default:
         ck_abort_msg("no sample of type %d", (int)type);
