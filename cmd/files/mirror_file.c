@@ -23,6 +23,7 @@ const struct mirrored_file mirrored_files[MIRRORED_FILES] = {
     {.name = "uuid", .is_of_group = true},
     {.name = "history", .is_of_group = true},
     {.name = "lost", .is_of_group = true},
+    {.name = "inherited", .is_of_group = true},
 };
 
 const struct mirrored_file *mirror_find(const char *name)

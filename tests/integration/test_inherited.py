@@ -256,6 +256,8 @@ def an_upgrade_changes_no_node_and_new_nodes_inherit():
             h.serve()
         run("upgrade", "--addr", h.seeds())
         wait_for(lambda: "timeout is 0 at node 3, but 900 in the cluster" in h.difference(1), what="the warning")
+        h.stop(3)
+        os.remove(os.path.join(h.folder, "3", "group-1", "inherited"))
         h.start(3, {})
         h.add(4, {})
         h.expect(4, "timeout", "900")

@@ -239,6 +239,7 @@ static void iteration_cb(uv_prepare_t *handle)
                  port->number, why);
         stop_listening(port);
     } else if (port->number == 0 && why == NULL && now_ms >= port->retry_ms) {
+        node_inherit(port->sessions->node); /* no flush_all may see the default of memcached-database */
         reopen(port, now_ms);
     }
 }

@@ -291,9 +291,7 @@ static void cron_cb(uv_timer_t *handle)
     for (unsigned i = 1; i < node_groups(node); i++) {
         cluster_options_copy(node_first_group(node), node_group(node, i));
     }
-    if (inherited_tick(&node->inherited, node_first_group(node), uv_now(node->loop))) {
-        node_config_changed(node);
-    }
+    node_inherit(node);
     node_memory_resize(&node->memory, uv_now(node->loop));
     node_memory_tick(&node->memory, uv_now(node->loop));
     loop_watch_tick(&node->watch);
@@ -782,6 +780,13 @@ struct server *node_server(struct node *node)
 struct config *node_config(struct node *node)
 {
     return node->config;
+}
+
+void node_inherit(struct node *node)
+{
+    if (inherited_tick(&node->inherited, node_first_group(node), uv_now(node->loop))) {
+        node_config_changed(node);
+    }
 }
 
 void node_config_changed(struct node *node)

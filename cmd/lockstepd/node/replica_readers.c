@@ -1,20 +1,17 @@
 #include "cmd/lockstepd/node/replica_readers.h"
 
 #include <string.h>
+#include <xxhash.h>
 
 /* A client that connects later gets an unexpected role, and asks Sentinel again. */
 #define KEPT_S 60u
 
-/* FNV-1a, which is the same on all nodes. */
+/* The hash of the address without its port. It is the same on all nodes. */
 static uint32_t hash_of(const char *peer_name)
 {
     const char *end = strrchr(peer_name, ':');
-    uint32_t hash = 2166136261u;
 
-    for (const char *c = peer_name; end != NULL && c < end; c++) {
-        hash = (hash ^ (uint8_t)*c) * 16777619u;
-    }
-    return hash;
+    return (uint32_t)XXH3_64bits(peer_name, end != NULL ? (size_t)(end - peer_name) : 0);
 }
 
 /* False: the host was noted in this second already. */

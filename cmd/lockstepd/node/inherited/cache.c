@@ -86,14 +86,28 @@ static void take(struct config *config, const char *cached, const struct config_
     }
 }
 
+/* The cache is written again once the node has caught up. */
+static void ask_member(const struct config *config, const char *folder, char text[LINES_BYTES])
+{
+    char error[CONFIG_ERROR_MAX], line[2 * CONFIG_ERROR_MAX];
+
+    if (!join_ask_settings(config, text, LINES_BYTES, error)) {
+        (void)snprintf(line, sizeof line,
+                       "the cluster's settings are not known yet (%s). Its ports apply from this node's next start",
+                       error);
+        log_write(config->log, LOG_LEVEL_INFO, 0, line);
+    } else if (text[0] != '\0') {
+        (void)inherited_cache_write(folder, text);
+    }
+}
+
 void inherited_cache_apply(struct config *config, const char *folder)
 {
     char text[LINES_BYTES], value[LINES_VALUE_BYTES];
 
     inherited_cache_read(folder, text);
-    if (text[0] == '\0' && !small_file_exists(folder, "state") && join_ask_settings(config, text, sizeof text) &&
-        text[0] != '\0') {
-        (void)inherited_cache_write(folder, text); /* it is written again once the node has caught up */
+    if (text[0] == '\0' && !small_file_exists(folder, "state") && (config->join != NULL || config->shard_of != NULL)) {
+        ask_member(config, folder, text);
     }
     for (const struct config_option *option = NULL; (option = lines_next_option(option)) != NULL;) {
         if (!config_is_given(config, option) && lines_find(arg_of(text), LINES_INHERITED, option->name, value)) {

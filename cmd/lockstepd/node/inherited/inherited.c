@@ -1,5 +1,6 @@
 #include "cmd/lockstepd/node/inherited/inherited.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -89,14 +90,6 @@ static struct iovec stored_record(const struct members *m, uint64_t id, char nam
                : arg_of("");
 }
 
-static void store_text(struct group *group, const char *name, const char *text)
-{
-    const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("always"), arg_of(name), arg_of("text"),
-                                 arg_of(text)};
-
-    (void)executor_command(group_executor(group), argv, sizeof argv / sizeof argv[0], EXECUTOR_FOLLOW);
-}
-
 static void make_record(const struct inherited *h, struct members *m, struct iovec old)
 {
     char stored[LINES_VALUE_BYTES], *record = m->own_record;
@@ -117,7 +110,11 @@ static void make_record(const struct inherited *h, struct members *m, struct iov
             add_in_force(record, LINES_INHERITED, h->config, option);
         }
     }
-    if (record[0] != '\0') {
+    bool is_needed = record[0] != '\0'; /* a record without options tells defaults from a record that is yet to come */
+    for (unsigned i = 0; i < m->info.n_servers; i++) {
+        is_needed = is_needed || (i != m->self && m->records[i].iov_len > 0);
+    }
+    if (is_needed) {
         lines_add(record, LINES_FLAG, LINES_GROUP, m->uuid);
     }
 }
@@ -192,7 +189,7 @@ static bool store_values(const struct members *m)
         decide(m, option, UINT32_MAX, wanted);
         if (strcmp(stored, wanted) != 0) {
             lines_setting_name(option, name);
-            store_text(m->group, name, wanted);
+            records_write(m->group, name, wanted);
             stores = true;
         }
     }
@@ -217,8 +214,16 @@ static void find_inheritance(const struct inherited *h, const struct members *m,
 
 static void write_cache(struct inherited *h, const char *text)
 {
-    if (strcmp(text, h->cached) != 0 && inherited_cache_write(h->folder, text)) {
+    char line[LOG_LINE_MAX];
+    const bool had_failed = h->cache_is_stale;
+
+    h->cache_is_stale = strcmp(text, h->cached) != 0 && !inherited_cache_write(h->folder, text);
+    if (!h->cache_is_stale) {
         (void)snprintf(h->cached, sizeof h->cached, "%s", text);
+    } else if (!had_failed) {
+        (void)snprintf(line, sizeof line, "can't write the file `inherited` in %.400s: %s. Trying again", h->folder,
+                       strerror(errno));
+        log_write(h->config->log, LOG_LEVEL_WARNING, 0, line);
     }
 }
 
@@ -306,9 +311,9 @@ static void compare(const struct members *m, const struct config_option *option,
         if (!is_named && !lines_find(m->records[i], LINES_INHERITED, option->name, value)) {
             value[0] = '\0';
         }
-        const bool may_lag = !m->info.servers[i].voter && m->records[i].iov_len == 0;
+        const bool is_unknown = m->records[i].iov_len == 0;
         const bool keeps_unwanted_port = !is_named && value[0] != '\0' && wanted[0] == '\0';
-        if (may_lag ||
+        if (is_unknown ||
             (is_port ? !(expects_port && value[0] == '\0') && !keeps_unwanted_port : strcmp(value, wanted) == 0)) {
             continue;
         }
@@ -347,7 +352,7 @@ static bool advance(struct inherited *h, struct members *m, uint64_t now_ms)
         compare(m, option, &h->found);
     }
     if (!is_done && !has_changed && now_ms >= h->next_ms) {
-        store_text(m->group, name, record);
+        records_write(m->group, name, record);
         h->next_ms = now_ms + RETRY_MS;
     } else if (is_done && replica_is_leader(group_replica(m->group))) {
         is_done = !store_values(m);
@@ -385,7 +390,8 @@ bool inherited_tick(struct inherited *h, struct group *first, uint64_t now_ms)
         find_named(h, h->config->rewritten);
     }
     replica_info(replica, &m.info);
-    if (h->digest != digest_of(&m)) {
+    if (h->digest != digest_of(&m) || (h->cache_is_stale && now_ms >= h->next_cache_ms)) {
+        h->next_cache_ms = now_ms + RETRY_MS;
         has_changed = advance(h, &m, now_ms);
     }
     h->differs_since_ms = h->found.option == NULL ? 0 : h->differs_since_ms != 0 ? h->differs_since_ms : now_ms;

@@ -26,6 +26,8 @@ struct inherited {
     char named[LINES_BYTES];  /* the lines of the record that file and flags give */
     char cached[LINES_BYTES]; /* what cache.h holds */
     bool keeps_defaults, has_ticked;
+    bool cache_is_stale;       /* its last write has failed */
+    uint64_t next_cache_ms;    /* when that is tried again */
     unsigned n_rewrites;       /* of the configuration, when `named` was made */
     uint64_t digest;           /* of the settings and members, when there was last nothing to do */
     uint64_t next_ms;          /* no write is submitted again before */

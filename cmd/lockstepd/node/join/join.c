@@ -122,14 +122,13 @@ static bool ask_member(const struct config *config, struct sync_request q, char 
     return ask(config, q, "*2\r\n$8\r\nLOCKSTEP\r\n$4\r\nJOIN\r\n", (struct iovec){text, JOIN_TEXT_MAX}, error);
 }
 
-bool join_ask_settings(const struct config *config, char *text, size_t capacity)
+bool join_ask_settings(const struct config *config, char *text, size_t capacity, char *error)
 {
     const bool joins = config->join != NULL;
     const struct sync_request q = {.option = "join", .address = joins ? config->join : config->shard_of};
     const char *request = joins ? "LOCKSTEP JOIN NODE\r\n" : "LOCKSTEP JOIN SHARD\r\n";
-    char error[CONFIG_ERROR_MAX];
 
-    return q.address != NULL && ask(config, q, request, (struct iovec){text, capacity}, error);
+    return ask(config, q, request, (struct iovec){text, capacity}, error);
 }
 
 bool join_ask_peer_port(const struct config *config, unsigned *port, char *error)

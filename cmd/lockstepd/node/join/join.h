@@ -27,8 +27,8 @@ bool join_prepare(struct config *config, struct node_dir *dir, unsigned patience
 /* For spares: join through the member at this HOST:PORT. This and the next ask once, and fail like join_prepare. */
 bool join_at(struct config *config, struct node_dir *dir, const char *address, char *error);
 /* Asks the node that `join` or `shard-of` names for the settings that this one inherits (node/inherited/lines.h).
- * False: there is no such node, or it gives no answer. */
-bool join_ask_settings(const struct config *config, char *text, size_t capacity);
+ * One of the two must be set. False: `error` says why there is no answer. */
+bool join_ask_settings(const struct config *config, char *text, size_t capacity, char *error);
 /* The peer port of the node that the option join names. */
 bool join_ask_peer_port(const struct config *config, unsigned *port, char *error);
 
