@@ -209,6 +209,10 @@ void conn_close_after_write(struct conn *conn)
     if (conn->state != CONN_OPEN) {
         return;
     }
+    if (conn->is_lost) {
+        conn_close(conn, "client closed connection");
+        return;
+    }
     conn->state = CONN_DRAINING;
     conn->why = "closed after the last reply";
     conn_reserve_reject(conn);

@@ -88,6 +88,7 @@ struct conn {
     bool write_busy;      /* the transport has `transport.lent` */
     bool held;            /* conn_cork: the output ends in the middle of a reply */
     bool eof;             /* the client sends nothing more */
+    bool is_lost;         /* the socket has failed, and the owner still has work for it (outlives_socket) */
     bool waits_session;   /* requests are paused until conn_resume */
     bool waits_output;    /* requests are paused until the client has read enough output */
     bool refused_request; /* the client broke the protocol, and may be in the middle of a request */

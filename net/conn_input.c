@@ -298,6 +298,19 @@ static void input_ended(struct conn *conn)
     }
 }
 
+static void socket_failed(struct conn *conn, const char *why)
+{
+    const struct server_config *config = &conn->server->config;
+
+    if (conn->state != CONN_OPEN || conn->session == NULL || config->outlives_socket == NULL ||
+        !config->outlives_socket(conn->session, conn)) {
+        conn_close(conn, conn->state == CONN_LINGERING ? conn->why : why);
+        return;
+    }
+    conn->is_lost = true;
+    input_ended(conn);
+}
+
 static void report_handle(struct conn *conn, struct transport_report *report)
 {
     if (conn->state == CONN_CLOSING && report->event != TRANSPORT_LEFT) {
@@ -326,7 +339,7 @@ static void report_handle(struct conn *conn, struct transport_report *report)
         conn_tls_failed(conn, report->why);
         break;
     case TRANSPORT_FAILED:
-        conn_close(conn, conn->state == CONN_LINGERING ? conn->why : report->why);
+        socket_failed(conn, report->why);
         break;
     case TRANSPORT_LEFT:
         conn_close_socket(conn);

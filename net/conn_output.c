@@ -17,10 +17,10 @@
 /* Shorter shared output is copied, which is faster than sending it as a separate chunk. */
 #define SHARED_BYTES_MIN 1024u
 
-/* True if nothing more can be sent to the client: the output is shut down, or the connection is closing. */
+/* True if nothing more can be sent to the client: the output is shut down or lost, or the connection closes. */
 static bool is_mute(const struct conn *conn)
 {
-    return conn->state == CONN_LINGERING || conn->state == CONN_CLOSING;
+    return conn->state == CONN_LINGERING || conn->state == CONN_CLOSING || conn->is_lost;
 }
 
 /* Where the owner writes its replies. */
@@ -81,6 +81,9 @@ size_t conn_output_bytes(const struct conn *conn)
 {
     if (conn->carrier != NULL) {
         return conn->carrier->output.len + conn->carrier->unsent_bytes;
+    }
+    if (conn->is_lost) {
+        return 0;
     }
     return conn->unencoded.len + outgoing_len(&conn->output) +
            (conn->write_busy ? transport_unsent(&conn->transport) : 0);
@@ -282,7 +285,7 @@ void conn_write_bulk(struct conn *conn, struct iovec string)
         {head, (size_t)snprintf(head, sizeof head, "$%zu\r\n", string.iov_len)}, string, {"\r\n", 2}};
     const size_t len = pieces[0].iov_len + string.iov_len + 2;
     size_t sent = 0;
-    if (conn->carrier == NULL && conn->codec == NULL && conn->state == CONN_OPEN && !conn->held &&
+    if (conn->carrier == NULL && conn->codec == NULL && conn->state == CONN_OPEN && !conn->held && !conn->is_lost &&
         outgoing_len(&conn->output) == 0 && !conn->output.bytes.failed &&
         len <= conn->server->config.output_bytes_max && reclaim(conn)) {
         sent = transport_try_send(&conn->transport, pieces, 3, len);

@@ -62,6 +62,9 @@ struct server_config {
      * the last one. This callback may come again after conn_resume. False, or NULL here: the connection closes when all
      * replies have been written. */
     bool (*eof)(void *session, struct conn *conn);
+    /* Optional. The socket has failed, as it does when a reply reaches a client that has closed it. True: go on as
+     * after the end of its input, and discard all output. False, or NULL here: the connection closes at once. */
+    bool (*outlives_socket)(void *session, struct conn *conn);
     /* Optional. The client broke the protocol, and nothing more is read. The owner sends the error `text`, which is
      * borrowed until return, after all earlier replies, and then calls conn_close_after_write. NULL here: the error is
      * sent at once. */

@@ -269,6 +269,33 @@ def closed_connections_keep_their_order_in_another_shard(cluster):
     expect_none_comes_back(cluster.first.leader(), owner.leader(), "{%s}" % cluster.key_in(owner), 1)
 
 
+def expect_closed_pipelines_run_first(node, prefixes):
+    """Each pipeline alternates between two places, so most of it waits at the node when its first reply is refused."""
+    with node.client() as later:
+        for n in range(50):
+            keys = [f"{prefixes[i % 2]}{n}:{i}" for i in range(8)]
+            with node.client() as gone:
+                gone.call("PING")
+                with stopped(node):
+                    send(gone, [("SET", key, 1) for key in keys])
+                    gone.close()
+            for _ in range(2):  # a loop iteration for the requests, and one for the end of the input
+                later.call("PING")
+            expect_equal(later.call("DEL", keys[-1]), 1, f"the last key of pipeline {n}")
+            expect_equal([later.call("EXISTS", key) for key in keys[:-1]], [1] * 7, f"the other keys of pipeline {n}")
+
+
+@sharded_test((1, 1), flags=CALM)
+def a_closed_pipeline_across_shards_runs_whole_and_first(cluster):
+    tags = ["{%s}" % cluster.key_in(shard) for shard in cluster.shards]
+    expect_closed_pipelines_run_first(cluster.first.leader(), tags)
+
+
+@cluster_test(3, regions=("eu", "us", "asia"), flags=CALM)
+def a_closed_pipeline_across_regions_runs_whole_and_first(cluster):
+    expect_closed_pipelines_run_first(cluster.nodes[0], ["eu:", "us:"])
+
+
 @cluster_test(3, flags=[*CALM, "--maxclients", "20"])
 def clients_that_have_gone_leave_their_places_to_others(cluster):
     leader, follower = cluster.leader(), cluster.followers()[0]

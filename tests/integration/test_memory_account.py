@@ -375,4 +375,4 @@ def a_cache_under_the_lowest_ulimit_with_room_goes_on_evicting() -> None:
             for batch in range(100):
                 replies = client.pipeline([("SET", f"{second}:{batch}:{n}", "x" * 1000) for n in range(100)])
                 expect_equal({str(reply) for reply in replies}, {"OK"}, f"the replies in second {second}")
-            wait_for(lambda s=second: int(client.info()["uptime_in_seconds"]) >= s, what="the next second")
+            wait_for(lambda s=second: int(cluster.nodes[0].info()["uptime_in_seconds"]) >= s, what="the next second")

@@ -62,6 +62,6 @@ void exec_session_check(const struct exec_session *s)
     }
     assert((s->queued != NULL) == fair_flow_waits(&s->flow));
     assert(s->parked == 0 || s->away > 0 || s->queued != NULL || !list_empty(&s->link)); /* something will wake it */
-    assert(s->parked > 0 || s->holds == NULL);
-    assert(s->holds != NULL || list_empty(&s->waiters));
+    assert(s->parked > 0 || s->holder.holds == NULL);
+    assert(s->holder.holds != NULL || list_empty(&s->holder.waiters));
 }

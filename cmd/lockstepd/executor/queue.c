@@ -99,6 +99,9 @@ static inline void count(const struct exec_request *request, uint64_t sign)
         s->executor->queues.parked_bytes += sign * request->record->len;
     } else if (request->state == EXEC_REMOTE) {
         s->executor->queues.remote_bytes += sign * request->record->len;
+        if (request->record->len > BUDGET_SMALL_BYTES) {
+            s->executor->queues.large_remote_bytes += sign * request->record->len;
+        }
         if (request->budget_bytes != 0) {
             s->share->forwarded_bytes += sign * request->budget_bytes;
         }
@@ -122,9 +125,9 @@ __attribute__((always_inline)) static inline void set_state(struct exec_request 
     if (was_away && s->away == 0 && s->parked > 0) {
         queue_make_due(s);
     }
-    if (state == EXEC_PARKED && !was_parked && s->hung_up_at != 0 && exec_is_logged(request)) {
+    if (state == EXEC_PARKED && !was_parked && s->holder.hung_up_at != 0 && exec_is_logged(request)) {
         closed_hold(request);
-    } else if (was_parked && s->parked == 0 && s->holds != NULL) {
+    } else if (was_parked && s->parked == 0 && s->holder.holds != NULL) {
         closed_release(s);
     }
 }

@@ -32,13 +32,14 @@ enum exec_state {
 };
 
 struct queues {
-    struct list due;       /* sessions with replies to deliver or requests to route */
-    struct list waiting;   /* sessions whose first request is parked, except for a turn or a closed connection */
-    uint64_t wake_us;      /* the earliest deadline of a parked request; UINT64_MAX: none */
-    uint64_t parked_bytes; /* size of the records of parked requests */
-    uint64_t remote_bytes; /* size of the records of forwarded requests */
-    uint64_t outstanding;  /* requests in all queues */
-    uint64_t arrivals;     /* the newest exec_request.arrival */
+    struct list due;             /* sessions with replies to deliver or requests to route */
+    struct list waiting;         /* sessions whose first request is parked, except for a turn or a closed connection */
+    uint64_t wake_us;            /* the earliest deadline of a parked request; UINT64_MAX: none */
+    uint64_t parked_bytes;       /* size of the records of parked requests */
+    uint64_t remote_bytes;       /* size of the records of forwarded requests */
+    uint64_t large_remote_bytes; /* of those above BUDGET_SMALL_BYTES */
+    uint64_t outstanding;        /* requests in all queues */
+    uint64_t arrivals;           /* the newest exec_request.arrival */
 };
 
 void queues_init(struct queues *queues);

@@ -12,18 +12,18 @@ void exec_session_init(struct executor *ex, struct exec_session *s)
     *s = (struct exec_session){.executor = ex, .id = ++ex->next_session_id};
     list_init(&s->queue);
     list_init(&s->link);
-    list_init(&s->waiters);
+    list_init(&s->holder.waiters);
     list_init(&s->reads);
     list_init(&s->reads_link);
 }
 
 void exec_session_hang_up(struct executor *ex, struct exec_session *s)
 {
-    if (s->hung_up_at != 0) {
+    if (s->holder.hung_up_at != 0) {
         return;
     }
-    s->hung_up_at = list_empty(&s->queue) ? ++ex->queues.arrivals
-                                          : LIST_OWNER(s->queue.prev, struct exec_request, queue_link)->arrival;
+    s->holder.hung_up_at = list_empty(&s->queue) ? ++ex->queues.arrivals
+                                                 : LIST_OWNER(s->queue.prev, struct exec_request, queue_link)->arrival;
     for (const struct list *l = s->queue.next; l != &s->queue && s->parked > 0; l = l->next) {
         const struct exec_request *request = LIST_OWNER(l, struct exec_request, queue_link);
         if (request->state == EXEC_PARKED && exec_is_logged(request)) {

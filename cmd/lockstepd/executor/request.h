@@ -7,6 +7,7 @@
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_REQUEST_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_REQUEST_H
 
+#include "cmd/lockstepd/executor/fairness/key_holds.h"
 #include "cmd/lockstepd/executor/outcome.h"
 #include "cmd/lockstepd/executor/reads/read_mode.h"
 #include "cmd/lockstepd/util/fair_queue.h"
@@ -14,7 +15,6 @@
 #include "store/growth.h"
 #include "store/store.h"
 
-struct closed_hold;
 struct executor;
 struct exec_kept;
 struct exec_session;
@@ -130,9 +130,7 @@ struct exec_session {
     struct share *share;   /* where its requests count; NULL: none has */
     uint64_t budget_bytes; /* of its requests */
     /* fairness/closed.c */
-    uint64_t hung_up_at;       /* exec_request.arrival of its newest request when its input ended; 0: it has not */
-    struct closed_hold *holds; /* NULL: it holds no key */
-    struct list waiters;       /* the sessions that wait for it */
+    struct key_holder holder; /* its numbers are those of exec_request.arrival */
     /* reads/read.c */
     struct list reads;      /* reads that wait to be answered, oldest first */
     struct list reads_link; /* in reads.sessions */

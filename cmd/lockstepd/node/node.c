@@ -460,6 +460,7 @@ static enum start_error open_server(struct node *node)
                                      .request = node->sessions.request,
                                      .closed = node->sessions.closed,
                                      .eof = node->sessions.eof,
+                                     .outlives_socket = node->sessions.outlives_socket,
                                      .malformed = node->sessions.malformed,
                                      .paused = node->sessions.paused,
                                      .tls_failed = node->sessions.tls_failed,

@@ -29,6 +29,7 @@ struct node_sessions {
     bool (*request)(void *session, struct conn *conn, const struct iovec *argv, unsigned argc);
     void (*closed)(void *session, struct conn *conn, const char *why);
     bool (*eof)(void *session, struct conn *conn);                         /* as in server_config */
+    bool (*outlives_socket)(void *session, struct conn *conn);             /* as in server_config */
     void (*malformed)(void *session, struct conn *conn, const char *text); /* as in server_config */
     void (*preview)(void *ctx, const struct server_preview *, unsigned n); /* as in server_config */
     void (*paused)(void *ctx, const char *why);                            /* as in server_config */

@@ -44,6 +44,8 @@ struct router {
     uint64_t unlinked_ms[STORE_SHARDS_MAX]; /* for how long no node of the shard could be used */
     uint64_t last_closed;                   /* the highest store_tag.opened that a shard has reported as fenced */
     uint64_t ticks;
+    uint64_t arrivals;    /* counts the requests */
+    struct buckets holds; /* closed.c */
     struct router_stats stats;
     struct block_pool spare;
     struct routed *reserved;
@@ -63,6 +65,7 @@ struct routed {
     struct router_input input;
     uint8_t *body; /* the body of its wire message. NULL while this node's executor has the request */
     bool may_change;
+    uint64_t arrival;    /* router.arrivals when it was submitted */
     uint32_t script;     /* the script's hash, if crossings.h guessed the destination; 0: none */
     uint64_t expires_us; /* as exec_history.expires_us */
     uint64_t refused_ms; /* when it was first declined or found no node; 0: never */
@@ -224,5 +227,14 @@ void node_choice_tick(struct router *router, struct group *group);
 /* Handles a health probe or its answer (tunnel_frame.probe). False: the frame is malformed. */
 bool node_choice_receive(struct router *router, struct group *group, struct shard_peer from, const uint8_t *frame,
                          size_t len);
+
+/* closed.c */
+/* The queue's input has ended. */
+void router_closed_begin(struct router_queue *queue);
+/* Call for each request that is submitted after that. */
+void router_closed_hold(struct routed *r);
+void router_closed_release(struct router_queue *queue);
+/* True if the request must stay queued for a closed connection. Its queue is woken when that has changed. */
+bool router_closed_delays(const struct routed *r);
 
 #endif

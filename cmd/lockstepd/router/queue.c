@@ -119,6 +119,9 @@ static void deliver_oldest(struct routed *r, struct iovec reply)
     list_remove(&r->link);
     q->reply_bytes -= r->reply.len;
     routed_drop_body(r);
+    if (r == q->last_held) {
+        router_closed_release(q);
+    }
     if (request != NULL) {
         q->n_requests--;
         q->n_abandoned = 0;
@@ -203,6 +206,10 @@ static void limit_replies(struct router_queue *q, size_t client_backlog)
     const bool is_slow = client_backlog > EXEC_BACKLOG_BYTES && !list_empty(&q->upstreams);
     const bool keeps_much = q->reply_bytes > REPLY_BYTES_MAX && oldest != NULL && oldest->state == ROUTED_SENT;
 
+    if (client_backlog > EXEC_BACKLOG_BYTES && q->holder.hung_up_at != 0) {
+        q->is_unread = true;
+        router_closed_release(q);
+    }
     if (!is_slow && !keeps_much && q->poll_ms == 0) {
         return;
     }
@@ -356,6 +363,9 @@ static void try_to_send(struct routed *r)
         return;
     }
     end_order_wait(q);
+    if (error == NULL && router_closed_delays(r)) {
+        return;
+    }
     if (error == NULL && (r->input.flags & ROUTER_HERE) != 0) {
         error = local_send(r); /* the executor checks the same prefixes, so no backoff is needed */
     } else if (error == NULL && r->at_ms > router_now_ms(q->router)) {
@@ -415,6 +425,7 @@ void router_submit(struct router_queue *q, struct exec_request *request, const s
     r->queue = q;
     r->request = request;
     r->input = *input;
+    r->arrival = ++q->router->arrivals;
     r->may_change =
         in != NULL && (in->command == NULL || exec_may_change(store_command_as_read(in->command, in->argv, in->argc)));
     if (keep_ms != 0) {
@@ -437,6 +448,19 @@ void router_submit(struct router_queue *q, struct exec_request *request, const s
     if (error != NULL) {
         routed_finish(r, EXEC_REFUSED, error);
     }
+    if (q->holder.hung_up_at != 0) {
+        router_closed_hold(r);
+    }
+}
+
+bool router_queue_has_writes(const struct router_queue *q)
+{
+    bool has = false;
+
+    for (const struct list *l = q->requests.next; l != &q->requests && !has; l = l->next) {
+        has = LIST_OWNER(l, const struct routed, link)->may_change;
+    }
+    return has;
 }
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
@@ -461,6 +485,8 @@ void router_queue_init(struct router_queue *q, struct router *router, const stru
     deferred_init(&q->step);
     list_init(&q->requests);
     list_init(&q->upstreams);
+    list_init(&q->holder.waiters);
+    list_init(&q->awaits);
     list_init(&q->local.sent);
     list_init(&q->local.declined);
     list_push(&router->queues, &q->link);
@@ -473,6 +499,8 @@ void router_queue_close(struct router_queue *q)
     assert(!q->is_replying);
     q->is_closed = true;
     list_remove(&q->link);
+    list_remove(&q->awaits);
+    router_closed_release(q);
     deferred_cancel(&q->step);
     timeout_clear(q->router->config.timeouts, &q->retry);
     for (struct list *l = q->requests.next; l != &q->requests; l = l->next) {

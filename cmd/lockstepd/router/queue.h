@@ -14,6 +14,7 @@
 #ifndef LOCKSTEP_LOCKSTEPD_ROUTER_QUEUE_H
 #define LOCKSTEP_LOCKSTEPD_ROUTER_QUEUE_H
 
+#include "cmd/lockstepd/executor/fairness/key_holds.h"
 #include "cmd/lockstepd/executor/render.h"
 #include "cmd/lockstepd/router/crossings.h"
 #include "cmd/lockstepd/router/destination.h"
@@ -81,6 +82,7 @@ struct router_queue {
     /* public */
     uint64_t id;      /* spreads the queues over equally good nodes */
     bool input_ended; /* the client can send nothing more */
+    bool keeps_order; /* it is a client's: its writes and those of closed connections keep their order */
     /* public, read only */
     unsigned n_requests;
     size_t request_bytes; /* size of the queue's copies of requests */
@@ -110,6 +112,11 @@ struct router_queue {
     size_t reply_bytes;
     uint64_t poll_ms; /* interval of checks whether the client has read its replies; 0: no tunnel is stalled */
     struct crossings crossings;
+    /* closed.c */
+    struct key_holder holder;
+    const struct routed *last_held; /* the newest request whose keys it holds; NULL: none */
+    struct list awaits;             /* among the waiters of another queue */
+    bool is_unread;                 /* replies have piled up at its client since its input ended */
 };
 
 void router_queue_init(struct router_queue *queue, struct router *router, const struct router_queue_ops *ops);
@@ -124,8 +131,10 @@ void router_submit(struct router_queue *queue, struct exec_request *request, con
 void router_resubmit(struct exec_request *local, const struct router_input *input);
 /* Send a message without a reply to the remote session at which the oldest request blocks, if there is one. */
 void router_signal(struct router_queue *queue, enum forward_kind kind, uint8_t flags);
-/* Notify the remote sessions that have requests that the client can send nothing more. */
+/* The client can send nothing more. Notifies the remote sessions that have requests. */
 void router_input_ended(struct router_queue *queue);
+/* True if some request may change data, and has not ended. */
+bool router_queue_has_writes(const struct router_queue *queue);
 /* True if some request has not been sent yet. */
 static inline bool router_queue_waits(const struct router_queue *queue)
 {

@@ -241,6 +241,7 @@ static void free_cb(void *ctx)
 
     assert(list_empty(&router->queues));
     tunnels_free(router->tunnels);
+    buckets_fini(&router->holds);
     store_request_reader_fini(&router->reader);
     block_pool_fini(&router->spare);
     free(router->reserved);

@@ -4,6 +4,7 @@
  *   destination  where keys belong
  *   reach        one shard, or the coordinator
  *   queue        the order of requests, their states and their retries
+ *   closed       the order of a closed connection's writes and later ones
  *   operation    rounds of parallel subrequests, also without a client
  *   local        the transport to this node's executors
  *   upstream     the transport to remote sessions, over tunnel, wire and legacy

@@ -354,6 +354,13 @@ void dispatch_again(struct wait *wait)
     session_unpause(s, SESSION_PAUSE_ORDER);
 }
 
+void dispatch_again_if_deferred(struct wait *wait)
+{
+    if (wait->run == dispatch_again && wait->is_ready == NULL && !wait_has_begun(wait)) {
+        dispatch_again(wait);
+    }
+}
+
 bool dispatch_request(void *data, struct conn *conn, const struct iovec *argv, unsigned argc)
 {
     struct session *s = data;

@@ -38,6 +38,8 @@ void dispatch_run(const struct command_entry *entry, struct call *call);
 bool dispatch_later(struct session *session, struct client_request *request, void (*run)(struct wait *wait));
 /* End the wait, and route its request. */
 void dispatch_again(struct wait *wait);
+/* Checks a request again that only waits for earlier replies: at the end of the input, it may not have to. */
+void dispatch_again_if_deferred(struct wait *wait);
 /* True unless the request is forwarded to another shard. */
 bool dispatch_is_for_own_shard(const struct session *session, const struct client_request *request);
 /* Call after submitting a request. Pauses the session while its user is above its budget. */

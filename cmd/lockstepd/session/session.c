@@ -191,6 +191,7 @@ void session_closed(void *data, struct conn *conn, const char *why)
 bool session_eof(void *data, struct conn *conn)
 {
     struct session *s = data;
+    const unsigned was_paused = s->paused;
 
     parts_hang_up(s);
     if (s->wait != NULL) {
@@ -198,8 +199,16 @@ bool session_eof(void *data, struct conn *conn)
     }
     forward_input_ended(s);
     hang_up_watch(s);
-    if ((s->paused & SESSION_PAUSE_BUDGET) != 0 && s->replies.n_pending <= DISPATCH_ENDED_PENDING_MAX) {
+    if (s->replies.n_pending <= DISPATCH_ENDED_PENDING_MAX) {
         session_unpause(s, SESSION_PAUSE_BUDGET);
+    }
+    if (s->wait != NULL && !session_forwards(s) && s->routing != NULL) {
+        dispatch_again_if_deferred(s->wait);
+    }
+    if ((s->paused & SESSION_PAUSE_ROUTER) != 0) {
+        submit_apply_backpressure(s);
+    }
+    if (was_paused != 0 && s->paused == 0) {
         return true;
     }
     if (s->paused == 0 && s->replies.n_pending > 0) {
@@ -209,6 +218,15 @@ bool session_eof(void *data, struct conn *conn)
         conn_yield(conn);
     }
     return s->paused != 0;
+}
+
+/* The executor finishes the requests of a session without a connection, but the router does not. */
+bool session_outlives_socket(void *data, struct conn *conn)
+{
+    const struct session *s = data;
+
+    return s->routing != NULL && (s->wait != NULL || conn_query_bytes(conn) > 0 || s->routing->staging.n_requests > 0 ||
+                                  router_queue_has_writes(&s->routing->queue));
 }
 
 bool session_is_over_budget(const void *data)

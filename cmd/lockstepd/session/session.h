@@ -172,6 +172,7 @@ void session_release(struct session *session);
 void *session_accepted(void *sessions, struct conn *conn);
 void session_closed(void *session, struct conn *conn, const char *why);
 bool session_eof(void *session, struct conn *conn);
+bool session_outlives_socket(void *session, struct conn *conn);
 bool session_is_over_budget(const void *session);
 void session_malformed(void *session, struct conn *conn, const char *text);
 

@@ -217,6 +217,7 @@ void sessions_callbacks(struct sessions *sessions, struct node_sessions *callbac
         .preview = dispatch_preview,
         .closed = session_closed,
         .eof = session_eof,
+        .outlives_socket = session_outlives_socket,
         .malformed = session_malformed,
         .paused = paused_cb,
         .tls_failed = tls_failed_cb,

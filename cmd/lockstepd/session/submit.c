@@ -86,14 +86,25 @@ static void rerouted_cb(struct router_queue *queue, struct group *group)
     s->at = part != NULL && s->routing->staging.n_requests == 0 ? part : s->at;
 }
 
-/* Without shards, the connection is not read past a change of group. So this node's tracking knows of all earlier
- * requests in the group of a new one. */
+bool submit_reads_ahead(const struct session *s)
+{
+    return session_forwards(s) || (s->input_ended && s->tracking == NULL && s->remote == NULL);
+}
+
+bool submit_may_queue(const struct session *s, const struct client_request *r)
+{
+    const struct store_command *row = r->entry->row;
+
+    return submit_reads_ahead(s) && s->replies.n_pending == submit_count_routed(s) && !s->in_multi &&
+           r->entry->stored && r->entry->run == NULL && (row->flags & (COMMAND_ALL_KEYS | COMMAND_LOGGED)) == 0;
+}
+
 void submit_apply_backpressure(struct session *s)
 {
     const struct router_queue *queue = &s->routing->queue;
     const size_t bytes = queue->request_bytes + s->routing->staging.request_bytes;
 
-    if (bytes > REQUEST_BYTES_MAX || (router_queue_waits(queue) && !session_forwards(s))) {
+    if (bytes > REQUEST_BYTES_MAX || (router_queue_waits(queue) && !submit_reads_ahead(s))) {
         session_pause(s, SESSION_PAUSE_ROUTER);
     } else if (bytes <= REQUEST_BYTES_MAX / 2) {
         session_unpause(s, SESSION_PAUSE_ROUTER);
@@ -128,10 +139,13 @@ struct router_queue *submit_queue(struct session *s)
         }
         router_queue_init(&s->routing->queue, s->owner->forwarding->router, &ops);
         s->routing->queue.id = conn_id(s->conn);
-        s->routing->queue.input_ended = s->input_ended;
+        s->routing->queue.keeps_order = s->remote == NULL;
         s->routing->session = s;
         staging_init(&s->routing->staging, s);
         list_init(&s->routing->link);
+        if (s->input_ended) {
+            forward_input_ended(s);
+        }
         session_update_conditions(s);
     }
     if (session_forwards(s) && list_empty(&s->routing->link)) {

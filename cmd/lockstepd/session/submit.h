@@ -7,6 +7,8 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/staging/staging.h"
 
+struct client_request;
+
 /* session.routing */
 struct session_routing {
     struct router_queue queue; /* first */
@@ -22,6 +24,12 @@ static inline unsigned submit_count_routed(const struct session *session)
 }
 /* The memory of the session's routed requests, with replies and tunnels, in bytes. */
 size_t submit_bytes(const struct session *session);
+/* True if the connection is read on while a request waits at a change of group. Without shards it is not, so that this
+ * node's tracking knows of all earlier requests in the group of a new one. But the order of a closed connection's
+ * writes can be kept only for those that the router has. */
+bool submit_reads_ahead(const struct session *session);
+/* Without shards: true if this request may join the router's queue while those for another group are unanswered. */
+bool submit_may_queue(const struct session *session, const struct client_request *request);
 /* Pause or resume the session, by how much waits in session.routing. */
 void submit_apply_backpressure(struct session *session);
 

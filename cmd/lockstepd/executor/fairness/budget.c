@@ -6,8 +6,6 @@
 
 /* All nodes share the leader's queue, so the budgets of a follower are 1/FORWARD_PART of its size. */
 #define FORWARD_PART 8u
-/* A request up to this size is always forwarded. Above the budget, each connection has only one. */
-#define SMALL_BYTES 4096u
 /* The memory of a session that outlives its client. */
 #define DETACHED_BYTES 2048u
 
@@ -68,17 +66,18 @@ void budget_detach(struct exec_session *s)
     }
 }
 
-/* The limit for all users together keeps the link to the leader from overflowing. */
+/* The limit for all users together keeps the link to the leader from overflowing. Small requests don't count
+ * for it, since they don't wait here, and so could keep large ones out for ever. */
 bool budget_may_forward(const struct exec_request *request, const struct store_request *in)
 {
     const struct exec_session *s = request->session;
     const struct executor *ex = s->executor;
 
-    if (!exceeds(ex, ex->queues.remote_bytes) || s->is_internal || store_request_bytes(in) <= SMALL_BYTES) {
+    if (!exceeds(ex, ex->queues.remote_bytes) || s->is_internal || store_request_bytes(in) <= BUDGET_SMALL_BYTES) {
         return true;
     }
     const struct share *share = shares_find(&ex->scheduler.shares, request->user);
-    return ex->queues.remote_bytes <= 2 * ex->config.queue_bytes_max &&
+    return ex->queues.large_remote_bytes <= 2 * ex->config.queue_bytes_max &&
            (share == NULL || !exceeds(ex, share->forwarded_bytes));
 }
 

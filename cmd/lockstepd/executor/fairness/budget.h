@@ -11,6 +11,9 @@
 
 #include "cmd/lockstepd/executor/request.h"
 
+/* A request up to this size is always forwarded. Above the budget, each connection has only one. */
+#define BUDGET_SMALL_BYTES 4096u
+
 /* Counts a request whose record has `len` bytes, unless it is counted already. */
 void budget_charge(struct exec_request *request, size_t len);
 /* Call when the request leaves its queue. */

@@ -1,9 +1,10 @@
-#include "cmd/lockstepd/executor/fairness/closed.h"
+#include "cmd/lockstepd/executor/fairness/key_holds.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
-#include "cmd/lockstepd/executor/internal.h"
+#include "cmd/lockstepd/executor/is_write.h"
 #include "cmd/lockstepd/util/name_hash.h"
 #include "consensus/plant.h"
 #include "store/arg.h"
@@ -18,22 +19,15 @@
 #define SOME_KEY(database) (2 * (uint64_t)(database) + 1)
 #define ALL_KEYS(database) (2 * (uint64_t)(database) + 2)
 
-struct closed_hold {
+struct key_hold {
     struct hashed by_key;
-    struct exec_session *session;
-    struct closed_hold *next; /* of the same session */
+    struct key_holder *holder;
+    struct key_hold *next; /* of the same holder */
 };
 
-void closed_fini(struct closed *closed)
+static struct key_holder *holder_of(const struct hashed *at)
 {
-    assert(closed->holds.n == 0);
-    buckets_fini(&closed->holds);
-    store_request_reader_fini(&closed->reader);
-}
-
-static struct exec_session *holder_of(const struct hashed *at)
-{
-    return LIST_OWNER(at, struct closed_hold, by_key)->session;
+    return LIST_OWNER(at, struct key_hold, by_key)->holder;
 }
 
 /* Scripts and functions count as one more database: a call writes there, and SCRIPT FLUSH covers it. */
@@ -112,21 +106,25 @@ static void each_hash(const struct store_request *in, struct hashes h)
 
 /* --- Holding ------------------------------------------------------------------------------------------------------ */
 
-static void hold_cb(void *session, uint64_t hash)
+struct holding {
+    struct buckets *table; /* the holds of one key are in the order of key_holder.hung_up_at */
+    struct key_holder *holder;
+};
+
+static void hold_cb(void *holding, uint64_t hash)
 {
-    struct exec_session *s = session;
-    struct buckets *holds = &s->executor->closed.holds;
+    struct key_holder *s = ((struct holding *)holding)->holder;
+    struct buckets *holds = ((struct holding *)holding)->table;
     struct hashed *at = buckets_last(holds, hash), *later = NULL;
 
     for (; at != NULL && holder_of(at)->hung_up_at > s->hung_up_at; at = buckets_previous(holds, at)) {
         later = at;
     }
-    struct closed_hold *added =
-        (at == NULL || holder_of(at) != s) && holds->n < HOLDS_MAX ? malloc(sizeof *added) : NULL;
+    struct key_hold *added = (at == NULL || holder_of(at) != s) && holds->n < HOLDS_MAX ? malloc(sizeof *added) : NULL;
     if (added == NULL) {
         return;
     }
-    *added = (struct closed_hold){.session = s, .next = s->holds};
+    *added = (struct key_hold){.holder = s, .next = s->holds};
     s->holds = added;
     buckets_add(holds, &added->by_key, hash);
     if (later != NULL) {
@@ -134,25 +132,21 @@ static void hold_cb(void *session, uint64_t hash)
     }
 }
 
-void closed_hold(const struct exec_request *write)
+void key_holds_add(struct buckets *table, struct key_holder *holder, const struct store_request *write)
 {
-    struct exec_session *s = write->session;
-    struct store_request_reader *reader = &s->executor->closed.reader;
+    struct holding holding = {table, holder};
 
-    assert(s->hung_up_at != 0);
-    if (store_request_read(reader, write->record->bytes) && !PLANT(PLANT_CLOSED_OVERTAKEN)) {
-        each_hash(&reader->request, (struct hashes){.each = hold_cb, .ctx = s, .holds = true});
+    assert(holder->hung_up_at != 0);
+    if (!PLANT(PLANT_CLOSED_OVERTAKEN)) {
+        each_hash(write, (struct hashes){.each = hold_cb, .ctx = &holding, .holds = true});
     }
 }
 
-void closed_release(struct exec_session *s)
+void key_holds_release(struct buckets *table, struct key_holder *holder)
 {
-    for (struct closed_hold *first; (first = s->holds) != NULL; free(first)) {
-        s->holds = first->next;
-        buckets_remove(&s->executor->closed.holds, &first->by_key);
-    }
-    while (!list_empty(&s->waiters)) {
-        queue_make_due(LIST_OWNER(s->waiters.next, struct exec_session, link));
+    for (struct key_hold *first; (first = holder->holds) != NULL; free(first)) {
+        holder->holds = first->next;
+        buckets_remove(table, &first->by_key);
     }
 }
 
@@ -160,8 +154,8 @@ void closed_release(struct exec_session *s)
 
 struct search {
     const struct buckets *holds;
-    uint64_t before;             /* only holders that hung up before this count */
-    struct exec_session *holder; /* the latest of them; NULL: none was found */
+    uint64_t before;           /* only holders that hung up before this count */
+    struct key_holder *holder; /* the latest of them; NULL: none was found */
 };
 
 /* A write waits for the latest holder, so that the holders of one key wake each other one by one. */
@@ -179,22 +173,11 @@ static void search_cb(void *search, uint64_t hash)
     v->holder = v->holder == NULL || holder_of(at)->hung_up_at > v->holder->hung_up_at ? holder_of(at) : v->holder;
 }
 
-enum exec_outcome closed_check(const struct exec_request *write, const struct store_request *in)
+struct key_holder *key_holds_find(const struct buckets *table, const struct key_holder *own,
+                                  const struct store_request *write, uint64_t arrival)
 {
-    struct exec_session *s = write->session;
-    struct search v = {&s->executor->closed.holds, s->hung_up_at != 0 ? s->hung_up_at : write->arrival, NULL};
+    struct search v = {table, own->hung_up_at != 0 ? own->hung_up_at : arrival, NULL};
 
-    if (exec_is_of_node(write)) {
-        return EXEC_UNDECIDED;
-    }
-    each_hash(in, (struct hashes){.each = search_cb, .ctx = &v});
-    if (v.holder == NULL) {
-        return EXEC_UNDECIDED;
-    }
-    if (list_empty(&s->link)) {
-        list_push(&v.holder->waiters, &s->link);
-    } else {
-        queue_make_due(s); /* it may have replies to deliver, and is checked again after that */
-    }
-    return EXEC_AFTER_CLOSED;
+    each_hash(write, (struct hashes){.each = search_cb, .ctx = &v});
+    return v.holder;
 }

@@ -1,28 +1,30 @@
-/* Inside the executor: keeps later writes from overtaking those of a closed connection. Redis executes what it has read
- * before it reads on, so a client may send a write, close its connection, and count on the order.
+/* The keys that closed connections have yet to write, so that later writes to these keys can wait for them. Redis
+ * executes what it has read before it reads on, so a client may send a write, close its connection, and count on the
+ * order. Each stage that can reorder connections has one table: the executor (closed.h) and the router.
  *
- * While a session whose client has hung up has parked requests, it *holds* the keys that its parked writes name. A
- * write to such a key that arrives after the session's last request is parked with EXEC_AFTER_CLOSED, until the holder
- * has no parked request left. Writes to other keys pass as usual. A write waits only for earlier ones, so there is no
- * cycle. */
-#ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_FAIRNESS_CLOSED_H
-#define LOCKSTEP_LOCKSTEPD_EXECUTOR_FAIRNESS_CLOSED_H
+ * The owner of a table numbers the requests as they arrive. A write waits only for holders whose last request came
+ * before it, so there is no cycle. Keys are known by their hashes, and a collision only delays a write. */
+#ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_FAIRNESS_KEY_HOLDS_H
+#define LOCKSTEP_LOCKSTEPD_EXECUTOR_FAIRNESS_KEY_HOLDS_H
 
-#include "cmd/lockstepd/executor/request.h"
+#include "net/list.h"
 #include "cmd/lockstepd/util/buckets.h"
 
-struct closed {
-    struct buckets holds;               /* by key; those of one key in the order of exec_session.hung_up_at */
-    struct store_request_reader reader; /* scratch */
+struct key_hold;
+struct store_request;
+
+/* Embedded in each connection's state. */
+struct key_holder {
+    uint64_t hung_up_at;    /* the number of its newest request when its input ended; 0: it has not */
+    struct key_hold *holds; /* NULL: it holds no key */
+    struct list waiters;    /* for the owner: the connections that wait for it */
 };
 
-void closed_fini(struct closed *closed);
-
-/* Call for each write of a session that has hung up, when it is parked. */
-void closed_hold(const struct exec_request *write);
-/* Call when such a session has no parked request left. Wakes the sessions that wait for it. */
-void closed_release(struct exec_session *session);
-/* Returns EXEC_AFTER_CLOSED if the write must be parked, and arranges its wake-up. Otherwise EXEC_UNDECIDED. */
-enum exec_outcome closed_check(const struct exec_request *write, const struct store_request *input);
+/* Holds the keys that a write of a connection which has hung up names, unless the table is full. */
+void key_holds_add(struct buckets *table, struct key_holder *holder, const struct store_request *write);
+void key_holds_release(struct buckets *table, struct key_holder *holder);
+/* The holder for which the write with number `arrival` of connection `own` must wait. NULL: there is none. */
+struct key_holder *key_holds_find(const struct buckets *table, const struct key_holder *own,
+                                  const struct store_request *write, uint64_t arrival);
 
 #endif

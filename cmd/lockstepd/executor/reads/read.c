@@ -122,7 +122,7 @@ void reads_confirm(struct executor *ex)
 static bool is_full(const struct exec_session *s)
 {
     return s->backlog != NULL && !s->detached && s->backlog(s) > EXEC_BACKLOG_BYTES &&
-           !(s->awaits_reads && s->parked > 0) && list_empty(&s->waiters);
+           !(s->awaits_reads && s->parked > 0) && list_empty(&s->holder.waiters);
 }
 
 enum read_action { ACTION_WAIT, ACTION_ANSWER, ACTION_PARK, ACTION_ASK_LEADER, ACTION_TIME_OUT, ACTION_REFUSE };

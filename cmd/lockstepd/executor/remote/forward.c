@@ -156,7 +156,7 @@ void forward_submit(struct executor *ex, struct exec_request *request, const str
     f->route.wants |= request->is_counted ? 0 : calls_wanted(request->session, in);
     append(ex, request);
     ex->stats.forwarded_out++;
-    if (request->session->hung_up_at != 0 && request->session->parked == 0) {
+    if (request->session->holder.hung_up_at != 0 && request->session->parked == 0) {
         forward_hang_up(ex, request->session); /* the leader holds the keys from now on */
     }
 }

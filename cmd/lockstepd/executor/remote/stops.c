@@ -28,7 +28,7 @@ static void stop_free(struct stop *stop)
 
 void stops_check_backlog(struct executor *ex, struct exec_session *s)
 {
-    if (s->stop != NULL || s->detached || !list_empty(&s->waiters) || s->away <= 1 || s->backlog == NULL ||
+    if (s->stop != NULL || s->detached || !list_empty(&s->holder.waiters) || s->away <= 1 || s->backlog == NULL ||
         s->backlog(s) <= STOP_BYTES) {
         return;
     }
@@ -53,7 +53,7 @@ static bool is_needed(const struct stop *stop)
     const struct exec_session *s = stop->session;
 
     return s != NULL && s->away > 0 && s->route.node == stop->peer && s->route.term == stop->term &&
-           s->backlog(s) > GO_BYTES && list_empty(&s->waiters);
+           s->backlog(s) > GO_BYTES && list_empty(&s->holder.waiters);
 }
 
 /* Send the GO. If the link refuses it, the next loop iteration tries again. */

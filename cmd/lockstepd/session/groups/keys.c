@@ -7,6 +7,7 @@
 #include "cmd/lockstepd/session/scatter_gather/scatter_gather.h"
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/session/submit.h"
 #include "cmd/lockstepd/session/waiting/block.h"
 #include "cmd/lockstepd/session/waiting/follow.h"
 #include "cmd/lockstepd/session/watch.h"
@@ -159,7 +160,7 @@ static bool enter(struct session *s, struct client_request *request, struct grou
     if (PLANT(PLANT_CROSS_ORDER) && s->replies.n_pending > 0 && request->entry->stored) { /* planted bug: runs twice */
         (void)executor_command(group_executor(group), request->argv, request->argc, EXECUTOR_FOLLOW);
     }
-    if (s->replies.n_pending > 0 && !session_forwards(s)) {
+    if (s->replies.n_pending > 0 && !session_forwards(s) && !submit_may_queue(s, request)) {
         return !dispatch_later(s, request, dispatch_again);
     }
     struct session_part *part = parts_get(s, group);

@@ -78,6 +78,9 @@ bool forward_must_wait(const struct session *s, const struct client_request *r)
     if (s->replies.n_pending > n_routed) {
         return true;
     }
+    if (n_routed > 0 && !session_forwards(s) && router_queue_waits(&s->routing->queue) && !submit_may_queue(s, r)) {
+        return true;
+    }
     return n_routed > 0 && !r->entry->stored && !list_empty(&s->routing->link) && !needs_no_order(s, r) &&
            !store_command_has(r->entry->row, TRAIT_EXEC | TRAIT_WATCH);
 }
