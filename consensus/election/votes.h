@@ -12,6 +12,7 @@
 struct replica_votes {
     /* public */
     struct slots_state state;
+    bool has_new_term_start; /* since replica_loss_save last saved them */
     /* private */
     struct slots *slots;
     bool is_new;        /* the directory was empty */

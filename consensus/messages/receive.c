@@ -107,7 +107,8 @@ static bool may_listen_to(const struct replica *r, uint64_t from, const struct m
         return false;
     }
     return (is_of_use && (m->type == MESSAGE_APPEND || (m->type == MESSAGE_VOTE && may_be_member))) ||
-           (m->type == MESSAGE_INVENTORY && may_be_member);
+           (m->type == MESSAGE_INVENTORY && may_be_member) ||
+           (m->type == MESSAGE_TERM_START && (may_be_member || (is_of_use && m->term_start.leads)));
 }
 
 bool replica_receive(struct replica *r, uint64_t from, uint64_t connection, const void *frame, size_t len)

@@ -105,10 +105,10 @@ bool replica_loss_contradicts(const struct replica *r, struct log_position entry
     return differs;
 }
 
-/* The log has no nonces, and is compacted, so a restart finds the starts of terms only in the slots. */
-static void save_term_starts(struct replica *r)
+void replica_loss_save(struct replica *r)
 {
-    if (r->started) {
+    if (r->votes.has_new_term_start && r->started) {
+        r->votes.has_new_term_start = false;
         replica_votes_save_aside(r);
     }
 }
@@ -120,7 +120,7 @@ static void add_term_start(struct replica *r, unsigned n, struct term_start star
 
     memmove(&starts[n + 1], &starts[n], (SLOTS_TERM_STARTS - n - 1) * sizeof *starts);
     starts[n] = start;
-    save_term_starts(r);
+    r->votes.has_new_term_start = true;
 }
 
 /* Gives the nonce of a term that this node leads, and has the next appends tell it to the followers. */
@@ -204,7 +204,7 @@ static void adopt_term_start(struct replica *r, struct term_start start)
     for (unsigned i = 0; i < SLOTS_TERM_STARTS && start.nonce != 0; i++) {
         if (starts[i].first.term == start.first.term && starts[i].nonce != start.nonce) {
             starts[i] = start;
-            save_term_starts(r);
+            r->votes.has_new_term_start = true;
         }
     }
 }

@@ -42,6 +42,9 @@ void replica_loss_unlinked(struct replica_peer *peer);
 void replica_loss_send_term_starts(struct replica *r, uint64_t peer);
 /* The peer has sent one of them, the oldest first. What is committed stays so, whatever the message's term is. */
 void replica_loss_receive_term_start(struct replica *r, struct replica_peer *peer, const struct message *m);
+/* Saves new starts of terms, since the log has no nonces, and is compacted. Call it once a second, and before entries
+ * are dropped. Saving them at once would delay a new leader's first writes. */
+void replica_loss_save(struct replica *r);
 /* The log of `peer`, which leads `term`, contradicts this node's. */
 void replica_conflict_begin(struct replica *r, const struct replica_peer *peer, uint64_t term);
 bool replica_is_in_conflict(const struct replica *r);

@@ -100,6 +100,7 @@ static void timer_cb(struct env_timer *timer)
     if (r->dead) {
         return;
     }
+    replica_loss_save(r);
     w->stage = WATCH_STATE;
     w->span.generation = 0;
     w->probe = probe_open(r->env, opened_cb, r);

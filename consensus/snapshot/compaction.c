@@ -122,6 +122,7 @@ static void drop_log(struct replica *r, uint64_t drop)
 {
     if (drop >= r->compaction.log_start) {
         r->compaction.log_start = drop + 1;
+        replica_loss_save(r);
     }
     wal_drop_prefix(r->log.wal, drop);
 }

@@ -1,13 +1,14 @@
 """A majority that can write serves, and keeps what was committed: older copies of files, deleted folders, nodes that are
 stopped together, and what `lockstep status` says of it. The simulator's scenarios `lasting-*` cover pairs of faults."""
 
+import contextlib
 import os
 import re
 import shutil
 import subprocess
 from pathlib import Path
 
-from cluster import HOST, Cluster, Node, Process, RespError, free_ports, lockstep_path, wait_for
+from cluster import HOST, Cluster, Node, Process, RespError, free_ports, lockstep_path, release_ports, wait_for
 from faults import FaultyDisks
 from harness import expect, expect_equal, expect_error, test
 from test_backup import RestoredCluster, addr, run
@@ -15,6 +16,7 @@ from test_cli import lockstep
 from test_damage import status, wait_healthy, wait_warning
 from test_disk import check_values, wait_repaired, write_values
 from test_health import HealthCluster, page
+from test_members import Joiner, add_node
 from test_recover import REGIONS, group, in_region
 from test_snapshots import SMALL_SEGMENTS, take
 
@@ -155,6 +157,7 @@ def put_back_majority(cluster: Cluster, transfers: int) -> Node:
         os.rename(node.dir + ".copy", node.dir)
         node.start()
     expect_equal(cluster.wait_leader().call("SET", "other", "history"), "OK", "a write")
+    cluster.wait_converged()
     return keeper
 
 
@@ -162,6 +165,27 @@ def put_back_majority(cluster: Cluster, transfers: int) -> Node:
 def cold_copies_that_elect_the_same_term_again_do_not_hide_lost_writes() -> None:
     with Cluster(3, flags=CALM) as cluster:
         expect_kept(cluster, put_back_majority(cluster, 0))
+
+
+@test
+def a_leader_that_the_last_copy_does_not_know_does_not_hide_lost_writes() -> None:
+    with Cluster(3, flags=CALM) as cluster:
+        keeper = put_back_majority(cluster, 0)
+        ports = free_ports(2)
+        added = Joiner(cluster, 4, ports)
+        add_node(cluster, added)
+        release_ports(ports)
+
+        def leads() -> bool:
+            with contextlib.suppress(RespError):
+                cluster.wait_leader().call("LOCKSTEP", "TRANSFER", added.id)
+            return cluster.wait_leader() is added
+        wait_for(leads, what="the new node to lead")
+        cluster.nodes.remove(added)  # the founders' flags list only founders
+        keeper.start()
+        cluster.nodes.append(added)
+        wait_for(lambda: "lacks writes that were committed" in keeper.log_text(), what="the conflict")
+        wait_for(lambda: "writes that the cluster has lost" in status(added, code=3), what="status to name the conflict")
 
 
 @test
