@@ -19,6 +19,7 @@ from harness import Skip, cluster_test, expect, expect_equal, expect_error, expe
 from merge import Merged
 from shards import ShardedCluster, sharded_test
 from test_memory import MIB, peak_bytes
+from test_snapshots import take
 
 LIMIT = 1024 * MIB
 CLIENTS = 200
@@ -359,6 +360,7 @@ def a_cache_keeps_its_keys_under_a_ulimit_that_leaves_no_room() -> None:
         limited(cluster, "ulimit -d 60000; exec")
         node.start()
         wait_for(lambda: "leaves no room" in node.log_text(), what="the node to report the limit")
+        cluster.wait_leader()
         with node.client() as client:
             wait_for(lambda: client.call("DBSIZE") == 2000, what="all keys")
             replies = [client.pipeline([("SET", f"new:{n}", "x" * 20000)])[0] for n in range(500)]
@@ -369,10 +371,15 @@ def a_cache_keeps_its_keys_under_a_ulimit_that_leaves_no_room() -> None:
 @test
 def a_cache_under_the_lowest_ulimit_with_room_goes_on_evicting() -> None:
     need_real_sizes()
-    cluster = limited(Cluster(1, flags=["--maxmemory-policy", "allkeys-lru"]), "ulimit -s 8192; ulimit -d 73000; exec")
-    with cluster, cluster.nodes[0].client() as client:
-        for second in range(1, 4):  # the node measures its stacks again while it is idle
-            for batch in range(100):
-                replies = client.pipeline([("SET", f"{second}:{batch}:{n}", "x" * 1000) for n in range(100)])
-                expect_equal({str(reply) for reply in replies}, {"OK"}, f"the replies in second {second}")
-            wait_for(lambda s=second: int(cluster.nodes[0].info()["uptime_in_seconds"]) >= s, what="the next second")
+    with limited(Cluster(1, flags=["--maxmemory-policy", "allkeys-lru"]), "ulimit -d 73000; exec") as cluster:
+        node = cluster.nodes[0]
+        for second in 1, 2, 1:  # the node measures its stacks again while it is idle
+            with node.client() as client:
+                for n in range(6000):
+                    expect_equal(client.call("SET", f"{second}:{n}", "x" * int(8 * 1.1 ** (n % 100))), "OK", f"write {n}")
+            wait_for(lambda s=second: int(node.info()["uptime_in_seconds"]) >= s, what="the next second")
+            if second == 2:
+                take(node)
+                node.stop()
+                node.start()
+                cluster.wait_leader()

@@ -601,10 +601,11 @@ enum start_error node_start(uv_loop_t *loop, struct config *config, const struct
                  "the threads for tier-dir can't be started: raise the limits on memory, threads and open files");
         return START_IO;
     }
+    node_memory_start(&node->memory);
     node->shards = shards_new(node);
     error = node->shards != NULL ? open_groups(node, dir) : START_IO;
     if (error == START_OK) {
-        node_memory_start(&node->memory);
+        node_memory_enforce(&node->memory);
         error = open_server(node);
     }
     if (error == START_OK) {

@@ -14,6 +14,7 @@
 #include "cmd/lockstepd/config/log.h"
 
 #define POOL_THREADS 4u /* libuv's default */
+#define POOL_STACK_BYTES ((rlim_t)1024 * 1024)
 
 static bool has_data_in_memory;
 
@@ -106,7 +107,7 @@ static void nothing_cb(uv_work_t *work)
     (void)work;
 }
 
-bool host_start_thread_pool(const struct config *config)
+static bool start_pool(const struct config *config)
 {
     uv_loop_t loop;
     uv_work_t work;
@@ -122,6 +123,20 @@ bool host_start_thread_pool(const struct config *config)
         (void)uv_loop_close(&loop);
     }
     return true;
+}
+
+/* Up to version 1.44, libuv gives its threads stacks as large as ulimit -s, and ulimit -d counts them in full. */
+bool host_start_thread_pool(const struct config *config)
+{
+    struct rlimit before;
+    const bool lowers = getrlimit(RLIMIT_STACK, &before) == 0 && before.rlim_cur > POOL_STACK_BYTES &&
+                        setrlimit(RLIMIT_STACK, &(struct rlimit){POOL_STACK_BYTES, before.rlim_max}) == 0;
+    const bool has_started = start_pool(config);
+
+    if (lowers) {
+        (void)setrlimit(RLIMIT_STACK, &before);
+    }
+    return has_started;
 }
 
 /* Another arena would map 64 MiB for each thread. The log's thread makes one for the first line. */

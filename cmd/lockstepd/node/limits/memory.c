@@ -215,7 +215,9 @@ static uint64_t mappable_data(const struct node_memory *m, const struct usage *u
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         waste += m->groups[i].overhead_bytes + m->groups[i].hole_bytes;
     }
-    return memory_budget_fitting(memory_budget_mapped(&m->budget, m->stack_bytes), u->logical_bytes, waste);
+    /* Holes that outlast their keys can't be evicted, but they can take new keys. */
+    return max_u64(memory_budget_fitting(memory_budget_mapped(&m->budget, m->stack_bytes), u->logical_bytes, waste),
+                   m->budget.bytes / 64);
 }
 
 /* The limit of a group without what tiering adds. */
@@ -400,16 +402,15 @@ static void note_claims(struct node_memory *m)
 
 void node_memory_start(struct node_memory *m)
 {
-    const uint64_t stacks = machine_memory_untouched(&m->budget);
+    const uint64_t needed = machine_memory_untouched(&m->budget) + memory_budget_least_mapped(m->budget.n_groups);
 
-    m->has_no_room = m->budget.counts_mappings && !memory_budget_has_room(&m->budget, stacks);
+    m->has_no_room = m->budget.counts_mappings && m->budget.bytes < needed;
     if (lacks_address_space(m)) {
         node_log(m->node, 1,
                  "%s leaves no room for the data of %u groups, so writes get -OOM and nothing is evicted: raise it to "
                  "%llu MB",
-                 m->budget.from, m->budget.n_groups, (unsigned long long)(3 * stacks + m->budget.rlimit_used) >> 20);
+                 m->budget.from, m->budget.n_groups, (unsigned long long)(2 * needed + m->budget.rlimit_used) >> 20);
     }
-    node_memory_enforce(m);
 }
 
 void node_memory_tick(struct node_memory *m, uint64_t now_ms)

@@ -10,9 +10,11 @@
 #define GROUP_STACKS_BYTES ((uint64_t)48 * 1024 * 1024)
 /* What a store maps for its first keys. */
 #define GROUP_HOLES_BYTES ((uint64_t)8 * 1024 * 1024)
-/* What each group maps in all for its first keys, with the log's tail and a snapshot, and what the process adds. */
-#define GROUP_MAPPED_BYTES ((uint64_t)16 * 1024 * 1024)
-#define FIRST_MAPPED_BYTES ((uint64_t)12 * 1024 * 1024)
+/* The address space that the only group needs for values of all sizes, with its stacks, its log's tail and a snapshot.
+ * Several groups need less each, since they are seldom all at their peaks. */
+#define ONE_GROUP_MAPPED_BYTES ((uint64_t)58 * 1024 * 1024)
+#define GROUP_MAPPED_BYTES ((uint64_t)31 * 1024 * 1024)
+#define SHARED_MAPPED_BYTES ((uint64_t)20 * 1024 * 1024)
 /* A large write is in many places at once: the client's buffer, the request, the batch, the log, the link to each
  * follower, the change feed, a snapshot. Some of these grow by doubling. */
 #define ENTRY_COPIES 10u
@@ -46,9 +48,9 @@ uint64_t memory_budget_most(const struct memory_budget *b)
     return usable(b) - client_reserve(b);
 }
 
-bool memory_budget_has_room(const struct memory_budget *b, uint64_t stacks)
+uint64_t memory_budget_least_mapped(unsigned n_groups)
 {
-    return stacks + FIRST_MAPPED_BYTES + b->n_groups * GROUP_MAPPED_BYTES <= b->bytes;
+    return max_u64(ONE_GROUP_MAPPED_BYTES, n_groups * GROUP_MAPPED_BYTES - SHARED_MAPPED_BYTES);
 }
 
 uint64_t memory_budget_mapped(const struct memory_budget *b, uint64_t stacks)
