@@ -307,8 +307,8 @@ static void socket_failed(struct conn *conn, const char *why)
         conn_close(conn, conn->state == CONN_LINGERING ? conn->why : why);
         return;
     }
-    conn->is_lost = true;
-    input_ended(conn);
+    conn->is_lost = conn->eof = true;
+    conn_make_ready(conn); /* not at once: a send may fail in the middle of a request */
 }
 
 static void report_handle(struct conn *conn, struct transport_report *report)

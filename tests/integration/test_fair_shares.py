@@ -269,17 +269,24 @@ def closed_connections_keep_their_order_in_another_shard(cluster):
     expect_none_comes_back(cluster.first.leader(), owner.leader(), "{%s}" % cluster.key_in(owner), 1)
 
 
+def send_and_reset(node, commands):
+    """The node finds the requests and the end of the input at once, and its first reply gets a reset."""
+    with node.client() as gone:
+        gone.call("PING")
+        with stopped(node):
+            send(gone, commands)
+            gone.close()
+
+
 def expect_closed_pipelines_run_first(node, prefixes):
     """Each pipeline alternates between two places, so most of it waits at the node when its first reply is refused."""
     with node.client() as later:
         for n in range(50):
             keys = [f"{prefixes[i % 2]}{n}:{i}" for i in range(8)]
-            with node.client() as gone:
-                gone.call("PING")
-                with stopped(node):
-                    send(gone, [("SET", key, 1) for key in keys])
-                    gone.close()
-            for _ in range(2):  # a loop iteration for the requests, and one for the end of the input
+            reads = [("GET", key) for key in keys] if n % 3 == 1 else []
+            last = [("MULTI",), ("SET", keys[-1], 1), ("EXEC",)] if n % 3 == 2 else [("SET", keys[-1], 1)]
+            send_and_reset(node, [*reads, *(("SET", key, 1) for key in keys[:-1]), *last])
+            for _ in range(3):  # loop iterations for the requests, the end of the input, and what had waited
                 later.call("PING")
             expect_equal(later.call("DEL", keys[-1]), 1, f"the last key of pipeline {n}")
             expect_equal([later.call("EXISTS", key) for key in keys[:-1]], [1] * 7, f"the other keys of pipeline {n}")
@@ -294,6 +301,31 @@ def a_closed_pipeline_across_shards_runs_whole_and_first(cluster):
 @cluster_test(3, regions=("eu", "us", "asia"), flags=CALM)
 def a_closed_pipeline_across_regions_runs_whole_and_first(cluster):
     expect_closed_pipelines_run_first(cluster.nodes[0], ["eu:", "us:"])
+
+
+@cluster_test(3, regions=("eu", "us", "asia"), flags=CALM)
+def a_reset_during_a_large_reply_leaves_the_pipeline_in_order(cluster):
+    node = cluster.nodes[0]
+    node.call("SET", "eu:large", "x" * 300000)
+    for n in range(10):
+        pushes = [("RPUSH", f"eu:list{n}", i) for i in range(3)]
+        send_and_reset(node, [("INCR", "eu:count"), ("DBSIZE",), ("GET", "eu:large"), *pushes])
+        wait_for(lambda n=n: node.call("LLEN", f"eu:list{n}") == 3, what="the rest of the pipeline")
+        expect_equal(node.call("LRANGE", f"eu:list{n}", 0, -1), [b"0", b"1", b"2"], "the list")
+
+
+@sharded_test((1, 1), flags=CALM)
+def closed_writes_to_one_key_do_not_wait_for_each_others_replies(cluster):
+    node, owner = cluster.first.leader(), cluster.shards[1]
+    key = cluster.key_in(owner)
+    before = int(owner.leader().info()["master_repl_offset"])
+    with stopped(owner.leader()):
+        for _ in range(DEPTH):
+            send_and_reset(node, [("INCR", key)])
+            node.call("PING")
+    expect_equal(node.call("INCR", key), DEPTH + 1, "a later write")
+    entries = int(owner.leader().info()["master_repl_offset"]) - before
+    expect(entries < DEPTH / 2, "%d writes took %d log entries", DEPTH, entries)
 
 
 @cluster_test(3, flags=[*CALM, "--maxclients", "20"])

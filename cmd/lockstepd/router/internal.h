@@ -65,6 +65,7 @@ struct routed {
     struct router_input input;
     uint8_t *body; /* the body of its wire message. NULL while this node's executor has the request */
     bool may_change;
+    struct router_hold hold;
     uint64_t arrival;    /* router.arrivals when it was submitted */
     uint32_t script;     /* the script's hash, if crossings.h guessed the destination; 0: none */
     uint64_t expires_us; /* as exec_history.expires_us */
@@ -230,11 +231,11 @@ bool node_choice_receive(struct router *router, struct group *group, struct shar
 
 /* closed.c */
 /* The queue's input has ended. */
-void router_closed_begin(struct router_queue *queue);
+void router_hang_up(struct router_queue *queue);
 /* Call for each request that is submitted after that. */
-void router_closed_hold(struct routed *r);
-void router_closed_release(struct router_queue *queue);
-/* True if the request must stay queued for a closed connection. Its queue is woken when that has changed. */
-bool router_closed_delays(const struct routed *r);
+void routed_hold(struct routed *r);
+/* The time until which the request must stay queued for a closed connection, unless its queue is woken. 0: it need not.
+ */
+uint64_t routed_awaits_closed(const struct routed *r);
 
 #endif

@@ -50,6 +50,11 @@ void routed_set_state(struct routed *r, enum routed_state state)
         q->n_sent--;
     }
     r->state = state;
+    if (state == ROUTED_DONE) {
+        router_hold_end(&r->hold, q->router);
+    } else {
+        router_hold_set_sent(&r->hold, state == ROUTED_SENT);
+    }
     if (state == ROUTED_SENT) {
         list_push(r->upstream != NULL ? &r->upstream->lane.sent : &q->local.sent, &r->lane_link);
         q->n_sent++;
@@ -119,9 +124,6 @@ static void deliver_oldest(struct routed *r, struct iovec reply)
     list_remove(&r->link);
     q->reply_bytes -= r->reply.len;
     routed_drop_body(r);
-    if (r == q->last_held) {
-        router_closed_release(q);
-    }
     if (request != NULL) {
         q->n_requests--;
         q->n_abandoned = 0;
@@ -206,10 +208,6 @@ static void limit_replies(struct router_queue *q, size_t client_backlog)
     const bool is_slow = client_backlog > EXEC_BACKLOG_BYTES && !list_empty(&q->upstreams);
     const bool keeps_much = q->reply_bytes > REPLY_BYTES_MAX && oldest != NULL && oldest->state == ROUTED_SENT;
 
-    if (client_backlog > EXEC_BACKLOG_BYTES && q->holder.hung_up_at != 0) {
-        q->is_unread = true;
-        router_closed_release(q);
-    }
     if (!is_slow && !keeps_much && q->poll_ms == 0) {
         return;
     }
@@ -363,7 +361,9 @@ static void try_to_send(struct routed *r)
         return;
     }
     end_order_wait(q);
-    if (error == NULL && router_closed_delays(r)) {
+    const uint64_t held_until_ms = error == NULL ? routed_awaits_closed(r) : 0;
+    if (held_until_ms != 0) {
+        wake_at(q, held_until_ms);
         return;
     }
     if (error == NULL && (r->input.flags & ROUTER_HERE) != 0) {
@@ -448,8 +448,8 @@ void router_submit(struct router_queue *q, struct exec_request *request, const s
     if (error != NULL) {
         routed_finish(r, EXEC_REFUSED, error);
     }
-    if (q->holder.hung_up_at != 0) {
-        router_closed_hold(r);
+    if (q->hung_up_at != 0) {
+        routed_hold(r);
     }
 }
 
@@ -485,7 +485,6 @@ void router_queue_init(struct router_queue *q, struct router *router, const stru
     deferred_init(&q->step);
     list_init(&q->requests);
     list_init(&q->upstreams);
-    list_init(&q->holder.waiters);
     list_init(&q->awaits);
     list_init(&q->local.sent);
     list_init(&q->local.declined);
@@ -500,12 +499,12 @@ void router_queue_close(struct router_queue *q)
     q->is_closed = true;
     list_remove(&q->link);
     list_remove(&q->awaits);
-    router_closed_release(q);
     deferred_cancel(&q->step);
     timeout_clear(q->router->config.timeouts, &q->retry);
     for (struct list *l = q->requests.next; l != &q->requests; l = l->next) {
         struct routed *r = LIST_OWNER(l, struct routed, link);
         const bool is_at_executor = r->state == ROUTED_SENT && r->upstream == NULL && r->body == NULL;
+        router_hold_end(&r->hold, q->router);
         if (r->state != ROUTED_DONE && !is_at_executor) {
             set_done(r, r->state != ROUTED_QUEUED && r->may_change ? EXEC_NOT_KNOWN : EXEC_REFUSED, NULL);
         }

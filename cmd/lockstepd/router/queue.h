@@ -14,8 +14,8 @@
 #ifndef LOCKSTEP_LOCKSTEPD_ROUTER_QUEUE_H
 #define LOCKSTEP_LOCKSTEPD_ROUTER_QUEUE_H
 
-#include "cmd/lockstepd/executor/fairness/key_holds.h"
 #include "cmd/lockstepd/executor/render.h"
+#include "cmd/lockstepd/router/closed.h"
 #include "cmd/lockstepd/router/crossings.h"
 #include "cmd/lockstepd/router/destination.h"
 #include "cmd/lockstepd/router/router.h"
@@ -113,10 +113,8 @@ struct router_queue {
     uint64_t poll_ms; /* interval of checks whether the client has read its replies; 0: no tunnel is stalled */
     struct crossings crossings;
     /* closed.c */
-    struct key_holder holder;
-    const struct routed *last_held; /* the newest request whose keys it holds; NULL: none */
-    struct list awaits;             /* among the waiters of another queue */
-    bool is_unread;                 /* replies have piled up at its client since its input ended */
+    uint64_t hung_up_at; /* as in struct key_holder */
+    struct list awaits;  /* among the waiters of a hold */
 };
 
 void router_queue_init(struct router_queue *queue, struct router *router, const struct router_queue_ops *ops);

@@ -232,7 +232,7 @@ static void send_input_ended(struct upstream *u, bool blocks)
 
 void router_input_ended(struct router_queue *q)
 {
-    router_closed_begin(q);
+    router_hang_up(q);
     for (struct list *l = q->upstreams.next; l != &q->upstreams; l = l->next) {
         struct upstream *u = LIST_OWNER(l, struct upstream, link);
         if (!lane_is_empty(&u->lane)) {

@@ -220,13 +220,14 @@ bool session_eof(void *data, struct conn *conn)
     return s->paused != 0;
 }
 
-/* The executor finishes the requests of a session without a connection, but the router does not. */
+/* The executor finishes the requests of a session without a connection. Those that it does not have yet need one. */
 bool session_outlives_socket(void *data, struct conn *conn)
 {
     const struct session *s = data;
+    const struct session_routing *r = s->routing;
 
-    return s->routing != NULL && (s->wait != NULL || conn_query_bytes(conn) > 0 || s->routing->staging.n_requests > 0 ||
-                                  router_queue_has_writes(&s->routing->queue));
+    return conn_query_bytes(conn) > 0 || (s->wait != NULL && (r != NULL || s->wait->run == dispatch_again)) ||
+           (r != NULL && (r->staging.n_requests > 0 || router_queue_has_writes(&r->queue)));
 }
 
 bool session_is_over_budget(const void *data)

@@ -91,14 +91,6 @@ bool submit_reads_ahead(const struct session *s)
     return session_forwards(s) || (s->input_ended && s->tracking == NULL && s->remote == NULL);
 }
 
-bool submit_may_queue(const struct session *s, const struct client_request *r)
-{
-    const struct store_command *row = r->entry->row;
-
-    return submit_reads_ahead(s) && s->replies.n_pending == submit_count_routed(s) && !s->in_multi &&
-           r->entry->stored && r->entry->run == NULL && (row->flags & (COMMAND_ALL_KEYS | COMMAND_LOGGED)) == 0;
-}
-
 void submit_apply_backpressure(struct session *s)
 {
     const struct router_queue *queue = &s->routing->queue;

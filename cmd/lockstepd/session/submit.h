@@ -7,8 +7,6 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/staging/staging.h"
 
-struct client_request;
-
 /* session.routing */
 struct session_routing {
     struct router_queue queue; /* first */
@@ -28,8 +26,6 @@ size_t submit_bytes(const struct session *session);
  * node's tracking knows of all earlier requests in the group of a new one. But the order of a closed connection's
  * writes can be kept only for those that the router has. */
 bool submit_reads_ahead(const struct session *session);
-/* Without shards: true if this request may join the router's queue while those for another group are unanswered. */
-bool submit_may_queue(const struct session *session, const struct client_request *request);
 /* Pause or resume the session, by how much waits in session.routing. */
 void submit_apply_backpressure(struct session *session);
 

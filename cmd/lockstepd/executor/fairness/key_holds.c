@@ -154,7 +154,8 @@ void key_holds_release(struct buckets *table, struct key_holder *holder)
 
 struct search {
     const struct buckets *holds;
-    uint64_t before;           /* only holders that hung up before this count */
+    uint64_t before; /* only holders that hung up before this count */
+    bool prefers_unsent;
     struct key_holder *holder; /* the latest of them; NULL: none was found */
 };
 
@@ -170,13 +171,18 @@ static void search_cb(void *search, uint64_t hash)
     for (at = buckets_last(v->holds, hash); holder_of(at)->hung_up_at >= v->before;) {
         at = buckets_previous(v->holds, at);
     }
-    v->holder = v->holder == NULL || holder_of(at)->hung_up_at > v->holder->hung_up_at ? holder_of(at) : v->holder;
+    struct key_holder *found = holder_of(at);
+    if (v->holder != NULL && v->prefers_unsent && found->is_sent != v->holder->is_sent) {
+        v->holder = found->is_sent ? v->holder : found;
+    } else if (v->holder == NULL || found->hung_up_at > v->holder->hung_up_at) {
+        v->holder = found;
+    }
 }
 
 struct key_holder *key_holds_find(const struct buckets *table, const struct key_holder *own,
                                   const struct store_request *write, uint64_t arrival)
 {
-    struct search v = {table, own->hung_up_at != 0 ? own->hung_up_at : arrival, NULL};
+    struct search v = {table, own->hung_up_at != 0 ? own->hung_up_at : arrival, own->hung_up_at != 0, NULL};
 
     each_hash(write, (struct hashes){.each = search_cb, .ctx = &v});
     return v.holder;

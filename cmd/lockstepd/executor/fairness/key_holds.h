@@ -13,9 +13,10 @@
 struct key_hold;
 struct store_request;
 
-/* Embedded in each connection's state. */
+/* Embedded in a connection's state, or in that of one of its writes. */
 struct key_holder {
     uint64_t hung_up_at;    /* the number of its newest request when its input ended; 0: it has not */
+    bool is_sent;           /* it is on its way, so other closed connections may follow it at once */
     struct key_hold *holds; /* NULL: it holds no key */
     struct list waiters;    /* for the owner: the connections that wait for it */
 };
@@ -23,7 +24,8 @@ struct key_holder {
 /* Holds the keys that a write of a connection which has hung up names, unless the table is full. */
 void key_holds_add(struct buckets *table, struct key_holder *holder, const struct store_request *write);
 void key_holds_release(struct buckets *table, struct key_holder *holder);
-/* The holder for which the write with number `arrival` of connection `own` must wait. NULL: there is none. */
+/* The latest holder of one of the keys that came before the write with number `arrival` of connection `own`. If `own`
+ * has hung up, holders that are not sent are preferred. NULL: there is none. */
 struct key_holder *key_holds_find(const struct buckets *table, const struct key_holder *own,
                                   const struct store_request *write, uint64_t arrival);
 

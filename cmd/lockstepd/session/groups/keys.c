@@ -160,7 +160,7 @@ static bool enter(struct session *s, struct client_request *request, struct grou
     if (PLANT(PLANT_CROSS_ORDER) && s->replies.n_pending > 0 && request->entry->stored) { /* planted bug: runs twice */
         (void)executor_command(group_executor(group), request->argv, request->argc, EXECUTOR_FOLLOW);
     }
-    if (s->replies.n_pending > 0 && !session_forwards(s) && !submit_may_queue(s, request)) {
+    if (s->replies.n_pending > 0 && !submit_reads_ahead(s)) {
         return !dispatch_later(s, request, dispatch_again);
     }
     struct session_part *part = parts_get(s, group);

@@ -78,10 +78,8 @@ bool forward_must_wait(const struct session *s, const struct client_request *r)
     if (s->replies.n_pending > n_routed) {
         return true;
     }
-    if (n_routed > 0 && !session_forwards(s) && router_queue_waits(&s->routing->queue) && !submit_may_queue(s, r)) {
-        return true;
-    }
-    return n_routed > 0 && !r->entry->stored && !list_empty(&s->routing->link) && !needs_no_order(s, r) &&
+    return n_routed > 0 && !r->entry->stored &&
+           (!list_empty(&s->routing->link) || router_queue_waits(&s->routing->queue)) && !needs_no_order(s, r) &&
            !store_command_has(r->entry->row, TRAIT_EXEC | TRAIT_WATCH);
 }
 
@@ -138,6 +136,7 @@ void forward_input_ended(struct session *s)
         router_signal(&s->routing->queue, FORWARD_INPUT_ENDED, 0);
         if (s->input_ended) {
             router_input_ended(&s->routing->queue);
+            staging_input_ended(&s->routing->staging);
         }
     }
 }

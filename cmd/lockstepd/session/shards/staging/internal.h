@@ -17,6 +17,7 @@ struct staged {
     struct store_request_reader reader; /* the decoded request, which borrows `copy` */
     void *copy;                         /* the arguments, or the record of a transaction */
     size_t bytes;
+    struct router_hold hold;
     enum staged_eligibility eligibility;
     unsigned n_failures; /* failed runs in which it was alone */
 };

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "cmd/lockstepd/executor/is_write.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/executor/is_write.h"
 
@@ -34,6 +35,7 @@ static struct exec_request *remove_oldest(struct staging *st)
     st->requests.next->prev = &st->requests;
     st->n_requests--;
     st->request_bytes -= oldest->bytes;
+    router_hold_end(&oldest->hold, st->session->routing->queue.router);
     store_request_reader_fini(&oldest->reader);
     free(oldest->copy);
     free(oldest);
@@ -237,6 +239,22 @@ bool staging_reserve(struct staging *st)
     return st->n_requests == 0 || reserve(st);
 }
 
+static void hold_keys(struct staging *st, struct staged *staged)
+{
+    const struct store_request *in = staged->input.in;
+
+    if (in != NULL && (in->command == NULL || exec_may_change(in->command))) {
+        router_hold_begin(&staged->hold, &st->session->routing->queue, in);
+    }
+}
+
+void staging_input_ended(struct staging *st)
+{
+    for (struct list *l = st->requests.next; l != &st->requests; l = l->next) {
+        hold_keys(st, LIST_OWNER(l, struct staged, link));
+    }
+}
+
 bool staging_takes_over(struct staging *st, struct exec_request *request, const struct router_input *input)
 {
     const bool may_share = may_share_run(st, input);
@@ -257,6 +275,7 @@ bool staging_takes_over(struct staging *st, struct exec_request *request, const 
     list_push(&st->requests, &new->link);
     st->n_requests++;
     st->has_grown = true;
+    hold_keys(st, new);
     st->request_bytes += new->bytes;
     if (st->n_running == 0) {
         schedule(st);

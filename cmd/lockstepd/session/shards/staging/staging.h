@@ -34,6 +34,8 @@ struct staging {
 void staging_init(struct staging *staging, struct session *session);
 /* Call after the router's queue has closed. Requests end without replies. */
 void staging_fini(struct staging *staging);
+/* Call after router_input_ended. */
+void staging_input_ended(struct staging *staging);
 /* As router_reserve. */
 bool staging_reserve(struct staging *staging);
 /* As router_submit, if the request is to be held back. False: the caller submits it to the router. */
