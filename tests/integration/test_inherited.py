@@ -19,7 +19,7 @@ OLDER = os.path.join(os.path.dirname(lockstepd_path()), "tests", "integration", 
 PORTS = ("health-port", "sentinel-port", "memcached-port", "redirect-port")
 VALUES = {
     "sentinel-master-name": "shop", "sentinel-requirepass": "#" + hashlib.sha256(b"secret").hexdigest(),
-    "sentinel-tls": "no",
+    "sentinel-tls": "no", "sentinel-steps-aside": "yes",
     "health-tls": "no", "memcached-database": "3", "memcached-user": "default", "memcached-max-item-size": "2097152",
     "read-mode": "session", "prefix-read-modes": "feed:=stale 100", "redirect": "no",
     "standalone": "yes", "max-entry-size": "8388608", "maxclients": "300", "client-output-limit": "67108864",
@@ -222,6 +222,20 @@ def a_setting_outlives_the_demotion_of_a_voter():
         h.add(5, {})
         h.expect(5, "timeout", "900")
         expect_equal([h.get(n, "timeout") for n in h.running], ["900"] * 5, "the timeouts")
+
+
+@test
+def flush_all_waits_for_the_database_of_a_node_that_has_missed_it():
+    with hosts() as h:
+        port = {"memcached-port": h.ports["memcached-port"]}
+        for n in 1, 2:
+            h.start(n, {**port, "memcached-database": 1})
+        h.serve()
+        wait_for(lambda: b"~memcached-database" in h.call(1, "LOCKSTEP", "JOIN", "SHARD"),
+                 what="the cluster's value")
+        h.start(3, port)
+        reply = wait_for(lambda: first_line(3, port["memcached-port"], b"flush_all\r\n"), what="the port", interval=0.001)
+        expect_equal((reply.strip(), h.call(1, "EXISTS", "k")), (b"OK", 1), "the reply, and the key of database 0")
 
 
 @test

@@ -1,5 +1,6 @@
 """The Sentinel port: whom it names, what it announces, and who may use it."""
 
+import contextlib
 import socket
 import subprocess
 import time
@@ -213,6 +214,18 @@ def sentinel_of_a_node_that_is_cut_off_sends_clients_elsewhere():
             expect_equal(stale.once("GET", "k"), b"v", "a client that takes old data stays")
             expect_error(sentinel, "CLUSTERDOWN", "SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME)
             expect("s_down" in fields(sentinel.once("SENTINEL", "MASTER", NAME))["flags"], "the master counts as down")
+            expect(all("s_down" in flags for flags in instances(sentinel, "REPLICAS").values()), "no replica counts as up")
+            expect_equal(alone.once("CONFIG", "SET", "sentinel-steps-aside", "yes"), "OK", "the option")
+            expect_equal(sentinel.reader.read(), b"", "Sentinel's connection ends")
+            with cluster.sentinel(alone) as refused:
+                expect_equal(refused.reader.read(), b"", "a new connection ends")
+            for node in cluster.nodes:
+                node.resume()
+
+        def answers():
+            with contextlib.suppress(OSError, EOFError), cluster.sentinel(alone) as again:
+                return named(again)
+        wait_for(answers, what="Sentinel to answer again")
 
 
 @test

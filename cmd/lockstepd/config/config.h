@@ -92,7 +92,7 @@ struct config {
     uint64_t shard_move_rate; /* bytes per second; 0: no limit */
     char *sentinel_name;
     char sentinel_password[PASSWORD_HASH_BYTES]; /* "": none */
-    bool sentinel_tls;
+    bool sentinel_tls, sentinel_steps_aside;
     uint32_t sentinel_clients_max; /* set by descriptors_prepare */
     char *peer_via;                /* other addresses for single nodes: config_find_via; NULL: none */
     char *cluster_name;

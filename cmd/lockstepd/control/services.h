@@ -25,6 +25,7 @@ struct services {
     struct ledgers_scan ledgers[CONFIG_GROUPS_MAX];
     struct replica_readers readers;
     struct item_counts items;
+    bool knows_item_database; /* the node has caught up with the settings since its Memcached port opened */
 };
 
 #endif

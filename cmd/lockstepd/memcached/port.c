@@ -132,7 +132,7 @@ static enum codec_step decode_cb(void *state, struct iovec input, size_t *used)
 {
     struct client *client = state;
 
-    if (client->session->paused != 0) {
+    if (client->session->paused != 0 || !client->session->owner->services->knows_item_database) {
         return CODEC_WAIT;
     }
     follow_options(client);
@@ -188,6 +188,7 @@ static void stop_listening(struct memcached_port *port)
 
     server_close_port(node_server(sessions->node), &codec);
     port->number = 0;
+    sessions->services->knows_item_database = false;
     for (struct session *s = sessions_first(sessions); s != NULL; s = sessions_next(s)) {
         if (s->speaks_memcached && sessions->is_stopping && s->wait == NULL) {
             session_finish(s);
@@ -228,6 +229,17 @@ static const char *reason_to_close(const struct memcached_port *port)
     return why == NULL && sessions->permissions->users_unknown ? "this node does not know the users yet" : why;
 }
 
+/* The node may have missed a change of memcached-database, and flush_all must not see the old value. */
+static void await_settings(struct sessions *sessions)
+{
+    sessions->services->knows_item_database = node_inherit(sessions->node);
+    for (struct session *s = sessions_first(sessions); s != NULL; s = sessions_next(s)) {
+        if (s->speaks_memcached && s->paused == 0 && sessions->services->knows_item_database) {
+            conn_resume(s->conn);
+        }
+    }
+}
+
 static void iteration_cb(uv_prepare_t *handle)
 {
     struct memcached_port *port = handle->data;
@@ -239,8 +251,10 @@ static void iteration_cb(uv_prepare_t *handle)
                  port->number, why);
         stop_listening(port);
     } else if (port->number == 0 && why == NULL && now_ms >= port->retry_ms) {
-        node_inherit(port->sessions->node); /* no flush_all may see the default of memcached-database */
         reopen(port, now_ms);
+    }
+    if (port->number != 0 && !port->sessions->services->knows_item_database) {
+        await_settings(port->sessions);
     }
 }
 

@@ -36,6 +36,8 @@
 #include "cmd/lockstepd/util/wall_clock.h"
 
 /* LATENCY counts in milliseconds. */
+/* A node that has run for so long, and whose first group has no leader, goes on with the settings that it has. */
+#define LEADERLESS_MS 5000u
 #define LOOP_NOTED_US 1000u
 #define HOLD_CLIENTS_MS 1000u
 
@@ -291,7 +293,7 @@ static void cron_cb(uv_timer_t *handle)
     for (unsigned i = 1; i < node_groups(node); i++) {
         cluster_options_copy(node_first_group(node), node_group(node, i));
     }
-    node_inherit(node);
+    (void)node_inherit(node);
     node_memory_resize(&node->memory, uv_now(node->loop));
     node_memory_tick(&node->memory, uv_now(node->loop));
     loop_watch_tick(&node->watch);
@@ -784,11 +786,17 @@ struct config *node_config(struct node *node)
     return node->config;
 }
 
-void node_inherit(struct node *node)
+bool node_inherit(struct node *node)
 {
-    if (inherited_tick(&node->inherited, node_first_group(node), uv_now(node->loop))) {
+    struct group *first = node_first_group(node);
+    const uint64_t now_ms = uv_now(node->loop);
+
+    if (inherited_tick(&node->inherited, first, now_ms)) {
         node_config_changed(node);
     }
+    return !replica_is_loading(group_replica(first)) &&
+           (group_is_current(first) ||
+            (!executor_has_leader(group_executor(first)) && now_ms - node->start_ms > LEADERLESS_MS));
 }
 
 void node_config_changed(struct node *node)

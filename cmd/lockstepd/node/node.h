@@ -124,8 +124,9 @@ const struct tiering *node_tiering(const struct node *node);
 struct server *node_server(struct node *node);
 struct config *node_config(struct node *node); /* CONFIG SET changes it in place; node_config_changed applies it */
 void node_config_changed(struct node *node);
-/* Takes the cluster's settings now, instead of within the next 100 ms. Does nothing until the node has caught up. */
-void node_inherit(struct node *node);
+/* Takes the cluster's settings now, instead of within the next 100 ms. False: the node has yet to catch up with them.
+ */
+bool node_inherit(struct node *node);
 
 /* Returns which end of this node's link to `member`, if any, has lost its data. */
 enum lost_data node_lost_data(struct node *node, uint64_t member);

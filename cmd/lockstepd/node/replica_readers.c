@@ -14,25 +14,20 @@ static uint32_t hash_of(const char *peer_name)
     return (uint32_t)XXH3_64bits(peer_name, end != NULL ? (size_t)(end - peer_name) : 0);
 }
 
-/* False: the host was noted in this second already. */
-static bool note(struct replica_readers *readers, uint32_t hash, uint64_t now_ms)
+static void note(struct replica_readers *readers, uint32_t hash, uint64_t now_ms)
 {
-    const uint32_t slot = hash % READERS_SLOTS, until_s = (uint32_t)(now_ms / 1000) + KEPT_S;
-    const bool is_new = readers->slots[slot].hash != hash || readers->slots[slot].until_s != until_s;
-
-    readers->slots[slot].hash = hash;
-    readers->slots[slot].until_s = until_s;
-    return is_new;
+    readers->slots[hash % READERS_SLOTS].hash = hash;
+    readers->slots[hash % READERS_SLOTS].until_s = (uint32_t)(now_ms / 1000) + KEPT_S;
 }
 
-bool readers_add(struct replica_readers *readers, const char *peer_name, uint64_t now_ms,
+void readers_add(struct replica_readers *readers, const char *peer_name, uint64_t now_ms,
                  uint8_t frame[READERS_FRAME_BYTES])
 {
     const uint32_t hash = hash_of(peer_name);
 
     frame[0] = READERS_CHANNEL;
     memcpy(frame + 1, &hash, sizeof hash);
-    return note(readers, hash, now_ms);
+    note(readers, hash, now_ms);
 }
 
 bool readers_receive(struct replica_readers *readers, const void *frame, size_t len, uint64_t now_ms)
@@ -43,7 +38,7 @@ bool readers_receive(struct replica_readers *readers, const void *frame, size_t 
         return false;
     }
     memcpy(&hash, (const uint8_t *)frame + 1, sizeof hash);
-    (void)note(readers, hash, now_ms);
+    note(readers, hash, now_ms);
     return true;
 }
 

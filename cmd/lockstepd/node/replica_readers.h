@@ -23,8 +23,8 @@ struct replica_readers {
     } slots[READERS_SLOTS];
 };
 
-/* `peer_name` is "HOST:PORT" of a connection. True: send `frame` to the other members. */
-bool readers_add(struct replica_readers *readers, const char *peer_name, uint64_t now_ms,
+/* `peer_name` is "HOST:PORT" of a connection. The caller sends `frame` to the other members. */
+void readers_add(struct replica_readers *readers, const char *peer_name, uint64_t now_ms,
                  uint8_t frame[READERS_FRAME_BYTES]);
 /* False: the frame is malformed. */
 bool readers_receive(struct replica_readers *readers, const void *frame, size_t len, uint64_t now_ms);

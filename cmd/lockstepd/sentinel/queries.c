@@ -142,10 +142,11 @@ static void put_master(const struct sentinel_client *c, struct call *call, const
 static void put_replica(const struct sentinel *s, struct call *call, const struct member *m,
                         const struct member *primary)
 {
+    const bool fails_reads = s->view.state == PRIMARY_LOST && s->config->read_mode_parsed.mode == EXEC_LINEARIZABLE;
     char name[sizeof m->host + 16];
 
     (void)snprintf(name, sizeof name, strchr(m->host, ':') != NULL ? "[%s]:%u" : "%s:%u", m->host, m->port);
-    put_instance(s, call, &(struct instance){"slave", name, m, m->port, !m->connected, 10});
+    put_instance(s, call, &(struct instance){"slave", name, m, m->port, !m->connected || fails_reads, 10});
     put_role(call, "slave");
     put_number(call, "master-link-down-time", 0);
     call_pair_text(call, "master-link-status", m->connected && s->view.state == PRIMARY_UP ? "ok" : "err");
@@ -207,9 +208,8 @@ void sentinel_run_replicas(struct sentinel_client *c, struct call *call)
         return;
     }
     uint8_t frame[READERS_FRAME_BYTES];
-    if (readers_add(&s->sessions->services->readers, conn_peer_name(c->conn), uv_now(s->loop), frame)) {
-        node_broadcast(s->node, frame, sizeof frame);
-    }
+    readers_add(&s->sessions->services->readers, conn_peer_name(c->conn), uv_now(s->loop), frame);
+    node_broadcast(s->node, frame, sizeof frame);
     resp_write_array(call->out, s->view.n - 1);
     for (unsigned i = 0; i < s->view.n; i++) {
         if (!s->view.members[i].primary) {

@@ -57,10 +57,18 @@ static void send_clients_away(struct sessions *sessions)
     node_log(sessions->node, 1,
              "no leader is reachable: closing client connections, so that clients ask Sentinel again");
     for (struct session *s = sessions_first(sessions); s != NULL; s = sessions_next(s)) {
-        if (!s->closes && s->read_mode == EXEC_LINEARIZABLE) {
+        if (s->read_mode == EXEC_LINEARIZABLE && s->kind == SESSION_CLIENT && sessions->config->sentinel_steps_aside) {
+            conn_close_after_write(s->conn); /* its requests would wait for the leader for seconds more */
+        } else if (!s->closes && s->read_mode == EXEC_LINEARIZABLE) {
             session_finish(s);
         }
     }
+}
+
+/* Some clients try another Sentinel only if the connection to this one fails. */
+static bool steps_aside(const struct sentinel *s)
+{
+    return s->view.state == PRIMARY_LOST && s->config->sentinel_steps_aside;
 }
 
 static void changed_cb(void *ctx)
@@ -89,6 +97,9 @@ static void tick_cb(struct timeout *timeout)
         s->has_served = false;
         send_clients_away(s->sessions);
     }
+    for (struct list *l = s->clients.next; l != &s->clients && steps_aside(s); l = l->next) {
+        conn_close(LIST_OWNER(l, struct sentinel_client, link)->conn, "this node is cut off");
+    }
     timeout_set(&s->sessions->timeouts, &s->tick, uv_now(s->loop) + TICK_MS);
 }
 
@@ -97,7 +108,7 @@ static void tick_cb(struct timeout *timeout)
 static void *accepted_cb(void *ctx, struct conn *conn)
 {
     struct sentinel *s = ctx;
-    struct sentinel_client *c = malloc(sizeof *c);
+    struct sentinel_client *c = steps_aside(s) ? NULL : malloc(sizeof *c);
 
     if (c != NULL) {
         *c = (struct sentinel_client){.sentinel = s, .conn = conn, .proto = 2, .deadline = {.fired = deadline_cb}};

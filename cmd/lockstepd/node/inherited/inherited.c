@@ -93,6 +93,7 @@ static struct iovec stored_record(const struct members *m, uint64_t id, char nam
 static void make_record(const struct inherited *h, struct members *m, struct iovec old)
 {
     char stored[LINES_VALUE_BYTES], *record = m->own_record;
+    bool is_needed = false; /* a record without options tells defaults from a record that is yet to come */
 
     memcpy(record, h->named, LINES_BYTES);
     for (const struct config_option *option = NULL; (option = lines_next_option(option)) != NULL;) {
@@ -100,6 +101,7 @@ static void make_record(const struct inherited *h, struct members *m, struct iov
             continue;
         }
         lines_stored_value(group_store(m->group), option, stored);
+        is_needed = is_needed || stored[0] != '\0';
         if (stored[0] != '\0' &&
             (lines_find(old, LINES_NAMED, option->name, NULL) || has_line(old, LINES_DROPPED, option->name, m->ids))) {
             lines_add(record, LINES_DROPPED, option->name, m->ids);
@@ -110,11 +112,10 @@ static void make_record(const struct inherited *h, struct members *m, struct iov
             add_in_force(record, LINES_INHERITED, h->config, option);
         }
     }
-    bool is_needed = record[0] != '\0'; /* a record without options tells defaults from a record that is yet to come */
     for (unsigned i = 0; i < m->info.n_servers; i++) {
         is_needed = is_needed || (i != m->self && m->records[i].iov_len > 0);
     }
-    if (is_needed) {
+    if (is_needed || record[0] != '\0') {
         lines_add(record, LINES_FLAG, LINES_GROUP, m->uuid);
     }
 }
