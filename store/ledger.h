@@ -14,7 +14,7 @@ struct store_ledger_stats {
     /* Of the slowest consumer: the entries that it has not acknowledged, and the time of the first one, 0 if none. */
     uint64_t lag_entries, lag_since_ms;
     struct iovec slowest; /* its name, borrowed until the store changes */
-    bool keeps, no_archive;
+    bool keeps, no_archive, is_suspended;
 };
 /* False: the key holds no ledger, or one that is being imported. */
 bool store_ledger_stats(const struct store *store, unsigned database, struct iovec name,

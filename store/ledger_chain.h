@@ -18,8 +18,11 @@ struct ledger_identity {
 
 /* The values of an entry as clients see them, in this order. */
 #define STORE_LEDGER_FIELDS                                                                                            \
-    "entry", "n", "kind", "id", "from", "to", "amount", "from-balance", "to-balance", "left", "data"
-#define STORE_LEDGER_FIELDS_N 11u
+    "entry", "n", "kind", "id", "from", "to", "amount", "from-balance", "to-balance", "left", "data", "reverses"
+#define STORE_LEDGER_FIELDS_N 12u
+/* The further values that XRANGE has with WITHTERMS. The chain does not cover them. */
+#define STORE_LEDGER_TERMS "seconds", "deadline", "metadata"
+#define STORE_LEDGER_TERMS_N 3u
 /* Adds the entry to the hash. False: no ledger has such an entry. */
 bool store_ledger_hash_entry(struct ledger_hash *hash, const struct iovec values[STORE_LEDGER_FIELDS_N]);
 

@@ -40,5 +40,7 @@
 #define STORE_LEVEL_REPLAY 11u
 /* The level that brought Memcached's items: their commands (store/item.h), and strings with flags. */
 #define STORE_LEVEL_ITEMS 11u
+/* The level that brought the terms of a ledger's entries (ledger_journal.h), reversals, and suspended ledgers. */
+#define STORE_LEVEL_TERMS 12u
 
 #endif

@@ -48,6 +48,9 @@ struct transfer {
     bool was_posted_per_leg;
     uint64_t due_ms;
     struct word error;
+    struct transfer *reverses; /* NULL: it is no reversal */
+    money reversed[LEGS_MAX];
+    bool is_reversed;
 };
 
 struct entry {
@@ -64,7 +67,7 @@ struct entry {
 static struct {
     uint64_t now_ms, keep_ms, dedup_ms, watermark_ms;
     uint64_t refusals_watermark_ms;
-    bool has_chain_level, has_keep, timed_ids, wide, no_archive;
+    bool has_chain_level, has_terms, has_keep, timed_ids, wide, no_archive;
     struct account accounts[ACCOUNTS];
     struct transfer transfers[TRANSFERS_MAX];
     struct entry entries[ENTRIES_MAX];
@@ -158,11 +161,15 @@ static void put_entry(unsigned i)
 {
     const struct entry *e = &model.entries[i];
     const bool has_data = e->data.text[0] != '\0';
+    const struct transfer *payment = e->transfer != NULL ? e->transfer->reverses : NULL;
     PUT(" *2 $%s *%d $n $%u $kind $%s $id $%s $from $a%u $to $a%u $amount $%s $from-balance $%s $to-balance $%s "
         "$left $%u%s%s",
-        entry_id(i).text, has_data ? 20 : 18, i + 1, e->kind, e->transfer != NULL ? e->transfer->id.text : "",
-        e->leg.from, e->leg.to, decimal(e->leg.amount).text, decimal(e->from_balance).text, decimal(e->to_balance).text,
-        e->left, has_data ? " $data $" : "", e->data.text);
+        entry_id(i).text, 18 + 2 * has_data + 2 * (payment != NULL), i + 1, e->kind,
+        e->transfer != NULL ? e->transfer->id.text : "", e->leg.from, e->leg.to, decimal(e->leg.amount).text,
+        decimal(e->from_balance).text, decimal(e->to_balance).text, e->left, has_data ? " $data $" : "", e->data.text);
+    if (payment != NULL) {
+        PUT(" $reverses $%s", payment->id.text);
+    }
 }
 
 static bool is_about(unsigned i, unsigned account)
@@ -294,7 +301,7 @@ static void model_open(unsigned account, bool has_floor, money floor, unsigned m
     if (!a->exists) {
         append_text(setting.text, sizeof setting.text, " UNIT %s", unit_of(account));
         add_setting("open", account, setting.text);
-    } else if (differs) {
+    } else if (differs || (model.has_terms && metadata != a->metadata)) {
         add_setting("floor", account, setting.text);
     }
     a->exists = true;
@@ -446,6 +453,8 @@ static bool apply_legs(struct transfer *t, enum state state, const money *amount
     t->state = state;
     t->first = state <= PENDING ? first : t->first;
     t->last = first;
+    t->is_reversed = false;
+    memset(t->reversed, 0, sizeof t->reversed);
     return true;
 }
 
@@ -486,8 +495,35 @@ static void reply_not_pending(const struct transfer *t)
     REPLY("%s", model.has_chain_level && is_expired(t) ? "-IDEXPIRED ..." : "-NOTPENDING ...");
 }
 
+/* Gives the payment's sums after the reversal `t`. False: the reply is the error. */
+static bool may_reverse(const struct transfer *t, money sums[LEGS_MAX])
+{
+    const struct transfer *payment = t->reverses;
+    const bool has_paid = payment->state == DONE || payment->state == POSTED;
+    if (!has_paid || payment->last < model.trimmed) {
+        REPLY(has_paid || is_expired(payment) ? "-TRIMMED ..." : "-NOTPAID ...");
+        return false;
+    }
+    memcpy(sums, payment->reversed, sizeof payment->reversed);
+    for (const struct leg *leg = t->legs; leg < t->legs + t->n; leg++) {
+        money rest = leg->amount;
+        for (unsigned i = 0; i < payment->n; i++) {
+            const struct leg paid = model.entries[payment->last + i].leg;
+            const money most = paid.from == leg->to && paid.to == leg->from ? paid.amount - sums[i] : 0;
+            sums[i] += most < rest ? most : rest;
+            rest -= most < rest ? most : rest;
+        }
+        if (rest > 0) {
+            REPLY("-OVERPAYMENT ...");
+            return false;
+        }
+    }
+    return true;
+}
+
 static void model_transfer(struct transfer *t, unsigned options)
 {
+    money sums[LEGS_MAX];
     if (t->state == REFUSED) {
         REPLY("%s", t->error.text);
     } else if (t->state != UNKNOWN) {
@@ -496,7 +532,13 @@ static void model_transfer(struct transfer *t, unsigned options)
         REPLY("-ERR ...");
     } else if (is_expired(t)) {
         REPLY("-IDEXPIRED ...");
+    } else if (t->reverses != NULL && !may_reverse(t, sums)) {
+        return;
     } else if (apply_legs(t, t->seconds > 0 ? PENDING : DONE, NULL)) {
+        if (t->reverses != NULL) {
+            t->reverses->is_reversed = true;
+            memcpy(t->reverses->reversed, sums, sizeof sums);
+        }
         t->due_ms = model.now_ms + t->seconds * UINT64_C(1000);
         reply_success(t, t->first, false, options);
     } else {
@@ -580,7 +622,8 @@ static void model_get(const struct transfer *t)
         REPLY(is_expired(t) ? "-IDEXPIRED ..." : "_");
         return;
     }
-    REPLY("%%9 $id $%s $state $%s", t->id.text, states[t->state]);
+    const bool reverses = has_legs && t->reverses != NULL, is_reversed = t->is_reversed && t->last >= model.trimmed;
+    REPLY("%%%d $id $%s $state $%s", 9 + reverses + is_reversed, t->id.text, states[t->state]);
     put_id("entry", t->state != REFUSED, t->first);
     put_id("end", t->state >= POSTED, t->last);
     put_number("deadline", (t->state == REFUSED && t->due_ms > 0) || t->state == PENDING, t->due_ms);
@@ -602,6 +645,15 @@ static void model_get(const struct transfer *t)
     }
     if (put_field("error", t->state == REFUSED)) {
         PUT(" $%s", t->error.text + 1);
+    }
+    if (reverses) {
+        PUT(" $reverses $%s", t->reverses->id.text);
+    }
+    if (is_reversed) {
+        PUT(" $reversed *%u", t->n);
+        for (unsigned i = 0; i < t->n; i++) {
+            put_money(NULL, true, t->reversed[i]);
+        }
     }
 }
 
@@ -660,7 +712,7 @@ static void model_info(const char *chain)
     for (unsigned i = 0; i < ACCOUNTS; i++) {
         accounts += model.accounts[i].exists;
     }
-    REPLY("%%20");
+    REPLY("%%21");
     put_number("keep", model.has_keep, model.keep_ms / 1000);
     PUT(" $dedup :%" PRIu64 " $timedids :%d $wide :%d $noarchive :%d $accounts :%u $entries :%u $added :%u",
         model.dedup_ms / 1000, model.timed_ids, model.wide, model.no_archive, accounts, model.n_entries - model.trimmed,

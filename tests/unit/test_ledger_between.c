@@ -130,6 +130,76 @@ START_TEST(an_import_takes_no_steps_of_another)
 }
 END_TEST
 
+START_TEST(a_send_is_reversed_in_both_ledgers_or_in_neither)
+{
+    expect(&probe, "$...", "LEDGER.SEND e w 1 ann bob 20 UNIT EUR");
+    expect(&probe, "$...", "LEDGER.SEND w e 2 bob ann 15 UNIT EUR REVERSES 1");
+    expect(&probe, "-IDREUSED ...", "LEDGER.SEND w e 2 bob ann 15 UNIT EUR");
+    expect(&probe, "-OVERPAYMENT ...", "LEDGER.SEND w e 3 bob ann 6 UNIT EUR REVERSES 1");
+    expect(&probe, "-OVERPAYMENT ...", "LEDGER.SEND w e 3 bob bob 5 UNIT EUR REVERSES 1");
+    expect(&probe, "*1 *2 :5 :0", "LEDGER.BALANCE w bob");
+    expect(&probe, "...$reversed *1 :15", "LEDGER.GET e 1");
+    expect(&probe, "...$reverses $1", "LEDGER.GET w 2");
+    expect(&probe, "-ERR a reversal ...", "LEDGER.TRANSFER e 4 ann bob 1 PENDING 5 REVERSES 1");
+}
+END_TEST
+
+START_TEST(a_suspended_ledger_changes_only_by_a_replay)
+{
+    static const char *const refused[] = {"TRANSFER e 2 ann bob 1",
+                                          "POST e 1",
+                                          "VOID e 1",
+                                          "OPEN e eve",
+                                          "STATE e ann FROZEN",
+                                          "LIMIT e ann 5 COUNT 1",
+                                          "SEND w e 3 ann bob 1 UNIT EUR"};
+    expect(&probe, "$...", "LEDGER.TRANSFER e 1 ann bob 20 PENDING 5");
+    expect(&probe, "+OK", "LEDGER.CONFIG e SUSPEND NOARCHIVE");
+    probe_advance(&probe, MINUTE_MS);
+    settle(&probe);
+    for (unsigned i = 0; i < sizeof refused / sizeof refused[0]; i++) {
+        expect(&probe, "-NOLEDGER the ledger is suspended ...", "LEDGER.%s", refused[i]);
+    }
+    expect(&probe, "...$suspended :1", "LEDGER.INFO e");
+    ck_assert_uint_eq(number_at(field_of(probe.text, "added")), 3);
+    ck_assert_uint_eq(number_at(field_of(probe.text, "entries")), 0);
+    expect(&probe, "$...", "LEDGER.REPLAY " T " 0 0 TRANSFER e 2 ann bob 1");
+    expect(&probe, "+OK", "LEDGER.CONFIG e RESUME");
+    expect(&probe, "-NOTPENDING ...", "LEDGER.POST e 1");
+    expect(&probe, "*1 *2 :-1 :0", "LEDGER.BALANCE e ann");
+}
+END_TEST
+
+START_TEST(a_replayed_hold_gets_its_deadline_when_the_ledger_resumes)
+{
+    probe_advance(&probe, MINUTE_MS);
+    expect(&probe, "$...", "LEDGER.REPLAY " T " 0 0 TRANSFER e 1 ann bob 1 PENDING 3 DEADLINE 1700000003000");
+    expect(&probe, "$...", "LEDGER.REPLAY " T " 0 0 TRANSFER e 2 ann bob 1 PENDING 3 DEADLINE 1700000003000");
+    expect(&probe, "$...", "LEDGER.REPLAY " T " 0 0 TRANSFER e 3 ann bob 1 PENDING 9000000 DEADLINE 1709000000000");
+    expect(&probe, "$...", "LEDGER.REPLAY " T " 0 0 POST e 1");
+    expect(&probe, "...$left $0 $seconds $3 $deadline $1700000003000 $unit $EUR",
+           "XRANGE e " T "-2 + WITHTERMS COUNT 1 WITHUNITS");
+    expect(&probe, "...$left $0", "XRANGE e " T "-2 + COUNT 1");
+    expect(&probe, "+OK", "LEDGER.CONFIG e RESUME");
+    expect(&probe, "-NOTPENDING ...", "LEDGER.POST e 2");
+    ck_assert_uint_eq(number_at(field_of(say(&probe, "LEDGER.GET e 3"), "deadline")), 1709000000000);
+    expect(&probe, "-IDREUSED ...", "LEDGER.TRANSFER e 3 ann bob 1 PENDING 5");
+    expect(&probe, "-ERR syntax error", "LEDGER.TRANSFER e 4 ann bob 1 PENDING 5 DEADLINE 1709000000000");
+}
+END_TEST
+
+START_TEST(a_replay_says_when_it_overrules_a_refusal)
+{
+    expect(&probe, "-NOFUNDS ...", "LEDGER.TRANSFER e 1 bob ann 5");
+    expect(&probe, "-NOFUNDS ...", "LEDGER.REPLAY " T " 0 0 TRANSFER e 1 bob ann 5");
+    expect(&probe, "$...", "LEDGER.TRANSFER e 2 ann bob 5");
+    expect(&probe, "$0-0", "LEDGER.REPLAY " T " 0 0 TRY e 1 bob ann 5");
+    expect(&probe, "-NOFUNDS ...", "LEDGER.TRANSFER e 1 bob ann 5");
+    expect(&probe, "...$replayed :0 $overrules :1", "LEDGER.REPLAY " T " 0 0 TRANSFER e 1 bob ann 5 WITHSTATUS");
+    expect(&probe, "...$replayed :1", "LEDGER.TRANSFER e 1 bob ann 5 WITHSTATUS");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("ledger_between");
@@ -143,6 +213,10 @@ int main(void)
     tcase_add_test(tcase, a_replay_takes_back_only_timeouts_that_nobody_has_stored);
     tcase_add_test(tcase, a_replay_takes_back_timeouts_from_before_the_chain);
     tcase_add_test(tcase, an_import_takes_no_steps_of_another);
+    tcase_add_test(tcase, a_send_is_reversed_in_both_ledgers_or_in_neither);
+    tcase_add_test(tcase, a_suspended_ledger_changes_only_by_a_replay);
+    tcase_add_test(tcase, a_replayed_hold_gets_its_deadline_when_the_ledger_resumes);
+    tcase_add_test(tcase, a_replay_says_when_it_overrules_a_refusal);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }

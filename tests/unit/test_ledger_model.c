@@ -20,6 +20,10 @@ static const char *const goals[] = {
     "LEDGER.TRANSFER -IDREUSED",
     "LEDGER.TRANSFER -IDEXPIRED",
     "LEDGER.TRANSFER -ERR",
+    "LEDGER.TRANSFER -NOTPAID",
+    "LEDGER.TRANSFER -TRIMMED",
+    "LEDGER.TRANSFER -OVERPAYMENT",
+    "hold is reversed",
     "LEDGER.POST -NOTPENDING",
     "LEDGER.POST -NOFUNDS",
     "LEDGER.POST -IDREUSED",
@@ -171,6 +175,9 @@ static void send_transfer(struct transfer *t)
     if (t->data > 0) {
         ADD(" DATA %u", t->data);
     }
+    if (t->reverses != NULL) {
+        ADD(" REVERSES %s", t->reverses->id.text);
+    }
     model_transfer(t, add_reply_options());
     if (differs) {
         REPLY("-IDREUSED ...");
@@ -184,7 +191,18 @@ static void send_transfer(struct transfer *t)
 
 static void step_transfer(void)
 {
-    send_transfer(new_transfer());
+    struct transfer *payment = model.has_terms && model.n_transfers > 0 && draw(5) == 0
+                                   ? &model.transfers[draw_recent(model.n_transfers)]
+                                   : NULL;
+    struct transfer *t = new_transfer();
+    t->reverses = payment;
+    t->seconds = payment != NULL ? 0 : t->seconds;
+    for (unsigned i = 0; payment != NULL && i < t->n; i++) {
+        const struct leg paid = payment->legs[draw(payment->n)];
+        t->legs[i] = (struct leg){paid.to, paid.from, draw(3) == 0 ? paid.amount : paid.amount / 3 + 1};
+    }
+    send_transfer(t);
+    reach(payment != NULL && t->state == DONE && payment->state == POSTED, "hold is reversed");
 }
 
 static void step_retry(void)
@@ -276,8 +294,8 @@ static void step_open(void)
     const unsigned account = draw(9 + (ACCOUNTS - 8) * step / STEPS);
     if (has_new_commands() && model.accounts[account].exists && draw(4) == 0) {
         LINE("LEDGER.OPEN b a%u META ''", account);
+        model_open(account, model.accounts[account].has_floor, model.accounts[account].floor, 0);
         expect_reply(probe_ask(&probe, line), ":0");
-        model.accounts[account].metadata = 0;
     } else {
         open_account(account);
     }
@@ -494,8 +512,23 @@ static void step_balances(void)
     compare();
 }
 
+static void step_incoming(void)
+{
+    const unsigned account = 3 + draw(6);
+    money sum = 0;
+    for (const struct transfer *t = model.transfers; t < model.transfers + model.n_transfers; t++) {
+        for (unsigned i = 0; t->state == PENDING && i < t->n; i++) {
+            sum += t->legs[i].to == account ? t->legs[i].amount : 0;
+        }
+    }
+    LINE("LEDGER.INCOMING b a%u", account);
+    REPLY(model.accounts[account].exists ? "%c%s" : "_", model.wide ? '$' : ':', decimal(sum).text);
+    compare();
+}
+
 static void step_lookups(void)
 {
+    step_incoming();
     const struct transfer *t = &model.transfers[draw_recent(model.n_transfers)];
     const unsigned account = draw(ACCOUNTS);
     LINE("LEDGER.GET b %s", t->id.text);
@@ -689,7 +722,10 @@ static void step_import(void)
     expect(&target, "+OK", "LEDGER.IMPORT b COMMIT");
     expect(&target, "+OK", "LEDGER.IMPORT b COMMIT");
     expect(&target, "-BUSYKEY ...", "LEDGER.IMPORT b BEGIN");
-    ck_assert_ptr_nonnull(strstr(say(&target, "LEDGER.INFO b"), chain_fields()));
+    const bool has_trimmed_more = /* the source waits for the end of its interval */
+        number_at(field_of(say(&target, "LEDGER.INFO b"), "entries")) < model.n_entries - model.trimmed;
+    const char *compared = has_trimmed_more ? " $hash " : " $id ";
+    ck_assert_str_eq(strstr(target.text, compared), strstr(chain_fields(), compared));
     expect(&probe, "-INUSE ...", "DEL b");
     expect(&probe, "-INUSE ...", "LEDGER.DROP b");
     expect(&probe, ":1", "LEDGER.DROP b FORCE");
@@ -745,6 +781,7 @@ static void run_history(void)
         if (probe.level == STORE_LEVEL_MAX && !model.has_chain_level) { /* any write extends the ledger */
             expect(&probe, ":0", "LEDGER.CONSUMER DESTROY b nobody");
             model.has_chain_level = true;
+            model.has_terms = probe.level >= STORE_LEVEL_TERMS;
         }
         for (unsigned rest = draw(1000); rest >= kinds[kind].per_mille; kind++) {
             rest -= kinds[kind].per_mille;

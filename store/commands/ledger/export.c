@@ -1,5 +1,5 @@
 /* LEDGER.EXPORT: a ledger as the records that LEDGER.IMPORT takes (docs/reference/ledger.md). */
-#include "store/commands/ledger/text.h"
+#include "store/commands/ledger/entry_reply.h"
 #include "store/value/ledger/ledger_import.h"
 #include "store/value/ledger/ledger_order.h"
 #include "store/value/ledger/ledger_refusal.h"
@@ -9,6 +9,7 @@ struct exporter {
     struct store_call *call;
     struct value ledger;
     struct ledger_head head;
+    unsigned extras;       /* of the entries */
     size_t records, words; /* of the page, and of the open record */
 };
 
@@ -143,7 +144,7 @@ static void export_entry(struct exporter *x, struct iovec element)
     ledger_entry_read(&entry, element);
     record_begin(x, "entry");
     put_id(x, "entry", entry.at);
-    x->words += ledger_reply_entry_fields(x->call, &entry);
+    x->words += ledger_reply_entry_fields(x->call, &x->ledger, &entry, x->extras);
     record_end(x);
 }
 
@@ -231,6 +232,20 @@ static void export_tombstones(struct exporter *x, struct iovec element)
     }
 }
 
+static void export_reversed(struct exporter *x, struct iovec element)
+{
+    char name[LEDGER_FIELD_BYTES];
+    struct ledger_reversed reversed;
+    if (reversed_parse(element, &reversed)) {
+        record_begin(x, "reversed");
+        put_id(x, "entry", reversed.payment);
+        for (unsigned i = 0; i < reversed.n; i++) {
+            put_digits(x, ledger_field_name(name, "amount", i), reversed.amounts[i]);
+        }
+        record_end(x);
+    }
+}
+
 static void export_consumer(struct exporter *x, struct iovec element)
 {
     struct ledger_consumer consumer;
@@ -257,6 +272,7 @@ static const struct section {
     {ELEMENT_ENTRY, 1, export_entry},
     {ELEMENT_RECORD, 1, export_record},
     {ELEMENT_REFUSAL, 1, export_refusal},
+    {ELEMENT_REVERSED, 1, export_reversed},
     {ELEMENT_TOMBSTONES, BLOCK_TOMBSTONES_MAX, export_tombstones},
     {ELEMENT_CONSUMER, 1, export_consumer},
 };
@@ -284,14 +300,20 @@ static uint64_t export_range(struct exporter *x, uint64_t from, uint64_t end)
 /* The export cursor is written like an entry id, "position-checksum". The checksum detects a change of the ledger. */
 void cmd_ledger_export(struct store_call *call)
 {
-    struct exporter x = {.call = call};
+    struct exporter x = {.call = call, .extras = JOURNAL_TERMS};
+    struct store_call plain = *call;
     struct stream_id scan_cursor;
     uint64_t count;
     if (!stream_id_parse(call->argv[2], 0, &scan_cursor, NULL) || scan_cursor.ms > INT64_MAX) {
         reply_error(call, "ERR invalid cursor");
         return;
     }
-    if (!ledger_count_parse(call, 3, &count) || !ledger_open_read(call, &x.ledger) || !ledger_exists(call, &x.ledger)) {
+    if (call->argc > 3 && arg_is(call->argv[call->argc - 1], "WITHUNITS")) {
+        x.extras |= JOURNAL_UNITS;
+        plain.argc--;
+    }
+    call->has_failed = !ledger_count_parse(&plain, 3, &count);
+    if (call->has_failed || !ledger_open_read(call, &x.ledger) || !ledger_exists(call, &x.ledger)) {
         return;
     }
     const struct stream_id next = {scan_cursor.ms + count, value_sum(keyspace_find(call->store, call->argv[1]))};

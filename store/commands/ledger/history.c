@@ -1,7 +1,7 @@
 /* LEDGER.HISTORY, LEDGER.STATEMENT and LEDGER.BALANCEAT: the past of accounts. */
 #include <inttypes.h>
 
-#include "store/commands/ledger/text.h"
+#include "store/commands/ledger/entry_reply.h"
 
 /* The average work of ledger_walk_begin. */
 #define WORK_SEARCH ((uint64_t)64 * KEYSPACE_WORK_KEY)
@@ -12,7 +12,7 @@ static void reply_entries(struct store_call *call, struct ledger_walk *walk, uin
     size_t n = 0;
     reply_array_open(call);
     for (; n < count && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY) && ledger_walk_step(walk); n++) {
-        ledger_reply_entry(call, &walk->entry);
+        ledger_reply_entry(call, NULL, &walk->entry, 0);
     }
     reply_array_close(call, n);
 }

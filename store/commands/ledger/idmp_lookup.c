@@ -41,7 +41,7 @@ static bool parse(const struct iovec *argv, unsigned argc, struct iovec names[2]
     }
     names[0] = call.argv[1];
     names[1] = call.argv[2];
-    const bool valid = ledger_transfer_parse(&call, &transfer, detail);
+    const bool valid = ledger_transfer_parse(&call, NULL, &transfer, detail);
     *hash = valid ? ledger_arguments_hash(&transfer.legs, transfer.pending_ms) : 0;
     return valid;
 }

@@ -61,6 +61,7 @@ static void add_records(struct import_call *step)
     char text[IMPORT_ERROR_BYTES];
     struct ledger_import import;
     import_begin(&import, &step->ledger);
+    import.has_terms = call->level >= STORE_LEVEL_TERMS;
     for (unsigned at = step->at + 2, number = 1; at < call->argc; number++) {
         const char *error = "it must begin with the number of its fields, at most 64, which follow with their values";
         int64_t n = 0;

@@ -206,8 +206,27 @@ static const char *add_limit(struct fields *f)
     return is_complete(f) ? import_limit(f->import, account, &limit) : f->error;
 }
 
+/* Terms that the entry's kind can't have stay unread, which is an error. */
+static struct iovec read_terms(struct fields *f, enum ledger_entry_kind kind, uint8_t bytes[HOLD_TERMS_BYTES_MAX])
+{
+    if (kind == LEDGER_TRANSFER && find(f, "reverses") != NULL) {
+        return name_of(f, "reverses");
+    }
+    if (kind == LEDGER_PENDING && find(f, "deadline") != NULL) {
+        const uint64_t seconds = number_of(f, "seconds", 1, UINT32_MAX);
+        return hold_terms_encode(bytes, (struct hold_terms){seconds, number_of(f, "deadline", 1, TIME_MS_MAX)});
+    }
+    if ((kind == LEDGER_OPENED || kind == LEDGER_FLOOR_SET) && find(f, "metadata") != NULL) {
+        const struct iovec text = optional_text(f, "metadata", LEDGER_DATA_BYTES_MAX);
+        return text.iov_len > 0 ? text : arg_of("");
+    }
+    return (struct iovec){0};
+}
+
 static const char *add_entry(struct fields *f)
 {
+    uint8_t terms[HOLD_TERMS_BYTES_MAX];
+    struct iovec unit = {0};
     struct ledger_entry entry = {.at = id_of(f, "entry")};
     entry.n = number_of(f, "n", 1, NUMBER_MAX);
     entry.kind = keyword_of(f, "kind", ledger_kind_names, LEDGER_ENTRY_KINDS);
@@ -219,7 +238,21 @@ static const char *add_entry(struct fields *f)
     entry.to_balance = amount_of(f, "to-balance", AMOUNT_MIN);
     entry.left = (unsigned)optional_number(f, "left", LEDGER_LEGS_MAX - 1);
     entry.data = optional_text(f, "data", LEDGER_DATA_BYTES_MAX);
-    return is_complete(f) ? import_entry(f->import, &entry) : f->error;
+    if (f->import->has_terms) {
+        entry.terms = read_terms(f, entry.kind, terms);
+        unit = optional_text(f, "unit", LEDGER_UNIT_BYTES_MAX);
+    }
+    return is_complete(f) ? import_entry(f->import, &entry, unit) : f->error;
+}
+
+static const char *add_reversed(struct fields *f)
+{
+    struct ledger_reversed reversed = {.payment = id_of(f, "entry")};
+    char name[LEDGER_FIELD_BYTES];
+    do {
+        reversed.amounts[reversed.n] = amount_of(f, ledger_field_name(name, "amount", reversed.n), 0);
+    } while (++reversed.n < LEDGER_LEGS_MAX && find(f, ledger_field_name(name, "amount", reversed.n)) != NULL);
+    return is_complete(f) ? import_reversed(f->import, &reversed) : f->error;
 }
 
 /* Reads the fields that holds and tombstones have in common. The state is that of an ended hold, or `other`. */
@@ -303,15 +336,15 @@ const char *import_record_add(struct ledger_import *import, const struct iovec *
         unsigned stage; /* records must come in ascending order of stage */
         const char *(*add)(struct fields *f);
     } types[] = {
-        {"ledger", 1, add_head},         {"account", 2, add_account},   {"limit", 3, add_limit},
-        {"entry", 4, add_entry},         {"hold", 5, add_hold},         {"refusal", 5, add_refusal},
-        {"tombstone", 6, add_tombstone}, {"consumer", 7, add_consumer},
+        {"ledger", 1, add_head},       {"account", 2, add_account},     {"limit", 3, add_limit},
+        {"entry", 4, add_entry},       {"hold", 5, add_hold},           {"refusal", 5, add_refusal},
+        {"reversed", 5, add_reversed}, {"tombstone", 6, add_tombstone}, {"consumer", 7, add_consumer},
     };
     struct fields f = {.import = import, .words = words, .n = n, .error = text};
     text[0] = '\0';
     const struct iovec name = value_of(&f, "type");
     for (const struct type *type = types; type < types + sizeof types / sizeof types[0]; type++) {
-        if (!arg_is(name, type->name)) {
+        if (!arg_is(name, type->name) || (type->add == add_reversed && !import->has_terms)) {
             continue;
         }
         if (type->stage < import->head.stage || (type == types) != (import->head.stage == 0)) {

@@ -67,7 +67,7 @@ void cmd_ledger_info(struct store_call *call)
     }
     const uint64_t entries = stream_length(&ledger);
     ledger_head_read(&ledger, &head);
-    reply_map(call, 15 + (call->level >= STORE_LEVEL_CHAIN ? CHAIN_FIELDS : 0));
+    reply_map(call, 15 + (call->level >= STORE_LEVEL_CHAIN ? CHAIN_FIELDS : 0) + (call->level >= STORE_LEVEL_TERMS));
     if (ledger_reply_field(call, "keep", (head.flags & LEDGER_KEEPS) != 0)) {
         reply_integer(call, (int64_t)head.keep_s);
     }
@@ -89,6 +89,9 @@ void cmd_ledger_info(struct store_call *call)
     if (call->level >= STORE_LEVEL_CHAIN) {
         reply_chain(call, &ledger, &head, call->argc > 2 ? n : head.journal.added);
     }
+    if (call->level >= STORE_LEVEL_TERMS) {
+        ledger_reply_integer_field(call, "suspended", (head.flags & LEDGER_SUSPENDED) != 0);
+    }
 }
 
 bool store_ledger_stats(const struct store *store, unsigned database, struct iovec name,
@@ -108,7 +111,8 @@ bool store_ledger_stats(const struct store *store, unsigned database, struct iov
                                          .tombstones = head.tombstones,
                                          .consumers = ledger_count(&ledger, ELEMENT_CONSUMER),
                                          .keeps = (head.flags & LEDGER_KEEPS) != 0,
-                                         .no_archive = (head.flags & LEDGER_NO_ARCHIVE) != 0};
+                                         .no_archive = (head.flags & LEDGER_NO_ARCHIVE) != 0,
+                                         .is_suspended = (head.flags & LEDGER_SUSPENDED) != 0};
     if (ledger_slowest_consumer(&ledger, &slowest)) {
         stats->slowest = slowest.name;
         stats->lag_entries = head.journal.added - slowest.n;

@@ -1,6 +1,6 @@
 #include "store/commands/ledger/journal.h"
 
-#include "store/commands/ledger/text.h"
+#include "store/commands/ledger/entry_reply.h"
 
 bool journal_read(struct store_call *call, struct iovec name, struct value *journal)
 {
@@ -16,14 +16,24 @@ bool journal_is_ledger(const struct value *journal)
     return journal->type->type == KEYSPACE_LEDGER;
 }
 
-void journal_reply_entry(struct store_call *call, const struct value *journal, struct iovec element)
+unsigned journal_extra_of(struct store_call *call, unsigned at)
+{
+    const unsigned extra = arg_is(call->argv[at], "WITHTERMS")   ? JOURNAL_TERMS
+                           : arg_is(call->argv[at], "WITHUNITS") ? JOURNAL_UNITS
+                                                                 : 0;
+    const struct key *key =
+        extra != 0 && call->level >= STORE_LEVEL_TERMS ? keyspace_find(call->store, call->argv[1]) : NULL;
+    return key != NULL && key_type(key) == KEYSPACE_LEDGER ? extra : 0;
+}
+
+void journal_reply_entry(struct store_call *call, const struct value *journal, struct iovec element, unsigned extras)
 {
     struct ledger_entry entry;
     if (!journal_is_ledger(journal)) {
         stream_reply_entry(call, element);
     } else if (call->reply != NULL) {
         ledger_entry_read(&entry, element);
-        ledger_reply_entry(call, &entry);
+        ledger_reply_entry(call, journal, &entry, extras);
     }
 }
 

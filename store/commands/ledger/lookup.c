@@ -1,25 +1,28 @@
-/* LEDGER.GET and LEDGER.HOLDS: what a ledger remembers of transfers. */
+/* LEDGER.GET, LEDGER.HOLDS and LEDGER.INCOMING: what a ledger remembers of transfers. */
 #include "store/commands/ledger/transfers.h"
 #include "store/value/ledger/ledger_order.h"
+#include "store/value/ledger/ledger_reversal.h"
+#include "store/value/ledger/ledger_tombstone.h"
 
-static void reply_legs(struct store_call *call, const struct value *ledger, const struct record *record)
+/* `asked` is NULL if the legs are not known. */
+static void reply_legs(struct store_call *call, const struct value *ledger, const struct record *record,
+                       const struct ledger_legs *asked)
 {
     const unsigned flags = ledger_flags(ledger);
     struct ledger_entry first;
     struct ledger_legs legs;
     struct cursor end;
-    const bool has_legs = record_legs(ledger, record, &legs);
-    if (ledger_reply_field(call, "legs", has_legs)) {
-        reply_array(call, legs.n);
-        for (unsigned i = 0; i < legs.n; i++) {
+    if (ledger_reply_field(call, "legs", asked != NULL)) {
+        reply_array(call, asked->n);
+        for (unsigned i = 0; i < asked->n; i++) {
             reply_array(call, 3);
-            reply_bulk(call, legs.at[i].from);
-            reply_bulk(call, legs.at[i].to);
-            ledger_reply_amount(call, flags, legs.at[i].amount);
+            reply_bulk(call, asked->at[i].from);
+            reply_bulk(call, asked->at[i].to);
+            ledger_reply_amount(call, flags, asked->at[i].amount);
         }
     }
-    if (ledger_reply_field(call, "data", has_legs && legs.data.iov_len > 0)) {
-        reply_bulk(call, legs.data);
+    if (ledger_reply_field(call, "data", asked != NULL && asked->data.iov_len > 0)) {
+        reply_bulk(call, asked->data);
     }
     if (ledger_reply_field(call, "posted", record_is_posted(record) && stream_seek(ledger, record->end, &end))) {
         ledger_legs_read(&end, &first, &legs);
@@ -33,7 +36,12 @@ static void reply_legs(struct store_call *call, const struct value *ledger, cons
 static void reply_record(struct store_call *call, const struct value *ledger, const struct record *record)
 {
     char text[LEDGER_ERROR_BYTES];
-    reply_map(call, 9);
+    struct ledger_reversed reversed;
+    struct ledger_legs legs;
+    const bool has_legs = record_legs(ledger, record, &legs), reverses = has_legs && legs.reverses.iov_len > 0;
+    const bool is_reversed =
+        record->state != STATE_PENDING && reversed_find(ledger, tombstone_entry(record), &reversed);
+    reply_map(call, 9u + reverses + is_reversed);
     reply_text(call, "id");
     reply_bulk(call, record->id);
     reply_text(call, "state");
@@ -43,9 +51,20 @@ static void reply_record(struct store_call *call, const struct value *ledger, co
     if (ledger_reply_field(call, "deadline", record->due_ms > 0)) {
         reply_integer(call, (int64_t)record->due_ms);
     }
-    reply_legs(call, ledger, record);
+    reply_legs(call, ledger, record, has_legs ? &legs : NULL);
     if (ledger_reply_field(call, "error", record->state == STATE_REFUSED)) {
         reply_text(call, ledger_error_format((enum ledger_outcome)record->outcome, (unsigned)record->leg, text));
+    }
+    if (reverses) {
+        reply_text(call, "reverses");
+        reply_bulk(call, legs.reverses);
+    }
+    if (is_reversed) {
+        reply_text(call, "reversed");
+        reply_array(call, reversed.n);
+        for (unsigned i = 0; i < reversed.n; i++) {
+            ledger_reply_amount(call, ledger_flags(ledger), reversed.amounts[i]);
+        }
     }
 }
 
@@ -141,4 +160,32 @@ void cmd_ledger_holds(struct store_call *call)
         }
     }
     reply_array_close(call, n);
+}
+
+/* --- LEDGER.INCOMING ---------------------------------------------------------------------------------------------- */
+
+void cmd_ledger_incoming(struct store_call *call)
+{
+    struct ledger_account account;
+    struct value ledger;
+    struct cursor cursor;
+    int128 sum = 0;
+    if (!ledger_open_read(call, &ledger)) {
+        return;
+    }
+    if (!ledger_account_read(&ledger, call->argv[2], &account)) {
+        reply_null(call);
+        return;
+    }
+    for (bool more = ledger_first(&ledger, ELEMENT_DUE, &cursor);
+         more && keyspace_should_continue(call->store, 16 * KEYSPACE_WORK_KEY); more = ledger_next(&cursor)) {
+        struct ledger_legs legs;
+        struct record hold;
+        record_of_due(&ledger, cursor.element, &hold);
+        const unsigned n = record_legs(&ledger, &hold, &legs) ? legs.n : 0;
+        for (unsigned i = 0; i < n; i++) {
+            sum = arg_equal(legs.at[i].to, account.name) ? amount_sum(sum, legs.at[i].amount) : sum;
+        }
+    }
+    ledger_reply_amount(call, ledger_flags(&ledger), sum);
 }

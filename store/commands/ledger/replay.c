@@ -51,7 +51,7 @@ static bool seek(struct store_call *call, struct value_change *ledger, uint64_t 
         reply_null(call);
         return false;
     }
-    if (!follows || !ledger_rewind(ledger, n - 1)) {
+    if (!follows || !ledger_rewind(ledger, n - 1, call->level >= STORE_LEVEL_TERMS)) {
         reply_error(call, "NOENTRY the journal does not end with the previous entry");
         return false;
     }

@@ -4,9 +4,10 @@
 #include "store/value/ledger/ledger_consumer.h"
 #include "store/value/ledger/ledger_order.h"
 #include "store/value/ledger/ledger_retention.h"
+#include "store/value/ledger/ledger_rewind.h"
 
 /* Changes `head` as the options say. False: the error has been replied. */
-static bool parse_config(struct store_call *call, struct ledger_head *head)
+static bool parse_config(struct store_call *call, struct ledger_head *head, bool *resumes)
 {
     const struct ledger_range keep = {"KEEP, in seconds,", 0, LEDGER_SECONDS_MAX};
     const struct ledger_range dedup = {"DEDUP, in seconds,", LEDGER_DEDUP_SECONDS_MIN, LEDGER_SECONDS_MAX};
@@ -25,6 +26,10 @@ static bool parse_config(struct store_call *call, struct ledger_head *head)
             head->flags |= LEDGER_NO_ARCHIVE;
         } else if (arg_is(call->argv[i], "ARCHIVE")) {
             head->flags &= ~(unsigned)LEDGER_NO_ARCHIVE;
+        } else if (call->level >= STORE_LEVEL_TERMS &&
+                   (arg_is(call->argv[i], "SUSPEND") || arg_is(call->argv[i], "RESUME"))) {
+            *resumes = arg_is(call->argv[i], "RESUME");
+            head->flags = *resumes ? head->flags & ~(unsigned)LEDGER_SUSPENDED : head->flags | LEDGER_SUSPENDED;
         } else {
             reply_syntax_error(call);
             ok = false;
@@ -37,13 +42,17 @@ void cmd_ledger_config(struct store_call *call)
 {
     struct value_change ledger;
     struct ledger_head head;
+    bool resumes = false;
     if (!ledger_open_change(call, call->argv[1], &ledger)) {
         return;
     }
     ledger_head_read(&ledger.value, &head);
-    if (parse_config(call, &head)) {
+    if (parse_config(call, &head, &resumes)) {
         head.flags |= call->level >= STORE_LEVEL_CHAIN ? LEDGER_EXTENDED : 0u;
         ledger_configure(&ledger, &head);
+        if (resumes) {
+            ledger_restore_deadlines(&ledger);
+        }
         value_change_end(&ledger, STORE_EVENT_LEDGER);
         reply_ok(call);
     }

@@ -14,7 +14,7 @@ static_assert(sizeof STORE_LEDGER_CLEARING + KEY_BYTES_MAX + LEDGER_UNIT_BYTES_M
 enum { SOURCE = 1, DESTINATION, ID, PAYER, PAYEE, AMOUNT, OPTIONS };
 
 struct send_options {
-    struct iovec unit, data;
+    struct iovec unit, data, reverses;
     bool has_status;
 };
 
@@ -26,6 +26,8 @@ static bool parse_options(const struct store_call *call, struct send_options *o)
             o->unit = call->argv[++i];
         } else if (ledger_option_is(call, i, "DATA") && o->data.iov_len == 0) {
             o->data = call->argv[++i];
+        } else if (ledger_option_is(call, i, "REVERSES") && o->reverses.iov_len == 0 && call->argv[i + 1].iov_len > 0) {
+            o->reverses = call->argv[++i];
         } else if (arg_is(call->argv[i], "WITHSTATUS")) {
             o->has_status = true;
         } else {
@@ -58,6 +60,7 @@ static void make_side(struct send *send, unsigned side, const struct iovec *argv
                               {arg_of("LEDGER.TRANSFER"), key, argv[ID], side == SEND_SOURCE ? argv[PAYER] : clearing,
                                side == SEND_SOURCE ? clearing : argv[PAYEE], argv[AMOUNT]}};
     add_option(half, "DATA", o->data);
+    add_option(half, "REVERSES", o->reverses);
     if (o->has_status) {
         half->argv[half->argc++] = arg_of("WITHSTATUS");
     }
@@ -114,11 +117,13 @@ static bool try_half(struct store_call *call, int64_t *verdict)
     struct ledger_account account = {0};
     struct value_change ledger;
     enum ledger_detail detail;
-    if (!ledger_transfer_parse(call, &transfer, &detail) || !ledger_open_read(call, &ledger.value)) {
+    if (!ledger_transfer_parse(call, NULL, &transfer, &detail) || !ledger_open_read(call, &ledger.value)) {
         return false;
     }
     value_change_begin(&ledger, call->store, call->argv[1], keyspace_find(call->store, call->argv[1]), KEYSPACE_LEDGER);
-    const bool is_known = ledger.value.count > 0 &&
+    const bool is_suspended = (ledger_flags(&ledger.value) & LEDGER_SUSPENDED) != 0;
+    result.outcome = is_suspended ? LEDGER_AWAITS_REPLAY : result.outcome;
+    const bool is_known = ledger.value.count > 0 && !is_suspended &&
                           ledger_transfer_try(&ledger, ledger_flags_at(&ledger.value, call->level), &transfer, &result);
     if (result.outcome > LEDGER_FINAL_MAX) {
         ledger_reply_result(call, NULL, &result, LEDGER_PLAIN);

@@ -10,7 +10,7 @@ enum send_side { SEND_SOURCE, SEND_DESTINATION, SEND_SIDES };
 
 struct send_command {
     unsigned argc;
-    struct iovec argv[9];
+    struct iovec argv[11];
 };
 
 /* A parsed LEDGER.SEND. It points into the call's arguments and into itself, so it must not be moved. */

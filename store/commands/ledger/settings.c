@@ -104,8 +104,8 @@ static bool opening_fits(struct store_call *call, const struct opening *opening,
     return false;
 }
 
-static void journal_opening(struct value_change *ledger, enum ledger_entry_kind kind,
-                            const struct ledger_account *account, const struct ledger_replay *replay)
+static void journal_opening(struct value_change *ledger, const struct ledger_account *account,
+                            struct ledger_setting change)
 {
     struct setting setting = {0};
     if (account->floor == LEDGER_NO_FLOOR) {
@@ -113,11 +113,23 @@ static void journal_opening(struct value_change *ledger, enum ledger_entry_kind 
     } else {
         setting_add_number(&setting, "FLOOR", account->floor);
     }
-    if (kind == LEDGER_OPENED && account->unit_len > 0) { /* UNIT comes last: it may contain spaces */
+    if (change.kind == LEDGER_OPENED && account->unit_len > 0) { /* UNIT comes last: it may contain spaces */
         setting_add(&setting, arg_of("UNIT"));
         setting_add(&setting, account_unit(account));
     }
-    ledger_journal_setting(ledger, kind, account, (struct iovec){setting.text, setting.len}, replay);
+    change.text = (struct iovec){setting.text, setting.len};
+    ledger_journal_setting(ledger, account, &change);
+}
+
+/* The metadata for the journal. No iov_base: it stays as it is. */
+static struct iovec new_metadata(const struct store_call *call, const struct value *ledger,
+                                 const struct opening *opening)
+{
+    if (call->level < STORE_LEVEL_TERMS || opening->metadata == NULL ||
+        arg_equal(*opening->metadata, ledger->count > 0 ? ledger_metadata_read(ledger, call->argv[2]) : arg_of(""))) {
+        return (struct iovec){0};
+    }
+    return opening->metadata->iov_len > 0 ? *opening->metadata : arg_of("");
 }
 
 void ledger_run_open(struct store_call *call, const struct ledger_replay *replay)
@@ -125,7 +137,7 @@ void ledger_run_open(struct store_call *call, const struct ledger_replay *replay
     struct opening opening;
     struct value_change ledger;
     struct ledger_account account = {.name = call->argv[2]};
-    if (!parse_opening(call, &opening) || !ledger_open_change(call, call->argv[1], &ledger)) {
+    if (!parse_opening(call, &opening) || !ledger_open_business(call, replay, &ledger)) {
         return;
     }
     const bool exists = ledger_account_read(&ledger.value, call->argv[2], &account);
@@ -139,10 +151,15 @@ void ledger_run_open(struct store_call *call, const struct ledger_replay *replay
     if (!opening_fits(call, &opening, &account)) {
         return;
     }
-    if (!exists || account.floor != opening.floor) {
+    const struct ledger_setting change = {.replay = replay,
+                                          .kind = exists ? LEDGER_FLOOR_SET : LEDGER_OPENED,
+                                          .metadata = new_metadata(call, &ledger.value, &opening)};
+    /* An archive without terms does not show that an entry was made for metadata. */
+    const bool is_known_entry = replay != NULL && replay->is_exact && call->level >= STORE_LEVEL_TERMS;
+    if (!exists || account.floor != opening.floor || change.metadata.iov_base != NULL || is_known_entry) {
         account.floor = opening.floor;
         ledger_account_write(&ledger, &account);
-        journal_opening(&ledger, exists ? LEDGER_FLOOR_SET : LEDGER_OPENED, &account, replay);
+        journal_opening(&ledger, &account, change);
     }
     if (opening.metadata != NULL) {
         ledger_metadata_write(&ledger, account.name, *opening.metadata);
@@ -168,7 +185,7 @@ void ledger_run_state(struct store_call *call, const struct ledger_replay *repla
         reply_error(call, "ERR the state must be ACTIVE, NODEBIT, FROZEN or CLOSED");
         return;
     }
-    if (!ledger_open_change(call, call->argv[1], &ledger) || !ledger_has_account(call, &ledger.value, &account)) {
+    if (!ledger_open_business(call, replay, &ledger) || !ledger_has_account(call, &ledger.value, &account)) {
         return;
     }
     if (state == ACCOUNT_CLOSED && account.balance == 0) {
@@ -183,7 +200,9 @@ void ledger_run_state(struct store_call *call, const struct ledger_replay *repla
     } else {
         account.state = (uint8_t)state;
         ledger_account_write(&ledger, &account);
-        ledger_journal_setting(&ledger, LEDGER_STATE_SET, &account, arg_of(words[state]), replay);
+        ledger_journal_setting(
+            &ledger, &account,
+            &(struct ledger_setting){.replay = replay, .kind = LEDGER_STATE_SET, .text = arg_of(words[state])});
         value_change_end(&ledger, STORE_EVENT_LEDGER);
         reply_ok(call);
     }
@@ -227,7 +246,9 @@ static void journal_limit(struct value_change *ledger, const struct ledger_accou
     if (limit->most.count != LIMIT_NONE) {
         setting_add_number(&setting, "COUNT", limit->most.count);
     }
-    ledger_journal_setting(ledger, LEDGER_LIMIT_SET, account, (struct iovec){setting.text, setting.len}, replay);
+    ledger_journal_setting(
+        ledger, account,
+        &(struct ledger_setting){.replay = replay, .kind = LEDGER_LIMIT_SET, .text = {setting.text, setting.len}});
 }
 
 void ledger_run_limit(struct store_call *call, const struct ledger_replay *replay)
@@ -235,7 +256,7 @@ void ledger_run_limit(struct store_call *call, const struct ledger_replay *repla
     struct ledger_account account;
     struct ledger_limit limit;
     struct value_change ledger;
-    if (!parse_limit(call, &limit) || !ledger_open_change(call, call->argv[1], &ledger) ||
+    if (!parse_limit(call, &limit) || !ledger_open_business(call, replay, &ledger) ||
         !ledger_has_account(call, &ledger.value, &account)) {
         return;
     }

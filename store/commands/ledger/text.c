@@ -52,7 +52,8 @@ bool ledger_open_change(struct store_call *call, struct iovec name, struct value
 void ledger_release_overdue(struct store_call *call, struct value_change *ledger)
 {
     struct cursor cursor;
-    if (call->level < STORE_LEVEL_RETENTION || (ledger_flags(&ledger->value) & LEDGER_IMPORTING) != 0) {
+    if (call->level < STORE_LEVEL_RETENTION ||
+        (ledger_flags(&ledger->value) & (LEDGER_IMPORTING | LEDGER_SUSPENDED)) != 0) {
         return;
     }
     while (ledger_first(&ledger->value, ELEMENT_DUE, &cursor) &&
@@ -206,39 +207,4 @@ void ledger_reply_id_field(struct store_call *call, const char *name, struct str
     if (ledger_reply_field(call, name, id.ms > 0 || id.seq > 0)) {
         stream_reply_id(call, id);
     }
-}
-
-static unsigned entry_reply_length(const struct ledger_entry *entry)
-{
-    return entry->data.iov_len > 0 ? 20 : 18;
-}
-
-unsigned ledger_reply_entry_fields(struct store_call *call, const struct ledger_entry *entry)
-{
-    char texts[5][AMOUNT_TEXT_BYTES];
-    const struct iovec fields[][2] = {
-        {arg_of("n"), amount_format(entry->n, texts[0])},
-        {arg_of("kind"), arg_of(ledger_kind_names[entry->kind])},
-        {arg_of("id"), entry->id},
-        {arg_of("from"), entry->leg.from},
-        {arg_of("to"), entry->leg.to},
-        {arg_of("amount"), amount_format(entry->leg.amount, texts[1])},
-        {arg_of("from-balance"), amount_format(entry->from_balance, texts[2])},
-        {arg_of("to-balance"), amount_format(entry->to_balance, texts[3])},
-        {arg_of("left"), amount_format(entry->left, texts[4])},
-        {arg_of("data"), entry->data},
-    };
-    const unsigned n = entry_reply_length(entry);
-    for (unsigned i = 0; i < n; i++) {
-        reply_bulk(call, fields[i / 2][i % 2]);
-    }
-    return n;
-}
-
-void ledger_reply_entry(struct store_call *call, const struct ledger_entry *entry)
-{
-    reply_array(call, 2);
-    stream_reply_id(call, entry->at);
-    reply_array(call, entry_reply_length(entry));
-    (void)ledger_reply_entry_fields(call, entry);
 }

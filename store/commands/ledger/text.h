@@ -99,8 +99,4 @@ void ledger_reply_hex_field(struct store_call *call, const char *name, struct io
 /* Replies a field with an entry id, or with null if the id is 0-0. */
 void ledger_reply_id_field(struct store_call *call, const char *name, struct stream_id id);
 
-/* Reply an entry: as id and fields, like a stream entry; or only its fields and values, whose number is returned. */
-void ledger_reply_entry(struct store_call *call, const struct ledger_entry *entry);
-unsigned ledger_reply_entry_fields(struct store_call *call, const struct ledger_entry *entry);
-
 #endif

@@ -31,6 +31,13 @@ const char *ledger_error_format(enum ledger_outcome outcome, unsigned leg, char 
         [LEDGER_NOT_RESERVED] = "NOFUNDS the transfer has reserved less: nothing was transferred",
         [LEDGER_NOT_IN_PART] = "ERR a transfer with several legs can only be posted as a whole",
         [LEDGER_OTHER_LEGS] = "ERR AMOUNTS needs one amount for each leg of the hold",
+        [LEDGER_NOT_PAID] = "NOTPAID the id after REVERSES has moved no money, or is older than the ledger's retention",
+        [LEDGER_TRIMMED] = "TRIMMED the payment has left the journal, so it can't be reversed: look for it in the "
+                           "archive, and refund it without REVERSES",
+        [LEDGER_OVER_PAYMENT] = "OVERPAYMENT the reversals would exceed what the payment has moved between these "
+                                "accounts: nothing was transferred",
+        [LEDGER_AWAITS_REPLAY] = "NOLEDGER the ledger is suspended until its archive is replayed: nothing was changed. "
+                                 "Try again later, with the same id",
         [LEDGER_MISSING] = "NOLEDGER there is no such ledger: nothing was transferred, and the id can be used again",
     };
     if (outcome > LEDGER_FINAL_MAX) {
@@ -91,13 +98,28 @@ void ledger_reply_result(struct store_call *call, const struct key *key, const s
     } else if (detail == LEDGER_PLAIN) {
         stream_reply_id(call, result->id);
     } else if (call->reply != NULL) {
-        reply_map(call, detail == LEDGER_WITH_BALANCES ? 3 : 2);
+        reply_map(call, (detail == LEDGER_WITH_BALANCES ? 3u : 2u) + result->overrules);
         ledger_reply_id_field(call, "entry", result->id);
         ledger_reply_integer_field(call, "replayed", result->replayed);
+        if (result->overrules) {
+            ledger_reply_integer_field(call, "overrules", 1);
+        }
         if (detail == LEDGER_WITH_BALANCES) {
             reply_balances(call, key, result->id);
         }
     }
+}
+
+bool ledger_open_business(struct store_call *call, const struct ledger_replay *replay, struct value_change *ledger)
+{
+    if (!ledger_open_change(call, call->argv[1], ledger)) {
+        return false;
+    }
+    const bool is_open = replay != NULL || (ledger_flags(&ledger->value) & LEDGER_SUSPENDED) == 0;
+    if (!is_open) {
+        ledger_reply_result(call, NULL, &(struct ledger_result){.outcome = LEDGER_AWAITS_REPLAY}, LEDGER_PLAIN);
+    }
+    return is_open;
 }
 
 static inline void end_with(struct store_call *call, struct value_change *ledger, const struct ledger_result *result,
@@ -154,6 +176,21 @@ static bool parse_leg(struct store_call *call, unsigned at, struct ledger_leg *l
     return true;
 }
 
+static bool options_fit(struct store_call *call, const struct ledger_transfer *transfer)
+{
+    const struct ledger_legs *legs = &transfer->legs;
+    if (legs->data.iov_len > LEDGER_DATA_BYTES_MAX) {
+        reply_error(call, "ERR DATA has at most %u bytes", LEDGER_DATA_BYTES_MAX);
+    } else if (legs->reverses.iov_len > 0 && transfer->pending_ms > 0) {
+        reply_error(call, "ERR a reversal can't be PENDING");
+    } else if (transfer->deadline_ms > 0 && transfer->pending_ms == 0) {
+        reply_syntax_error(call);
+    } else {
+        return true;
+    }
+    return false;
+}
+
 /* From argv[`at`] on. False: the error has been replied. */
 static bool parse_transfer_options(struct store_call *call, unsigned at, struct ledger_transfer *transfer,
                                    enum ledger_detail *detail)
@@ -161,7 +198,8 @@ static bool parse_transfer_options(struct store_call *call, unsigned at, struct 
     struct iovec *data = &transfer->legs.data;
     *data = (struct iovec){0};
     *detail = LEDGER_PLAIN;
-    transfer->pending_ms = 0;
+    transfer->legs.reverses = (struct iovec){0};
+    transfer->pending_ms = transfer->deadline_ms = 0;
     for (; at < call->argc; at++) {
         int64_t seconds;
         if (ledger_option_is(call, at, "PENDING") && transfer->pending_ms == 0) {
@@ -172,23 +210,32 @@ static bool parse_transfer_options(struct store_call *call, unsigned at, struct 
             transfer->pending_ms = (uint64_t)seconds * 1000;
         } else if (ledger_option_is(call, at, "DATA") && data->iov_base == NULL) {
             *data = call->argv[++at];
+        } else if (ledger_option_is(call, at, "REVERSES") && transfer->has_terms &&
+                   transfer->legs.reverses.iov_len == 0) {
+            transfer->legs.reverses = call->argv[++at];
+            if (!ledger_name_ok(call, transfer->legs.reverses, ID)) {
+                return false;
+            }
+        } else if (ledger_option_is(call, at, "DEADLINE") && transfer->has_terms && transfer->replay != NULL) {
+            if (!ledger_number_parse(call, call->argv[++at], (struct ledger_range){"DEADLINE", 1, LEDGER_NEVER_MS / 2},
+                                     &transfer->deadline_ms)) {
+                return false;
+            }
         } else if (!take_detail(call, at, detail)) {
             reply_syntax_error(call);
             return false;
         }
     }
-    if (data->iov_len > LEDGER_DATA_BYTES_MAX) {
-        reply_error(call, "ERR DATA has at most %u bytes", LEDGER_DATA_BYTES_MAX);
-        return false;
-    }
-    return true;
+    return options_fit(call, transfer);
 }
 
-bool ledger_transfer_parse(struct store_call *call, struct ledger_transfer *transfer, enum ledger_detail *detail)
+bool ledger_transfer_parse(struct store_call *call, const struct ledger_replay *replay,
+                           struct ledger_transfer *transfer, enum ledger_detail *detail)
 {
     struct ledger_legs *legs = &transfer->legs;
     unsigned at = 3;
-    transfer->replay = NULL;
+    transfer->replay = replay;
+    transfer->has_terms = call->level >= STORE_LEVEL_TERMS;
     transfer->id = call->argv[2];
     transfer->recorded = call->level < STORE_LEVEL_JOURNAL;
     legs->n = 0;
@@ -239,12 +286,14 @@ void ledger_run_transfer(struct store_call *call, const struct ledger_replay *re
     struct ledger_transfer transfer;
     struct value_change ledger;
     enum ledger_detail detail;
-    if (!ledger_transfer_parse(call, &transfer, &detail) || !ledger_open_change(call, call->argv[1], &ledger)) {
+    if (!ledger_transfer_parse(call, replay, &transfer, &detail) || !ledger_open_change(call, call->argv[1], &ledger)) {
         return;
     }
-    transfer.replay = replay;
-    if (ledger.value.count > 0) {
-        ledger_transfer(&ledger, ledger_flags(&ledger.value), &transfer, &result);
+    const unsigned flags = ledger_flags(&ledger.value);
+    if ((flags & LEDGER_SUSPENDED) != 0 && replay == NULL) {
+        result.outcome = LEDGER_AWAITS_REPLAY;
+    } else if (ledger.value.count > 0) {
+        ledger_transfer(&ledger, flags, &transfer, &result);
     }
     end_with(call, &ledger, &result, detail);
 }
@@ -261,7 +310,7 @@ void ledger_run_post(struct store_call *call, const struct ledger_replay *replay
     struct value_change ledger;
     enum ledger_detail detail;
     const unsigned argc = take_last_details(call, &detail);
-    if (parse_capture(call, argc, &capture) && ledger_open_change(call, call->argv[1], &ledger)) {
+    if (parse_capture(call, argc, &capture) && ledger_open_business(call, replay, &ledger)) {
         ledger_end_hold(&ledger, call->argv[2], &capture, &result);
         result.outcome = result.outcome == LEDGER_OTHER_LEGS && argc == 4 ? LEDGER_NOT_IN_PART : result.outcome;
         end_with(call, &ledger, &result, detail);
@@ -280,7 +329,7 @@ static void release(struct store_call *call, const struct ledger_ending *ending)
     enum ledger_detail detail;
     if (take_last_details(call, &detail) > 3) {
         reply_error(call, "ERR wrong number of arguments for 'ledger.void' command");
-    } else if (ledger_name_ok(call, call->argv[2], ID) && ledger_open_change(call, call->argv[1], &ledger)) {
+    } else if (ledger_name_ok(call, call->argv[2], ID) && ledger_open_business(call, ending->replay, &ledger)) {
         ledger_end_hold(&ledger, call->argv[2], ending, &result);
         end_with(call, &ledger, &result, detail);
     }

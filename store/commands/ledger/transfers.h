@@ -8,7 +8,8 @@
 enum ledger_detail { LEDGER_PLAIN, LEDGER_WITH_STATUS, LEDGER_WITH_BALANCES };
 
 /* The arguments of LEDGER.TRANSFER. False: they are wrong, and the error has been replied. */
-bool ledger_transfer_parse(struct store_call *call, struct ledger_transfer *transfer, enum ledger_detail *detail);
+bool ledger_transfer_parse(struct store_call *call, const struct ledger_replay *replay,
+                           struct ledger_transfer *transfer, enum ledger_detail *detail);
 /* `key` holds the ledger, and is only read for LEDGER_WITH_BALANCES. */
 void ledger_reply_result(struct store_call *call, const struct key *key, const struct ledger_result *result,
                          enum ledger_detail detail);

@@ -47,7 +47,7 @@ static void reply_edge(struct store_call *call, const char *name, const struct v
     struct stream_id id;
     reply_name(call, name);
     if (find_edge(stream, last, &cursor, &id)) {
-        journal_reply_entry(call, stream, cursor.element);
+        journal_reply_entry(call, stream, cursor.element, 0);
     } else {
         reply_null(call);
     }
@@ -278,7 +278,7 @@ static void reply_full(struct store_call *call, const struct value *stream, int6
     struct cursor cursor;
     reply_stream(call, stream, 2);
     reply_name(call, "entries");
-    stream_reply_range(call, stream, border, false, count);
+    stream_reply_range(call, stream, border, (struct stream_page){.count = count});
     reply_name(call, "groups");
     reply_array(call, count_groups(stream));
     bool more = count_groups(stream) > 0 && stream_first(stream, STREAM_GROUP, 0, &cursor);

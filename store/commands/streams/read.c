@@ -11,15 +11,21 @@ void cmd_xlen(struct store_call *call)
     }
 }
 
-static bool parse_count(struct store_call *call, int64_t *count)
+static bool parse_range_options(struct store_call *call, int64_t *count, unsigned *extras)
 {
     *count = -1;
-    for (unsigned i = 4; i < call->argc; i += 2) {
+    *extras = 0;
+    for (unsigned i = 4; i < call->argc; i++) {
+        const unsigned extra = journal_extra_of(call, i);
+        *extras |= extra;
+        if (extra != 0) {
+            continue;
+        }
         if (!arg_is(call->argv[i], "COUNT") || i + 1 == call->argc) {
             reply_syntax_error(call);
             return false;
         }
-        if (!arg_integer(call->argv[i + 1], count)) {
+        if (!arg_integer(call->argv[++i], count)) {
             reply_not_integer(call);
             return false;
         }
@@ -33,15 +39,17 @@ static void range(struct store_call *call, bool backward)
     struct value stream;
     struct stream_id border[2];
     int64_t count;
+    unsigned extras;
     if (!stream_border_parse(call, call->argv[backward ? 3 : 2], true, &border[0]) ||
-        !stream_border_parse(call, call->argv[backward ? 2 : 3], false, &border[1]) || !parse_count(call, &count) ||
-        !journal_read(call, call->argv[1], &stream)) {
+        !stream_border_parse(call, call->argv[backward ? 2 : 3], false, &border[1]) ||
+        !parse_range_options(call, &count, &extras) || !journal_read(call, call->argv[1], &stream)) {
         return;
     }
     if (count == 0 && stream.count > 0) {
         reply_null_array(call);
     } else {
-        stream_reply_range(call, &stream, border, backward, count < 0 ? UINT64_MAX : (uint64_t)count);
+        stream_reply_range(call, &stream, border,
+                           (struct stream_page){count < 0 ? UINT64_MAX : (uint64_t)count, backward, extras});
     }
 }
 
@@ -212,7 +220,8 @@ static bool reply_entries_after(struct store_call *call, struct iovec name, cons
     (void)stream_id_next(&border[0]);
     reply_row(call);
     reply_bulk(call, name);
-    reading->left -= stream_reply_range(call, stream, border, false, stream_reading_most(reading));
+    reading->left -=
+        stream_reply_range(call, stream, border, (struct stream_page){.count = stream_reading_most(reading)});
     return true;
 }
 

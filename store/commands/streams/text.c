@@ -154,7 +154,7 @@ void stream_reply_entry_in(struct store_call *call, struct iovec element, size_t
 }
 
 uint64_t stream_reply_range(struct store_call *call, const struct value *stream, const struct stream_id border[2],
-                            bool backward, uint64_t count)
+                            struct stream_page page)
 {
     struct cursor cursor;
     uint64_t from = 0, end = 0, n = 0;
@@ -167,13 +167,13 @@ uint64_t stream_reply_range(struct store_call *call, const struct value *stream,
         end = last || cursor.element.iov_base == NULL ? stream->count : cursor_rank(&cursor);
     }
     const uint64_t all = end > from ? end - from : 0;
-    const uint64_t wanted = all < count ? all : count;
+    const uint64_t wanted = all < page.count ? all : page.count;
     reply_array(call, wanted);
-    bool more = wanted > 0 && value_at(stream, backward ? end - 1 : from, &cursor);
+    bool more = wanted > 0 && value_at(stream, page.backward ? end - 1 : from, &cursor);
     while (more && n < wanted) {
-        journal_reply_entry(call, stream, cursor.element);
+        journal_reply_entry(call, stream, cursor.element, page.extras);
         n++;
-        more = (backward ? cursor_previous(&cursor) : cursor_next(&cursor)) &&
+        more = (page.backward ? cursor_previous(&cursor) : cursor_next(&cursor)) &&
                keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
     return n;

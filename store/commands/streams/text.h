@@ -33,8 +33,13 @@ void stream_reply_id(struct store_call *call, struct stream_id id);
 void stream_reply_entry(struct store_call *call, struct iovec element);
 /* Replies the id and the fields as the first two elements of an array of `array_length`. */
 void stream_reply_entry_in(struct store_call *call, struct iovec element, size_t array_length);
+struct stream_page {
+    uint64_t count;
+    bool backward;
+    unsigned extras; /* a set of enum journal_extra */
+};
 /* Replies up to `count` entries from border[0] to border[1], or in reverse if `backward`. Returns their number. */
 uint64_t stream_reply_range(struct store_call *call, const struct value *stream, const struct stream_id border[2],
-                            bool backward, uint64_t count);
+                            struct stream_page page);
 
 #endif

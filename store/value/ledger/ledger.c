@@ -10,12 +10,13 @@
 #include "store/value/ledger/ledger_order.h"
 #include "store/value/ledger/ledger_refusal.h"
 #include "store/value/ledger/ledger_retention.h"
+#include "store/value/ledger/ledger_reversal.h"
 #include "store/value/ledger/ledger_transfer.h"
 #include "store/value/types.h"
 
 /* --- Protection --------------------------------------------------------------------------------------------------- */
 
-#define PROTECTING_FLAGS (LEDGER_KEEPS | LEDGER_IMPORTING)
+#define PROTECTING_FLAGS (LEDGER_KEEPS | LEDGER_IMPORTING | LEDGER_SUSPENDED)
 
 __attribute__((noinline)) static bool has_money(struct iovec element)
 {
@@ -86,7 +87,8 @@ bool ledger_protection_is_over(struct store *store, const struct key *key)
 
 /* --- Time --------------------------------------------------------------------------------------------------------- */
 
-/* During an import the head has this deadline. It sorts first in the index, and suspends all other deadlines. */
+/* While a ledger is imported or suspended, its head has this deadline. It sorts first in the index, and so hides all
+ * other deadlines. */
 #define SUSPENDED 0u
 
 static bool timed(struct iovec element)
@@ -99,7 +101,8 @@ static uint64_t deadline_of(struct iovec element)
     if (element_kind(element) == ELEMENT_DUE) {
         return due_ms_of(element);
     }
-    return (element_flags(element) & LEDGER_IMPORTING) != 0 ? SUSPENDED : head_number(element, HEAD_DUE);
+    return (element_flags(element) & (LEDGER_IMPORTING | LEDGER_SUSPENDED)) != 0 ? SUSPENDED
+                                                                                 : head_number(element, HEAD_DUE);
 }
 
 static uint64_t index_mark(struct iovec element)
@@ -121,7 +124,11 @@ static uint64_t next_deadline(const struct value *ledger)
             next_ms = deadline_of(cursor.element);
         }
     }
-    return next_ms == SUSPENDED ? LEDGER_NEVER_MS : next_ms;
+    if (next_ms != SUSPENDED) {
+        return next_ms;
+    }
+    return (ledger_flags(ledger) & LEDGER_SUSPENDED) != 0 ? head_number(value_first(ledger), HEAD_DUE)
+                                                          : LEDGER_NEVER_MS;
 }
 
 struct store_backlog ledger_backlog(const struct key *key, uint64_t time_ms)
@@ -136,8 +143,9 @@ struct store_backlog ledger_backlog(const struct key *key, uint64_t time_ms)
     ledger_head_read(&ledger, &head);
     find_later(&ledger, time_ms, &later);
     const uint64_t end = later.element.iov_base != NULL ? cursor_rank(&later) : ledger.count;
-    return (struct store_backlog){.overdue = end - ledger_rank(&ledger, ELEMENT_DUE),
-                                  .trims = head.flags != 0 && head.due_ms <= time_ms};
+    return (struct store_backlog){
+        .overdue = (head.flags & LEDGER_SUSPENDED) != 0 ? 0 : end - ledger_rank(&ledger, ELEMENT_DUE),
+        .trims = head.flags != 0 && head.due_ms <= time_ms};
 }
 
 /* Work beyond the budget is left for the next mutation. */
@@ -204,11 +212,8 @@ static bool valid(struct iovec element)
     }
     switch (element_kind(element)) {
     case ELEMENT_HEAD:
-        return element.iov_len == HEAD_BYTES ||
-               (element.iov_len == ((element_flags(element) & (LEDGER_EXTENDED | LEDGER_CHAINED)) != 0
-                                        ? HEAD_EXTENDED_BYTES
-                                        : HEAD_CONFIGURED_BYTES) &&
-                (element_flags(element) & LEDGER_CONFIGURED) != 0);
+        return element.iov_len == HEAD_BYTES || (element.iov_len == head_bytes(element_flags(element)) &&
+                                                 (element_flags(element) & LEDGER_CONFIGURED) != 0);
     case ELEMENT_ACCOUNT:
         return account_valid(element);
     case ELEMENT_RECORD:
@@ -229,6 +234,8 @@ static bool valid(struct iovec element)
         return tombstones_valid(element);
     case ELEMENT_REFUSAL:
         return refusal_parse(element, &(struct timed_id){0}, &record);
+    case ELEMENT_REVERSED:
+        return reversed_parse(element, &(struct ledger_reversed){0});
     case ELEMENT_ENTRY:
         return entry_valid(element);
     default:

@@ -34,7 +34,8 @@ enum ledger_flags {
     LEDGER_WIDE = 1u << 4,
     LEDGER_IMPORTING = 1u << 5,
     LEDGER_EXTENDED = 1u << 6, /* it was written at STORE_LEVEL_CHAIN, and the head has the fields after `stage` */
-    LEDGER_CHAINED = 1u << 7
+    LEDGER_CHAINED = 1u << 7,
+    LEDGER_SUSPENDED = 1u << 8 /* it waits for a replay: clients can change nothing, and no hold times out */
 };
 
 #define LEDGER_DEDUP_SECONDS_MIN 600u

@@ -19,6 +19,7 @@ enum ledger_element {
     ELEMENT_TALLY = 9,       /* a sum that an import has yet to bring to 0 */
     ELEMENT_TOMBSTONES = 10, /* a block of tombstones, by its number */
     ELEMENT_REFUSAL = 11,    /* of a timed id, by the id's bits */
+    ELEMENT_REVERSED = 12,   /* how much of a payment has been reversed: by the id of its first entry */
     ELEMENT_ENTRY = STREAM_ENTRY
 };
 
@@ -26,7 +27,7 @@ enum ledger_element {
 #define TEXT_BYTES_MAX (3 + LEDGER_NAME_BYTES_MAX)
 
 /* The head is that of a stream. In a configured ledger, the flags and numbers of 6 bytes follow; in an extended one,
- * more numbers and the chain. */
+ * more numbers and the chain. A suspended ledger has a second byte of flags at the end. */
 #define HEAD_BYTES (1 + 2 * STREAM_ID_BYTES + 8u + STREAM_NUMBER_BYTES)
 enum {
     HEAD_DUE,
@@ -40,6 +41,7 @@ enum {
 #define HEAD_CONFIGURED_BYTES (HEAD_BYTES + 1 + HEAD_NUMBERS * STREAM_NUMBER_BYTES)
 #define HEAD_CHAIN_OFFSET (HEAD_BYTES + 1 + HEAD_ALL_NUMBERS * STREAM_NUMBER_BYTES)
 #define HEAD_EXTENDED_BYTES (HEAD_CHAIN_OFFSET + sizeof(struct ledger_chain))
+#define HEAD_SUSPENDED_BYTES (HEAD_EXTENDED_BYTES + 1)
 
 static inline enum ledger_element element_kind(struct iovec element)
 {
@@ -55,7 +57,18 @@ static inline bool cursor_is(const struct cursor *cursor, enum ledger_element ki
 static inline unsigned element_flags(struct iovec element)
 {
     const uint8_t *at = element.iov_base;
-    return at[0] == ELEMENT_HEAD && element.iov_len > HEAD_BYTES ? at[HEAD_BYTES] : 0;
+    if (at[0] != ELEMENT_HEAD || element.iov_len <= HEAD_BYTES) {
+        return 0;
+    }
+    return at[HEAD_BYTES] | (element.iov_len == HEAD_SUSPENDED_BYTES ? (unsigned)at[HEAD_EXTENDED_BYTES] << 8 : 0);
+}
+
+/* The size of a configured head. */
+static inline size_t head_bytes(unsigned flags)
+{
+    return (flags & LEDGER_SUSPENDED) != 0                     ? HEAD_SUSPENDED_BYTES
+           : (flags & (LEDGER_EXTENDED | LEDGER_CHAINED)) != 0 ? HEAD_EXTENDED_BYTES
+                                                               : HEAD_CONFIGURED_BYTES;
 }
 
 /* Reads the i-th number of a configured ledger's head. */

@@ -52,7 +52,7 @@ void ledger_hash_balance(struct ledger_hash *hash, struct iovec account, int128 
 
 void ledger_hash_entry(struct ledger_hash *hash, const struct ledger_entry *entry)
 {
-    uint8_t bytes[sizeof *hash + 2 + 4 * (size_t)(NUMBER_BYTES_MAX + AMOUNT_BYTES_MAX + TEXT_BYTES_MAX) +
+    uint8_t bytes[sizeof *hash + 2 + 5 * (size_t)(NUMBER_BYTES_MAX + AMOUNT_BYTES_MAX + TEXT_BYTES_MAX) +
                   LEDGER_DATA_BYTES_MAX];
     uint8_t *to = mempcpy(bytes, hash, sizeof *hash);
     *to++ = (uint8_t)entry->kind;
@@ -60,5 +60,6 @@ void ledger_hash_entry(struct ledger_hash *hash, const struct ledger_entry *entr
     to = put_number(put_number(put_number(to, entry->n), entry->at.ms), entry->at.seq);
     to = put_amount(put_amount(put_amount(to, entry->leg.amount), entry->from_balance), entry->to_balance);
     to = put_text(put_text(put_text(to, entry->id), entry->leg.from), entry->leg.to);
-    digest(hash, bytes, put_text(to, entry->data));
+    to = put_text(to, entry->data);
+    digest(hash, bytes, ledger_entry_reverses(entry).iov_len > 0 ? put_text(to, entry->terms) : to);
 }

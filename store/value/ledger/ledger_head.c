@@ -52,8 +52,8 @@ void ledger_head_read(const struct value *ledger, struct ledger_head *head)
 void ledger_head_write(struct value_change *ledger, const struct ledger_head *head)
 {
     const uint64_t *const numbers[HEAD_ALL_NUMBERS] = NUMBERS_OF(head);
-    const size_t len = (head->flags & LEDGER_EXTENDED) != 0 ? HEAD_EXTENDED_BYTES : HEAD_CONFIGURED_BYTES;
-    uint8_t bytes[HEAD_EXTENDED_BYTES] = {ELEMENT_HEAD};
+    const size_t len = head_bytes(head->flags);
+    uint8_t bytes[HEAD_SUSPENDED_BYTES] = {ELEMENT_HEAD};
     struct cursor cursor;
     if (head->flags == 0) {
         stream_head_write(ledger, &head->journal);
@@ -66,6 +66,7 @@ void ledger_head_write(struct value_change *ledger, const struct ledger_head *he
         to = stream_number_write(to, *numbers[i], STREAM_NUMBER_BYTES);
     }
     memcpy(to, &head->chain, sizeof head->chain);
+    bytes[HEAD_EXTENDED_BYTES] = (uint8_t)(head->flags >> 8);
     const bool index_stays = ledger->value.count > 0 && value_at(&ledger->value, 0, &cursor) &&
                              element_flags(cursor.element) == head->flags &&
                              head_number(cursor.element, HEAD_DUE) == head->due_ms;

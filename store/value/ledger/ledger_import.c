@@ -187,7 +187,8 @@ static const char *check_sequence(struct ledger_import *import, const struct led
     }
     if (is_continued(&import->ledger->value, head, head->added, &last)) {
         const bool fits = entry->left == last.left - 1 && entry->kind == last.kind && arg_equal(entry->id, last.id) &&
-                          entry->at.ms == last.at.ms && entry->at.seq == last.at.seq + 1 && entry->data.iov_len == 0;
+                          entry->at.ms == last.at.ms && entry->at.seq == last.at.seq + 1 && entry->data.iov_len == 0 &&
+                          arg_equal(entry->terms, ledger_entry_reverses(&last));
         return fits ? NULL : "it does not continue the transfer of the entry before it";
     }
     if (entry->kind == LEDGER_TRANSFER) {
@@ -241,8 +242,13 @@ static const char *check_setting(const struct value *ledger, const struct ledger
     return ledger_account_read(ledger, entry->leg.from, &account) ? NULL : NO_ACCOUNT;
 }
 
-const char *import_entry(struct ledger_import *import, struct ledger_entry *entry)
+const char *import_entry(struct ledger_import *import, struct ledger_entry *entry, struct iovec unit)
 {
+    struct ledger_account payer;
+    if (unit.iov_len > 0 && ledger_account_read(&import->ledger->value, entry->leg.from, &payer) &&
+        !arg_equal(unit, account_unit(&payer))) {
+        return "its unit is not that of its accounts";
+    }
     const char *error = check_sequence(import, entry);
     if (error == NULL) {
         error = entry->kind < LEDGER_OPENED ? chain_leg(import, entry) : check_setting(&import->ledger->value, entry);
@@ -335,6 +341,28 @@ const char *import_refusal(struct ledger_import *import, const struct record *re
         return "a refusal without a deadline needs a timed id";
     }
     refusal_add(import->ledger, &import->head, &id, refusal);
+    return NULL;
+}
+
+const char *import_reversed(struct ledger_import *import, const struct ledger_reversed *reversed)
+{
+    const struct value *ledger = &import->ledger->value;
+    struct ledger_reversed other;
+    struct ledger_entry entry;
+    struct cursor cursor;
+    bool fits = stream_seek(ledger, reversed->payment, &cursor);
+    for (unsigned i = 0; fits && i < reversed->n; i++) {
+        ledger_entry_read(&entry, cursor.element);
+        fits = ledger_kind_moves(entry.kind) && entry.left == reversed->n - 1 - i &&
+               reversed->amounts[i] <= entry.leg.amount && (entry.left == 0 || cursor_next(&cursor));
+    }
+    if (!fits) {
+        return "it does not match the legs of a payment in the journal";
+    }
+    if (reversed_find(ledger, reversed->payment, &other)) {
+        return DUPLICATE;
+    }
+    reversed_write(import->ledger, reversed);
     return NULL;
 }
 

@@ -11,12 +11,14 @@
 
 #include "store/value/ledger/ledger_consumer.h"
 #include "store/value/ledger/ledger_limit.h"
+#include "store/value/ledger/ledger_reversal.h"
 #include "store/value/ledger/ledger_tombstone.h"
 
 /* One batch of records. */
 struct ledger_import {
     /* public */
     struct ledger_head head;
+    bool has_terms; /* from STORE_LEVEL_TERMS on */
     /* private */
     struct value_change *ledger;
     struct tombstone_writer tombstones;
@@ -29,13 +31,14 @@ const char *import_head(struct ledger_import *import, uint64_t entries, uint64_t
 /* `account->last` is its newest trimmed entry. */
 const char *import_account(struct ledger_import *import, const struct ledger_account *account, struct iovec metadata);
 const char *import_limit(struct ledger_import *import, struct iovec name, const struct ledger_limit *limit);
-/* Imports an entry, and fills in its links to the previous entries of its accounts. */
-const char *import_entry(struct ledger_import *import, struct ledger_entry *entry);
+/* Imports an entry, and fills in its links to the previous entries of its accounts. `unit` is theirs, or empty. */
+const char *import_entry(struct ledger_import *import, struct ledger_entry *entry, struct iovec unit);
 /* A hold or a refusal. `detached`: the legs of an open hold whose entries are trimmed, else NULL. */
 const char *import_record(struct ledger_import *import, const struct record *record,
                           const struct ledger_legs *detached);
 /* Imports a long-term refusal of a timed id (ledger_refusal.h). */
 const char *import_refusal(struct ledger_import *import, const struct record *refusal);
+const char *import_reversed(struct ledger_import *import, const struct ledger_reversed *reversed);
 const char *import_tombstone(struct ledger_import *import, const uint8_t fingerprint[FINGERPRINT_BYTES],
                              const struct record *record);
 const char *import_consumer(struct ledger_import *import, const struct ledger_consumer *consumer);

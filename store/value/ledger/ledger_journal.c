@@ -9,8 +9,19 @@
 #include "store/value/ledger/ledger_hash.h"
 #include "store/value/ledger/ledger_order.h"
 
-/* A kind beside those of enum ledger_entry_kind, also part of the format: LEDGER_TRANSFER without a record. */
-#define KIND_ALONE 5u
+/* The codes of entries, which are part of the format. Below CODE_REVERSAL they are the kinds, with one exception. */
+enum code {
+    CODE_ALONE = 5,                     /* LEDGER_TRANSFER without a record */
+    CODE_REVERSAL = LEDGER_ENTRY_KINDS, /* the same with terms. All further codes have terms, too */
+    CODE_PENDING,
+    CODE_OPENED,
+    CODE_FLOOR_SET
+};
+static_assert(CODE_REVERSAL == 10, "a new kind needs a new code");
+static const uint8_t kinds[16] = {LEDGER_TRANSFER,  LEDGER_PENDING,   LEDGER_POST,        LEDGER_VOID,
+                                  LEDGER_TIMEOUT,   LEDGER_TRANSFER,  LEDGER_OPENED,      LEDGER_FLOOR_SET,
+                                  LEDGER_STATE_SET, LEDGER_LIMIT_SET, LEDGER_TRANSFER,    LEDGER_PENDING,
+                                  LEDGER_OPENED,    LEDGER_FLOOR_SET, LEDGER_ENTRY_KINDS, LEDGER_ENTRY_KINDS};
 /* Offset of an entry's kind and `left`. Its number follows; in a hash chain, after a zero byte and the hash. */
 #define KIND_OFFSET (1 + STREAM_ID_BYTES)
 #define HASH_OFFSET (KIND_OFFSET + 2)
@@ -37,12 +48,42 @@ static inline struct reader take_heading(struct iovec element, struct ledger_ent
     struct reader r = read_from(element);
     entry->at = stream_id_read(r.at);
     r.at += STREAM_ID_BYTES;
-    entry->alone = (*r.at & 15) == KIND_ALONE;
-    entry->kind = entry->alone ? LEDGER_TRANSFER : (enum ledger_entry_kind)(*r.at & 15);
+    entry->alone = (*r.at & 15) == CODE_ALONE || (*r.at & 15) == CODE_REVERSAL;
+    entry->kind = (enum ledger_entry_kind)kinds[*r.at & 15];
     entry->left = *r.at++ >> 4;
     r.at += has_hash(element) ? 1 + sizeof(struct ledger_hash) : 0;
     entry->n = take_number(&r);
     return r;
+}
+
+/* Reads what follows the names. */
+static inline void take_tail(struct reader *r, struct iovec element, struct ledger_entry *entry)
+{
+    const bool has_terms = (((const uint8_t *)element.iov_base)[KIND_OFFSET] & 15) >= CODE_REVERSAL;
+    entry->terms = has_terms ? take_text(r, LEDGER_DATA_BYTES_MAX) : (struct iovec){0};
+    entry->data = take_rest(r);
+}
+
+struct iovec hold_terms_encode(uint8_t bytes[HOLD_TERMS_BYTES_MAX], struct hold_terms terms)
+{
+    return (struct iovec){bytes, (size_t)(put_number(put_number(bytes, terms.seconds), terms.deadline_ms) - bytes)};
+}
+
+bool hold_terms_decode(struct iovec bytes, struct hold_terms *terms)
+{
+    struct reader r = {bytes.iov_base, (const uint8_t *)bytes.iov_base + bytes.iov_len, true};
+    terms->seconds = take_number(&r);
+    terms->deadline_ms = take_number(&r);
+    return r.ok && r.at == r.end;
+}
+
+static bool terms_valid(const struct ledger_entry *entry)
+{
+    if (entry->terms.iov_base == NULL || entry->kind >= LEDGER_OPENED) {
+        return true;
+    }
+    return entry->kind == LEDGER_PENDING ? hold_terms_decode(entry->terms, &(struct hold_terms){0})
+                                         : entry->terms.iov_len > 0 && entry->terms.iov_len <= LEDGER_NAME_BYTES_MAX;
 }
 
 /* Skips `n` numbers. The element must be valid. */
@@ -67,7 +108,7 @@ static bool entry_parse(struct iovec element, struct ledger_entry *entry)
     entry->id = take_text(&r, LEDGER_NAME_BYTES_MAX);
     entry->leg.from = take_text(&r, LEDGER_NAME_BYTES_MAX);
     entry->leg.to = take_text(&r, LEDGER_NAME_BYTES_MAX);
-    entry->data = take_rest(&r);
+    take_tail(&r, element, entry);
     return r.ok;
 }
 
@@ -75,7 +116,8 @@ bool entry_valid(struct iovec element)
 {
     struct ledger_entry entry;
     return element.iov_len > KIND_OFFSET && entry_parse(element, &entry) && entry.kind < LEDGER_ENTRY_KINDS &&
-           entry.data.iov_len <= LEDGER_DATA_BYTES_MAX && entry.from_before < entry.n && entry.to_before < entry.n;
+           entry.data.iov_len <= LEDGER_DATA_BYTES_MAX && entry.from_before < entry.n && entry.to_before < entry.n &&
+           terms_valid(&entry);
 }
 
 void ledger_entry_read(struct ledger_entry *entry, struct iovec element)
@@ -94,10 +136,11 @@ void ledger_legs_read(struct cursor *cursor, struct ledger_entry *first, struct 
         struct reader r = take_heading(cursor->element, entry);
         leg->amount = take_amount(&r);
         r.at = packed_read(packed_read(packed_read(skip_numbers(r.at, 4), &entry->id), &leg->from), &leg->to);
-        entry->data = take_rest(&r);
+        take_tail(&r, cursor->element, entry);
         entry = &other;
     } while (cursor_next(cursor) && legs->n <= first->left);
     legs->data = first->data;
+    legs->reverses = ledger_entry_reverses(first);
 }
 
 void ledger_journal_end(const struct value *ledger, struct stream_head *head, struct cursor *last)
@@ -186,13 +229,25 @@ unsigned ledger_entry_map(struct iovec element, uint32_t seed, struct value_map_
 
 /* --- Writing ------------------------------------------------------------------------------------------------------ */
 
+static inline unsigned code_of(const struct ledger_entry *entry)
+{
+    if (entry->terms.iov_base == NULL) {
+        return entry->alone ? CODE_ALONE : (unsigned)entry->kind;
+    }
+    return entry->alone                    ? CODE_REVERSAL
+           : entry->kind == LEDGER_PENDING ? CODE_PENDING
+           : entry->kind == LEDGER_OPENED  ? CODE_OPENED
+                                           : CODE_FLOOR_SET;
+}
+
 void ledger_entry_append(struct value_change *ledger, const struct cursor *last, const struct ledger_entry *entry,
                          struct ledger_hash *chain)
 {
-    uint8_t bytes[HASH_OFFSET + sizeof *chain + 3 * (size_t)(NUMBER_BYTES_MAX + AMOUNT_BYTES_MAX + TEXT_BYTES_MAX)];
+    uint8_t bytes[HASH_OFFSET + sizeof *chain + 3 * (size_t)(NUMBER_BYTES_MAX + AMOUNT_BYTES_MAX + TEXT_BYTES_MAX) +
+                  NUMBER_BYTES_MAX + LEDGER_DATA_BYTES_MAX];
     bytes[0] = ELEMENT_ENTRY;
     uint8_t *to = stream_id_write(bytes + 1, entry->at);
-    *to++ = (uint8_t)((entry->alone ? KIND_ALONE : (unsigned)entry->kind) | entry->left << 4);
+    *to++ = (uint8_t)(code_of(entry) | entry->left << 4);
     if (chain != NULL) {
         ledger_hash_entry(chain, entry);
         *to++ = 0;
@@ -202,6 +257,7 @@ void ledger_entry_append(struct value_change *ledger, const struct cursor *last,
     to = put_amount(put_amount(to, entry->from_balance), entry->to_balance);
     to = put_number(put_number(to, entry->from_before), entry->to_before);
     to = put_text(put_text(put_text(to, entry->id), entry->leg.from), entry->leg.to);
+    to = entry->terms.iov_base != NULL ? put_text(to, entry->terms) : to;
     const struct iovec pieces[] = {{bytes, (size_t)(to - bytes)}, entry->data};
     const struct chunks element = {.at = pieces, .n = entry->data.iov_len > 0 ? 2 : 1};
     if (sample_of(entry->n) <= SAMPLE_TO) {

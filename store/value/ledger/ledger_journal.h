@@ -2,7 +2,13 @@
  * so the functions of stream.h that find and count entries work on ledgers, too.
  *
  * The entries about one account are chained from the newest to the oldest. A large ledger has a sample of each chain in
- * its index (struct value_type), so any point of an account's history is one search and a short walk away. */
+ * its index (struct value_type), so any point of an account's history is one search and a short walk away.
+ *
+ * An entry may have *terms*: what a replay needs beyond the fields that all entries have. They depend on its kind.
+ *
+ *   transfer       the id of the payment that it reverses. Each leg has it, and the hash chain covers it
+ *   pending        the hold's duration and deadline (struct hold_terms), in the first leg
+ *   open, floor    the account's new metadata, which may be empty */
 #ifndef LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_JOURNAL_H
 #define LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_JOURNAL_H
 
@@ -31,6 +37,7 @@ struct ledger_leg {
 /* All legs of one transfer, post or release. */
 struct ledger_legs {
     struct iovec data;
+    struct iovec reverses; /* the id of the payment that a transfer reverses; empty: none */
     unsigned n;
     struct ledger_leg at[LEDGER_LEGS_MAX];
 };
@@ -42,10 +49,25 @@ struct ledger_entry {
     uint64_t n;                      /* 1 for the first entry of the ledger, and one more for each */
     uint64_t from_before, to_before; /* numbers of the previous entries about these accounts, 0: none */
     struct iovec id, data;           /* like the names, borrowed from the element */
+    struct iovec terms;              /* no iov_base: it has none */
     enum ledger_entry_kind kind;
     unsigned left; /* entries of the same change still to come */
     bool alone;    /* its id is remembered by the journal alone: there is no record of it */
 };
+
+struct hold_terms {
+    uint64_t seconds, deadline_ms;
+};
+#define HOLD_TERMS_BYTES_MAX (2 * NUMBER_BYTES_MAX)
+struct iovec hold_terms_encode(uint8_t bytes[HOLD_TERMS_BYTES_MAX], struct hold_terms terms);
+/* False: they are malformed. */
+bool hold_terms_decode(struct iovec bytes, struct hold_terms *terms);
+
+/* The id of the payment that the entry reverses. The length is 0 if there is none. */
+static inline struct iovec ledger_entry_reverses(const struct ledger_entry *entry)
+{
+    return entry->kind == LEDGER_TRANSFER ? entry->terms : (struct iovec){0};
+}
 
 static inline bool ledger_kind_moves(enum ledger_entry_kind kind)
 {

@@ -17,6 +17,7 @@ struct iovec ledger_label(struct iovec element)
     case ELEMENT_DUE:
         return (struct iovec){at + 1, element.iov_len - 1};
     case ELEMENT_REFUSAL:
+    case ELEMENT_REVERSED:
     case ELEMENT_ENTRY:
         return (struct iovec){at + 1, STREAM_ID_BYTES};
     default:
@@ -28,7 +29,7 @@ struct iovec ledger_label(struct iovec element)
 static bool is_named(uint64_t kind)
 {
     return kind != ELEMENT_HEAD && kind != ELEMENT_TOMBSTONES && kind != ELEMENT_DUE && kind != ELEMENT_REFUSAL &&
-           kind != ELEMENT_ENTRY;
+           kind != ELEMENT_REVERSED && kind != ELEMENT_ENTRY;
 }
 
 /* The kind, and the hash of a name or the time. Entries must have the same marks as in streams. */

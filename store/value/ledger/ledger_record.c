@@ -19,7 +19,8 @@ uint64_t ledger_arguments_hash(const struct ledger_legs *legs, uint64_t pending_
         hash = narrow == leg->amount ? XXH3_64bits_withSeed(&narrow, sizeof narrow, hash)
                                      : XXH3_64bits_withSeed(&leg->amount, sizeof leg->amount, hash);
     }
-    return hash;
+    return legs->reverses.iov_len > 0 ? XXH3_64bits_withSeed(legs->reverses.iov_base, legs->reverses.iov_len, hash)
+                                      : hash;
 }
 
 /* --- Finding ------------------------------------------------------------------------------------------------------ */
@@ -154,6 +155,7 @@ static bool held_parse(struct iovec element, struct ledger_legs *legs)
         leg->amount = take_amount(&r);
     }
     legs->data = take_rest(&r);
+    legs->reverses = (struct iovec){0};
     return r.ok && id.iov_len > 0 && n > 0 && n == legs->n && legs->data.iov_len <= LEDGER_DATA_BYTES_MAX;
 }
 
@@ -225,10 +227,15 @@ void record_write(struct value_change *ledger, const struct record *record, cons
     }
 }
 
-void record_close(struct value_change *ledger, struct record *record)
+void record_remove_due(struct value_change *ledger, const struct record *record)
 {
     uint8_t bytes[DUE_BYTES_MAX];
     (void)ledger_remove(ledger, ELEMENT_DUE, ledger_label(due_element(bytes, record->due_ms, record->id)));
+}
+
+void record_close(struct value_change *ledger, struct record *record)
+{
+    record_remove_due(ledger, record);
     if (record->state == STATE_PENDING && ledger_flags(&ledger->value) != 0) {
         (void)ledger_remove(ledger, ELEMENT_HELD, record->id);
     }

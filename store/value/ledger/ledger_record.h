@@ -29,7 +29,11 @@ enum ledger_outcome {
     LEDGER_NOT_RESERVED, /* the post exceeds the reserved amount */
     LEDGER_NOT_IN_PART,  /* one amount was given for a hold with several legs */
     LEDGER_OTHER_LEGS,   /* AMOUNTS has another number of legs than the hold */
-    LEDGER_MISSING       /* there is no such ledger */
+    LEDGER_NOT_PAID,     /* the id that a reversal names has moved no money */
+    LEDGER_TRIMMED,      /* the payment that a reversal names has left the journal */
+    LEDGER_OVER_PAYMENT, /* the reversals would exceed their payment */
+    LEDGER_AWAITS_REPLAY,
+    LEDGER_MISSING /* there is no such ledger */
 };
 
 /* Part of the format. STATE_POSTED: all that was reserved. The element of a hold that timed out says STATE_VOIDED. */
@@ -50,9 +54,16 @@ struct record {
     uint64_t arguments;          /* hash of the transfer's arguments */
     struct stream_id first, end; /* entries that began and ended it; zeros: there are none */
     uint64_t due_ms;             /* when a refusal is forgotten, or a hold times out */
-    uint64_t capture;            /* of a post: its one amount, or a hash of its amounts */
-    uint64_t legs;               /* of a hold */
-    uint64_t outcome, leg;       /* of a refusal */
+    union {
+        uint64_t capture;     /* of a post: its one amount, or a hash of its amounts */
+        uint64_t true_due_ms; /* of an open hold that a replay keeps open for longer: its deadline; otherwise 0 */
+    };
+    uint64_t legs;    /* of a hold */
+    uint64_t outcome; /* of a refusal */
+    union {
+        uint64_t leg;         /* of a refusal */
+        uint64_t is_reopened; /* of an open hold: 1 if a replay has taken its timeout back */
+    };
 };
 
 static inline bool record_is_posted(const struct record *record)
@@ -75,6 +86,7 @@ bool record_legs(const struct value *ledger, const struct record *record, struct
 
 /* Inserts or updates the record and its deadline. `held`: the legs of an open hold, else NULL. */
 void record_write(struct value_change *ledger, const struct record *record, const struct ledger_legs *held);
+void record_remove_due(struct value_change *ledger, const struct record *record);
 /* Removes the deadline of a record, and the detached legs of a hold. */
 void record_close(struct value_change *ledger, struct record *record);
 /* Keeps the legs of an open hold outside the journal. They may be borrowed from the ledger, but `id` may not. */

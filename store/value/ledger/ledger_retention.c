@@ -14,6 +14,7 @@
 #include "store/value/ledger/ledger_consumer.h"
 #include "store/value/ledger/ledger_order.h"
 #include "store/value/ledger/ledger_refusal.h"
+#include "store/value/ledger/ledger_reversal.h"
 #include "store/value/ledger/ledger_tombstone.h"
 
 /* Without KEEP, younger entries are never trimmed. */
@@ -177,6 +178,7 @@ static unsigned trim_some(struct trimming *t)
     }
     value_remove_range(t->ledger, value->count - length, n);
     tombstones_end(&t->tombstones, t->ledger, &t->head);
+    reversed_trim(t->ledger, t->head.journal.deleted);
     return n;
 }
 

@@ -85,7 +85,7 @@ static void recover_legs(struct value_change *ledger, const struct record *hold,
 }
 
 /* Returns the number of entries that it has removed. */
-static uint64_t reopen_last_hold(struct value_change *ledger)
+static uint64_t reopen_last_hold(struct value_change *ledger, bool has_terms)
 {
     char id[LEDGER_NAME_BYTES_MAX];
     struct ledger_account payer;
@@ -107,14 +107,15 @@ static uint64_t reopen_last_hold(struct value_change *ledger)
     }
     hold.state = STATE_PENDING;
     hold.end = (struct stream_id){0};
-    hold.capture = 0;
+    hold.true_due_ms = has_terms ? entry.at.ms : 0;
+    hold.is_reopened = has_terms;
     hold.due_ms = keyspace_deadline_after(ledger->store, REOPENED_MS);
     record_write(ledger, &hold, &held.legs);
     return held.legs.n;
 }
 
 /* Requires KEEP, since only then does the journal show all changes of floors and states. */
-bool ledger_rewind(struct value_change *ledger, uint64_t n)
+bool ledger_rewind(struct value_change *ledger, uint64_t n, bool has_terms)
 {
     struct ledger_head head;
     struct stream_id last;
@@ -127,7 +128,7 @@ bool ledger_rewind(struct value_change *ledger, uint64_t n)
         return false;
     }
     while (head.journal.added > n) {
-        head.journal.added -= reopen_last_hold(ledger);
+        head.journal.added -= reopen_last_hold(ledger, has_terms);
     }
     head.journal.last = last;
     if (n < head.chain_start) { /* the backup is older than the chain */
@@ -135,4 +136,27 @@ bool ledger_rewind(struct value_change *ledger, uint64_t n)
     }
     ledger_head_write(ledger, &head);
     return true;
+}
+
+/* Records keep their ranks, since their deadlines and legs come after them. */
+void ledger_restore_deadlines(struct value_change *ledger)
+{
+    const uint64_t first = ledger_rank(&ledger->value, ELEMENT_RECORD),
+                   n = ledger_count(&ledger->value, ELEMENT_RECORD);
+    for (uint64_t rank = first; rank < first + n; rank++) {
+        char id[LEDGER_NAME_BYTES_MAX];
+        struct ledger_legs legs;
+        struct record hold;
+        struct cursor cursor;
+        (void)keyspace_should_continue(ledger->store, 8 * KEYSPACE_WORK_KEY);
+        if (value_at(&ledger->value, rank, &cursor) && record_parse(cursor.element, &hold) &&
+            hold.state == STATE_PENDING && hold.true_due_ms != 0) {
+            hold.id = name_copy(id, hold.id);
+            record_remove_due(ledger, &hold);
+            hold.due_ms = hold.true_due_ms;
+            hold.true_due_ms = hold.is_reopened = 0;
+            (void)record_legs(&ledger->value, &hold, &legs);
+            record_write(ledger, &hold, &legs);
+        }
+    }
 }

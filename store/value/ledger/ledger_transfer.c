@@ -12,6 +12,7 @@
 #include "store/value/ledger/ledger_order.h"
 #include "store/value/ledger/ledger_refusal.h"
 #include "store/value/ledger/ledger_retention.h"
+#include "store/value/ledger/ledger_reversal.h"
 
 /* One leg changes five elements, some microseconds. */
 #define WORK_LEG ((uint64_t)64 * KEYSPACE_WORK_KEY)
@@ -26,6 +27,7 @@ struct plan {
     const struct ledger_replay *replay;
     uint64_t time_ms;         /* the time of the new entries */
     struct ledger_hash chain; /* the chain's hash before the new entries */
+    struct iovec terms;       /* of the first new entry */
     struct stream_head head;
     struct cursor last;   /* the last element of the ledger */
     bool starts_trimming; /* the journal is empty, so no trimming is scheduled */
@@ -45,6 +47,7 @@ static inline void plan_begin(struct plan *plan, struct value_change *ledger, un
     plan->time_ms = replay != NULL ? replay->ms : store_time_ms(ledger->store);
     plan->flags = flags;
     plan->kind = kind;
+    plan->terms = (struct iovec){0};
     plan->n = 0;
     plan->n_accounts = 0;
     plan->charges_limits = false;
@@ -213,6 +216,7 @@ static struct stream_id plan_write(struct plan *plan, struct iovec id, struct io
         entry->alone = alone;
         entry->id = id;
         entry->data = data;
+        entry->terms = i == 0 || alone ? plan->terms : (struct iovec){0};
         ledger_entry_append(ledger, last, entry, (plan->flags & LEDGER_CHAINED) != 0 ? &plan->chain : NULL);
         last = NULL;
         data.iov_len = 0;
@@ -227,27 +231,30 @@ static struct stream_id plan_write(struct plan *plan, struct iovec id, struct io
     return first;
 }
 
-void ledger_journal_setting(struct value_change *ledger, enum ledger_entry_kind kind,
-                            const struct ledger_account *account, struct iovec text, const struct ledger_replay *replay)
+void ledger_journal_setting(struct value_change *ledger, const struct ledger_account *account,
+                            const struct ledger_setting *setting)
 {
     const unsigned flags = ledger_flags(&ledger->value);
     struct plan plan;
-    assert(kind >= LEDGER_OPENED);
+    assert(setting->kind >= LEDGER_OPENED);
     if ((flags & LEDGER_KEEPS) == 0) {
         return;
     }
-    plan_begin(&plan, ledger, flags, kind, replay);
+    plan_begin(&plan, ledger, flags, setting->kind, setting->replay);
+    plan.terms = setting->metadata;
     plan.entries[plan.n++] = (struct ledger_entry){.leg = {account->name, account->name, 0},
                                                    .n = plan.head.added + 1,
                                                    .from_balance = account->balance,
                                                    .to_balance = account->balance};
-    (void)plan_write(&plan, (struct iovec){0}, text, false);
+    (void)plan_write(&plan, (struct iovec){0}, setting->text, false);
 }
 
 /* --- Ids ---------------------------------------------------------------------------------------------------------- */
 
-/* The journal lacks a hold's duration. So the record of a replayed hold uses this one, which matches any duration. */
+/* A hold without terms is replayed with this duration in its record, which matches any duration. */
 #define ANY_PENDING_MS 1u
+/* A replayed hold stays open for at least so long, or until the replay ends, since a later entry may capture it. */
+#define REPLAYED_HOLD_MS (UINT64_C(7) * 24 * 60 * 60 * 1000)
 
 static void repeat(const struct record *record, uint64_t arguments, struct ledger_result *result)
 {
@@ -306,8 +313,17 @@ static inline bool check_id(const struct value_change *ledger, unsigned flags, c
     return result->outcome == LEDGER_ID_NEW;
 }
 
+static void forget_refusal(struct value_change *ledger, const struct ledger_id *id, struct record *refusal)
+{
+    record_close(ledger, refusal);
+    (void)ledger_remove(ledger, ELEMENT_RECORD, refusal->id);
+    if (id->is_timed) {
+        refusal_remove(ledger, &id->timed);
+    }
+}
+
 /* Checks the id of a replayed transfer. The archive overrules a refusal, and in an exact replay also a tombstone, which
- * the lost ledger had forgotten. */
+ * the lost ledger had forgotten. With terms, the refusal stays until the transfer is known to pay. */
 static bool check_replayed_id(struct value_change *ledger, unsigned flags, const struct ledger_transfer *transfer,
                               struct id_check *a, struct ledger_result *result)
 {
@@ -320,12 +336,13 @@ static bool check_replayed_id(struct value_change *ledger, unsigned flags, const
         ledger_id_time(ledger->store, flags, &a->id, &(uint64_t){0})) {
         a->time_ms = timed_id_ms(&a->id.timed) - LEDGER_ID_AHEAD_MS;
     }
+    if (a->is_known && record.state == STATE_REFUSED && transfer->has_terms) {
+        a->id.text = transfer->id;
+        result->overrules = true;
+        return true;
+    }
     if (a->is_known && record.state == STATE_REFUSED) {
-        record_close(ledger, &record);
-        (void)ledger_remove(ledger, ELEMENT_RECORD, record.id);
-        if (a->id.is_timed) {
-            refusal_remove(ledger, &a->id.timed);
-        }
+        forget_refusal(ledger, &a->id, &record);
     } else if (a->is_known && !transfer->replay->is_exact) {
         if (record.state != STATE_DONE && record_legs(&ledger->value, &record, &held)) {
             record.arguments = ledger_arguments_hash(&held, ANY_PENDING_MS);
@@ -356,10 +373,11 @@ static void remember(struct value_change *ledger, struct iovec id, const struct 
                      const struct ledger_result *result)
 {
     const uint64_t time_ms = store_time_ms(ledger->store);
-    struct record record = {.id = id,
-                            .arguments = ledger_arguments_hash(
-                                &transfer->legs, transfer->replay != NULL ? ANY_PENDING_MS : transfer->pending_ms),
-                            .first = result->id};
+    const bool is_exact = transfer->replay == NULL || transfer->deadline_ms != 0;
+    struct record record = {
+        .id = id,
+        .arguments = ledger_arguments_hash(&transfer->legs, is_exact ? transfer->pending_ms : ANY_PENDING_MS),
+        .first = result->id};
     if (result->outcome != LEDGER_DONE) {
         record.state = STATE_REFUSED;
         record.outcome = result->outcome;
@@ -368,7 +386,9 @@ static void remember(struct value_change *ledger, struct iovec id, const struct 
     } else if (transfer->pending_ms > 0) {
         record.state = STATE_PENDING;
         record.legs = transfer->legs.n;
-        record.due_ms = keyspace_deadline_after(ledger->store, transfer->pending_ms);
+        record.true_due_ms = transfer->deadline_ms;
+        record.due_ms = keyspace_deadline_after(ledger->store,
+                                                transfer->deadline_ms != 0 ? REPLAYED_HOLD_MS : transfer->pending_ms);
     }
     record_write(ledger, &record, record.state == STATE_PENDING ? &transfer->legs : NULL);
 }
@@ -383,12 +403,48 @@ static inline void plan_transfer(struct plan *plan, struct value_change *ledger,
     } while (result->outcome == LEDGER_DONE && plan->n < transfer->legs.n);
 }
 
+/* An exact replay repeats what the lost ledger has allowed, although the payment may have been trimmed since. Then
+ * after->n is 0. */
+static bool check_reversal(const struct value_change *ledger, unsigned flags, const struct ledger_transfer *transfer,
+                           struct ledger_reversed *after, struct ledger_result *result)
+{
+    const enum ledger_outcome outcome = ledger_reversal_plan(&ledger->value, flags, &transfer->legs, after);
+    if (outcome != LEDGER_DONE) {
+        after->n = 0;
+        result->outcome = outcome;
+    }
+    return outcome == LEDGER_DONE || (transfer->replay != NULL && transfer->replay->is_exact);
+}
+
+static void overrule_refusal(struct value_change *ledger, unsigned flags, struct iovec text)
+{
+    struct ledger_id id;
+    struct record refusal;
+    if (ledger_id_find(&ledger->value, flags, text, &id, &refusal) == LEDGER_DONE) { /* it may just have lapsed */
+        forget_refusal(ledger, &id, &refusal);
+    }
+}
+
+static struct iovec terms_of(struct store *store, const struct ledger_transfer *transfer,
+                             uint8_t bytes[HOLD_TERMS_BYTES_MAX])
+{
+    if (transfer->pending_ms == 0 || !transfer->has_terms || (transfer->replay != NULL && transfer->deadline_ms == 0)) {
+        return transfer->legs.reverses;
+    }
+    return hold_terms_encode(bytes, (struct hold_terms){transfer->pending_ms / 1000,
+                                                        transfer->replay != NULL
+                                                            ? transfer->deadline_ms
+                                                            : keyspace_deadline_after(store, transfer->pending_ms)});
+}
+
 bool ledger_transfer_try(struct value_change *ledger, unsigned flags, const struct ledger_transfer *transfer,
                          struct ledger_result *result)
 {
     struct id_check a;
+    struct ledger_reversed reversed;
     struct plan plan;
-    if (check_id(ledger, flags, transfer, &a, result)) {
+    if (check_id(ledger, flags, transfer, &a, result) &&
+        (transfer->legs.reverses.iov_len == 0 || check_reversal(ledger, flags, transfer, &reversed, result))) {
         plan_transfer(&plan, ledger, flags, transfer, result);
     }
     return a.is_known;
@@ -398,10 +454,16 @@ void ledger_transfer(struct value_change *ledger, unsigned flags, const struct l
                      struct ledger_result *result)
 {
     const bool alone = transfer->pending_ms == 0 && !transfer->recorded;
+    const bool reverses = transfer->legs.reverses.iov_len > 0;
+    uint8_t terms[HOLD_TERMS_BYTES_MAX];
+    struct ledger_reversed reversed;
     struct id_check a;
     struct plan plan;
     if (transfer->replay != NULL ? !check_replayed_id(ledger, flags, transfer, &a, result)
                                  : !check_id(ledger, flags, transfer, &a, result)) {
+        return;
+    }
+    if (reverses && !check_reversal(ledger, flags, transfer, &reversed, result)) {
         return;
     }
     ledger_id_note(ledger, flags, &a.id);
@@ -414,8 +476,16 @@ void ledger_transfer(struct value_change *ledger, unsigned flags, const struct l
         return;
     }
     if (result->outcome == LEDGER_DONE) {
+        if (result->overrules) {
+            overrule_refusal(ledger, flags, transfer->id);
+            plan_transfer(&plan, ledger, flags, transfer, result);
+        }
         plan.time_ms = a.time_ms;
+        plan.terms = terms_of(ledger->store, transfer, terms);
         result->id = plan_write(&plan, a.id.text, transfer->legs.data, alone);
+        if (reverses && reversed.n > 0) {
+            reversed_write(ledger, &reversed);
+        }
     }
     if (result->outcome == LEDGER_DONE ? !alone : transfer->replay == NULL) {
         remember(ledger, a.id.text, transfer, result);
@@ -471,6 +541,8 @@ static void finish(struct value_change *ledger, struct record *record, const str
     }
     record->end = result->id = plan_write(&plan, record->id, (struct iovec){0}, false);
     record_close(ledger, record);
+    result->overrules = record->is_reopened != 0 && ending->replay != NULL && ending->kind != LEDGER_TIMEOUT;
+    record->is_reopened = record->true_due_ms = 0;
     record->state = ending->kind != LEDGER_POST ? STATE_VOIDED : in_part ? STATE_POSTED_PART : STATE_POSTED;
     if (ending->n > 0) {
         record->capture = capture_hash(ending->amounts, ending->n);
@@ -526,7 +598,8 @@ unsigned ledger_end_overdue(struct value_change *ledger, unsigned budget)
     struct cursor cursor;
     unsigned n = 0;
     while (n < budget && ledger_first(&ledger->value, ELEMENT_DUE, &cursor) &&
-           due_ms_of(cursor.element) <= store_time_ms(ledger->store)) {
+           due_ms_of(cursor.element) <= store_time_ms(ledger->store) &&
+           (ledger_flags(&ledger->value) & LEDGER_SUSPENDED) == 0) {
         char id[LEDGER_NAME_BYTES_MAX];
         struct record record;
         struct ledger_result result;

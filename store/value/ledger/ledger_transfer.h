@@ -11,6 +11,7 @@ struct ledger_result {
     enum ledger_outcome outcome;
     uint8_t leg;         /* index of the leg that was refused */
     bool replayed;       /* this is a retry: an earlier call did the work */
+    bool overrules;      /* a replay has paid an id that was refused, or has ended a hold that had timed out */
     struct stream_id id; /* LEDGER_DONE: of the first entry in the journal */
 };
 
@@ -27,6 +28,8 @@ struct ledger_transfer {
     const struct ledger_replay *replay; /* NULL: a new transfer, not a replayed one */
     struct iovec id;
     uint64_t pending_ms;     /* 0: at once. Else the amounts are only reserved, and released after this time */
+    uint64_t deadline_ms;    /* of a replayed hold; 0: the archive lacks it */
+    bool has_terms;          /* from STORE_LEVEL_TERMS on */
     bool recorded;           /* below STORE_LEVEL_JOURNAL: it gets a record also if it is done at once */
     struct ledger_legs legs; /* amounts above 0; each leg works on the balances that the one before left */
 };
@@ -52,9 +55,14 @@ void ledger_end_hold(struct value_change *ledger, struct iovec id, const struct 
 /* Forgets refusals and releases holds that are due, until `budget` legs are done. Returns their number. */
 unsigned ledger_end_overdue(struct value_change *ledger, unsigned budget);
 
-/* With KEEP, records the change of an account's settings, which `text` describes. */
-void ledger_journal_setting(struct value_change *ledger, enum ledger_entry_kind kind,
-                            const struct ledger_account *account, struct iovec text,
-                            const struct ledger_replay *replay);
+struct ledger_setting {
+    const struct ledger_replay *replay;
+    enum ledger_entry_kind kind;
+    struct iovec text;     /* describes the change */
+    struct iovec metadata; /* of LEDGER_OPENED and LEDGER_FLOOR_SET; no iov_base: it is not set */
+};
+/* With KEEP, records the change of an account's settings. */
+void ledger_journal_setting(struct value_change *ledger, const struct ledger_account *account,
+                            const struct ledger_setting *setting);
 
 #endif

@@ -1,0 +1,31 @@
+/* Inside store/: reversals, such as refunds. A reversal is a transfer that names a *payment*: a transfer, or a captured
+ * hold. Each of its legs moves money back along legs of the payment, and all reversals together move at most what the
+ * payment has moved.
+ *
+ * The ledger knows a payment's legs only from its entries. So the sums of its reversals are trimmed with those entries,
+ * and it can't be reversed from then on. */
+#ifndef LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_REVERSAL_H
+#define LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_REVERSAL_H
+
+#include "store/value/ledger/ledger_record.h"
+
+/* How much of each leg of a payment has been reversed. */
+struct ledger_reversed {
+    struct stream_id payment; /* the first of the entries that have moved the money */
+    unsigned n;
+    int128 amounts[LEDGER_LEGS_MAX];
+};
+/* False: the element is malformed. */
+bool reversed_parse(struct iovec element, struct ledger_reversed *reversed);
+/* False: nothing of this payment has been reversed, or it is trimmed. */
+bool reversed_find(const struct value *ledger, struct stream_id payment, struct ledger_reversed *reversed);
+void reversed_write(struct value_change *ledger, const struct ledger_reversed *reversed);
+/* Removes the sums of the payments up to this entry. */
+void reversed_trim(struct value_change *ledger, struct stream_id trimmed);
+
+/* Adds the legs of a new reversal to its payment's sums, and gives them in `after`. Changes nothing. Returns
+ * LEDGER_DONE, or why the payment can't be reversed. `flags` are the ledger's. */
+enum ledger_outcome ledger_reversal_plan(const struct value *ledger, unsigned flags, const struct ledger_legs *legs,
+                                         struct ledger_reversed *after);
+
+#endif
