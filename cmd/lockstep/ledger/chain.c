@@ -61,6 +61,16 @@ bool chain_is_same_point(const struct chain *a, const struct chain *b)
     return a->exists && b->exists && a->n == b->n && memcmp(&a->hash, &b->hash, sizeof a->hash) == 0;
 }
 
+bool chain_omits(struct iovec field)
+{
+    static const char *const terms[STORE_LEDGER_TERMS_N] = {STORE_LEDGER_TERMS};
+    bool is_term = false;
+    for (unsigned i = 0; i < STORE_LEDGER_TERMS_N && !is_term; i++) {
+        is_term = record_compare(field, request_arg(terms[i])) == 0;
+    }
+    return is_term;
+}
+
 bool chain_add(struct chain *chain, const struct record *entry)
 {
     static const char *const names[STORE_LEDGER_FIELDS_N] = {STORE_LEDGER_FIELDS};
@@ -73,6 +83,9 @@ bool chain_add(struct chain *chain, const struct record *entry)
         values[i] = record_get(entry, names[i]);
         n_fields += values[i].iov_base != NULL;
         values[i] = values[i].iov_base != NULL ? values[i] : request_arg("");
+    }
+    for (unsigned i = 0; i < entry->n; i++) {
+        n_fields += chain_omits(entry->names[i]);
     }
     chain->n++;
     return store_ledger_hash_entry(&chain->hash, values) && n_fields == entry->n && record_has(entry, "type", "entry");

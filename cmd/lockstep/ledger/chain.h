@@ -29,6 +29,9 @@ bool chain_parse_head(const char *text, struct chain *head);
 
 bool chain_is_same_ledger(const struct chain *a, const struct chain *b);
 bool chain_is_same_point(const struct chain *a, const struct chain *b);
+/* True if an entry may have a field of this name, which the chain does not cover. Older archivers have left those out.
+ */
+bool chain_omits(struct iovec field);
 /* Advances if this is the next entry. False: it is invalid. */
 bool chain_add(struct chain *chain, const struct record *entry);
 

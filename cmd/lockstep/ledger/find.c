@@ -10,10 +10,11 @@
 /* TIMEDIDS accepts an id a minute before its time. The rest is for ids from before that setting. */
 #define AHEAD_MS UINT64_C(3600000)
 
-static const struct listing_column columns[] = {
-    {"time", LISTING_TEXT},     {"n", LISTING_COUNT},   {"entry", LISTING_TEXT},
-    {"kind", LISTING_TEXT},     {"from", LISTING_TEXT}, {"to", LISTING_TEXT},
-    {"amount", LISTING_AMOUNT}, {"data", LISTING_TEXT}, {0}};
+static const struct listing_column columns[] = {{"time", LISTING_TEXT},          {"n", LISTING_COUNT},
+                                                {"entry", LISTING_TEXT},         {"kind", LISTING_TEXT},
+                                                {"from", LISTING_TEXT},          {"to", LISTING_TEXT},
+                                                {"amount", LISTING_AMOUNT},      {"data", LISTING_TEXT},
+                                                {"reverses", LISTING_RARE_TEXT}, {0}};
 
 struct search {
     const char *id;
@@ -76,7 +77,9 @@ static bool collect(struct search *s, struct ledger_reader *h)
         point_format_time(time, h->ms);
         record_append(&row, "time", request_arg(time));
         for (const struct listing_column *column = columns + 1; column->name != NULL; column++) {
-            record_append(&row, column->name, record_get(&h->entry, column->name));
+            if (column->kind != LISTING_RARE_TEXT || record_get(&h->entry, column->name).iov_base != NULL) {
+                record_append(&row, column->name, record_get(&h->entry, column->name));
+            }
         }
         record_to_json(&s->listing.rows, &row);
         if (s->is_unique && record_has(&h->entry, "left", "0") && !record_has(&h->entry, "kind", "pending")) {

@@ -10,7 +10,9 @@ void journal_position_set(struct journal_position *position, const struct record
     *position = (struct journal_position){.n = record_number(entry, "n")};
     snprintf(position->id, sizeof position->id, "%.*s", RECORD_SHOWN(id));
     for (unsigned i = 0; i < entry->n; i++) {
-        position->hash = XXH3_64bits_withSeed(entry->values[i].iov_base, entry->values[i].iov_len, position->hash);
+        if (!chain_omits(entry->names[i])) {
+            position->hash = XXH3_64bits_withSeed(entry->values[i].iov_base, entry->values[i].iov_len, position->hash);
+        }
     }
 }
 
@@ -53,10 +55,13 @@ bool journal_info(struct ledger_client *client, const char *consumer, struct jou
     if (!ledger_client_info(client, &all)) {
         return false;
     }
+    ledger_client_note_level(client, &all);
     *info =
         (struct journal_info){.added = record_number(&all, "added"),
                               .watermark_ms = record_number(&all, "watermark"),
                               .keep_s = record_get(&all, "keep").iov_len > 0 ? record_number(&all, "keep") : UINT64_MAX,
+                              .bytes = record_number(&all, "bytes"),
+                              .is_suspended = record_number(&all, "suspended") == 1,
                               .has_timed_ids = record_number(&all, "timedids") == 1,
                               .start = chain_of(&all, "start-hash", 0),
                               .has_consumer = find_consumer(&all, consumer, &own)};
@@ -177,10 +182,17 @@ enum journal_status journal_fetch(struct ledger_client *client, struct journal_p
     struct iovec replies[2];
     char count[RECORD_DIGITS_MAX];
     (void)record_digits(count, JOURNAL_PAGE_ENTRIES);
-    if (!ledger_client_call_both(client, LEDGER_ARGS("LEDGER.INFO", ledger_key_arg),
-                                 LEDGER_ARGS("XRANGE", ledger_key_arg, start, "+", "COUNT", count), replies) ||
-        !(record_append_reply(&info, replies[0]) || ledger_client_malformed(client))) {
-        return JOURNAL_FAILED;
+    for (bool asks_terms = false, is_first = true; is_first || asks_terms != client->has_terms; is_first = false) {
+        asks_terms = client->has_terms;
+        info.n = 0;
+        if (!ledger_client_call_both(
+                client, LEDGER_ARGS("LEDGER.INFO", ledger_key_arg),
+                LEDGER_ARGS("XRANGE", ledger_key_arg, start, "+", "COUNT", count, asks_terms ? "WITHTERMS" : NULL),
+                replies) ||
+            !(record_append_reply(&info, replies[0]) || ledger_client_malformed(client))) {
+            return JOURNAL_FAILED;
+        }
+        ledger_client_note_level(client, &info);
     }
     struct reply_cursor page = record_inside(replies[1]);
     const enum journal_status status = position->n > 0 ? check_position(position, &info, &page) : JOURNAL_OK;

@@ -15,7 +15,7 @@
 struct journal_position {
     uint64_t n;
     char id[JOURNAL_ID_MAX];
-    uint64_t hash; /* of its fields */
+    uint64_t hash; /* of the fields that the chain covers */
 };
 void journal_position_set(struct journal_position *position, const struct record *entry);
 /* The time in an entry id; 0 for null. */
@@ -29,7 +29,8 @@ struct iovec journal_canonical_id(struct iovec id, char text[TIMED_ID_TEXT_MAX])
 struct journal_info {
     uint64_t added, watermark_ms;
     uint64_t keep_s; /* UINT64_MAX: none */
-    bool has_timed_ids;
+    uint64_t bytes;
+    bool has_timed_ids, is_suspended;
     struct journal_position trimmed;
     struct chain start, after_trimmed;
     /* Of the consumer that was asked for */

@@ -20,14 +20,12 @@ static const char usage_text[] =
     "  accounts KEY            show the accounts of a ledger\n"
     "  statement KEY ACCOUNT   show an account's entries, balances and totals\n"
     "  find KEY ID             show the entries of a transfer, also after -IDEXPIRED\n"
-    "  archive KEY PLACE       keep copying the journal to PLACE, so that the ledger can\n"
-    "                          trim it\n"
+    "  archive KEY PLACE       keep copying the journal to PLACE, so that it can be trimmed\n"
     "  audit KEY...            verify the hash chain, and recompute all balances and\n"
     "                          reserves; with several ledgers, also check their clearing\n"
     "  replay KEY... PLACE     after a restore: bring back what is archived; name\n"
     "                          all ledgers that pay each other\n"
-    "  export KEY FILE         write the ledger to a new file as JSON Lines; this loads\n"
-    "                          a snapshot, as lockstep export does\n"
+    "  export KEY FILE         load a snapshot, and write the ledger as JSON Lines\n"
     "  import KEY FILE         create the ledger from such a file (-: standard input)\n"
     "\n"
     "PLACE is a directory or s3://BUCKET/PREFIX, with the variables of lockstep backup.\n"
@@ -46,8 +44,8 @@ static const char usage_text[] =
     "  --archive PLACE         statement, find, audit: read trimmed entries from there\n"
     "  --head N:HASH           audit, replay: verify a head that an earlier audit printed\n"
     "  --clearing ACCOUNT      audit: this account of all ledgers must add up to 0\n"
-    "  --hold-seconds S        replay: when the replayed open holds time out (default\n"
-    "                          604800, a week)\n"
+    "  --hold-seconds S        replay: when open holds time out whose deadlines the\n"
+    "                          archive lacks (default 604800, a week)\n"
     "  --append                replay: go on after a payment that one archive lacks\n"
     "  --expire-ids            replay: refuse all unknown timed ids from before now\n"
     "  --offline               with --archive: read only the archive, without a cluster\n"
@@ -58,6 +56,7 @@ static const char usage_text[] =
     "  --adopt                 with --once: this cluster has replaced the archive's owner\n"
     "  --reindex               with --once: index all files anew, and add checkpoints\n"
     "  --backup BACKUP         export: read this backup, not a snapshot of the cluster\n"
+    "  --units                 export: add the unit, such as the currency, to each entry\n"
     "  --edited                import: accept a file without a matching checksum\n"
     "  --csv                   list, accounts, statement, find, replay: print CSV\n" KEYS_TEXT
     "  --json                  print one JSON object (not for archive)\n"
@@ -89,7 +88,7 @@ static const struct action {
     {"archive", "KEY PLACE", 2, " consumer interval once adopt reindex ", action_archive},
     {"audit", "KEY", 1, " archive offline from head clearing json ", action_audit},
     {"replay", "KEY PLACE", 2, " head hold-seconds append expire-ids csv json ", action_replay},
-    {"export", "KEY FILE", 2, " backup json ", action_export},
+    {"export", "KEY FILE", 2, " backup units json ", action_export},
     {"import", "KEY FILE", 2, " edited json ", action_import},
 };
 #define COMMON_RULES 5u
@@ -199,7 +198,7 @@ int command_ledger(int argc, char **argv)
 {
     struct target target = {.timeout_ms = TIMEOUT_MS_DEFAULT, .retry_timeout_ms = RETRY_MS, .is_linearizable = true};
     struct ledger_options o = {.database = UINT32_MAX};
-    bool csv = false, json = false, offline = false;
+    bool csv = false, json = false, offline = false, units = false;
     const struct option_rule rules[] = {{.name = "addr", .seeds = &target.seeds},
                                         {.name = "db", .u32 = &o.database, .max = STORE_DATABASES - 1},
                                         {.name = "timeout-ms", .u32 = &target.timeout_ms, .min = 1, .max = 3600000},
@@ -221,6 +220,7 @@ int command_ledger(int argc, char **argv)
                                         {.name = "append", .flag = &o.append},
                                         {.name = "expire-ids", .flag = &o.expire_ids},
                                         {.name = "backup", .text = &o.backup},
+                                        {.name = "units", .flag = &units},
                                         {.name = "edited", .flag = &o.edited},
                                         {.name = "csv", .flag = &csv},
                                         {.name = "json", .flag = &json},
@@ -232,6 +232,7 @@ int command_ledger(int argc, char **argv)
         return code;
     }
     struct ledger_client client = {.target = offline ? NULL : &target,
+                                   .exports_units = units,
                                    .database = o.database != UINT32_MAX ? o.database : 0};
     const struct action *action = choose_action(&client, argc - optind, argv + optind);
     o.keys = argv + optind + 1;

@@ -8,7 +8,7 @@
 #include "cmd/files/shard_text.h"
 #include "cmd/lockstep/cluster/view/cluster_status.h"
 
-#define ARGS_MAX 10u
+#define ARGS_MAX 12u
 
 const char ledger_key_arg[] = "KEY";
 
@@ -153,6 +153,11 @@ bool ledger_client_page(struct ledger_client *client, struct iovec reply, char c
     snprintf(cursor, LEDGER_CLIENT_CURSOR_MAX, "%.*s", RECORD_SHOWN(next));
     *items = record_inside(array);
     return true;
+}
+
+void ledger_client_note_level(struct ledger_client *client, const struct record *info)
+{
+    client->has_terms = record_get(info, "suspended").iov_base != NULL;
 }
 
 bool ledger_client_info(struct ledger_client *client, struct record *info)

@@ -19,7 +19,9 @@ struct ledger_client {
     struct target *target; /* borrowed, as is the key; NULL: only the archive is read */
     struct iovec key;
     unsigned database;
+    bool exports_units; /* an export has the unit in each entry */
     char error[LEDGER_CLIENT_ERROR_MAX];
+    bool has_terms;    /* the cluster is known to be at the feature level of terms, reversals and suspension */
     bool is_transient; /* the cluster or the storage was unavailable: another attempt may succeed */
 };
 
@@ -50,6 +52,8 @@ bool ledger_client_page(struct ledger_client *client, struct iovec reply, char c
                         struct reply_cursor *items);
 /* LEDGER.INFO, borrowed until the next command. */
 bool ledger_client_info(struct ledger_client *client, struct record *info);
+/* Sets `has_terms` by a reply of LEDGER.INFO. */
+void ledger_client_note_level(struct ledger_client *client, const struct record *info);
 /* For commands on several ledgers: fails if the nodes serve only one shard. Commands keep their order. */
 bool ledger_client_reach_all_shards(struct ledger_client *client);
 /* Returns the history id that identifies the cluster: that of the first shard's first group, since slots and prefixes

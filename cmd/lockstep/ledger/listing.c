@@ -12,6 +12,7 @@
 
 struct printer {
     const struct listing *listing;
+    unsigned n_columns;
     enum listing_format format;
     FILE *out;
     size_t widths[RECORD_FIELDS_MAX];
@@ -79,7 +80,8 @@ static void put_quoted(struct printer *p, struct iovec value)
 static void put_cell(struct printer *p, unsigned i, struct iovec value)
 {
     const struct listing_column *column = &p->listing->columns[i];
-    const bool is_number = column->kind != LISTING_TEXT && money_parse(value, &(money_t){0});
+    const bool is_number =
+        (column->kind == LISTING_AMOUNT || column->kind == LISTING_COUNT) && money_parse(value, &(money_t){0});
     put(p, i == 0 ? "" : p->format == LISTING_TABLE ? "  " : ",");
     if (p->format == LISTING_TABLE) {
         put_aligned(p, i, value);
@@ -100,7 +102,7 @@ static void put_cell(struct printer *p, unsigned i, struct iovec value)
 static void print_row(struct printer *p, const struct record *row)
 {
     put(p, p->format != LISTING_JSON ? "" : p->rows++ > 0 ? ",\n{" : "\n{");
-    for (unsigned i = 0; p->listing->columns[i].name != NULL; i++) {
+    for (unsigned i = 0; i < p->n_columns; i++) {
         put_cell(p, i, record_get(row, p->listing->columns[i].name));
     }
     while (p->line.len > 0 && p->line.data[p->line.len - 1] == ' ') {
@@ -112,7 +114,7 @@ static void print_row(struct printer *p, const struct record *row)
 
 static void measure_row(struct printer *p, const struct record *row)
 {
-    for (unsigned i = 0; p->listing->columns[i].name != NULL; i++) {
+    for (unsigned i = 0; i < p->n_columns; i++) {
         const size_t width = make_cell(p, record_get(row, p->listing->columns[i].name));
         p->widths[i] = width > p->widths[i] ? width : p->widths[i];
     }
@@ -154,10 +156,27 @@ static void put_summary(struct printer *p, const struct record *summary)
     }
 }
 
+/* A quote within a value is escaped, so only a field's name can match. */
+static unsigned count_columns(const struct listing *listing)
+{
+    char field[40];
+    unsigned n = 0;
+    while (listing->columns[n].name != NULL && listing->columns[n].kind != LISTING_RARE_TEXT) {
+        n++;
+    }
+    if (listing->columns[n].name == NULL || listing->rows.len == 0) {
+        return n;
+    }
+    (void)snprintf(field, sizeof field, ",\"%s", listing->columns[n].name);
+    return n + (memmem(listing->rows.data, listing->rows.len, field, strlen(field)) != NULL);
+}
+
 int listing_print(const struct listing *listing, enum listing_format format, const struct record *summary)
 {
-    struct printer p = {
-        .listing = listing, .format = format, .out = isatty(STDOUT_FILENO) == 1 ? stdout : terminal_unguarded()};
+    struct printer p = {.listing = listing,
+                        .n_columns = count_columns(listing),
+                        .format = format,
+                        .out = isatty(STDOUT_FILENO) == 1 ? stdout : terminal_unguarded()};
     if (format == LISTING_TABLE) {
         visit(&p, measure_row);
     } else if (format == LISTING_JSON) {

@@ -9,7 +9,8 @@ enum listing_format { LISTING_TABLE, LISTING_CSV, LISTING_JSON };
 
 struct listing_column {
     const char *name;
-    enum { LISTING_TEXT, LISTING_AMOUNT, LISTING_COUNT } kind; /* only a count is a number in JSON */
+    /* Only a count is a number in JSON. A rare text must be the last column, and is left out unless a row has it. */
+    enum { LISTING_TEXT, LISTING_AMOUNT, LISTING_COUNT, LISTING_RARE_TEXT } kind;
 };
 
 struct listing {

@@ -10,17 +10,12 @@
 #include "cmd/lockstep/ledger/ledger_reader.h"
 #include "cmd/lockstep/ledger/memos.h"
 
-static const struct listing_column columns[] = {{"time", LISTING_TEXT},
-                                                {"n", LISTING_COUNT},
-                                                {"kind", LISTING_TEXT},
-                                                {"id", LISTING_TEXT},
-                                                {"counterparty", LISTING_TEXT},
-                                                {"debit", LISTING_AMOUNT},
-                                                {"credit", LISTING_AMOUNT},
-                                                {"hold", LISTING_AMOUNT},
-                                                {"balance", LISTING_AMOUNT},
-                                                {"data", LISTING_TEXT},
-                                                {0}};
+static const struct listing_column columns[] = {{"time", LISTING_TEXT},          {"n", LISTING_COUNT},
+                                                {"kind", LISTING_TEXT},          {"id", LISTING_TEXT},
+                                                {"counterparty", LISTING_TEXT},  {"debit", LISTING_AMOUNT},
+                                                {"credit", LISTING_AMOUNT},      {"hold", LISTING_AMOUNT},
+                                                {"balance", LISTING_AMOUNT},     {"data", LISTING_TEXT},
+                                                {"reverses", LISTING_RARE_TEXT}, {0}};
 
 struct statement {
     struct ledger_client *client;
@@ -43,7 +38,7 @@ static enum journal_side side_of(const struct statement *s, const struct record 
 /* `memo` is null if it is unknown. */
 static void add_row(struct statement *s, const struct record *entry, const struct journal_leg *leg, struct iovec memo)
 {
-    static const char *const copied[] = {"n", "kind", "id"};
+    static const char *const copied[] = {"n", "kind", "id", "reverses"};
     const bool pays = side_of(s, entry) == JOURNAL_FROM;
     struct record row = {0};
     char time[40];

@@ -16,6 +16,7 @@
 #include "cmd/lockstep/ledger/archive/indexer.h"
 #include "cmd/lockstep/ledger/archive/owner.h"
 #include "cmd/lockstep/ledger/archive/refusals.h"
+#include "cmd/lockstep/ledger/archive/settings.h"
 
 #define SEGMENT_BYTES ((size_t)16 << 20)
 #define INTERVAL_S_DEFAULT 60u
@@ -39,8 +40,9 @@ struct archiver {
     struct indexer indexer;
     struct owner owner;
     struct refusals refusals;
-    char seal[JOURNAL_SEAL_MAX]; /* the ledger's seal, from which the indexer has continued */
-    struct journal_info info;    /* the latest LEDGER.INFO */
+    char settings[TRAILER_DIGEST_MAX]; /* see settings_store */
+    char seal[JOURNAL_SEAL_MAX];       /* the ledger's seal, from which the indexer has continued */
+    struct journal_info info;          /* the latest LEDGER.INFO */
 };
 
 enum step { STEP_CONTINUE, STEP_RESUME, STEP_DONE, STEP_FAILED };
@@ -259,6 +261,12 @@ static enum step resume(struct archiver *a)
     return step;
 }
 
+static bool store_beside_entries(struct archiver *a)
+{
+    return settings_store(&a->segments, &a->owner, a->settings) &&
+           refusals_store(&a->refusals, &a->segments, a->open.watermark_ms);
+}
+
 static enum step store(struct archiver *a)
 {
     char name[SEGMENT_NAME_MAX];
@@ -274,7 +282,7 @@ static enum step store(struct archiver *a)
     memcpy(a->open.index, a->indexer.node.link, sizeof a->open.index);
     a->open.watermark_ms = a->info.has_timed_ids ? a->info.watermark_ms : 0;
     a->open.added = a->info.added;
-    if (!refusals_store(&a->refusals, &a->segments, a->open.watermark_ms)) {
+    if (!store_beside_entries(a)) {
         return STEP_FAILED;
     }
     snprintf(a->open.refusals, sizeof a->open.refusals, "%s", refusals_newest(&a->refusals));
@@ -292,11 +300,11 @@ static enum step store(struct archiver *a)
     return step;
 }
 
-/* A ledger can refuse payments and forget ids without adding an entry. */
+/* A ledger can refuse payments, forget ids and change its settings without adding an entry. */
 static enum step store_refusals(struct archiver *a)
 {
     a->refusals_due_ms = now_ms() + interval_ms(a);
-    return refusals_store(&a->refusals, &a->segments, a->open.watermark_ms) ? STEP_CONTINUE : STEP_FAILED;
+    return store_beside_entries(a) ? STEP_CONTINUE : STEP_FAILED;
 }
 
 /* `goal` is the entry after which --once ends. */

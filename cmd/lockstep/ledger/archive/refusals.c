@@ -63,18 +63,8 @@ static bool read_file(struct segments *s, const char *name, bool (*each)(void *c
                       void *ctx)
 {
     struct lines content = {0}, room = {0};
-    char digest[TRAILER_DIGEST_MAX];
     struct record line;
-    struct iovec last;
-    bool ok = segments_read_file(s, name, &content);
-    if (ok) {
-        ok = lines_previous(&content, &content.len, &last) &&
-             record_from_json(&line, last, &room, (char[RECORD_ERROR_MAX]){0});
-        trailer_digest_of(&content, digest);
-        ok = (ok && record_has(&line, "sha256", digest)) ||
-             ledger_client_fail(s->client, "%s/%s is damaged or was edited: restore it from a copy", s->storage.name,
-                                name);
-    }
+    bool ok = segments_read_checked(s, name, &content);
     for (size_t at = 0; ok && record_from_lines(&line, &content, &at, &room);) {
         ok = each(ctx, &line);
     }

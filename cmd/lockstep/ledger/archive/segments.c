@@ -58,6 +58,24 @@ static bool check_mounted(struct segments *s)
     return storage_is_remote(&s->storage) || storage_has(&s->storage, LABEL) || segments_fail_storage(s);
 }
 
+bool segments_read_checked(struct segments *s, const char *name, struct lines *content)
+{
+    char digest[TRAILER_DIGEST_MAX];
+    struct lines room = {0};
+    struct record trailer;
+    struct iovec last;
+    if (!segments_read_file(s, name, content)) {
+        return false;
+    }
+    bool ok = lines_previous(content, &content->len, &last) &&
+              record_from_json(&trailer, last, &room, (char[RECORD_ERROR_MAX]){0});
+    trailer_digest_of(content, digest);
+    ok = ok && record_has(&trailer, "sha256", digest);
+    free(room.data);
+    return ok || ledger_client_fail(s->client, "%s/%s is damaged or was edited: restore it from a copy",
+                                    s->storage.name, name);
+}
+
 bool segments_add_file(struct segments *s, const char *name, const struct lines *content)
 {
     return check_mounted(s) &&

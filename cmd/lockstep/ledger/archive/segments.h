@@ -54,6 +54,8 @@ bool segments_seek(struct segments *segments, uint64_t ms, uint64_t n, uint64_t 
 
 /* Reads a file other than a segment into `content`. An error is transient unless the file is missing or damaged. */
 bool segments_read_file(struct segments *segments, const char *name, struct lines *content);
+/* The same for a file with a trailer, which is verified and left out. */
+bool segments_read_checked(struct segments *segments, const char *name, struct lines *content);
 /* Succeeds also if the file exists, so its name must determine its content. */
 bool segments_add_file(struct segments *segments, const char *name, const struct lines *content);
 bool segments_fail_storage(struct segments *segments);

@@ -39,11 +39,12 @@ static struct reply_element next(struct reply_reader *reader)
 static bool read_page(struct ledger_client *client, struct store *store, char cursor[LEDGER_CLIENT_CURSOR_MAX],
                       struct reply_record *reply, struct reply_reader *page)
 {
-    const struct iovec argv[] = {request_arg("LEDGER.EXPORT"), client->key, request_arg(cursor), request_arg("COUNT"),
-                                 request_arg("1000")};
+    const struct iovec argv[] = {request_arg("LEDGER.EXPORT"), client->key,         request_arg(cursor),
+                                 request_arg("COUNT"),         request_arg("1000"), request_arg("WITHUNITS")};
     reply_record_clear(reply);
     store_select(store, client->database);
-    store_read(store, store_command_find(argv[0].iov_base, argv[0].iov_len), argv, 5, &reply->reply);
+    store_read(store, store_command_find(argv[0].iov_base, argv[0].iov_len), argv, client->exports_units ? 6 : 5,
+               &reply->reply);
     store_select(store, 0);
     reply_reader_init(page, record_allocated(reply->failed ? NULL : reply->data), reply->len);
     const struct reply_element head = next(page);

@@ -9,13 +9,17 @@
 #define TOKEN_BYTES 5u
 #define ONLY_RECORD "ERR record 1:" /* counts within one command, which would mislead beside a line number */
 
-/* Leaves out the chain, which an import starts if the file has none. Its fields come last. */
+/* Leaves out the chain, which an import starts if the file has none. Its fields come last. Also leaves
+ * out the units of entries, which an export has only on request. */
 static uint64_t hash_of(const struct record *record)
 {
     uint64_t hash = 0;
     for (unsigned i = 0; i < record->n; i++) {
         if (record_compare(record->names[i], request_arg("id")) == 0 && record_has(record, "type", "ledger")) {
             break;
+        }
+        if (record_compare(record->names[i], request_arg("unit")) == 0 && record_has(record, "type", "entry")) {
+            continue;
         }
         hash = XXH3_64bits_withSeed(record->names[i].iov_base, record->names[i].iov_len, hash);
         hash = XXH3_64bits_withSeed(record->values[i].iov_base, record->values[i].iov_len, hash);

@@ -23,6 +23,14 @@ static void add_number(struct change *c, uint64_t number)
     add(c, record_digits(digits, number));
 }
 
+static void add_option(struct change *c, const char *name, struct iovec value)
+{
+    if (value.iov_base != NULL) {
+        add_text(c, name);
+        add(c, value);
+    }
+}
+
 /* A unit comes last, and may have blanks. */
 static void add_setting(struct change *c, struct iovec text)
 {
@@ -49,7 +57,9 @@ static void begin(struct change *c, const struct record *entry, bool is_transfer
                                                 : record_get(entry, "kind"));
     add(c, c->key);
     add(c, id.iov_len > 0 ? id : record_get(entry, "from"));
+    c->terms = (struct change_terms){record_number(entry, "seconds"), record_number(entry, "deadline")};
     if (id.iov_len == 0) {
+        add_option(c, "META", record_get(entry, "metadata"));
         add_setting(c, data);
     } else if (record_has(entry, "kind", "post")) {
         add_text(c, "AMOUNTS");
@@ -63,8 +73,13 @@ static void finish(struct change *c, const struct record *entry)
 {
     if (record_has(entry, "kind", "pending")) {
         add_text(c, "PENDING");
-        add_number(c, c->hold_s);
+        add_number(c, c->terms.deadline_ms != 0 ? c->terms.seconds : c->hold_s);
     }
+    if (c->terms.deadline_ms != 0) {
+        add_text(c, "DEADLINE");
+        add_number(c, c->terms.deadline_ms);
+    }
+    add_option(c, "REVERSES", record_get(entry, "reverses"));
     if (c->memo.len > 0) {
         add_text(c, "DATA");
         add(c, (struct iovec){c->memo.data, c->memo.len});

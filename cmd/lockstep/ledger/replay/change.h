@@ -4,7 +4,7 @@
 
 #include "cmd/lockstep/ledger/journal.h"
 
-#define CHANGE_ARGS_MAX 80u
+#define CHANGE_ARGS_MAX 84u
 
 /* Starts as zeros but for what is public. */
 struct change {
@@ -15,6 +15,9 @@ struct change {
     struct journal_position previous; /* the entry before the change; advances */
     /* public, read only: valid once `is_whole` is set */
     bool is_whole;
+    struct change_terms {
+        uint64_t seconds, deadline_ms; /* of a hold; 0: the archive lacks them */
+    } terms;                           /* valid from the first entry on */
     unsigned argc;
     struct iovec argv[CHANGE_ARGS_MAX];
     /* private */

@@ -4,6 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/number.h"
+#include "cmd/lockstep/clock.h"
+
+/* The memory of an entry with a hash, beside its texts. */
+#define ENTRY_BYTES 80u
+
 struct comparison {
     struct ledger_client *client, offline;
     struct ledger_reader archive;
@@ -12,6 +18,7 @@ struct comparison {
     struct journal_position read; /* the end of `page` */
     struct lines page, room;
     size_t at;
+    uint64_t now_ms;
     struct chain chain; /* the archive's, at the last common entry */
     bool has_parted, has_met_head;
 };
@@ -45,6 +52,20 @@ static bool compare(struct comparison *c, const struct journal_position *archive
     return true;
 }
 
+static void note_lost(const struct comparison *c, struct fork *f)
+{
+    static const char *const stored[] = {"id", "from", "to", "data", "reverses", "metadata"};
+    const struct record *entry = &c->archive.entry;
+    uint64_t bytes = ENTRY_BYTES;
+    for (size_t i = 0; i < sizeof stored / sizeof stored[0]; i++) {
+        bytes += record_get(entry, stored[i]).iov_len;
+    }
+    f->lost_bytes += bytes;
+    f->young_bytes += saturating_sub(c->now_ms, c->archive.ms) / 1000 < c->info.keep_s ? bytes : 0;
+    f->has_terms = f->has_terms || record_get(entry, "deadline").iov_base != NULL ||
+                   record_get(entry, "metadata").iov_base != NULL || record_get(entry, "reverses").iov_base != NULL;
+}
+
 static bool take_entry(struct comparison *c, struct fork *f)
 {
     const struct ledger_reader *h = &c->archive;
@@ -69,6 +90,7 @@ static bool take_entry(struct comparison *c, struct fork *f)
     if (c->has_parted) {
         f->lost_ms = h->ms < f->lost_ms ? h->ms : f->lost_ms;
         f->lacks_refusals = f->lacks_refusals || h->segment.refusals[0] == '\0';
+        note_lost(c, f);
     }
     f->watermark_ms = h->segment.watermark_ms > f->watermark_ms ? h->segment.watermark_ms : f->watermark_ms;
     return true;
@@ -176,10 +198,12 @@ static bool walk(struct comparison *c, const char *place, const struct chain *he
 
 bool fork_find(struct ledger_client *client, const char *place, const struct chain *head, struct fork *fork)
 {
-    struct comparison c = {.client = client, .offline = {.key = client->key, .database = client->database}};
+    struct comparison c = {
+        .client = client, .now_ms = wall_ms(), .offline = {.key = client->key, .database = client->database}};
     const bool ok = walk(&c, place, head, fork) && check_kinship(&c, fork) && check_used(&c, fork);
     if (ok) {
         find_restored_time(&c, fork);
+        memcpy(fork->consumer, c.archive.segments.consumer, sizeof fork->consumer);
         memcpy(fork->refusals, c.archive.segment.refusals, sizeof fork->refusals);
     }
     ledger_reader_fini(&c.archive);

@@ -11,7 +11,7 @@
 
 #include "cmd/lockstep/ledger/replay/halves.h"
 
-bool replay_fail(struct replay *r, const struct replay_ledger *l)
+bool replay_fail(struct replay *r, struct replay_ledger *l)
 {
     r->failed = l;
     return r->n > 1 ? ledger_client_fail(r->client, "%.*s: %s", RECORD_SHOWN(l->client.key), l->client.error)
@@ -24,12 +24,18 @@ static bool find_fork(struct replay *r, struct replay_ledger *l, const struct ch
 }
 
 /* Changes nothing. `used` (may be NULL) is a ledger that has refused an exact change. */
-static bool plan(struct replay *r, const struct replay_ledger *used)
+static bool plan(struct replay *r, const struct replay_ledger *used, const struct chain *head)
 {
     bool appends = r->options->append;
     for (struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
-        if (!find_fork(r, l, used == NULL ? &r->options->head : &(struct chain){0}, &l->fork)) {
+        if (!find_fork(r, l, head, &l->fork)) {
             return false;
+        }
+        if (l->fork.has_terms && !l->client.has_terms) {
+            (void)ledger_client_fail(
+                &l->client,
+                "the archive is from feature level 12 or later, and the backup is older: run lockstep upgrade first");
+            return replay_fail(r, l);
         }
         l->is_exact = l != used && (!l->fork.is_used || l->fork.common.n == l->fork.end.n);
         l->cut_n = UINT64_MAX;
@@ -67,22 +73,67 @@ static bool has_moved_on(const struct replay_ledger *l)
            (ledger_client_error_is(&l->client, "NOENTRY") || ledger_client_error_is(&l->client, "IDREUSED"));
 }
 
+/* Sends the changes, and plans again whenever a ledger has moved on, or has made room. */
+static bool send_all(struct replay *r)
+{
+    const struct replay_ledger *used = NULL;
+    while (!replay_changes(r)) {
+        const bool is_full = ledger_client_error_is(&r->failed->client, "OOM");
+        if (is_full && !replay_await_memory(r->failed)) {
+            return replay_fail(r, r->failed);
+        }
+        if (!is_full && (used != NULL || !has_moved_on(r->failed))) {
+            return false;
+        }
+        used = is_full ? used : r->failed;
+        if (!plan(r, used, &(struct chain){0})) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* After an incomplete replay, the operator has a choice that a client's first transfer would take away. */
+static bool resume(struct replay *r, struct replay_ledger *l, bool is_complete)
+{
+    struct journal_info info;
+    if (!journal_info(&l->client, "", &info)) {
+        return replay_fail(r, l);
+    }
+    if (info.is_suspended && !is_complete) {
+        replay_note(r, l, "note: the ledger stays suspended. To open it as it is, send LEDGER.CONFIG %.*s RESUME",
+                    RECORD_SHOWN(l->client.key));
+        return true;
+    }
+    return !l->client.has_terms ||
+           ledger_client_call(&l->client, LEDGER_ARGS("LEDGER.CONFIG", ledger_key_arg, "RESUME"), NULL) ||
+           replay_fail(r, l);
+}
+
 static bool run(struct replay *r)
 {
-    if (!plan(r, NULL)) {
-        return false;
+    struct replay_ledger *const end = r->ledgers + r->n;
+    bool ok = true, leaves_out = false;
+    for (struct replay_ledger *l = r->ledgers; ok && l < end; l++) {
+        ok = replay_prepare(r, l);
     }
-    bool ok = replay_changes(r);
-    if (!ok && has_moved_on(r->failed)) {
-        ok = plan(r, r->failed) && replay_changes(r);
+    ok = ok && plan(r, NULL, &r->options->head);
+    for (struct replay_ledger *l = r->ledgers; ok && l < end; l++) {
+        ok = replay_settings(r, l);
+        replay_plan_memory(r, l);
     }
-    if (!ok) {
+    if (ok && !send_all(r)) {
         return ledger_client_fail(r->client, "%s. When that is resolved, run the same command again", r->client->error);
     }
-    for (struct replay_ledger *l = r->ledgers; ok && l < r->ledgers + r->n; l++) {
+    for (struct replay_ledger *l = r->ledgers; ok && l < end; l++) {
         ok = verify(r, l) && replay_refusals(r, l);
+        leaves_out = leaves_out || l->n_left_out > 0;
     }
-    return ok && halves_check(r);
+    ok = ok && halves_check(r);
+    for (struct replay_ledger *l = r->ledgers; ok && l < end; l++) {
+        ok = resume(r, l, !leaves_out && !r->is_incomplete);
+    }
+    return ok;
 }
 
 int action_replay(struct ledger_client *client, const struct ledger_options *options)
@@ -101,6 +152,7 @@ int action_replay(struct ledger_client *client, const struct ledger_options *opt
     client->target->ctx = NULL;
     for (struct replay_ledger *l = r.ledgers; l < r.ledgers + r.n; l++) {
         balances_fini(&l->open);
+        free(l->settings.data);
         free(l->halves.data);
         free(l->left_out.data);
     }

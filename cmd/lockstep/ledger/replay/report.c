@@ -65,8 +65,9 @@ static void print_notes(const struct replay *r, const struct replay_ledger *l)
     char until[40];
     uint64_t n_holds = 0;
     point_format_time(until, end_ms_of(l));
-    replay_note(r, l, "note: not in the archive, and so not restored: changes after %s, %s, META and LEDGER.CONFIG",
-                until, l->fork.lacks_refusals ? "refusals" : "refusals after the archiver's last run");
+    replay_note(r, l, "note: not in the archive, and so not restored: changes after %s, %s%s", until,
+                l->fork.lacks_refusals ? "refusals" : "refusals after the archiver's last run",
+                l->settings.len == 0 || !l->client.has_terms ? ", META and LEDGER.CONFIG" : "");
     named_each(l->open.holds, count_cb, &n_holds);
     if (n_holds > 0) {
         replay_note(r, l, "note: %" PRIu64 " open holds have lost their deadlines, and time out in %" PRIu32 " seconds",
@@ -77,7 +78,7 @@ static void print_notes(const struct replay *r, const struct replay_ledger *l)
 
 static int print_listing(const struct replay *r, bool is_exact)
 {
-    char digits[4][RECORD_DIGITS_MAX], until[40];
+    char digits[5][RECORD_DIGITS_MAX], until[40];
     struct listing listing = {.name = "entries", .columns = columns + (r->n == 1)};
     uint64_t n_replayed = 0, n_present = 0, n_left_out = 0, until_ms = UINT64_MAX;
     struct record summary = {0};
@@ -95,6 +96,9 @@ static int print_listing(const struct replay *r, bool is_exact)
     record_append(&summary, "mode", request_arg(is_exact ? "exact" : "appended"));
     record_append(&summary, "until", request_arg(until));
     record_append(&summary, "torn", record_digits(digits[3], r->n_halves));
+    if (r->n_overruled > 0) {
+        record_append(&summary, "changed", record_digits(digits[4], r->n_overruled));
+    }
     const int code = listing_print(&listing, r->options->format, &summary);
     free(listing.rows.data);
     return code;
@@ -121,6 +125,9 @@ int replay_report(const struct replay *r)
     for (const struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
         print_notes(r, l);
     }
+    replay_note(r, NULL,
+                "note: other keys are not replayed. What a script or transaction wrote beside a transfer is as in the "
+                "backup, and a retry of that transfer gets replayed 1");
     return code != EXIT_OK                  ? code
            : leaves_out || r->is_incomplete ? EXIT_PARTLY
            : r->is_unchecked                ? EXIT_NOT_LOOKED

@@ -70,13 +70,30 @@ static void note_left_out(struct sender *s, size_t at, struct iovec error)
 /* Other errors are not about the change, and would hit the next ones too. */
 static bool is_refusal(const struct reply_item *reply)
 {
-    static const char *const codes[] = {"NOACCOUNT", "NOTSAMEUNIT", "NOFUNDS",    "OVERFLOW", "FROZEN", "CLOSED",
-                                        "IDREUSED",  "IDEXPIRED",   "NOTPENDING", "INUSE",    "ERR"};
+    static const char *const codes[] = {"NOACCOUNT", "NOTSAMEUNIT", "NOFUNDS",     "OVERFLOW",   "FROZEN",
+                                        "CLOSED",    "IDREUSED",    "IDEXPIRED",   "NOTPENDING", "INUSE",
+                                        "NOTPAID",   "TRIMMED",     "OVERPAYMENT", "ERR"};
     bool found = false;
     for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
         found = found || reply_has_code(reply, codes[i]);
     }
     return found;
+}
+
+/* A client may have acted on the earlier outcome, for example by paying under another id. */
+static void note_overruled(struct sender *s, size_t at)
+{
+    struct record entry;
+    if (record_from_lines(&entry, &s->sent, &at, &s->room)) {
+        const bool had_timed_out = record_has(&entry, "kind", "post") || record_has(&entry, "kind", "void");
+        s->replay->n_overruled++;
+        progress_clear();
+        replay_note(s->replay, s->ledger,
+                    "CHANGED: \"%.*s\" had %s, and is now the archived %.*s of %.*s from %.*s to %.*s",
+                    RECORD_SHOWN(record_get(&entry, "id")), had_timed_out ? "timed out" : "been refused",
+                    RECORD_SHOWN(record_get(&entry, "kind")), RECORD_SHOWN(record_get(&entry, "amount")),
+                    RECORD_SHOWN(record_get(&entry, "from")), RECORD_SHOWN(record_get(&entry, "to")));
+    }
 }
 
 /* `map` is the reply of WITHSTATUS, or null. */
@@ -85,6 +102,9 @@ static void note_made(struct sender *s, size_t at, struct iovec map)
     struct record status = {0};
     if (!record_append_reply(&status, map) || !record_has(&status, "replayed", "1")) {
         s->ledger->n_replayed++;
+        if (record_has(&status, "overrules", "1")) {
+            note_overruled(s, at);
+        }
     } else if (journal_id_ms(record_get(&status, "entry")) < journal_id_ms(request_arg(s->ledger->fork.common.id))) {
         note_left_out(s, at, request_arg(PAID_BEFORE));
     } else {
@@ -137,7 +157,7 @@ static bool take_entry(struct sender *s)
     }
     s->is_transfer = record_has(entry, "kind", "transfer");
     s->is_timeout = record_has(entry, "kind", "timeout");
-    if (s->reader.n < l->cut_n || s->is_timeout) {
+    if ((s->reader.n < l->cut_n || s->is_timeout) && s->change.terms.deadline_ms == 0) {
         balances_follow_holds(&l->open, entry, &leg);
     }
     record_to_json(&s->sent, entry);
