@@ -28,7 +28,7 @@ def trade(books, rng, holds):
 
 
 def state_of(books):
-    return books.json("accounts"), books.call("ACCOUNT", "ann"), books.info()["hash"]
+    return books.json("accounts"), books.call("ACCOUNT", "ann"), books.info()["hash"], books.call("HOLDS", 0, "COUNT", 9999)
 
 
 @cluster_test(1)
@@ -48,7 +48,7 @@ def ledger_replay_restores_the_last_archived_entry(cluster):
         restored = Books(new, place=books.place)
         restored.archive("--adopt", code=1, says="ledger replay")
         restored.run("replay", books.place, "--head", head[:-64] + "0" * 64, code=1, says="--head")
-        restored.run("replay", books.place, "--head", head, says="have lost their deadlines")
+        restored.run("replay", books.place, "--head", head, says="other keys are not replayed")
         expect_equal(restored.json("replay", books.place, "--head", passed)["replayed"], "0", "changes of a second replay")
         expect(len(paid) > 200, "only %d payments", len(paid))
         expect_equal(restored.pipeline([command for command, _ in paid]), [reply for _, reply in paid], "the retries")
