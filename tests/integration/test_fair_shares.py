@@ -328,6 +328,18 @@ def closed_writes_to_one_key_do_not_wait_for_each_others_replies(cluster):
     expect(entries < DEPTH / 2, "%d writes took %d log entries", DEPTH, entries)
 
 
+@sharded_test((1, 1), flags=CALM)
+def long_closed_pipelines_on_one_key_leave_the_node_serving(cluster):
+    node, owner = cluster.first.leader(), cluster.shards[1]
+    near, far = cluster.key_in(cluster.first), cluster.key_in(owner)
+    with stopped(owner.leader()):
+        for _ in range(40):
+            with node.client() as gone:
+                send(gone, [("SET", far, 1), *[("INCR", near)] * 2000])
+            node.call("PING")
+    wait_for(lambda: node.call("GET", near) == b"80000", what="all writes")
+
+
 @cluster_test(3, flags=[*CALM, "--maxclients", "20"])
 def clients_that_have_gone_leave_their_places_to_others(cluster):
     leader, follower = cluster.leader(), cluster.followers()[0]

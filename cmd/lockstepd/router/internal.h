@@ -44,8 +44,8 @@ struct router {
     uint64_t unlinked_ms[STORE_SHARDS_MAX]; /* for how long no node of the shard could be used */
     uint64_t last_closed;                   /* the highest store_tag.opened that a shard has reported as fenced */
     uint64_t ticks;
-    uint64_t arrivals;    /* counts the requests */
-    struct buckets holds; /* closed.c */
+    uint64_t arrivals;      /* counts the requests */
+    struct key_holds holds; /* closed.c */
     struct router_stats stats;
     struct block_pool spare;
     struct routed *reserved;

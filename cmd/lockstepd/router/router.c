@@ -241,7 +241,7 @@ static void free_cb(void *ctx)
 
     assert(list_empty(&router->queues));
     tunnels_free(router->tunnels);
-    buckets_fini(&router->holds);
+    buckets_fini(&router->holds.by_key);
     store_request_reader_fini(&router->reader);
     block_pool_fini(&router->spare);
     free(router->reserved);

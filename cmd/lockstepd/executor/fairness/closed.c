@@ -7,7 +7,7 @@
 void closed_fini(struct closed *closed)
 {
     assert(closed->holds.n == 0);
-    buckets_fini(&closed->holds);
+    buckets_fini(&closed->holds.by_key);
     store_request_reader_fini(&closed->reader);
 }
 

@@ -9,7 +9,7 @@
 #include "cmd/lockstepd/util/buckets.h"
 
 struct closed {
-    struct buckets holds;
+    struct key_holds holds;
     struct store_request_reader reader; /* scratch */
 };
 

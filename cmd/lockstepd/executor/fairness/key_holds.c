@@ -19,8 +19,10 @@
 #define SOME_KEY(database) (2 * (uint64_t)(database) + 1)
 #define ALL_KEYS(database) (2 * (uint64_t)(database) + 2)
 
+/* Of the holds that one connection has on a key, only the latest is in the table. So no search passes the others. */
 struct key_hold {
     struct hashed by_key;
+    struct list same; /* a ring of those holds, from the earliest to the latest */
     struct key_holder *holder;
     struct key_hold *next; /* of the same holder */
 };
@@ -107,32 +109,48 @@ static void each_hash(const struct store_request *in, struct hashes h)
 /* --- Holding ------------------------------------------------------------------------------------------------------ */
 
 struct holding {
-    struct buckets *table; /* the holds of one key are in the order of key_holder.hung_up_at */
+    struct key_holds *table;
     struct key_holder *holder;
 };
+
+static void replace(struct buckets *holds, struct key_hold *old, struct key_hold *new)
+{
+    buckets_add(holds, &new->by_key, old->by_key.hash);
+    buckets_move_before(&new->by_key, &old->by_key);
+    buckets_remove(holds, &old->by_key);
+}
 
 static void hold_cb(void *holding, uint64_t hash)
 {
     struct key_holder *s = ((struct holding *)holding)->holder;
-    struct buckets *holds = ((struct holding *)holding)->table;
+    struct key_holds *table = ((struct holding *)holding)->table;
+    struct buckets *holds = &table->by_key;
     struct hashed *at = buckets_last(holds, hash), *later = NULL;
 
     for (; at != NULL && holder_of(at)->hung_up_at > s->hung_up_at; at = buckets_previous(holds, at)) {
         later = at;
     }
-    struct key_hold *added = (at == NULL || holder_of(at) != s) && holds->n < HOLDS_MAX ? malloc(sizeof *added) : NULL;
+    struct key_hold *added = (at == NULL || holder_of(at) != s) && table->n < HOLDS_MAX ? malloc(sizeof *added) : NULL;
     if (added == NULL) {
         return;
     }
     *added = (struct key_hold){.holder = s, .next = s->holds};
     s->holds = added;
+    table->n++;
+    list_init(&added->same);
+    if (at != NULL && holder_of(at)->hung_up_at == s->hung_up_at) {
+        struct key_hold *latest = LIST_OWNER(at, struct key_hold, by_key);
+        list_push(latest->same.next, &added->same);
+        replace(holds, latest, added);
+        return;
+    }
     buckets_add(holds, &added->by_key, hash);
     if (later != NULL) {
         buckets_move_before(&added->by_key, later);
     }
 }
 
-void key_holds_add(struct buckets *table, struct key_holder *holder, const struct store_request *write)
+void key_holds_add(struct key_holds *table, struct key_holder *holder, const struct store_request *write)
 {
     struct holding holding = {table, holder};
 
@@ -142,11 +160,16 @@ void key_holds_add(struct buckets *table, struct key_holder *holder, const struc
     }
 }
 
-void key_holds_release(struct buckets *table, struct key_holder *holder)
+void key_holds_release(struct key_holds *table, struct key_holder *holder)
 {
     for (struct key_hold *first; (first = holder->holds) != NULL; free(first)) {
         holder->holds = first->next;
-        buckets_remove(table, &first->by_key);
+        if (!list_empty(&first->by_key.link) && !list_empty(&first->same)) {
+            replace(&table->by_key, first, LIST_OWNER(first->same.prev, struct key_hold, same));
+        }
+        buckets_remove(&table->by_key, &first->by_key);
+        list_remove(&first->same);
+        table->n--;
     }
 }
 
@@ -179,10 +202,10 @@ static void search_cb(void *search, uint64_t hash)
     }
 }
 
-struct key_holder *key_holds_find(const struct buckets *table, const struct key_holder *own,
+struct key_holder *key_holds_find(const struct key_holds *table, const struct key_holder *own,
                                   const struct store_request *write, uint64_t arrival)
 {
-    struct search v = {table, own->hung_up_at != 0 ? own->hung_up_at : arrival, own->hung_up_at != 0, NULL};
+    struct search v = {&table->by_key, own->hung_up_at != 0 ? own->hung_up_at : arrival, own->hung_up_at != 0, NULL};
 
     each_hash(write, (struct hashes){.each = search_cb, .ctx = &v});
     return v.holder;

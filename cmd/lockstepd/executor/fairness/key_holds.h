@@ -13,6 +13,12 @@
 struct key_hold;
 struct store_request;
 
+/* All zero: empty. End it with buckets_fini. */
+struct key_holds {
+    struct buckets by_key; /* the holds of one key are in the order of key_holder.hung_up_at */
+    size_t n;
+};
+
 /* Embedded in a connection's state, or in that of one of its writes. */
 struct key_holder {
     uint64_t hung_up_at;    /* the number of its newest request when its input ended; 0: it has not */
@@ -22,11 +28,11 @@ struct key_holder {
 };
 
 /* Holds the keys that a write of a connection which has hung up names, unless the table is full. */
-void key_holds_add(struct buckets *table, struct key_holder *holder, const struct store_request *write);
-void key_holds_release(struct buckets *table, struct key_holder *holder);
+void key_holds_add(struct key_holds *table, struct key_holder *holder, const struct store_request *write);
+void key_holds_release(struct key_holds *table, struct key_holder *holder);
 /* The latest holder of one of the keys that came before the write with number `arrival` of connection `own`. If `own`
  * has hung up, holders that are not sent are preferred. NULL: there is none. */
-struct key_holder *key_holds_find(const struct buckets *table, const struct key_holder *own,
+struct key_holder *key_holds_find(const struct key_holds *table, const struct key_holder *own,
                                   const struct store_request *write, uint64_t arrival);
 
 #endif
