@@ -182,8 +182,9 @@ START_TEST(stacks_and_backlogs_leave_the_data_its_part)
     ck_assert_uint_eq(memory_budget_mapped(mapped, 80 * MIB), 45 * MIB);
     ck_assert_uint_eq(memory_budget_mapped(mapped, 100 * MIB), 25 * MIB);
     ck_assert_uint_eq(memory_budget_mapped(mapped, 150 * MIB), 5 * MIB);
-    ck_assert_uint_eq(memory_budget_least_mapped(1), 58 * MIB);
-    ck_assert_uint_eq(memory_budget_least_mapped(6), 166 * MIB);
+    ck_assert_uint_eq(memory_budget_least_mapped(&(struct memory_budget){.n_groups = 1}), 78 * MIB);
+    ck_assert_uint_eq(memory_budget_least_mapped(&(struct memory_budget){.n_groups = 6, .rlimit_is_data = true}),
+                      166 * MIB);
     mapped->n_groups = 6;
     ck_assert_uint_gt(memory_budget_mapped(mapped, 160 * MIB), 0);
     ck_assert_uint_eq(memory_budget_backlog(BUDGET(64 * MIB), 0), 8 * MIB);

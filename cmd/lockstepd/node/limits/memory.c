@@ -402,7 +402,7 @@ static void note_claims(struct node_memory *m)
 
 void node_memory_start(struct node_memory *m)
 {
-    const uint64_t needed = machine_memory_untouched(&m->budget) + memory_budget_least_mapped(m->budget.n_groups);
+    const uint64_t needed = machine_memory_untouched(&m->budget) + memory_budget_least_mapped(&m->budget);
 
     m->has_no_room = m->budget.counts_mappings && m->budget.bytes < needed;
     if (lacks_address_space(m)) {

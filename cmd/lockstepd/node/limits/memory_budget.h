@@ -43,8 +43,8 @@ uint64_t memory_budget_fatal(const struct memory_budget *budget);
 /* The most address space that data and its holes can take under a resource limit, of which stacks and other untouched
  * mappings take `stacks` bytes. Never 0. */
 uint64_t memory_budget_mapped(const struct memory_budget *budget, uint64_t stacks);
-/* The least address space in which so many groups can work, beside the stacks of the process's other threads. */
-uint64_t memory_budget_least_mapped(unsigned n_groups);
+/* The least address space in which the groups can work, beside the stacks of the process's other threads. */
+uint64_t memory_budget_least_mapped(const struct memory_budget *budget);
 /* By how much the data may pass `limit` (executor/admission/admission.h), if a limit of `safe` is what fits. */
 uint64_t memory_budget_grace(uint64_t limit, uint64_t safe);
 /* The limit of the node's account (util/account.h) while the stores hold `held` bytes of real memory. The rest of the
