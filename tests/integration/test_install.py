@@ -23,6 +23,7 @@ class Proxy:
     def __init__(self, port, to_port, rate=None):
         self.to_port = to_port
         self.greeting_delay = 0  # seconds for which the first bytes of each connection are held, in each direction
+        self.latency = 0  # the same for all later bytes, which may wait twice as long
         self.rate = rate
         self.lock = threading.Lock()
         self.pairs = []
@@ -54,6 +55,7 @@ class Proxy:
                 if self.rate:
                     due = max(due, time.monotonic()) + len(data) / self.rate
                     time.sleep(max(0, due - time.monotonic()))
+                time.sleep(self.latency)
                 to.sendall(data)
         except OSError:
             pass

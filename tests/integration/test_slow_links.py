@@ -1,6 +1,8 @@
 """Links between nodes that take longer for a large write than an election timeout."""
 
-from cluster import Cluster, RespError, free_ports, note_retry, release_ports, wait_for
+import socket
+
+from cluster import HOST, PATIENCE, Cluster, RespError, free_ports, note_retry, release_ports, wait_for
 from harness import expect_equal, test
 from test_install import Proxied, Proxy
 
@@ -11,9 +13,12 @@ RATE = 12 * MB  # as a network of 100 Mbit/s
 class SlowLinks:
     """A cluster of three, whose nodes reach each other through slow proxies."""
 
+    def __init__(self, flags=()):
+        self.flags = list(flags)
+
     def __enter__(self):
         self.ports = free_ports(3)
-        self.cluster = Cluster(3)
+        self.cluster = Cluster(3, flags=self.flags)
         self.proxies = []
         for i, port in enumerate(self.ports):
             node = self.cluster.nodes[i]
@@ -63,3 +68,19 @@ def broken_links_come_up_although_a_hello_takes_over_a_second():
         wait_for(lambda: all(node.log_text().count(") up") >= n + 2 for node, n in zip(cluster.nodes, before)),
                  what="all links to come up again")
         expect_equal(cluster.wait_leader().call("SET", "k", "v"), "OK", "a write")
+
+
+@test
+def memcached_serves_behind_a_round_trip_of_over_a_second():
+    links = SlowLinks(["--election-timeout-ms", "5000"])
+    with links as cluster:
+        cluster.wait_leader(everywhere=True)
+        node, (port,) = cluster.followers()[0], free_ports(1)
+        links.ports.append(port)
+        node.stop()
+        for proxy in links.proxies:
+            proxy.latency = 0.55
+        node.start(flags=["--memcached-port", port])
+        with wait_for(lambda: socket.create_connection((HOST, port), PATIENCE), what="the port") as client:
+            client.sendall(b"get a\r\n")
+            expect_equal(client.recv(99), b"END\r\n", "the reply")

@@ -77,8 +77,7 @@ static const struct config_option options[] = {
      "addresses of the nodes, as a Redis Sentinel without a password does."},
     {"sentinel-steps-aside", CONFIG_BOOL, FIELD(sentinel_steps_aside), 0, 0, "no", CONFIG_INHERITED,
      "yes: while this node is cut off from the leader, sentinel-port closes all connections, so that clients ask "
-     "another "
-     "node. Lettuce and Predis need that. no: it answers that the master is down."},
+     "another node. Lettuce and Predis need that. no: it answers that the master is down."},
     {"sentinel-tls", CONFIG_BOOL, FIELD(sentinel_tls), 0, 0, "no", CONFIG_INHERITED_AT_START,
      "yes: sentinel-port speaks TLS, with the settings of tls-port. Without this option it does if port is 0, or if "
      "this node's member line names tls-port."},

@@ -35,9 +35,9 @@
 #include "cmd/lockstepd/node/shards/shards.h"
 #include "cmd/lockstepd/util/wall_clock.h"
 
-/* LATENCY counts in milliseconds. */
 /* A node that has run for so long, and whose first group has no leader, goes on with the settings that it has. */
 #define LEADERLESS_MS 5000u
+/* LATENCY counts in milliseconds. */
 #define LOOP_NOTED_US 1000u
 #define HOLD_CLIENTS_MS 1000u
 
@@ -794,9 +794,9 @@ bool node_inherit(struct node *node)
     if (inherited_tick(&node->inherited, first, now_ms)) {
         node_config_changed(node);
     }
-    return !replica_is_loading(group_replica(first)) &&
-           (group_is_current(first) ||
-            (!executor_has_leader(group_executor(first)) && now_ms - node->start_ms > LEADERLESS_MS));
+    return inherited_keeps_up(&node->inherited, first, now_ms) ||
+           (!replica_is_loading(group_replica(first)) && !executor_has_leader(group_executor(first)) &&
+            now_ms - node->start_ms > LEADERLESS_MS);
 }
 
 void node_config_changed(struct node *node)

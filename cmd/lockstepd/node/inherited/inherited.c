@@ -363,10 +363,22 @@ static bool advance(struct inherited *h, struct members *m, uint64_t now_ms)
     return has_changed;
 }
 
+/* Behind a slow link, a copy is always too stale for group_is_current, although it keeps up. */
+bool inherited_keeps_up(struct inherited *h, struct group *first, uint64_t now_ms)
+{
+    const uint64_t fresh_us = replica_fresh_us(group_replica(first));
+
+    if (fresh_us > h->fresh_us) {
+        h->fresh_us = fresh_us;
+        h->keeps_up_until_ms = now_ms + GROUP_COPY_AGE_US_MAX / 1000;
+    }
+    return !replica_is_loading(group_replica(first)) && (group_is_current(first) || now_ms < h->keeps_up_until_ms);
+}
+
 bool inherited_tick(struct inherited *h, struct group *first, uint64_t now_ms)
 {
     struct replica *replica = group_replica(first);
-    const bool is_current = !replica_is_loading(replica) && group_is_current(first);
+    const bool is_current = inherited_keeps_up(h, first, now_ms);
     struct members m = {.group = first};
     bool has_changed = false;
 

@@ -23,8 +23,9 @@ struct inherited {
     /* private */
     struct config *config;
     const char *folder;
-    char named[LINES_BYTES];  /* the lines of the record that file and flags give */
-    char cached[LINES_BYTES]; /* what cache.h holds */
+    char named[LINES_BYTES];              /* the lines of the record that file and flags give */
+    char cached[LINES_BYTES];             /* what cache.h holds */
+    uint64_t fresh_us, keeps_up_until_ms; /* the latest replica_fresh_us, and for how long its advance counts */
     bool keeps_defaults, has_ticked;
     bool cache_is_stale;       /* its last write has failed */
     uint64_t next_cache_ms;    /* when that is tried again */
@@ -39,5 +40,7 @@ struct inherited {
 void inherited_init(struct inherited *inherited, struct config *config, const char *folder);
 /* Call it every 100 ms or so. True: the configuration has changed. */
 bool inherited_tick(struct inherited *inherited, struct group *first, uint64_t now_ms);
+/* True if the node's copy of the first group follows the leader's, so that a tick takes the cluster's settings. */
+bool inherited_keeps_up(struct inherited *inherited, struct group *first, uint64_t now_ms);
 
 #endif
