@@ -25,6 +25,9 @@ bool store_division_take(struct store *to, struct store *from, const struct slot
 bool store_division_set(struct store *store, const char *name, const char *text);
 /* Make the store shard number `shard`, owning the slots that store_division_owner assigns to it. */
 void store_division_own(struct store *store, unsigned shard, unsigned n_shards, const struct together *together);
+/* As store_division_own, with the number of each slot's shard in `owners`. */
+void store_division_assign(struct store *store, unsigned shard, const uint8_t owners[KEY_SLOTS],
+                           const struct together *together);
 /* For reading a file: commands see the keys of these slots, and no others. Does nothing if the store is not sharded. */
 void store_division_show(struct store *store, const struct slot_set *slots);
 

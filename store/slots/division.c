@@ -171,12 +171,23 @@ static void attach(struct store *store, struct slots *slots)
 
 void store_division_own(struct store *store, unsigned shard, unsigned n_shards, const struct together *together)
 {
-    struct slots *slots = slots_new(shard);
+    uint8_t owners[KEY_SLOTS];
 
     assert(shard < n_shards);
+    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+        owners[slot] = (uint8_t)store_division_owner(slot, n_shards);
+    }
+    store_division_assign(store, shard, owners, together);
+}
+
+void store_division_assign(struct store *store, unsigned shard, const uint8_t owners[KEY_SLOTS],
+                           const struct together *together)
+{
+    struct slots *slots = slots_new(shard);
+
     slots->together = *together;
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
-        slots->owners[slot] = (uint8_t)store_division_owner(slot, n_shards);
+        slots->owners[slot] = owners[slot];
         slots->epochs[slot] = 1;
     }
     attach(store, slots);

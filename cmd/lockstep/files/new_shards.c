@@ -1,5 +1,6 @@
 #include "cmd/lockstep/files/new_shards.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -136,6 +137,79 @@ bool new_shards_parse(struct new_shards *shards, const char *list, const char *o
     return true;
 }
 
+/* --- The owners of slots ------------------------------------------------------------------------------------------ */
+
+/* The merge groups of a shard merge with each other, so they share one table: that of the first one that is loaded. */
+static const char *table_name(const char *group)
+{
+    return store_is_merge_group(group) ? "+" : group;
+}
+
+/* shards->n_tables: there is none. */
+static unsigned find_table(const struct new_shards *shards, const char *group)
+{
+    unsigned i = 0;
+
+    while (i < shards->n_tables && strcmp(shards->tables[i].group, table_name(group)) != 0) {
+        i++;
+    }
+    return i;
+}
+
+void new_shards_begin(struct new_shards *shards, const char *group)
+{
+    const unsigned i = find_table(shards, group);
+
+    assert(i < NEW_CLUSTER_GROUPS_MAX);
+    shards->table = &shards->tables[i];
+    shards->is_table_new = i == shards->n_tables;
+    shards->keeps_slots = false;
+    if (shards->is_table_new) {
+        shards->n_tables++;
+        (void)snprintf(shards->table->group, sizeof shards->table->group, "%s", table_name(group));
+        for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+            shards->table->shards[slot] = (uint8_t)store_division_owner(slot, shards->n);
+        }
+    }
+}
+
+void new_shards_name_old(struct new_shards *shards, unsigned number, const char *name)
+{
+    assert(number < STORE_SHARDS_MAX);
+    (void)snprintf(shards->old_names[number], sizeof shards->old_names[number], "%s", name);
+}
+
+void new_shards_keep_slots(struct new_shards *shards, uint64_t numbers)
+{
+    uint64_t matched = 0;
+
+    for (unsigned old = 0; old < STORE_SHARDS_MAX; old++) {
+        const unsigned number = number_of(shards, shards->old_names[old]);
+        matched |= (numbers >> old & 1) != 0 && number < shards->n ? UINT64_C(1) << number : 0;
+    }
+    shards->keeps_slots = shards->is_table_new && (unsigned)__builtin_popcountll(numbers) == shards->n &&
+                          (unsigned)__builtin_popcountll(matched) == shards->n;
+}
+
+/* Finds which of the source's `slots` this node's shard gets. A source without a table of slots is the first shard. */
+static void assign_slots(struct new_shards *shards, const struct store *source, const struct slot_set *slots,
+                         struct slot_set *wanted)
+{
+    const unsigned heir = number_of(shards, shards->old_names[store_is_sharded(source) ? store_shard(source) : 0]);
+
+    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+        if (!slot_set_has(slots, slot)) {
+            continue;
+        }
+        if (shards->keeps_slots && heir < shards->n) {
+            shards->table->shards[slot] = (uint8_t)heir;
+        }
+        if (shards->table->shards[slot] == shards->own) {
+            slot_set_add(wanted, slot);
+        }
+    }
+}
+
 /* --- The data ----------------------------------------------------------------------------------------------------- */
 
 bool new_shards_were_there(const struct store *store)
@@ -182,11 +256,7 @@ bool new_shards_take(struct new_shards *shards, struct dataset *dataset, struct 
         dataset_fini(source);
         return false;
     }
-    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
-        if (slot_set_has(slots, slot) && store_division_owner(slot, shards->n) == shards->own) {
-            slot_set_add(&wanted, slot);
-        }
-    }
+    assign_slots(shards, source->store, slots, &wanted);
     if (slot_set_count(slots) > 0) {
         shards->has_source = true;
         shards->together = *store_together(source->store);
@@ -268,7 +338,10 @@ bool new_shards_finish(const struct new_shards *shards, struct new_cluster_group
         (void)snprintf(error, NEW_CLUSTER_ERROR_MAX, "users and options leave no room for the list of shards");
         return false;
     }
-    if (shards->n > 1) {
+    const unsigned table = find_table(shards, group->name);
+    if (shards->n > 1 && table < shards->n_tables) {
+        store_division_assign(store, shards->own, shards->tables[table].shards, &shards->together);
+    } else if (shards->n > 1) { /* the group had no data */
         store_division_own(store, shards->own, shards->n, &shards->together);
     }
     const unsigned level = shards->together.n > 0 ? STORE_LEVEL_TOGETHER : STORE_LEVEL_SHARDS;

@@ -1,5 +1,5 @@
-/* The shards of a new cluster, and the data of one of them. Each gets an equal range of the slots. Does not know where
- * the data comes from. */
+/* The shards of a new cluster, and the data of one of them. If they have the names of the old shards, they keep
+ * their slots. Otherwise each gets an equal range. Does not know where the data comes from. */
 #ifndef LOCKSTEP_LOCKSTEP_FILES_NEW_SHARDS_H
 #define LOCKSTEP_LOCKSTEP_FILES_NEW_SHARDS_H
 
@@ -11,6 +11,12 @@
 /* Size limit of the command line that is printed for the other nodes. */
 #define NEW_SHARDS_AGAIN_BYTES (320u * 1024)
 
+/* Which new shard gets each slot of a group. */
+struct slot_owners {
+    char group[REGION_NAME_MAX + 1];
+    uint8_t shards[KEY_SLOTS];
+};
+
 struct new_shards {
     struct {
         char name[SHARD_NAME_MAX + 1];
@@ -21,6 +27,11 @@ struct new_shards {
     bool has_regions;
     bool has_source;          /* new_shards_take has seen a source with slots */
     struct together together; /* the prefixes that stay together in that source */
+    /* private */
+    struct slot_owners tables[NEW_CLUSTER_GROUPS_MAX], *table; /* `table` is that of the group that is being loaded */
+    unsigned n_tables;
+    bool is_table_new, keeps_slots;
+    char old_names[STORE_SHARDS_MAX][SHARD_NAME_MAX + 1]; /* by old number; "": there is no such shard */
 };
 
 /* Parses "ID[.SHARD]=HOST:PORT...,...", and puts the nodes of the shard `own` (NULL: the first) into `cluster`. Shards
@@ -28,6 +39,13 @@ struct new_shards {
 bool new_shards_parse(struct new_shards *shards, const char *list, const char *own, struct new_cluster *cluster);
 /* True if the store belongs to a cluster that is sharded, or once was. */
 bool new_shards_were_there(const struct store *store);
+/* Call it before the sources of each group are taken. `group` is "" without regions. */
+void new_shards_begin(struct new_shards *shards, const char *group);
+/* Records the name of the old shard with this number. */
+void new_shards_name_old(struct new_shards *shards, unsigned number, const char *name);
+/* Call it after new_shards_begin if the sources are all old shards of the group; `numbers` has a bit for each. If their
+ * names are those of the new shards, each slot stays in the shard of its source. */
+void new_shards_keep_slots(struct new_shards *shards, uint64_t numbers);
 /* Adds to `dataset`, which is all zeros at first, what `source` has for this shard among the keys of `slots`. The first
  * source also gives users, options, functions and the header. Ends `source`. Call dataset_fini for `dataset` in any
  * case. False: `error` says why. */

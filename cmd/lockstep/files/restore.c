@@ -52,8 +52,8 @@ static const char restore_usage[] =
     "With merge prefixes, each region of --nodes gets a merge group with the keys of all\n"
     "old ones (eu+=eu+.snap).\n"
     "\n"
-    "The keys are divided among the shards that --nodes names, whatever shards the old\n"
-    "cluster had. The backup or archive of a single shard holds only that shard's keys.\n"
+    "If --nodes names the shards of the old cluster, they keep their slots. Other shards\n"
+    "get equal ranges. The backup or archive of a single shard holds only its keys.\n"
     "\n"
     "FILE may also be s3://BUCKET/NAME. Then it is copied to a temporary file in $TMPDIR\n"
     "or /var/tmp. lockstep backup --help names the variables with the credentials.\n"
@@ -362,6 +362,7 @@ static bool load_instant(struct restore *r, struct dataset *dataset, char error[
 
 static bool load(struct restore *r, const char *source, struct dataset *dataset, char error[POINT_ERROR_MAX])
 {
+    new_shards_begin(r->shards, "");
     const bool ok =
         data_ends_same_version(&r->wanted, error) && (r->instant != NULL ? load_instant(r, dataset, error)
                                                       : r->set != NULL   ? load_set(r, dataset, error)

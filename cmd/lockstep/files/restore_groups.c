@@ -133,6 +133,7 @@ static bool load_instant(struct work *w, unsigned i)
     if (!is_in_place(w, i) || !data_ends_same_version(w->r->data, w->error)) {
         return false;
     }
+    new_shards_begin(w->r->shards, group->name);
     const bool ok = restore_point_load(instant, group->name, w->r->shards, &group->dataset, &w->loaded.at[i]);
     (void)snprintf(w->error, sizeof w->error, "%s", instant->repository.error);
     return ok;
@@ -161,6 +162,7 @@ static bool load(struct work *w, unsigned i)
     if (path[0] == '\0' && i > 0) {
         return load_empty(w, i);
     }
+    new_shards_begin(w->r->shards, group->name);
     return data_ends_same_version(w->r->data, w->error) &&
            (backup_set_is_named(path) ? load_set(w, i, path) : load_file(w, i, path));
 }

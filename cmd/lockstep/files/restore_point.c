@@ -210,13 +210,17 @@ bool restore_point_load(struct restore_point *p, const char *group, struct new_s
 {
     struct gathering g = {.point = p, .shards = shards, .dataset = dataset};
     struct log_name name;
+    uint64_t numbers = 0;
     bool ok = true;
 
     for (size_t log = 0; g.n_old < STORE_SHARDS_MAX && points_log(p->batch, log, &name); log++) {
         if (log_name_is_of(&name, group, strcmp(group, p->groups[0]) == 0)) {
             g.old[g.n_old++].log = log;
+            numbers |= UINT64_C(1) << name.number % STORE_SHARDS_MAX;
+            new_shards_name_old(shards, name.number % STORE_SHARDS_MAX, name.shard);
         }
     }
+    new_shards_keep_slots(shards, numbers);
     for (unsigned i = 0; ok && i < g.n_old; i++) {
         ok = take_owned(&g, &g.old[i]);
     }

@@ -10,17 +10,24 @@
 #include "store/recovery.h"
 #include "store/settings.h"
 
+static bool find_row(const struct store *store, unsigned number, struct listed_shard *row)
+{
+    struct store_setting found;
+    char setting[24];
+
+    (void)snprintf(setting, sizeof setting, SHARD_ROW_SETTING_FORMAT, number);
+    return store_setting_find(store, setting, &found) && listed_shard_parse(found.value, row, NULL);
+}
+
 /* The slots don't tell: a node that lagged may have missed the first move. */
 static void warn_of_other_shards(const char *name, const struct store *store)
 {
-    char own[SHARD_NAME_MAX + 1] = "NAME", others[STORE_SHARDS_MAX * (SHARD_NAME_MAX + 1) + 1] = "", setting[24];
-    struct store_setting found;
+    char own[SHARD_NAME_MAX + 1] = "NAME", others[STORE_SHARDS_MAX * (SHARD_NAME_MAX + 1) + 1] = "";
     struct listed_shard row;
     size_t len = 0;
 
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
-        (void)snprintf(setting, sizeof setting, SHARD_ROW_SETTING_FORMAT, number);
-        if (!store_setting_find(store, setting, &found) || !listed_shard_parse(found.value, &row, NULL)) {
+        if (!find_row(store, number, &row)) {
             continue;
         }
         if (number == store_shard(store)) {
@@ -82,6 +89,26 @@ static bool load_member(const struct backup_set *set, unsigned i, struct dataset
     return false;
 }
 
+/* A set names its files by the numbers of the shards. Their names are in the data of the first group, which is loaded
+ * before the other groups. */
+static void match_shards(struct new_shards *shards, const struct backup_set *set, const struct store *first_shard)
+{
+    struct listed_shard row;
+    uint64_t numbers = 0;
+    char file[24];
+
+    for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
+        if (find_row(first_shard, number, &row)) {
+            new_shards_name_old(shards, number, row.name);
+        }
+        (void)snprintf(file, sizeof file, "shard-%u", number);
+        for (unsigned i = 0; i < set->n; i++) {
+            numbers |= strcmp(set->groups[i], file) == 0 ? UINT64_C(1) << number : 0;
+        }
+    }
+    new_shards_keep_slots(shards, numbers);
+}
+
 bool shard_source_load(struct new_shards *shards, const struct backup_set *set, struct dataset *dataset,
                        struct point_end *end, char error[POINT_ERROR_MAX])
 {
@@ -93,6 +120,7 @@ bool shard_source_load(struct new_shards *shards, const struct backup_set *set, 
         const struct point_end own = data_end_of(&shard);
         if (i == 0) {
             *end = own;
+            match_shards(shards, set, shard.store);
         } else {
             end->digest = XXH3_64bits_withSeed(&own.digest, sizeof own.digest, end->digest);
         }
