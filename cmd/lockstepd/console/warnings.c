@@ -643,6 +643,16 @@ static void check_ledger_consumers(struct finder *f, const struct ledgers_report
 {
     struct warning *w;
 
+    if (r->n_suspended > 0) {
+        w = add(f, WARNING_NORMAL, "ledger-suspended", 0);
+        title(w, "The ledger %s is suspended: clients can't change it.", r->suspended.key);
+        if (r->n_suspended > 1) {
+            explain(w, "There are %" PRIu64 " such ledgers.", r->n_suspended);
+        }
+        step(w, "After a restore, replay its archive with lockstep ledger replay, which resumes it.", NULL, NULL);
+        ledger_step(f, w, "Only if there is nothing to replay, resume it yourself.", &r->suspended,
+                    (const char *[]){"LEDGER.CONFIG", "RESUME"});
+    }
     if (r->lag_ms >= CONSUMER_LAG_MS) {
         w = add(f, WARNING_NORMAL, "ledger-lag", 0);
         title(w, "A consumer of the ledger %s lags by %s.", r->lagging.key, span_of(r->lag_ms / 1000).text);
@@ -669,6 +679,8 @@ static void hide_ledger(struct warning *w)
 {
     if (strcmp(w->code, "ledger-lag") == 0) {
         title(w, "A consumer of a ledger lags.");
+    } else if (strcmp(w->code, "ledger-suspended") == 0) {
+        title(w, "A ledger is suspended: clients can't change it.");
     } else if (strcmp(w->code, "ledger-unarchived") == 0) {
         title(w, "A ledger has KEEP but no consumer, so it is not trimmed.");
     } else if (strcmp(w->code, "ledger-full") != 0 && strcmp(w->code, "ledger-memory") != 0) {

@@ -74,6 +74,9 @@ static void count_ledger(void *ctx, unsigned database, struct iovec key)
     if (stats.keeps && stats.entries > 0 && stats.consumers == 0 && !stats.no_archive && r->n_unarchived++ == 0) {
         r->unarchived = name_of(database, key);
     }
+    if (stats.is_suspended && r->n_suspended++ == 0) {
+        r->suspended = name_of(database, key);
+    }
     if (stats.lag_since_ms != 0 && saturating_sub(tally->wall_ms, stats.lag_since_ms) > r->lag_ms) {
         r->lag_ms = tally->wall_ms - stats.lag_since_ms;
         r->lag_entries = stats.lag_entries;

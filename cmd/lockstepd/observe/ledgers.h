@@ -23,6 +23,8 @@ struct ledgers_report {
     bool largest_keeps;
     uint64_t n_unarchived; /* with KEEP and entries, but neither a consumer nor NOARCHIVE */
     struct ledger_name unarchived;
+    uint64_t n_suspended;
+    struct ledger_name suspended;
     uint64_t lag_ms, lag_entries; /* of the consumer with the oldest entry that is not acknowledged */
     struct ledger_name lagging;
     char consumer[LEDGERS_NAME_BYTES];
