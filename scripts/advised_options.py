@@ -20,8 +20,9 @@ GUARDED = {
     "cmd/lockstep/files/data_end.c": "data",
     "cmd/lockstep/files/group_data.c": "backup",
     "cmd/lockstep/files/new_shards.c": "shard",
-    "cmd/lockstep/files/restore.c": "accept-data-loss election-timeout-ms group to-revision to-time",
-    "cmd/lockstep/files/restore_groups.c": "accept-data-loss election-timeout-ms to-time",
+    "cmd/lockstep/files/restore.c": "accept-data-loss election-timeout-ms group suspend-ledgers to-revision to-time",
+    "cmd/lockstep/files/restore_groups.c": "accept-data-loss election-timeout-ms suspend-ledgers to-time",
+    "cmd/lockstep/files/restore_ledgers.c": "suspend-ledgers",
     "cmd/lockstep/files/restore_point.c": "to-time",
     "cmd/lockstep/repository/points.c": "to-time",
 }

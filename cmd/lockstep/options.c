@@ -298,6 +298,7 @@ static const struct {
     {"lockstep shard", "set-aside"},
     {"lockstep shard", "join"},
     {"lockstep init", "timeout-ms"},
+    {"lockstep restore", "suspend-ledgers"},
 };
 
 /* The lowest rank gets an abbreviation. */

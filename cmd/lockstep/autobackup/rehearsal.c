@@ -116,13 +116,15 @@ void rehearsal_start(struct rehearsal *r, const struct storage *repository, unsi
 }
 
 /* Compares the restored digests with the cluster's. The restore may have extra groups, which were just being added. */
-static bool compare(const struct rehearsal *r, const char *output, char error[STORAGE_ERROR_MAX])
+static bool compare(struct rehearsal *r, const char *output, char error[STORAGE_ERROR_MAX])
 {
     json_t *result = json_loads(output, 0, NULL);
     char text[DATA_ENDS_TEXT_MAX];
     struct data_ends ends = {0};
 
     (void)snprintf(text, sizeof text, "%s", shard_text(result, "data"));
+    const char *warning = json_string_value(json_array_get(json_object_get(result, "old_fit_warnings"), 0));
+    (void)snprintf(r->fit_warning, sizeof r->fit_warning, "%s", warning != NULL ? warning : "");
     json_decref(result);
     if (text[0] == '\0' || !data_ends_take(&ends, text) || ends.n < r->n_groups) {
         (void)snprintf(error, STORAGE_ERROR_MAX, "lockstep restore has not printed the digests of all groups");

@@ -11,8 +11,9 @@
 struct rehearsal {
     /* public, read only */
     struct worker worker;
-    uint64_t point_ms; /* 0: none is planned or running */
-    bool lacks_space;  /* the last rehearsal failed for lack of disk space */
+    uint64_t point_ms;                   /* 0: none is planned or running */
+    bool lacks_space;                    /* the last rehearsal failed for lack of disk space */
+    char fit_warning[STORAGE_ERROR_MAX]; /* of the last good rehearsal: a shard is above a limit; else "" */
     /* private */
     uint64_t space_bytes, reserve_bytes; /* of the free space at the start: for the restore, and for the uploads */
     uint64_t digests[NODE_GROUPS_MAX];   /* as restore prints them in --data */

@@ -120,6 +120,9 @@ static void note_result(struct service *s, uint64_t point_ms)
         r->deadline_ms = deadline_after(s, point_ms);
         point_format_time(when, point_ms);
         report_event(s, "rehearsal", "restore point %s restored, with the cluster's digests", when);
+        if (r->current.fit_warning[0] != '\0') {
+            report_event(s, "warning", "after a restore into the same shards, %s", r->current.fit_warning);
+        }
     } else if (!r->has_doubted && !r->current.lacks_space) {
         r->has_doubted = true;
         doubt_files(s);

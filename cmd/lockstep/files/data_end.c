@@ -13,8 +13,11 @@ bool data_ends_take(void *ctx, char *text)
 
     ends->n = 0;
     ends->version[0] = '\0';
+    ends->suspends = false;
     if (slash != NULL) {
-        *slash = '\0';
+        char *mark = strstr(text, DATA_ENDS_SUSPENDED "/");
+        ends->suspends = mark != NULL && mark < slash;
+        *(ends->suspends ? mark : slash) = '\0';
         (void)snprintf(ends->version, sizeof ends->version, "%s", text);
         text = slash + 1;
     }
@@ -70,7 +73,7 @@ void data_ends_format(const struct data_ends *ends, char text[DATA_ENDS_TEXT_MAX
     char version[DATA_ENDS_VERSION_MAX];
 
     own_version(version);
-    int len = snprintf(text, DATA_ENDS_TEXT_MAX, "%s/", version);
+    int len = snprintf(text, DATA_ENDS_TEXT_MAX, "%s%s/", version, ends->suspends ? DATA_ENDS_SUSPENDED : "");
 
     for (unsigned i = 0; i < ends->n; i++) {
         const struct point_end *end = &ends->at[i];

@@ -10,13 +10,16 @@
 #include "cmd/lockstep/files/new_cluster.h"
 
 #define DATA_ENDS_VERSION_MAX 32u
-/* "VERSION-levelLEVEL/", and "INDEX:TERM:DIGEST" for each group, separated by commas. */
-#define DATA_ENDS_TEXT_MAX (DATA_ENDS_VERSION_MAX + NEW_CLUSTER_GROUPS_MAX * 60u)
+#define DATA_ENDS_SUSPENDED "-suspended"
+/* "VERSION-levelLEVEL/", with DATA_ENDS_SUSPENDED before the slash after --suspend-ledgers, and "INDEX:TERM:DIGEST" for
+ * each group, separated by commas. */
+#define DATA_ENDS_TEXT_MAX (DATA_ENDS_VERSION_MAX + sizeof DATA_ENDS_SUSPENDED + (size_t)NEW_CLUSTER_GROUPS_MAX * 60u)
 
 struct data_ends {
     struct point_end at[NEW_CLUSTER_GROUPS_MAX]; /* the first group first */
     unsigned n;                                  /* 0: the option was not given */
     char version[DATA_ENDS_VERSION_MAX];         /* version and feature level of the first command; "": unknown */
+    bool suspends;                               /* the command had --suspend-ledgers */
 };
 
 /* Parses the option's value; `ctx` is the struct data_ends. False: a message was printed. */

@@ -195,14 +195,14 @@ void new_shards_keep_slots(struct new_shards *shards, uint64_t numbers)
 static void assign_slots(struct new_shards *shards, const struct store *source, const struct slot_set *slots,
                          struct slot_set *wanted)
 {
-    const unsigned heir = number_of(shards, shards->old_names[store_is_sharded(source) ? store_shard(source) : 0]);
+    const unsigned recipient = number_of(shards, shards->old_names[store_is_sharded(source) ? store_shard(source) : 0]);
 
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
         if (!slot_set_has(slots, slot)) {
             continue;
         }
-        if (shards->keeps_slots && heir < shards->n) {
-            shards->table->shards[slot] = (uint8_t)heir;
+        if (shards->keeps_slots && recipient < shards->n) {
+            shards->table->shards[slot] = (uint8_t)recipient;
         }
         if (shards->table->shards[slot] == shards->own) {
             slot_set_add(wanted, slot);

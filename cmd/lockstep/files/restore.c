@@ -21,6 +21,7 @@
 #include "cmd/lockstep/files/data_end.h"
 #include "cmd/lockstep/files/new_cluster.h"
 #include "cmd/lockstep/files/new_shards.h"
+#include "cmd/lockstep/files/restore_findings.h"
 #include "cmd/lockstep/files/restore_groups.h"
 #include "cmd/lockstep/files/restore_password.h"
 #include "cmd/lockstep/files/shard_source.h"
@@ -77,6 +78,10 @@ static const char restore_usage[] =
     "  --election-timeout-ms T\n"
     "                   of the new cluster, with a heartbeat of T/10 (default: those of\n"
     "                   the old one). Give the same T for each node\n"
+    "  --suspend-ledgers\n"
+    "                   suspend each ledger that has a consumer: clients can't change it,\n"
+    "                   and no hold times out, until lockstep ledger replay resumes it.\n"
+    "                   Give it for all nodes or for none\n"
     "  --to-revision R  archive only: the data at revision R. R can't lie inside one\n"
     "                   command or transaction; the message then names the nearest two\n"
     "  --to-time T      the data at time T, as in 2027-03-31T14:30:00+02:00 (RFC 3339) or\n"
@@ -142,6 +147,7 @@ struct restore {
     struct new_shards *shards;
     struct new_cluster cluster; /* this node's shard, with the uuid of the first one */
     bool is_divided;            /* the dataset was made by new_shards_take */
+    struct restore_findings findings;
     bool accept, json;
 };
 
@@ -205,9 +211,10 @@ static void again_format(const struct restore *r, char *text, size_t size)
     if (r->cluster.election_timeout_ms > 0) {
         snprintf(timeout, sizeof timeout, " --election-timeout-ms %u", r->cluster.election_timeout_ms);
     }
-    snprintf(text, size, "lockstep %s %s --nodes %s --uuid %s --data %s%s%s%s%s%s", r->recover ? "recover" : "restore",
-             r->recover ? "COPY" : r->from, r->node_list, uuid, data, point, group, timeout, keys_given(),
-             r->accept ? " --accept-data-loss" : "");
+    snprintf(text, size, "lockstep %s %s --nodes %s --uuid %s --data %s%s%s%s%s%s%s",
+             r->recover ? "recover" : "restore", r->recover ? "COPY" : r->from, r->node_list, uuid, data, point, group,
+             timeout, keys_given(), r->accept ? " --accept-data-loss" : "",
+             r->loaded.suspends ? " --suspend-ledgers" : "");
 }
 
 static void done_print(const struct restore *r, const struct dataset *dataset)
@@ -219,14 +226,15 @@ static void done_print(const struct restore *r, const struct dataset *dataset)
     snprintf(digest, sizeof digest, "%016" PRIx64, r->loaded.at[0].digest); /* in the old cluster, at this revision */
     snprintf(new_digest, sizeof new_digest, "%016" PRIx64, store_digest(dataset->store));
     if (r->json) {
-        json_print(json_pack("{s:s, s:I, s:s, s:I, s:I, s:I, s:I, s:I, s:s, s:I, s:s, s:s, s:b, s:o*}", "dir",
-                             r->to.path, "id", (json_int_t)r->cluster.id, "uuid", uuid, "revision",
-                             (json_int_t)m->revision, "index", (json_int_t)m->index, "term", (json_int_t)m->term,
-                             "time_ms", (json_int_t)store_time_ms(dataset->store), "keys",
-                             (json_int_t)store_keys(dataset->store), "digest", digest, "new_revision",
-                             (json_int_t)store_revision(dataset->store), "new_digest", new_digest, "data", data,
-                             "password", restore_password_is_kept(dataset->store), "point_ms",
-                             r->instant != NULL ? json_integer((json_int_t)r->instant->time_ms) : NULL));
+        json_t *report =
+            json_pack("{s:s, s:I, s:s, s:I, s:I, s:I, s:I, s:I, s:s, s:I, s:s, s:s, s:b, s:o*}", "dir", r->to.path,
+                      "id", (json_int_t)r->cluster.id, "uuid", uuid, "revision", (json_int_t)m->revision, "index",
+                      (json_int_t)m->index, "term", (json_int_t)m->term, "time_ms",
+                      (json_int_t)store_time_ms(dataset->store), "keys", (json_int_t)store_keys(dataset->store),
+                      "digest", digest, "new_revision", (json_int_t)store_revision(dataset->store), "new_digest",
+                      new_digest, "data", data, "password", restore_password_is_kept(dataset->store), "point_ms",
+                      r->instant != NULL ? json_integer((json_int_t)r->instant->time_ms) : NULL);
+        json_print(restore_findings_add(&r->findings, dataset->store, report));
         return;
     }
     point_format_time(when, store_time_ms(dataset->store));
@@ -241,6 +249,7 @@ static void done_print(const struct restore *r, const struct dataset *dataset)
     } else {
         new_cluster_advice(&r->cluster, again, &r->to, r->recover ? r->from : NULL);
     }
+    restore_findings_print(&r->findings, dataset->store, r->shards->n > 1);
     restore_password_warn(dataset->store);
 }
 
@@ -369,7 +378,24 @@ static bool load(struct restore *r, const char *source, struct dataset *dataset,
                                                                          : load_one(r, source, dataset, error));
 
     progress_clear();
+    r->loaded.suspends = r->findings.ledgers.suspends;
     return ok && data_ends_check(&r->wanted, &r->loaded, r->from, r->recover, error);
+}
+
+/* The report names the revision of the old cluster, which suspending a ledger would raise. */
+static bool write_node(struct restore *r, struct dataset *dataset, char error[NEW_CLUSTER_ERROR_MAX])
+{
+    const uint64_t revision = store_revision(dataset->store);
+
+    new_cluster_settings(&r->cluster, dataset);
+    if (!restore_ledgers_take(&r->findings.ledgers, dataset->store, r->cluster.settings.feature_level, error)) {
+        return false;
+    }
+    restore_fit_add(&r->findings.fit, dataset->store, r->shards->at[r->shards->own].name, "");
+    const bool ok = r->is_divided ? new_shards_write(r->shards, &r->cluster, dataset, &r->to, error)
+                                  : new_cluster_write(&r->cluster, dataset, &r->to, error);
+    dataset->meta.revision = revision;
+    return ok;
 }
 
 static int restore_run(struct restore *r)
@@ -389,9 +415,7 @@ static int restore_run(struct restore *r)
         }
     }
     if (ok) {
-        new_cluster_settings(&r->cluster, &dataset);
-        ok = r->is_divided ? new_shards_write(r->shards, &r->cluster, &dataset, &r->to, why)
-                           : new_cluster_write(&r->cluster, &dataset, &r->to, why);
+        ok = write_node(r, &dataset, why);
         snprintf(error, sizeof error, "%s", why);
     }
     if (ok) {
@@ -431,6 +455,30 @@ static bool arguments_ok(struct restore *r, const char *name)
         return false;
     }
     return member;
+}
+
+/* Nodes with and without suspended ledgers would answer differently. False: a message was printed. */
+static bool suspension_agrees(const struct restore *r)
+{
+    const bool suspends = r->findings.ledgers.suspends;
+
+    if (r->recover) {
+        return true;
+    }
+    if (suspends && r->uuid != NULL && r->wanted.n == 0) {
+        fputs("lockstep restore: with --suspend-ledgers, --uuid needs --data: take both from what the first node's "
+              "command printed\n",
+              stderr);
+        return false;
+    }
+    if (r->wanted.n > 0 && r->wanted.suspends != suspends) {
+        fprintf(stderr,
+                "lockstep: the first node was restored %s --suspend-ledgers: give that option for all nodes or for "
+                "none. Nothing was written here\n",
+                suspends ? "without" : "with");
+        return false;
+    }
+    return true;
 }
 
 static bool id_take(void *ctx, char *text)
@@ -481,7 +529,8 @@ static int groups_run(struct restore *r, int n, char *const *sources)
                                     .json = r->json,
                                     .old_dir = r->recover ? r->from : NULL,
                                     .accept = r->accept,
-                                    .data = &r->wanted};
+                                    .data = &r->wanted,
+                                    .findings = &r->findings};
 
     if (r->uuid != NULL && r->wanted.n == 0) {
         fprintf(
@@ -573,8 +622,10 @@ static int repository_run(struct restore *r, char *const *repository)
     }
     if (restore_point_init(&instant, r->from, time_ms)) {
         r->instant = &instant;
+        r->findings.old_fit = &instant.fit;
         code = instant_run(r, repository);
         r->instant = NULL;
+        r->findings.old_fit = NULL;
     } else {
         fprintf(stderr, "lockstep: %s\n", instant.repository.error);
     }
@@ -592,7 +643,7 @@ static int command_run(struct restore *r, const struct command_line *line, int a
     }
     r->shards = &shards;
     r->from = argv[optind];
-    if (!arguments_ok(r, r->recover ? "recover" : "restore")) {
+    if (!arguments_ok(r, r->recover ? "recover" : "restore") || !suspension_agrees(r)) {
         return EXIT_USAGE;
     }
     if (!target_is_ready(r)) {
@@ -631,6 +682,7 @@ int command_restore(int argc, char **argv)
                                          .u32 = &r.cluster.election_timeout_ms,
                                          .min = ELECTION_TIMEOUT_MS_MIN,
                                          .max = ELECTION_TIMEOUT_MS_MAX},
+                                        {.name = "suspend-ledgers", .flag = &r.findings.ledgers.suspends},
                                         {.name = "to-revision", .take = revision_take, .ctx = &r},
                                         {.name = "to-time", .take = time_take, .ctx = &r},
                                         KEYS_RULE,

@@ -388,8 +388,20 @@ static bool accepts_loss(struct work *w)
 static bool is_same_data(struct work *w)
 {
     w->loaded.n = w->n;
+    w->loaded.suspends = w->r->findings->ledgers.suspends;
     return data_ends_check(w->r->data, &w->loaded, w->r->old_dir != NULL ? w->r->old_dir : "what was given",
                            w->r->old_dir != NULL, w->error);
+}
+
+/* A merge group has no ledgers. */
+static bool examine(struct work *w, struct new_cluster_group *group)
+{
+    const struct restore_groups *r = w->r;
+    struct store *store = group->dataset.store;
+
+    restore_fit_add(&r->findings->fit, store, r->shards->at[r->shards->own].name, group->name);
+    return store_is_merge_group(group->name) ||
+           restore_ledgers_take(&r->findings->ledgers, store, group->settings.feature_level, w->error);
 }
 
 /* The report names the revisions of the old cluster. */
@@ -406,7 +418,7 @@ static bool write_all(struct work *w)
         if (needs_level && w->groups[i].settings.feature_level < SHARD_LEVEL_MERGE) {
             w->groups[i].settings.feature_level = SHARD_LEVEL_MERGE;
         }
-        ok = !has_shards || new_shards_finish(r->shards, &w->groups[i], i, w->error);
+        ok = examine(w, &w->groups[i]) && (!has_shards || new_shards_finish(r->shards, &w->groups[i], i, w->error));
     }
     ok = ok && new_cluster_write_groups(r->cluster, w->groups, w->n, r->to, w->error);
     for (unsigned i = 0; i < w->n; i++) {
@@ -467,10 +479,11 @@ static void print_json(const struct work *w, const char *uuid, const char *data)
                               "new_revision", (json_int_t)store_revision(store), "time_ms",
                               (json_int_t)store_time_ms(store), "keys", (json_int_t)store_keys(store)));
     }
-    json_print(json_pack("{s:s, s:I, s:s, s:s, s:o, s:b, s:o*}", "dir", w->r->to->path, "id",
-                         (json_int_t)w->r->cluster->id, "uuid", uuid, "data", data, "groups", groups, "password",
-                         restore_password_is_kept(w->groups[0].dataset.store), "point_ms",
-                         w->r->instant != NULL ? json_integer((json_int_t)w->r->instant->time_ms) : NULL));
+    json_t *report = json_pack("{s:s, s:I, s:s, s:s, s:o, s:b, s:o*}", "dir", w->r->to->path, "id",
+                               (json_int_t)w->r->cluster->id, "uuid", uuid, "data", data, "groups", groups, "password",
+                               restore_password_is_kept(w->groups[0].dataset.store), "point_ms",
+                               w->r->instant != NULL ? json_integer((json_int_t)w->r->instant->time_ms) : NULL);
+    json_print(restore_findings_add(w->r->findings, w->groups[0].dataset.store, report));
 }
 
 static bool has_bounded_prefix(const struct work *w)
@@ -513,8 +526,8 @@ static void report(const struct work *w)
         len = len < sizeof again ? len : sizeof again - 1;
     }
     printf("node %" PRIu64 " of the new cluster %s\n", r->cluster->id, uuid);
-    len += (size_t)snprintf(again + len, sizeof again - len, " --nodes %s --uuid %s --data %s%s", r->node_list, uuid,
-                            data, keys_given());
+    len += (size_t)snprintf(again + len, sizeof again - len, " --nodes %s --uuid %s --data %s%s%s", r->node_list, uuid,
+                            data, keys_given(), w->loaded.suspends ? " --suspend-ledgers" : "");
     if (r->cluster->election_timeout_ms > 0 && len < sizeof again) {
         len += (size_t)snprintf(again + len, sizeof again - len, " --election-timeout-ms %u",
                                 r->cluster->election_timeout_ms);
@@ -530,6 +543,7 @@ static void report(const struct work *w)
     } else {
         new_cluster_advice(r->cluster, again, r->to, r->old_dir);
     }
+    restore_findings_print(r->findings, w->groups[0].dataset.store, r->shards->n > 1);
     restore_password_warn(w->groups[0].dataset.store);
 }
 

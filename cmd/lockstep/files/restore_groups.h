@@ -6,6 +6,7 @@
 #include "cmd/files/point.h"
 #include "cmd/lockstep/files/data_end.h"
 #include "cmd/lockstep/files/new_shards.h"
+#include "cmd/lockstep/files/restore_findings.h"
 #include "cmd/lockstep/files/restore_point.h"
 
 struct restore_groups {
@@ -21,6 +22,7 @@ struct restore_groups {
     const char *old_dir;          /* `lockstep recover`: the data directory of the node that is left; NULL otherwise */
     bool accept;                  /* `lockstep recover`: the operator accepts that writes may be lost */
     const struct data_ends *data; /* --data */
+    struct restore_findings *findings;
 };
 
 /* True if the operand has the form GROUP=FILE, and no file has that name. */

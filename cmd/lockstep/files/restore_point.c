@@ -172,10 +172,13 @@ static bool take_owned(struct gathering *g, struct old_shard *old)
     const enum store_slot_state without_table = old == g->old ? STORE_SLOT_OPEN : STORE_SLOT_AWAY;
     struct slot_set slots = {0};
     struct dataset source;
+    struct log_name name;
 
     if (!load_log(g->point, old->log, &source)) {
         return false;
     }
+    (void)points_log(g->point->batch, old->log, &name);
+    restore_fit_add(&g->point->fit, source.store, name.shard, name.group);
     const bool has_table = store_is_sharded(source.store);
     g->digest = restore_point_digest(g->digest, (unsigned)(old - g->old), store_digest(source.store));
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {

@@ -3,6 +3,7 @@
 #define LOCKSTEP_LOCKSTEP_FILES_RESTORE_POINT_H
 
 #include "cmd/lockstep/files/new_shards.h"
+#include "cmd/lockstep/files/restore_fit.h"
 #include "cmd/lockstep/repository/points.h"
 #include "cmd/lockstep/storage/claim.h"
 
@@ -12,6 +13,7 @@ struct restore_point {
     uint64_t time_ms;
     char groups[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX]; /* the first group comes first; only "" without regions */
     unsigned n_groups;
+    struct restore_fit fit; /* of the old shards that were loaded */
     /* private */
     json_t *batch;
     size_t at;
