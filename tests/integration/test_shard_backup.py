@@ -25,10 +25,11 @@ def names_of(count):
 
 
 @contextlib.contextmanager
-def restored(source, sizes, regions=(), options=()):
+def restored(source, sizes, regions=(), options=(), names=None):
     """Runs shards of these sizes that `lockstep restore` has made out of `source`."""
     with contextlib.ExitStack() as stack:
-        shards = [Shard(name, size, regions=regions) for name, size in zip(names_of(len(sizes)), sizes, strict=True)]
+        names = names or names_of(len(sizes))
+        shards = [Shard(name, size, regions=regions) for name, size in zip(names, sizes, strict=True)]
         for shard in shards:
             shard.nodes = [RestoredNode(shard, node.id, node.port, node.peer_port) for node in shard.nodes]
             stack.push(shard)
