@@ -172,10 +172,13 @@ static bool take_owned(struct gathering *g, struct old_shard *old)
     const enum store_slot_state without_table = old == g->old ? STORE_SLOT_OPEN : STORE_SLOT_AWAY;
     struct slot_set slots = {0};
     struct dataset source;
+    struct log_name name;
 
     if (!load_log(g->point, old->log, &source)) {
         return false;
     }
+    (void)points_log(g->point->batch, old->log, &name);
+    restore_fit_add(&g->point->fit, source.store, name.shard, name.group);
     const bool has_table = store_is_sharded(source.store);
     g->digest = restore_point_digest(g->digest, (unsigned)(old - g->old), store_digest(source.store));
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
@@ -210,13 +213,17 @@ bool restore_point_load(struct restore_point *p, const char *group, struct new_s
 {
     struct gathering g = {.point = p, .shards = shards, .dataset = dataset};
     struct log_name name;
+    uint64_t numbers = 0;
     bool ok = true;
 
     for (size_t log = 0; g.n_old < STORE_SHARDS_MAX && points_log(p->batch, log, &name); log++) {
         if (log_name_is_of(&name, group, strcmp(group, p->groups[0]) == 0)) {
             g.old[g.n_old++].log = log;
+            numbers |= UINT64_C(1) << name.number % STORE_SHARDS_MAX;
+            new_shards_name_old(shards, name.number % STORE_SHARDS_MAX, name.shard);
         }
     }
+    new_shards_keep_slots(shards, numbers);
     for (unsigned i = 0; ok && i < g.n_old; i++) {
         ok = take_owned(&g, &g.old[i]);
     }
