@@ -64,7 +64,7 @@ void replica_vote_receive(struct replica *r, struct replica_peer *peer, const st
     struct raft_message message = {.type = RAFT_REQUEST_VOTE, .server_id = peer->id, .server_address = peer->address};
 
     if (m->vote.candidate != peer->id || m->vote.last_term > m->term || replica_is_removed(r) ||
-        peer->loss.has_other_history || replica_now_us(r) < r->election.no_vote_until_us ||
+        peer_loss_has_other_history(&peer->loss) || replica_now_us(r) < r->election.no_vote_until_us ||
         !replica_founding_permits_vote(r, m->vote.last_index) ||
         !replica_floor_permits_vote(r, (struct log_position){m->vote.last_term, m->vote.last_index})) {
         return;

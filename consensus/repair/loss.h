@@ -22,9 +22,14 @@ struct peer_loss {
     /* private */
     uint64_t term, since_us; /* when this node, as leader of that term, first noticed that the peer lacks entries */
     uint64_t starts_term;    /* in which the peer has got the starts of terms on this link */
-    /* public: changed by loss.c alone */
-    bool has_other_history; /* on this link, the peer has named a committed entry that contradicts this node's */
+    bool has_other_history;
 };
+
+/* True if, on this link, the peer has named a committed entry that contradicts this node's. */
+static inline bool peer_loss_has_other_history(const struct peer_loss *loss)
+{
+    return loss->has_other_history;
+}
 
 /* Leader: the peer's log ends at `last`, although it has confirmed the entries up to `match`. */
 void replica_loss_noticed(struct replica *r, struct replica_peer *peer, uint64_t last, uint64_t match);

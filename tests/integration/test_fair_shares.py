@@ -329,15 +329,23 @@ def closed_writes_to_one_key_do_not_wait_for_each_others_replies(cluster):
 
 
 @sharded_test((1, 1), flags=CALM)
-def long_closed_pipelines_on_one_key_leave_the_node_serving(cluster):
+def closed_pipelines_on_one_key_cost_no_more_than_on_many(cluster):
     node, owner = cluster.first.leader(), cluster.shards[1]
     near, far = cluster.key_in(cluster.first), cluster.key_in(owner)
-    with stopped(owner.leader()):
-        for _ in range(40):
-            with node.client() as gone:
-                send(gone, [("SET", far, 1), *[("INCR", near)] * 2000])
-            node.call("PING")
-    wait_for(lambda: node.call("GET", near) == b"80000", what="all writes")
+
+    def cpu_seconds(n_keys):
+        before, keys = float(node.info()["used_cpu_user"]), [f"{{{near}}}{n_keys}:{i % n_keys}" for i in range(4000)]
+        with contextlib.ExitStack() as stack:
+            with stopped(owner.leader()):
+                for gone in (stack.enter_context(node.client()) for _ in range(16)):
+                    send(gone, [("SET", far, 1), *(("INCR", key) for key in keys)])
+                    gone.sock.shutdown(socket.SHUT_WR)
+                    node.call("PING")
+            wait_for(lambda: node.call("GET", keys[-1]) == b"%d" % (64000 // n_keys), what="all writes")
+        return float(node.info()["used_cpu_user"]) - before
+
+    many, one = cpu_seconds(4000), cpu_seconds(1)
+    expect(one < 10 * many, "%.2f s of CPU time for one key, %.2f s for many", one, many)
 
 
 @cluster_test(3, flags=[*CALM, "--maxclients", "20"])

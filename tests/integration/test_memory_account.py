@@ -388,9 +388,9 @@ def a_cache_under_the_lowest_ulimit_with_room_goes_on_evicting() -> None:
 @test
 def a_node_outlives_each_ulimit_around_the_least_address_space() -> None:
     need_real_sizes()
-    for kb in range(96000, 112001, 4000):
+    for kb, rng in ((kb, random.Random(1)) for kb in range(96000, 112001, 4000)):
         with limited(Cluster(1, flags=["--maxmemory-policy", "allkeys-lru"]), f"ulimit -v {kb}; exec") as cluster:
             has_room = "leaves no room" not in cluster.nodes[0].log_text()
             with cluster.nodes[0].client() as client:
-                replies = [client.pipeline([("SET", n, "x" * int(8 * 1.1 ** (n * 37 % 101)))])[0] for n in range(6000)]
-            expect_equal({str(reply)[:3] for reply in replies} - {"OK"}, set() if has_room else {"OOM"}, f"errors at {kb} KB")
+                replies = [client.pipeline([("SET", n, "x" * int(2 ** rng.uniform(3, 17)))])[0] for n in range(6000)]
+            expect_equal({str(reply)[:3] for reply in replies} - {"OK"}, set() if has_room else {"OOM"}, f"{kb} KB")

@@ -192,7 +192,7 @@ static bool lacks_address_space(const struct node_memory *m)
 {
     const struct config *c = node_config(m->node);
 
-    return m->has_no_room && (c->maxmemory <= c->maxmemory_safe || m->least.bound.tier_bytes != 0);
+    return m->lacks_space && (c->maxmemory <= c->maxmemory_safe || m->least.bound.tier_bytes != 0);
 }
 
 static enum store_policy policy_of(const struct node_memory *m)
@@ -209,7 +209,7 @@ static uint64_t mappable_data(const struct node_memory *m, const struct usage *u
     if (!m->budget.counts_mappings || (c->maxmemory > c->maxmemory_safe && m->least.bound.tier_bytes == 0)) {
         return UINT64_MAX;
     }
-    if (m->has_no_room) {
+    if (m->lacks_space) {
         return 0;
     }
     for (unsigned i = 0; i < node_groups(m->node); i++) {
@@ -404,7 +404,7 @@ void node_memory_start(struct node_memory *m)
 {
     const uint64_t needed = machine_memory_untouched(&m->budget) + memory_budget_least_mapped(&m->budget);
 
-    m->has_no_room = m->budget.counts_mappings && m->budget.bytes < needed;
+    m->lacks_space = m->budget.counts_mappings && m->budget.bytes < needed;
     if (lacks_address_space(m)) {
         node_log(m->node, 1,
                  "%s leaves no room for the data of %u groups, so writes get -OOM and nothing is evicted: raise it to "

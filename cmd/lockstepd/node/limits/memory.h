@@ -47,7 +47,7 @@ struct node_memory {
     uint64_t refresh_ms;             /* when the budget is read again */
     struct member_least least;       /* the voter that can hold the least data */
     uint64_t told_limit, told_least; /* the values that were logged last */
-    bool has_no_room;                /* see node_memory_start */
+    bool lacks_space;                /* see node_memory_start */
 };
 
 void node_memory_init(struct node_memory *memory, struct node *node, unsigned n_groups);
