@@ -1,11 +1,14 @@
 #include "cmd/lockstep/ledger/audit/matching.h"
 
 #include <inttypes.h>
+#include <search.h>
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
 
 #include "cmd/lockstep/format.h"
+#include "cmd/lockstep/ledger/balances.h"
+#include "cmd/lockstep/ledger/payoff.h"
 
 /* What precedes the id in a sorter's key. */
 struct pair {
@@ -18,6 +21,19 @@ struct half {
     money_t amount; /* by which the clearing account grows */
     uint64_t ms;
     unsigned side; /* in `pair.ledgers` */
+};
+
+/* The two clearing accounts of a pair. */
+struct link {
+    struct named key;   /* the struct pair */
+    money_t paid[2];    /* the totals of whole payments, by payoff_is_forward */
+    struct lines parts; /* a struct payoff_part for each other id; its owner is a struct finding */
+};
+
+/* What to report about an id whose halves differ. */
+struct finding {
+    bool is_certain;
+    char text[];
 };
 
 bool matching_init(struct matching *m, struct ledger_client *client, const struct ledger_options *options)
@@ -95,18 +111,24 @@ static bool is_after_known(const struct matching *m, unsigned ledger, struct iov
                              timed_id_ms(&timed) - known_ms >= CLEARING_SKEW_MS);
 }
 
-static void add_message(struct matching *m, bool is_fault)
+static void add_message(struct matching *m, const struct finding *finding)
 {
     json_t *faults = json_object_get(m->report, "faults");
-    (void)json_array_append_new(json_object_get(m->report, is_fault ? "messages" : "unmatched"),
-                                json_from_text(m->client->error));
+    (void)json_array_append_new(json_object_get(m->report, finding->is_certain ? "messages" : "unmatched"),
+                                json_from_text(finding->text));
     (void)json_object_set_new(m->report, "ok", json_false());
-    if (is_fault) {
+    if (finding->is_certain) {
         (void)json_integer_set(faults, json_integer_value(faults) + 1);
     } else {
         (void)json_object_set_new(m->report, "incomplete",
                                   json_string("the other halves may be among the entries that were not read"));
     }
+}
+
+/* How much money has crossed between the ledgers. */
+static money_t size_of(const money_t sums[2])
+{
+    return payoff_is_forward(sums) ? sums[0] : -sums[0];
 }
 
 static void compare_cb(void *ctx, const struct sorter_item *items, size_t n)
@@ -123,6 +145,10 @@ static void compare_cb(void *ctx, const struct sorter_item *items, size_t n)
         sums[half.side] += half.amount;
         is_whole = is_whole && was_partner_read(m, &pair, &half, items[i].n);
     }
+    struct link *link = named_add(&m->links, (struct named){{&pair, sizeof pair}, 0}, sizeof *link);
+    if (sums[0] + sums[1] == 0) {
+        link->paid[payoff_is_forward(sums)] += size_of(sums);
+    }
     if (!is_whole || sums[0] + sums[1] == 0) {
         return;
     }
@@ -133,7 +159,51 @@ static void compare_cb(void *ctx, const struct sorter_item *items, size_t n)
         "the payment \"%.*s\" has changed the clearing account of %s by %s (entry %" PRIu64 "), but that of %s by %s",
         RECORD_SHOWN(id), m->options->keys[pair.ledgers[half.side]], money_format(one, sums[half.side]), items[n - 1].n,
         m->options->keys[pair.ledgers[1 - half.side]], money_format(other, sums[1 - half.side]));
-    add_message(m, is_certain);
+    struct finding *finding = record_allocated(malloc(sizeof *finding + strlen(m->client->error) + 1));
+    finding->is_certain = is_certain;
+    memcpy(finding->text, m->client->error, strlen(m->client->error) + 1);
+    lines_add(&link->parts, &(struct payoff_part){.sums = {sums[0], sums[1]}, .ms = half.ms, .owner = finding},
+              sizeof(struct payoff_part));
+}
+
+/* A settlement pays off payments in the other direction, so it can't exceed them. If it does, its parts are rather
+ * halves of different payments. Without the whole history, that can't be checked. */
+static bool pay_off(const struct matching *m, struct link *link, const money_t sums[2])
+{
+    money_t *owed = &link->paid[!payoff_is_forward(sums)];
+    struct pair pair;
+    memcpy(&pair, link->key.name.iov_base, sizeof pair);
+    if (size_of(sums) <= *owed) {
+        *owed -= size_of(sums);
+        return true;
+    }
+    return m->ledgers[pair.ledgers[0]].known_ms != 0 || m->ledgers[pair.ledgers[1]].known_ms != 0;
+}
+
+static void report_link_cb(void *ctx, void *item)
+{
+    struct matching *m = ctx;
+    struct link *link = item;
+    struct payoff_part *parts = (void *)link->parts.data;
+    const size_t n = link->parts.len / sizeof *parts;
+    payoff_find(parts, n);
+    for (size_t i = 0, end = 0; i < n;) {
+        money_t sums[2] = {0};
+        for (; end < n && parts[end].payoff == parts[i].payoff; end++) {
+            sums[0] += parts[end].sums[0];
+        }
+        const bool is_payoff = parts[i].payoff != 0 && pay_off(m, link, sums);
+        for (; i < end; i++) {
+            struct finding *finding = parts[i].owner;
+            if (is_payoff) {
+                (void)json_array_append_new(json_object_get(m->report, "settlements"), json_from_text(finding->text));
+            } else {
+                add_message(m, finding);
+            }
+            free(finding);
+        }
+    }
+    free(parts);
 }
 
 bool matching_report(struct matching *m, json_t *report)
@@ -141,5 +211,10 @@ bool matching_report(struct matching *m, json_t *report)
     m->report = report;
     (void)json_object_set_new(report, "unmatched", json_array());
     (void)json_object_set_new(report, "incomplete", json_null());
-    return sorter_drain(&m->halves, m->client, compare_cb, m);
+    (void)json_object_set_new(report, "settlements", json_array());
+    const bool ok = sorter_drain(&m->halves, m->client, compare_cb, m);
+    named_each(m->links, report_link_cb, m);
+    tdestroy(m->links, free);
+    m->links = NULL;
+    return ok;
 }

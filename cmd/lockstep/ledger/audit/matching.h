@@ -19,6 +19,7 @@ struct matching {
     unsigned current;
     struct clearing_units units;
     struct sorter halves;
+    void *links; /* what matching_report has found for each pair of clearing accounts */
     json_t *report;
 };
 
@@ -31,7 +32,8 @@ bool matching_add(struct matching *matching, const struct ledger_reader *reader,
 void matching_end_ledger(struct matching *matching, uint64_t known_ms);
 
 /* Adds a fault for each id whose halves differ to the report of clearing_compare_sums. If the other half may not have
- * been read, the id is `unmatched` instead, and the report `incomplete`. */
+ * been read, the id is `unmatched` instead, and the report `incomplete`. The ids of settlements (payoff.h) are
+ * listed in `settlements`. */
 bool matching_report(struct matching *matching, json_t *report);
 
 #endif

@@ -23,7 +23,10 @@ static int worse(int code, const json_t *report)
 static void print_faults(const json_t *report)
 {
     const json_t *messages = json_object_get(report, "messages");
-    const json_t *unmatched = json_object_get(report, "unmatched");
+    const json_t *unmatched = json_object_get(report, "unmatched"), *payoffs = json_object_get(report, "settlements");
+    for (size_t i = 0; i < json_array_size(payoffs); i++) {
+        printf("note: counted as part of a settlement: %s\n", json_string_value(json_array_get(payoffs, i)));
+    }
     for (size_t i = 0; i < json_array_size(messages); i++) {
         printf("FAULT: %s\n", json_string_value(json_array_get(messages, i)));
     }

@@ -6,6 +6,7 @@
 
 #include "cmd/lockstep/ledger/clearing.h"
 #include "cmd/lockstep/ledger/replay/partners.h"
+#include "cmd/lockstep/ledger/payoff.h"
 
 struct iovec half_id(const struct replay *r, const struct half *half)
 {
@@ -197,6 +198,57 @@ static void pair(struct replay *r)
     free((void *)all);
 }
 
+static bool is_same_account(const struct replay *r, const struct half *a, const struct half *b)
+{
+    return a->ledger == b->ledger && record_compare(half_partner_key(r, a), half_partner_key(r, b)) == 0 &&
+           record_compare(half_suffix(r, a), half_suffix(r, b)) == 0;
+}
+
+static void add_parts(const struct replay *r, const struct half *model, unsigned side, struct lines *parts)
+{
+    const struct replay_ledger *l = side == 0 ? model->ledger : model->partner;
+    for (size_t i = 0; i < halves_count(l); i++) {
+        struct half *half = halves_begin(l) + i;
+        struct payoff_part part = {.ms = half->ms, .owner = half};
+        part.sums[side] = half->amount;
+        if (half_is_alone(half) && half->amount != 0 && half->partner == (side == 0 ? model->partner : model->ledger) &&
+            record_compare(half_suffix(r, half), half_suffix(r, model)) == 0) {
+            lines_add(parts, &part, sizeof part);
+        }
+    }
+}
+
+/* Finds the settlements between the clearing account of `model` and its counterpart. */
+static void link_payoffs(const struct replay *r, const struct half *model)
+{
+    struct lines array = {0};
+    add_parts(r, model, 0, &array);
+    add_parts(r, model, 1, &array);
+    struct payoff_part *parts = (void *)array.data;
+    const size_t n = array.len / sizeof *parts;
+    payoff_find(parts, n);
+    for (size_t first = 0, i = 0; i < n; i++) {
+        struct half *half = parts[i].owner;
+        first = parts[first].payoff == parts[i].payoff ? first : i;
+        half->is_compared = true;
+        if (parts[i].payoff != 0) {
+            half->answer = ANSWER_PAYS_OFF;
+            half->next_part = parts[i + 1 < n && parts[i + 1].payoff == parts[i].payoff ? i + 1 : first].owner;
+        }
+    }
+    free(parts);
+}
+
+static void find_payoffs(const struct replay *r, const struct replay_ledger *l)
+{
+    for (size_t i = 0; i < halves_count(l); i++) {
+        const struct half *half = halves_begin(l) + i;
+        if (half->partner != NULL && !half->is_compared && half->amount != 0 && half_is_alone(half)) {
+            link_payoffs(r, half);
+        }
+    }
+}
+
 static bool collect_from(struct replay *r, uint64_t restored_ms, uint64_t read_ms)
 {
     const uint64_t skew_ms = r->n > 1 ? CLEARING_SKEW_MS : 0;
@@ -238,12 +290,19 @@ bool halves_collect(struct replay *r)
             }
         }
     }
-    return read_ms == restored_ms || collect_from(r, restored_ms, read_ms);
+    if (read_ms != restored_ms && !collect_from(r, restored_ms, read_ms)) {
+        return false;
+    }
+    for (const struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
+        find_payoffs(r, l);
+    }
+    return true;
 }
 
 /* --- The cut ------------------------------------------------------------------------------------------------------ */
 
-/* Leaves out the ledger's changes from this half on. The mates of these are appended to `alone`. */
+/* Leaves out the ledger's changes from this half on. Their mates, and the other parts of their settlements, are
+ * appended to `alone`. */
 static void set_cutoff(const struct half *half, struct lines *alone)
 {
     struct replay_ledger *l = half->ledger;
@@ -255,6 +314,9 @@ static void set_cutoff(const struct half *half, struct lines *alone)
     for (; later < halves_begin(l) + halves_count(l) && later->state == HALF_LOST; later++) {
         later->state = HALF_LEFT_OUT;
         lines_add(alone, (const void *)&later->mate, later->mate != NULL ? sizeof(struct half *) : 0);
+        for (const struct half *part = later->next_part; part != NULL && part != later; part = part->next_part) {
+            lines_add(alone, (const void *)&part, sizeof(struct half *));
+        }
     }
 }
 
@@ -279,11 +341,28 @@ void halves_choose_cutoff(struct replay *r)
 
 /* --- The result --------------------------------------------------------------------------------------------------- */
 
+/* A partner that is not replayed lacks the id, and yet the clearing accounts cancel. Then the partner has settled under
+ * another id, unless this ledger has a torn payment in the other direction. */
+static bool is_paid_off_by_partner(const struct replay *r, const struct half *half)
+{
+    const bool is_forward = payoff_is_forward((money_t[2]){half->amount});
+    bool is_payoff = half->partner == NULL && half->is_asked && half->answer == ANSWER_LACKS && half->amount != 0;
+    for (size_t i = 0; is_payoff && i < halves_count(half->ledger); i++) {
+        const struct half *other = halves_begin(half->ledger) + i;
+        is_payoff = !half_is_alone(other) || !is_same_account(r, half, other) ||
+                    payoff_is_forward((money_t[2]){other->amount}) == is_forward;
+    }
+    return is_payoff;
+}
+
 static void check_half(struct replay *r, const struct half *half, bool sums_differ)
 {
     const bool is_doubtful = half->mate == NULL && half->answer == ANSWER_MAY_HAVE_FORGOTTEN;
     const struct iovec id = half_id(r, half), partner = half_partner_key(r, half);
-    if (half->state == HALF_MADE && half_is_alone(half) && (sums_differ || !is_doubtful)) {
+    if (half->state == HALF_MADE && (half->next_part != NULL || (!sums_differ && is_paid_off_by_partner(r, half)))) {
+        replay_note(r, half->ledger, "note: \"%.*s\" (entry %" PRIu64 ") counts as part of a settlement with %.*s",
+                    RECORD_SHOWN(id), half->n, RECORD_SHOWN(partner));
+    } else if (half->state == HALF_MADE && half_is_alone(half) && (sums_differ || !is_doubtful)) {
         replay_note(r, half->ledger, "TORN: the payment \"%.*s\" (entry %" PRIu64 ") is in this ledger, but %s in %.*s",
                     RECORD_SHOWN(id), half->n, is_doubtful ? "not remembered" : "not", RECORD_SHOWN(partner));
         r->n_halves++;

@@ -12,6 +12,7 @@ enum half_answer {
     ANSWER_LACKS,
     ANSWER_HAS,
     ANSWER_MAY_HAVE_FORGOTTEN,
+    ANSWER_PAYS_OFF,  /* it has transfers with other ids that cancel this one (payoff.h) */
     ANSWER_DENIED,    /* the partner, or its archive, could not be read */
     ANSWER_NO_PAYMENT /* neither a ledger nor an archive has the key: the account only looks like a clearing account */
 };
@@ -21,10 +22,13 @@ struct half {
     struct replay_ledger *ledger;
     struct replay_ledger *partner; /* NULL: it is not replayed */
     struct half *mate;             /* the other half in the partner's archive; NULL: there is none */
+    struct half *next_part;        /* the parts of a settlement form a ring; NULL: it is in none */
+    bool is_asked;                 /* the partner exists, and has given the answer */
     enum half_state state;
     enum half_answer answer; /* without a mate */
     money_t amount;          /* by which the clearing account grows */
     /* private */
+    bool is_compared; /* the search for settlements has seen it */
     uint8_t id_len, partner_len, suffix_len;
     size_t text_at;
 };

@@ -73,6 +73,15 @@ static bool read_partner(struct asker *a, struct partner *p, struct iovec id)
         p->forgotten_ms = trimmed_ms < watermark_ms ? trimmed_ms : watermark_ms;
     } else if (ledger_client_error_is(client, "NOLEDGER") || ledger_client_error_is(client, "WRONGTYPE")) {
         p->answer = seek_archive(a, p->key.name);
+    } else if (a->replay->n == 1 && ledger_client_error_is(client, "NOPERM") &&
+               seek_archive(a, p->key.name) == ANSWER_NO_PAYMENT) {
+        p->answer = ANSWER_NO_PAYMENT;
+        replay_note(a->replay, a->ledger,
+                    "note: this user may not read the key \"%.*s\", and no archive of it is beside this one, so "
+                    "transfers with its clearing account, such as \"%.*s\", count as ordinary ones. If that is a "
+                    "ledger, run lockstep ledger audit with both",
+                    RECORD_SHOWN(p->key.name), RECORD_SHOWN(id));
+        return true;
     } else {
         p->answer = ANSWER_DENIED;
     }
@@ -141,6 +150,7 @@ static bool ask(struct asker *a, struct half *half, uint64_t read_ms)
         half->answer = p->answer;
         return true;
     }
+    half->is_asked = true;
     /* Nothing is in doubt if the partner's archive was read from before the payment. */
     const uint64_t ms = half_earliest_ms(a->replay, half);
     const bool is_archive_read = half->partner != NULL && ms >= read_ms;
