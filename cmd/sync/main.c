@@ -99,6 +99,9 @@ int main(int argc, char **argv)
     (void)snprintf(lease_key, sizeof lease_key, "%slease", settings.state);
     (void)snprintf(position_key, sizeof position_key, "%sposition", settings.state);
     struct sync sync = {.settings = &settings, .lease_key = lease_key, .position_key = position_key};
+    if (settings.print_from != 0) {
+        return report(&sync, postgres_print_journal(&sync)) ? EXIT_OK : EXIT_FAILED;
+    }
     struct loop_parts parts = parts_of(&settings);
     return (settings.checks ? check(&sync, &parts) : run(&sync, &parts)) ? EXIT_OK : EXIT_FAILED;
 }

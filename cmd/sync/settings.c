@@ -83,6 +83,7 @@ static const struct rule {
     {"check", NULL, ALL, LINE_ONLY, NULL, "test the set-up and print what is missing"},
     {"once", NULL, ALL, ANYWHERE, NULL, "exit when the source has nothing more"},
     {"reset", NULL, ALL, LINE_ONLY, NULL, "drop the stored position; stop other copies first"},
+    {"print-from", "N", 1u << TO_POSTGRES, LINE_ONLY, NULL, "print the table's entries for lockstep ledger extend"},
     {"help", NULL, ALL, LINE_ONLY, NULL, "show this; after a direction, only its options"},
     {"version", NULL, ALL, LINE_ONLY, NULL, "show the version"},
     {"direction", "DIRECTION", ALL, FILE_ONLY, NULL, "instead of the first argument"},
@@ -377,6 +378,21 @@ static bool number_take(const struct given *given, const char *name, unsigned mi
                   max);
 }
 
+static bool print_from_take(const struct given *given, struct sync_settings *settings)
+{
+    const char *text = text_of(given, "print-from");
+
+    if (text == NULL) {
+        return true;
+    }
+    settings->print_from = strtoull(text, NULL, 10);
+    if (text[strspn(text, DIGITS)] != '\0' || settings->print_from == 0 || settings->print_from > INT64_MAX) {
+        return refuse(given, 0, "--print-from wants the number of an entry, such as 1");
+    }
+    return (settings->ledger != NULL && !settings->checks && !settings->resets) ||
+           refuse(given, 0, "--print-from needs --ledger, and excludes --check and --reset");
+}
+
 /* A URL is refused: it would pass as an IPv6 address, and its password would be logged. */
 static bool seeds_take(const struct given *given, struct seeds *seeds)
 {
@@ -511,6 +527,6 @@ int settings_read(struct sync_settings *settings, int argc, char **argv)
                           number_take(&given, "lease-ms", 100, 3600000, &settings->lease_ms) &&
                           number_take(&given, "timeout-ms", 100, 3600000, &settings->timeout_ms) &&
                           number_take(&given, "max-lag-ms", 100, INT32_MAX, &settings->max_lag_ms) &&
-                          settings_check(&given, settings);
+                          print_from_take(&given, settings) && settings_check(&given, settings);
     return is_valid ? OPTIONS_OK : EXIT_USAGE;
 }

@@ -41,6 +41,7 @@ struct sync_settings {
     uint32_t lease_ms;      /* --lease-ms */
     uint32_t timeout_ms;    /* --timeout-ms: of one call to any system */
     uint32_t max_lag_ms;    /* --max-lag-ms */
+    uint64_t print_from;    /* --print-from; 0: not given */
     bool is_once;           /* --once: end when nothing is left to read */
     bool resets;            /* --reset: ignore the stored position, and begin anew */
     bool checks;            /* --check */

@@ -34,6 +34,7 @@ struct sync {
     uint64_t split;           /* transactions that were too large for one batch */
     uint64_t skipped;         /* see sync_skip */
     uint64_t current_ms;      /* Unix time: this read has delivered all that was committed before it; 0: unknown */
+    bool needs_terms;         /* set by a sink when it is opened: it stores the units and terms of entries */
     /* The source of a journal sets these for the sink. */
     bool is_wide;    /* amounts have 128 bits */
     bool is_archive; /* the ledger trims what the destination has */
@@ -86,5 +87,8 @@ struct sink_ops {
 
 extern const struct source_ops postgres_source, kafka_source, feed_source, journal_source;
 extern const struct sink_ops lockstep_sink, postgres_sink, kafka_sink;
+
+/* For --print-from. Reads only the table, and changes nothing. */
+enum sync_status postgres_print_journal(struct sync *sync);
 
 #endif

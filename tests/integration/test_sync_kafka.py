@@ -339,6 +339,9 @@ def archiving(cluster, kafka):
     entries = [json.loads(record.value) for record in kafka.consume("wide")]
     expect_equal([(entry["kind"], entry["amount"], entry["from-balance"]) for entry in entries],
                  [("open", "0", "0")] * 2 + [("transfer", str(2**126 + 1), str(-2**126 - 1))], "the records")
+    node.call("LEDGER.TRANSFER", "wide", "refund", "ann", "bank", 1, "REVERSES", "t")
+    expect_done(run_once(cluster, *writing(kafka, "wide", "--ledger", "wide")))
+    expect_equal(json.loads(kafka.consume("wide")[-1].value)["reverses"], "t", "the link of a refund")
 
 
 def fenced_by_kafka(cluster, kafka):

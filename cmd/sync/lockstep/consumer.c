@@ -91,6 +91,15 @@ enum sync_status consumer_inspect(struct consumer *c)
     return reply_has_code(&reply, "NOLEDGER") ? SYNC_OK : excuse(c, status, &reply);
 }
 
+enum sync_status consumer_ask_terms(struct consumer *c, struct reply_item *reply, bool *has_terms)
+{
+    const char *argv[] = {"LEDGER.INFO", c->link->sync->settings->ledger};
+    const enum sync_status status = link_call(c->link, 2, argv, NULL, reply);
+
+    *has_terms = status == SYNC_OK && !field_of(c->link->inside, reply->integer, "suspended").is_null;
+    return status;
+}
+
 enum sync_status consumer_attach(struct consumer *c, uint64_t sent)
 {
     const struct sync *sync = c->link->sync;

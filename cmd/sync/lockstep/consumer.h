@@ -26,6 +26,8 @@ void consumer_init(struct consumer *consumer, struct link *link, const struct sy
 enum sync_status consumer_inspect(struct consumer *consumer);
 /* Calls consumer_inspect; then creates the consumer if the ledger wants one, or rewinds it if it is past `sent`. */
 enum sync_status consumer_attach(struct consumer *consumer, uint64_t sent);
+/* Asks whether the cluster's feature level lets XRANGE send terms and units. An error reply is in `reply`. */
+enum sync_status consumer_ask_terms(struct consumer *consumer, struct reply_item *reply, bool *has_terms);
 /* `*is_foreign`: it has failed because the ledger has no entry with this number and id. */
 enum sync_status consumer_acknowledge(struct consumer *consumer, uint64_t n, const char *id, bool *is_foreign);
 

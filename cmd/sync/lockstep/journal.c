@@ -15,14 +15,19 @@
 #define COUNT_MIN 32u    /* more than a transfer has legs */
 #define COUNT_MAX 16384u
 #define WAIT_MS_MAX 1000u
+#define REFUSED_PAUSE_MS 60000u /* each refusal goes into the nodes' ACL log and error counts */
 #define REPLY_BYTES_MAX ((size_t)256 * 1024 * 1024)
 
 struct journal {
     struct sync *sync;
     struct link link;
     struct consumer consumer;
-    bool has_released; /* since it was opened */
-    uint64_t end;      /* the number of the newest entry when it was opened */
+    bool has_released;     /* since it was opened */
+    uint64_t end;          /* the number of the newest entry when it was opened */
+    bool has_terms;        /* the cluster's feature level has them */
+    bool is_at_timeout;    /* the entry at the position is a timeout, which a replay can take back */
+    uint64_t terms_due_ms; /* after a refusal, terms are not asked for before this time */
+    uint64_t trimmed;      /* so many entries were gone, as of find_end */
     uint64_t n;
     char id[STREAM_ID_BYTES];
 };
@@ -35,11 +40,13 @@ static enum sync_status malformed(struct journal *j)
 
 static enum sync_status replaced(struct journal *j)
 {
-    return sync_fail(j->sync, SYNC_STOP,
-                     "the ledger %s lacks entry %" PRIu64 " (%s), which was sent: the cluster was restored, or the "
-                     "ledger was deleted. Reconcile the destination, then send the journal to a new table or topic "
-                     "with --reset",
-                     j->sync->settings->ledger, j->n, j->id);
+    return sync_fail(
+        j->sync, SYNC_STOP,
+        "the ledger %s lacks entry %" PRIu64 " (%s), which was sent: the cluster was restored, or the "
+        "ledger was deleted. After a restore, run lockstep ledger replay, and start again; lockstep ledger "
+        "extend first gives the archive what only a table has. Otherwise reconcile the destination, then "
+        "send the journal to a new table or topic with --reset",
+        j->sync->settings->ledger, j->n, j->id);
 }
 
 static enum sync_status trimmed(struct journal *j, uint64_t from, uint64_t to)
@@ -73,7 +80,7 @@ static enum sync_status find_end(struct journal *j, bool may_skip, uint64_t *end
         }
     } while (!text_is(reply_item_bytes(&name), "entries-added"));
     *end = (uint64_t)value.integer;
-    const uint64_t gone = *end - length;
+    const uint64_t gone = j->trimmed = *end - length;
     if (may_skip && gone > 0) {
         sync_log("the journal was trimmed: its oldest entry is %" PRIu64, gone + 1);
         j->n = gone;
@@ -84,6 +91,50 @@ static enum sync_status find_end(struct journal *j, bool may_skip, uint64_t *end
     }
     j->sync->backlog = *end - j->n;
     return gone > j->n ? trimmed(j, j->n + 1, gone) : SYNC_OK;
+}
+
+/* Reads up to `count` entries after this id. Leaves the link at the first one, and their number in `entries`. */
+static enum sync_status read_after(struct journal *j, const char *id, size_t count, unsigned wait_ms, int64_t *entries)
+{
+    char count_text[24], block[24];
+    const char *argv[] = {"XREAD", "COUNT", count_text, "BLOCK", block, "STREAMS", j->sync->settings->ledger, id};
+    struct reply_item reply;
+
+    (void)snprintf(count_text, sizeof count_text, "%zu", count);
+    (void)snprintf(block, sizeof block, "%u", wait_ms == 0 ? 1 : wait_ms < WAIT_MS_MAX ? wait_ms : WAIT_MS_MAX);
+    const enum sync_status status = link_call(&j->link, 8, argv, NULL, &reply);
+    *entries = 0;
+    if (status != SYNC_OK || reply.is_null) {
+        return status;
+    }
+    for (unsigned i = 0; i < 3; i++) { /* the stream, its name, and its entries */
+        if (!reply_read(&j->link.inside, &reply)) {
+            return malformed(j);
+        }
+    }
+    *entries = reply.integer;
+    return SYNC_OK;
+}
+
+/* Checks that the journal has the very entry of the position. After a restore, another entry can have its number. */
+static enum sync_status check_position(struct journal *j)
+{
+    char before[STREAM_ID_BYTES], *rest;
+    const uint64_t ms = strtoull(j->id, &rest, 10), sequence = strtoull(rest + (*rest == '-'), NULL, 10);
+    struct stream_item item;
+    int64_t entries;
+    uint64_t end;
+
+    (void)snprintf(before, sizeof before, "%" PRIu64 "-%" PRIu64, ms - (sequence == 0), sequence - 1);
+    enum sync_status status = read_after(j, before, 1, 0, &entries);
+    if (entries > 0 && stream_item_read(&j->link.inside, &item) && strcmp(item.id, j->id) == 0) {
+        j->is_at_timeout = text_is(stream_item_field(&item, "kind"), "timeout");
+        const uint64_t number = stream_item_number(&item, "n");
+        return number == j->n ? SYNC_OK : number > j->n ? trimmed(j, j->n + 1, number) : replaced(j);
+    }
+    j->is_at_timeout = false;
+    status = status == SYNC_OK ? find_end(j, false, &end) : status;
+    return status == SYNC_OK && j->trimmed < j->n ? replaced(j) : status;
 }
 
 /* A ledger that does not exist yet is waited for. */
@@ -167,6 +218,7 @@ static enum sync_status journal_open(struct sync *sync, const char *position, vo
         status = may_skip ? consumer_attach(&j->consumer, 0) : SYNC_OK; /* so that the oldest entry stays */
         status = status == SYNC_OK ? find_end(j, may_skip, &j->end) : status;
         status = status == SYNC_OK && !may_skip ? consumer_attach(&j->consumer, j->n) : status;
+        status = status == SYNC_OK && j->n > j->trimmed ? check_position(j) : status;
     }
     if (status != SYNC_OK) {
         journal_close(j);
@@ -196,6 +248,7 @@ static enum sync_status take(struct journal *j, int64_t count, struct batch *bat
         if (stream_item_number(&item, "left") == 0) {
             whole = batch->n;
             j->n = n;
+            j->is_at_timeout = text_is(stream_item_field(&item, "kind"), "timeout");
             memcpy(j->id, item.id, sizeof j->id);
         }
     }
@@ -206,34 +259,61 @@ static enum sync_status take(struct journal *j, int64_t count, struct batch *bat
     return SYNC_OK;
 }
 
+/* Like read_after from the position, with terms and units if the cluster has them and this user may read them. */
+static enum sync_status read_with_terms(struct journal *j, size_t count, int64_t *entries)
+{
+    char start[STREAM_ID_BYTES + 1], count_text[24];
+    const char *argv[] = {"XRANGE",   j->sync->settings->ledger, start, "+", "COUNT", count_text, "WITHTERMS",
+                          "WITHUNITS"};
+    struct reply_item reply = {0};
+    enum sync_status status = j->has_terms ? SYNC_OK : consumer_ask_terms(&j->consumer, &reply, &j->has_terms);
+
+    (void)snprintf(start, sizeof start, "(%s", j->id);
+    (void)snprintf(count_text, sizeof count_text, "%zu", count);
+    if (j->has_terms && (status = link_call(&j->link, 8, argv, NULL, &reply)) == SYNC_OK) {
+        *entries = reply.integer;
+        return SYNC_OK;
+    }
+    if (reply_has_code(&reply, "NOPERM")) {
+        sync_warn("rows get no units, deadlines or metadata: allow this user +ledger.info +xrange");
+    } else if (status != SYNC_OK && (j->has_terms || !reply_has_code(&reply, "ERR"))) { /* ERR: an early release */
+        return status;
+    }
+    j->terms_due_ms = status != SYNC_OK ? now_ms() + REFUSED_PAUSE_MS : 0;
+    return read_after(j, j->id, count, 0, entries);
+}
+
+/* Only XREAD can wait, and only XRANGE has terms. So the first read may merely wait for an entry. */
+static enum sync_status read_page(struct journal *j, size_t count, unsigned wait_ms, int64_t *entries)
+{
+    const bool with_terms = j->sync->needs_terms && now_ms() >= j->terms_due_ms;
+    const bool reads_twice = with_terms || j->is_at_timeout;
+    enum sync_status status = read_after(j, j->id, reads_twice ? 1 : count, wait_ms, entries);
+
+    if (status != SYNC_OK || *entries == 0 || !reads_twice) {
+        return status;
+    }
+    if (j->is_at_timeout && (status = check_position(j)) != SYNC_OK) {
+        return status;
+    }
+    return with_terms ? read_with_terms(j, count, entries) : read_after(j, j->id, count, 0, entries);
+}
+
 static enum sync_status read_entries(struct journal *j, struct batch *batch, size_t bytes_max, unsigned wait_ms)
 {
     const size_t fitting = bytes_max / ENTRY_BYTES + COUNT_MIN, count = fitting < COUNT_MAX ? fitting : COUNT_MAX;
-    char count_text[24], block[24];
-    const char *argv[] = {"XREAD", "COUNT", count_text, "BLOCK", block, "STREAMS", j->sync->settings->ledger, j->id};
-    struct reply_item reply;
+    int64_t entries;
     uint64_t end;
 
-    (void)snprintf(count_text, sizeof count_text, "%zu", count);
-    (void)snprintf(block, sizeof block, "%u", wait_ms == 0 ? 1 : wait_ms < WAIT_MS_MAX ? wait_ms : WAIT_MS_MAX);
     j->sync->current_ms = wall_ms();
-    enum sync_status status = link_call(&j->link, 8, argv, NULL, &reply);
+    enum sync_status status = read_page(j, count, wait_ms, &entries);
     if (status != SYNC_OK) {
         return status;
     }
     j->sync->backlog = 0;
+    status = entries > 0 ? take(j, entries, batch, bytes_max) : SYNC_OK;
     j->sync->is_drained = j->n >= j->end;
-    if (reply.is_null) {
-        return SYNC_OK;
-    }
-    for (unsigned i = 0; i < 3; i++) { /* the stream, its name, and its entries */
-        if (!reply_read(&j->link.inside, &reply)) {
-            return malformed(j);
-        }
-    }
-    status = take(j, reply.integer, batch, bytes_max);
-    j->sync->is_drained = j->n >= j->end;
-    const bool has_more = (size_t)reply.integer == count || batch->n < (size_t)reply.integer;
+    const bool has_more = (size_t)entries == count || batch->n < (size_t)entries;
     if (has_more) {
         j->sync->current_ms = batch->source_ms;
     }

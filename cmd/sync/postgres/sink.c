@@ -5,6 +5,7 @@
 
 #include "cmd/sync/postgres/archive.h"
 #include "cmd/sync/postgres/archive_queries.h"
+#include "cmd/sync/postgres/journal_table.h"
 
 static const struct pg_layout state_layout = {.columns = "name text PRIMARY KEY, epoch bigint NOT NULL, position text",
                                               .privileges = "SELECT, INSERT, UPDATE"};
@@ -97,6 +98,9 @@ static enum sync_status check_table(struct sink *s, const char *name, const stru
     if (status == SYNC_OK && !exists) {
         status = create(s, name, layout);
     }
+    if (status == SYNC_OK && layout == &pg_journal_layout) {
+        status = pg_journal_inspect(&s->table);
+    }
     if (status == SYNC_OK) {
         status = layout->write != NULL ? layout->write(&s->table, &(struct batch){0}, true) : try_state(s);
     }
@@ -119,6 +123,7 @@ static enum sync_status check_table(struct sink *s, const char *name, const stru
 /* What a ledger's settings ask of an existing table. Rolls its changes back. */
 static enum sync_status check_archive(struct sink *s)
 {
+    pg_journal_print_missing(&s->table);
     enum sync_status status = pg_archive_queries_print(&s->table);
 
     status = status == SYNC_OK ? pg_begin(&s->session) : status;
@@ -170,6 +175,16 @@ static enum sync_status sink_check(struct sync *sync)
     if (status == SYNC_OK && !sync->is_standby && sync->settings->ledger != NULL && s->has_table) {
         status = check_archive(s);
     }
+    sink_close(s);
+    return status;
+}
+
+enum sync_status postgres_print_journal(struct sync *sync)
+{
+    struct sink *s;
+    enum sync_status status = connect_to(sync, &s);
+
+    status = status == SYNC_OK ? pg_journal_print_entries(&s->table, sync->settings->print_from) : status;
     sink_close(s);
     return status;
 }
@@ -236,6 +251,9 @@ static enum sync_status sink_open(struct sync *sync, void **sink, char **positio
     if (status == SYNC_OK && !s->has_table) {
         status = create(s, s->table.name, s->layout);
         status = status == SYNC_OK && sync->settings->ledger != NULL ? pg_archive_queries_create(&s->table) : status;
+    }
+    if (status == SYNC_OK && sync->settings->ledger != NULL) {
+        status = pg_journal_inspect(&s->table);
     }
     if (status == SYNC_OK) {
         *sink = s;

@@ -7,7 +7,7 @@
 #include "cmd/sync/postgres/session.h"
 #include "net/resp.h"
 
-#define PG_ARRAYS_MAX 11u
+#define PG_ARRAYS_MAX 16u
 
 struct pg_array {
     struct resp_buffer bytes;

@@ -8,57 +8,6 @@
 #include "cmd/sync/postgres/sink_arrays.h"
 #include "cmd/sync/text.h"
 
-/* --- A journal ---------------------------------------------------------------------------------------------------- */
-
-static enum sync_status write_journal(const struct pg_table *table, const struct batch *batch, bool tries)
-{
-    static const char *const names[] = {"n",      "kind",         "id",         "from", "to",
-                                        "amount", "from-balance", "to-balance", "left", "data"};
-    const unsigned n = sizeof names / sizeof *names;
-    struct sync *sync = table->session->sync;
-    char sql[PG_SQL_BYTES];
-    struct pg_arrays arrays;
-
-    if (batch->n == 0 && !tries) {
-        return SYNC_OK;
-    }
-    pg_arrays_init(&arrays, n + 1);
-    for (size_t i = 0; i < batch->n; i++) {
-        for (unsigned k = 0; k < n; k++) {
-            pg_array_add(&arrays.at[k], fields_find(batch->changes[i].fields, batch->changes[i].n_fields, names[k]));
-        }
-        pg_array_add(&arrays.at[n], batch->changes[i].value);
-    }
-    /* After --reset the table may have entries already. One that has only its number in common is an error. */
-    (void)snprintf(
-        sql, sizeof sql,
-        "INSERT INTO %s (n, entry_id, at, kind, transfer_id, from_account, to_account, amount, from_balance,"
-        " to_balance, legs_left, data)"
-        " SELECT n::bigint, entry, to_timestamp(split_part(entry, '-', 1)::float8 / 1000), kind, id, source, target,"
-        " amount::numeric, source_has::numeric, target_has::numeric, legs::int, data"
-        " FROM unnest($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)"
-        " AS u(n, kind, id, source, target, amount, source_has, target_has, legs, data, entry)"
-        " WHERE CASE WHEN u.n::bigint > (SELECT coalesce(max(n), 0) FROM %s) THEN true"
-        " ELSE u.entry IS DISTINCT FROM (SELECT o.entry_id FROM %s o WHERE o.n = u.n::bigint) END",
-        table->name, table->name, table->name);
-    const enum sync_status status = pg_arrays_run(&arrays, table->session, sql);
-    pg_arrays_fini(&arrays);
-    return status == SYNC_STOP && strcmp(table->session->state, "23505") == 0
-               ? sync_fail(sync, status, "%s The table has entries of another journal: use a new table for each ledger",
-                           sync->error)
-               : status;
-}
-
-const struct pg_layout pg_journal_layout = {
-    .columns = "n bigint PRIMARY KEY, entry_id text NOT NULL, at timestamptz NOT NULL, kind text NOT NULL, "
-               "transfer_id text NOT NULL, from_account text NOT NULL, to_account text NOT NULL, "
-               "amount bigint NOT NULL, from_balance bigint NOT NULL, to_balance bigint NOT NULL, "
-               "legs_left int NOT NULL, data text",
-    .privileges = "SELECT, INSERT",
-    .write = write_journal};
-
-/* --- Keys --------------------------------------------------------------------------------------------------------- */
-
 enum statement { DELETES, MARKS, UPSERTS, STATEMENTS };
 
 static bool is_mark(const struct change *change)

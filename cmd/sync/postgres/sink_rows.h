@@ -1,5 +1,5 @@
-/* The two kinds of tables that the connector fills, and the statements that write a batch to them. The caller has begun
- * a transaction. One thread. */
+/* What the connector knows of a table that it fills, and the table of keys (journal_table.h has the other kind). The
+ * caller has begun a transaction. One thread. */
 #ifndef LOCKSTEP_SYNC_POSTGRES_SINK_ROWS_H
 #define LOCKSTEP_SYNC_POSTGRES_SINK_ROWS_H
 
@@ -13,6 +13,7 @@ struct pg_table {
     struct pg_session *session; /* borrowed */
     char name[PG_TABLE_BYTES];  /* quoted */
     bool is_foreign;            /* this connector has not written it yet, and there is no --reset: delete no rows */
+    unsigned present_columns, usable_columns; /* private to journal_table.c: sets of optional columns */
 };
 
 struct pg_layout {
@@ -22,6 +23,6 @@ struct pg_layout {
     enum sync_status (*write)(const struct pg_table *table, const struct batch *batch, bool tries);
 };
 
-extern const struct pg_layout pg_keys_layout, pg_journal_layout;
+extern const struct pg_layout pg_keys_layout;
 
 #endif
