@@ -36,6 +36,7 @@ int action_find(struct ledger_client *client, const struct ledger_options *optio
 int action_archive(struct ledger_client *client, const struct ledger_options *options);
 int action_audit(struct ledger_client *client, const struct ledger_options *options);
 int action_replay(struct ledger_client *client, const struct ledger_options *options);
+int action_extend(struct ledger_client *client, const struct ledger_options *options);
 int action_export(struct ledger_client *client, const struct ledger_options *options);
 int action_import(struct ledger_client *client, const struct ledger_options *options);
 

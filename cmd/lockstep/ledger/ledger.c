@@ -25,6 +25,7 @@ static const char usage_text[] =
     "                          reserves; with several ledgers, also check their clearing\n"
     "  replay KEY... PLACE     after a restore: bring back what is archived; name\n"
     "                          all ledgers that pay each other\n"
+    "  extend KEY PLACE        add entries from lockstep-sync\n"
     "  export KEY FILE         load a snapshot, and write the ledger as JSON Lines\n"
     "  import KEY FILE         create the ledger from such a file (-: standard input)\n"
     "\n"
@@ -89,6 +90,7 @@ static const struct action {
     {"audit", "KEY", 1, " archive offline from head clearing json ", action_audit},
     {"replay", "KEY PLACE", 2, " head hold-seconds append expire-ids csv json ", action_replay},
     {"export", "KEY FILE", 2, " backup units json ", action_export},
+    {"extend", "KEY PLACE", 2, " ", action_extend},
     {"import", "KEY FILE", 2, " edited json ", action_import},
 };
 #define COMMON_RULES 5u
