@@ -339,7 +339,7 @@ def closed_pipelines_on_one_key_cost_no_more_than_on_many(cluster):
             with stopped(owner.leader()):
                 for gone in (stack.enter_context(node.client()) for _ in range(16)):
                     send(gone, [("SET", far, 1), *(("INCR", key) for key in keys)])
-                    gone.sock.shutdown(socket.SHUT_WR)
+                    gone.socket.shutdown(socket.SHUT_WR)
                     node.call("PING")
             wait_for(lambda: node.call("GET", keys[-1]) == b"%d" % (64000 // n_keys), what="all writes")
         return float(node.info()["used_cpu_user"]) - before

@@ -100,6 +100,10 @@ def add_consumer(books, name):
     books.pipeline([("LEDGER.CONSUMER", "CREATE", books.key, name)])
 
 
+def wait_timeout(books, hold):
+    wait_for(lambda: as_map(books.call("GET", hold))["state"] == b"timeout", what="the hold to time out")
+
+
 def ship(books):
     """The guide's worker. Gives all that it has ever shipped."""
     position, = [as_map(one)["entry"] for one in books.info()["consumers"] if as_map(one)["name"] == b"shipping"]
@@ -143,26 +147,27 @@ def open_apart(cluster):
 
 
 def drill(cluster, rng):
-    old, replies, backup_turn = open_apart(cluster), {}, rng.randrange(5)
+    old, replies, backup_turn, brief = open_apart(cluster), {}, rng.randrange(5), uuid7()
     models = [Model(key, rng) for key in old.keys]
     for turn in range(6):
         for model, books in zip(models, old.all, strict=True):
             replies |= model.trade(books, rng.randrange(10, 50))
             rng.choice([ship, Books.archive, Books.info])(books)
         if turn == backup_turn:
+            old.first.call("TRANSFER", brief, "bank", "filler", 1, "PENDING", 1)
             old.first.lockstep("backup", old.archives / "backup")
     old.first.call("CONFIG", "KEEP", 7200, "DEDUP", 9000)
     add_consumer(old.first, "later")
-    old.first.call("TRANSFER", brief := uuid7(), "bank", "filler", 1, "PENDING", 2)
+    wait_timeout(old.first, brief)
     old.archive()
-    with restored(old.archives / "backup", [1, 1], options=["--suspend-ledgers"]) as shards:
+    with restored(old.archives / "backup", [1, 1], options=["--suspend-ledgers"], names=["first", "s1"]) as shards:
         new = Ledgers(shards[0], old.keys, old.archives)
         for books in new.all:
             insist(books.info)
-        expect_equal({attempt(new.first, *command) for command in rng.sample(list(replies), 30)}, {"NOLEDGER"}, "early clients")
+        early = {attempt(new.first, *command) for command in rng.sample(list(replies), 30)}
+        expect_equal(early, {"NOLEDGER"}, "what early clients get")
         report = new.replay()
         expect(report["mode"] == "exact" and int(report["replayed"]) > 0 and "changed" not in report, "%r", report)
-        wait_for(lambda: all(as_map(ledgers.first.call("GET", brief))["state"] == b"timeout" for ledgers in (old, new)))
         for model, books, original in zip(models, new.all, old.all, strict=True):
             books.archive("--adopt")
             expect_alike(books, original)
@@ -264,3 +269,16 @@ def statements_and_exports_show_refunds_and_units(cluster):
     copy.run("import", books.dir / "export")
     expect_equal(attempt(copy, "LEDGER.TRANSFER", "books", "more", "ann", "bank", 6, "REVERSES", "order"), "OVERPAYMENT",
                  "a refund in the copy")
+
+
+@cluster_test(1)
+def a_hold_that_has_expired_since_the_archive_is_not_captured(cluster):
+    ledgers = Ledgers(cluster, ["books"]).open()
+    books = ledgers.first
+    ledgers.save()
+    books.call("TRANSFER", "hold", "bank", "ann", 5, "PENDING", 2)
+    ledgers.archive()
+    wait_timeout(books, "hold")
+    ledgers.restore()
+    ledgers.replay()
+    expect_equal(attempt(books, "LEDGER.POST", "books", "hold"), "NOTPENDING", "a late capture")
