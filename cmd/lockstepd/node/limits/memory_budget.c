@@ -15,9 +15,8 @@
 #define ONE_GROUP_MAPPED_BYTES ((uint64_t)58 * 1024 * 1024)
 #define GROUP_MAPPED_BYTES ((uint64_t)31 * 1024 * 1024)
 #define SHARED_MAPPED_BYTES ((uint64_t)20 * 1024 * 1024)
-/* What only ulimit -v counts: a coroutine's stack for each group, one for scripts, and the alignment of a mapping. */
-#define GROUP_RESERVED_BYTES ((uint64_t)8 * 1024 * 1024)
-#define RESERVED_BYTES ((uint64_t)12 * 1024 * 1024)
+/* What only ulimit -v counts of a group: the stacks of two coroutines, and the alignment of a mapping. */
+#define GROUP_RESERVED_BYTES ((uint64_t)20 * 1024 * 1024)
 /* A large write is in many places at once: the client's buffer, the request, the batch, the log, the link to each
  * follower, the change feed, a snapshot. Some of these grow by doubling. */
 #define ENTRY_COPIES 10u
@@ -54,7 +53,7 @@ uint64_t memory_budget_most(const struct memory_budget *b)
 uint64_t memory_budget_least_mapped(const struct memory_budget *b)
 {
     return max_u64(ONE_GROUP_MAPPED_BYTES, b->n_groups * GROUP_MAPPED_BYTES - SHARED_MAPPED_BYTES) +
-           (b->rlimit_is_data ? 0 : RESERVED_BYTES + b->n_groups * GROUP_RESERVED_BYTES);
+           (b->rlimit_is_data ? 0 : b->n_groups * GROUP_RESERVED_BYTES);
 }
 
 uint64_t memory_budget_mapped(const struct memory_budget *b, uint64_t stacks)
