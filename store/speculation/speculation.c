@@ -161,10 +161,13 @@ static bool is_forgotten(struct store_scripts *s, const struct reply_record *rep
     if (first.kind != REPLY_ERROR) {
         return false;
     }
-    if (!store_request_has_script(s->caller.request)) {
-        return arg_begins_with(first.text, arg_of("NOLEDGER "));
+    if (store_request_has_script(s->caller.request)) {
+        return is_without_effect_anywhere(s);
     }
-    return is_without_effect_anywhere(s);
+    struct store_request in = *s->caller.request;
+    in.command = in.command != NULL ? store_command_guarded(in.command, &in.argv, &in.argc) : NULL;
+    return in.command != NULL && (in.command->flags & COMMAND_LEDGER) != 0 &&
+           arg_begins_with(first.text, arg_of("NOLEDGER "));
 }
 
 /* Adds the idempotency record to the effects of an executed request, whose reply begins at `begin`. */
