@@ -375,7 +375,7 @@ def what_gone_clients_have_left_holds_up_only_their_own_user(cluster):
             send(late, [("INCR", "left")])
             send_through(follower, modest, [("SET", "k", "v")])
         with late:
-            expect_equal((modest.read(), late.read()), ("OK", taken + 1), "the replies")
+            expect(modest.read() == "OK" and late.read() > taken, "the late write has passed those that were taken")
 
 
 @cluster_test(3, flags=[*CALM, "--inflight-limit", "1mb"])

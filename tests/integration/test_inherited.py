@@ -99,6 +99,12 @@ def hosts():
             release_ports(ports)
 
 
+def has_dropped(h, n, option):
+    """By the node's record in the log of node 3."""
+    pattern = re.compile(rb"options-of-node-%d.{0,40}-%s " % (n, option), re.DOTALL)
+    return any(pattern.search(path.read_bytes()) for path in Path(h.folder, "3").rglob("*") if path.is_file())
+
+
 def inherited_options():
     table = Path(ROOT, "docs", "reference", "options.md").read_text(encoding="utf-8")
     return set(re.findall(r"^\| `([a-z-]+)` \|[^|]*\|[^|]*\| inherited", table, re.MULTILINE))
@@ -218,6 +224,7 @@ def a_setting_outlives_the_demotion_of_a_voter():
         for n in 1, 2:
             h.start(n, {})
             h.serve()
+            wait_for(lambda n=n: has_dropped(h, n, b"timeout"), what="the node to record that it has dropped its line")
         run("member", "--addr", h.seeds(), "--wait", "60", "demote", "4")
         h.add(5, {})
         h.expect(5, "timeout", "900")

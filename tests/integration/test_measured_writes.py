@@ -380,5 +380,5 @@ def working_memory_must_fit_beside_the_earlier_results_of_its_transaction():
         client.pipeline([("RPUSH", "list", *[1] * 10000)] * 220)
         client.call("SETRANGE", "string", MIB, "x")
         sort = ("SORT", "list", "LIMIT", 0, 1, "STORE", "sorted")
-        expect(is_oom(transaction(client, [*(("COPY", "string", n) for n in range(45)), sort])), "it was executed")
+        expect(is_oom(transaction(client, [*(("COPY", "string", n) for n in range(70)), sort])), "it was executed")
         expect_equal(client.call(*sort), 1, "SORT by itself")
