@@ -18,7 +18,7 @@ from test_ledger_tools import ODD, Books
 from test_sync_archive import NAME, archive, statements
 from test_sync_to_postgres import stops, succeeds, wait_rows, words
 
-OPTIONAL = ("unit", "reverses", "hold_seconds", "hold_deadline", "metadata")
+OPTIONAL = ("unit", "reverses", "hold_seconds", "hold_deadline", "account_metadata")
 
 
 @contextlib.contextmanager
@@ -133,8 +133,11 @@ def sync_fills_the_optional_columns_that_a_table_has() -> None:
                             " FROM journal ORDER BY n"),
                      [("EUR", None, None, None), ("EUR", None, "600", "t"), ("EUR", "paid", None, None)], "a new table")
 
-        pg.sql("ALTER TABLE journal %s, ADD metadata jsonb" % ", ".join("DROP " + name for name in OPTIONAL))
-        expect_equal(refund("r2").count("can't give the same hashes"), 1, "warnings of an old table")
+        pg.sql("ALTER TABLE journal %s, ADD account_metadata jsonb" % ", ".join("DROP " + name for name in OPTIONAL))
+        client.call("LEDGER.TRANSFER", "books", "plain", "bank", "ann", 1)
+        succeeds(cluster, *argv)
+        client.call("LEDGER.TRANSFER", "books", "r2", "ann", "bank", 1, "REVERSES", "paid")
+        stops(cluster, "no column for the payment that it reverses", *argv)
         expect("lacks optional columns" in run_once(cluster, *argv, "--print-from", 1).stderr, "no warning")
         alter, = statements(succeeds(cluster, *argv, "--check"))
         pg.sql(alter)
@@ -144,7 +147,7 @@ def sync_fills_the_optional_columns_that_a_table_has() -> None:
         done = run_once(cluster, *argv, env={"LOCKSTEP_USER": "old", "LOCKSTEP_PASSWORD": "secret"})
         expect(done.returncode == 0 and "+xrange" in done.stderr, "without XRANGE: %s", done.stderr)
         expect_equal(pg.sql("SELECT unit, reverses FROM journal WHERE n > 3 ORDER BY n"),
-                     [(None, None), ("EUR", "paid"), (None, "paid")], "an altered table")
+                     [(None, None), ("EUR", "paid"), ("EUR", "paid"), (None, "paid")], "an altered table")
 
 
 @test
@@ -168,3 +171,28 @@ def sync_skips_no_entry_that_has_replaced_the_one_at_its_position() -> None:
             expect_equal(copy.wait_exit(), 1, "the exit code of the running connector")
         stops(cluster, "lacks entry 5", *argv)
         expect_equal((pg.sql("SELECT max(n) FROM journal"), consumers(client)[NAME]), ([("5",)], 0), "sent, acknowledged")
+
+
+@test
+def a_connector_that_is_ahead_lets_a_replay_trim() -> None:
+    with connected() as (cluster, pg, argv):
+        books = Books(cluster).open("KEEP", 3600)
+        books.archive()
+        succeeds(cluster, *argv)
+        books.call("CONFIG", "KEEP", 0)
+        books.lockstep("backup", books.dir / "backup")
+        for step in range(15):
+            books.pipeline([("LEDGER.TRANSFER", "books", f"{step}:{n}", "bank", "ann", 1, "DATA", "x" * 4000)
+                            for n in range(100)])
+            books.archive()
+        succeeds(cluster, *argv)
+        with RestoredCluster(1, books.dir / "backup") as restored:
+            books = Books(restored, place=books.place)
+            books.call("CONFIG", "SUSPEND")
+            restored.leader().call("CONFIG", "SET", "maxmemory", "3mb")
+            with Connector(restored, *argv) as copy:
+                copy.wait_active()
+                books.run("replay", books.place)
+                restored.leader().call("CONFIG", "SET", "maxmemory", "20mb")
+                books.pay()
+                wait_rows(pg, copy, 1504)

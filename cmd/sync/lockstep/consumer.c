@@ -47,10 +47,14 @@ static struct reply_item field_of(struct reply_cursor inside, int64_t n, const c
 static void parse_info(struct consumer *c, struct reply_cursor inside, int64_t n)
 {
     const bool keeps = !field_of(inside, n, "keep").is_null;
+    const struct reply_item last = field_of(inside, n, "last-entry");
     struct reply_item map;
 
     c->link->sync->is_wide = field_of(inside, n, "wide").integer == 1;
-    c->trimmed = (uint64_t)field_of(inside, n, "added").integer - (uint64_t)field_of(inside, n, "entries").integer;
+    c->is_suspended = field_of(inside, n, "suspended").integer == 1;
+    (void)snprintf(c->last_id, sizeof c->last_id, "%.*s", (int)last.len, last.is_null ? "" : last.text);
+    c->added = (uint64_t)field_of(inside, n, "added").integer;
+    c->trimmed = c->added - (uint64_t)field_of(inside, n, "entries").integer;
     for (int64_t left = field_seek(&inside, n, "consumers").integer; left > 0 && reply_read(&inside, &map); left--) {
         const struct reply_item name = field_of(inside, map.integer, "name");
         if (text_is(reply_item_bytes(&name), c->name)) {
@@ -80,7 +84,7 @@ enum sync_status consumer_inspect(struct consumer *c)
     struct reply_item reply;
     const enum sync_status status = link_call(c->link, 2, argv, NULL, &reply);
 
-    c->exists = c->has_pin = c->link->sync->is_archive = false;
+    c->exists = c->is_suspended = c->has_pin = c->link->sync->is_archive = false;
     c->due_ms = now_ms() + POLL_MS;
     if (status == SYNC_OK) {
         parse_info(c, c->link->inside, reply.integer);

@@ -12,8 +12,10 @@ struct consumer {
     /* public, read only */
     char name[CONSUMER_NAME_BYTES];
     uint64_t due_ms; /* when to call consumer_attach again; scale of now_ms */
-    bool exists;
+    bool exists, is_suspended;
     uint64_t acknowledged, trimmed; /* numbers of entries */
+    uint64_t added;
+    char last_id[48]; /* of the newest entry in the journal; "": it is empty */
     /* private */
     struct link *link;
     char pin[CONSUMER_NAME_BYTES + 8]; /* a second consumer, which stops trimming while the first is created anew */

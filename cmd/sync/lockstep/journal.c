@@ -15,6 +15,7 @@
 #define COUNT_MIN 32u    /* more than a transfer has legs */
 #define COUNT_MAX 16384u
 #define WAIT_MS_MAX 1000u
+#define REPLAY_POLL_MS 200u
 #define REFUSED_PAUSE_MS 60000u /* each refusal goes into the nodes' ACL log and error counts */
 #define REPLY_BYTES_MAX ((size_t)256 * 1024 * 1024)
 
@@ -24,6 +25,7 @@ struct journal {
     struct consumer consumer;
     bool has_released;     /* since it was opened */
     uint64_t end;          /* the number of the newest entry when it was opened */
+    bool awaits_replay;    /* the ledger is suspended, and has yet to reach the position */
     bool has_terms;        /* the cluster's feature level has them */
     bool is_at_timeout;    /* the entry at the position is a timeout, which a replay can take back */
     uint64_t terms_due_ms; /* after a refusal, terms are not asked for before this time */
@@ -203,6 +205,37 @@ static bool parse_position(struct journal *j, const char *position)
     return at != position && *at == '@' && snprintf(j->id, sizeof j->id, "%s", at + 1) < (int)sizeof j->id;
 }
 
+static enum sync_status attach(struct journal *j, bool may_skip)
+{
+    enum sync_status status =
+        may_skip ? consumer_attach(&j->consumer, 0) : SYNC_OK; /* so that the oldest entry stays */
+
+    status = status == SYNC_OK ? find_end(j, may_skip, &j->end) : status;
+    status = status == SYNC_OK && !may_skip ? consumer_attach(&j->consumer, j->n) : status;
+    return status == SYNC_OK && j->n > j->trimmed ? check_position(j) : status;
+}
+
+/* After a restore, the destination is ahead of the ledger. It has the entries that the replay brings back, so they are
+ * acknowledged: otherwise they could not be trimmed, and might not fit. */
+static enum sync_status await_replay(struct journal *j)
+{
+    struct consumer *c = &j->consumer;
+    const enum sync_status status = consumer_inspect(c);
+    const bool awaits = status == SYNC_OK && c->is_suspended && c->added < j->n;
+
+    if (awaits && !j->awaits_replay) {
+        sync_log("the ledger is suspended at entry %" PRIu64 ": waiting for its replay to reach entry %" PRIu64,
+                 c->added, j->n);
+    }
+    j->awaits_replay = awaits;
+    if (!awaits) {
+        return status == SYNC_OK ? attach(j, false) : status;
+    }
+    return c->exists && c->acknowledged < c->added && c->last_id[0] != '\0'
+               ? consumer_acknowledge(c, c->added, c->last_id, &(bool){false})
+               : SYNC_OK;
+}
+
 static enum sync_status journal_open(struct sync *sync, const char *position, void **source)
 {
     struct journal *j = allocated(malloc(sizeof *j));
@@ -215,10 +248,7 @@ static enum sync_status journal_open(struct sync *sync, const char *position, vo
             ? connect_to(j, &exists)
             : sync_fail(sync, SYNC_STOP, "the stored position %s is not of a journal: use another --name", position);
     if (exists) {
-        status = may_skip ? consumer_attach(&j->consumer, 0) : SYNC_OK; /* so that the oldest entry stays */
-        status = status == SYNC_OK ? find_end(j, may_skip, &j->end) : status;
-        status = status == SYNC_OK && !may_skip ? consumer_attach(&j->consumer, j->n) : status;
-        status = status == SYNC_OK && j->n > j->trimmed ? check_position(j) : status;
+        status = j->n > 0 && !sync->settings->is_once ? await_replay(j) : attach(j, may_skip);
     }
     if (status != SYNC_OK) {
         journal_close(j);
@@ -337,6 +367,11 @@ static enum sync_status journal_read_batch(void *source, struct batch *batch, si
 {
     struct journal *j = source;
     char position[24 + STREAM_ID_BYTES];
+
+    if (j->awaits_replay) {
+        pause_ms(REPLAY_POLL_MS);
+        return await_replay(j);
+    }
     const enum sync_status status = read_entries(j, batch, bytes_max, wait_ms);
     const bool is_last = j->sync->settings->is_once && j->sync->is_drained;
 

@@ -30,7 +30,7 @@ static const struct column {
                {"reverses", "reverses", "text", true},
                {"seconds", "hold_seconds", "bigint", true},
                {"deadline", "hold_deadline", TIMESTAMP, true},
-               {"metadata", "metadata", "text", true}};
+               {"metadata", "account_metadata", "text", true}};
 enum { ENTRY, N, UNIT = 11, REVERSES, SECONDS, DEADLINE, METADATA, COLUMNS };
 _Static_assert(sizeof columns / sizeof *columns == COLUMNS && COLUMNS <= PG_ARRAYS_MAX, "an array for each column");
 
@@ -145,9 +145,11 @@ static enum sync_status write_journal(const struct pg_table *table, const struct
         }
     }
     if (has_refund && !has_column(table, REVERSES)) {
-        sync_warn("the table %s has no column for the payment that a refund reverses, so a replay from it can't give "
-                  "the same hashes: --check prints the SQL",
-                  table->name);
+        pg_arrays_fini(&arrays); /* a replay of rows without the link would let the payment be refunded again */
+        return sync_fail(sync, SYNC_STOP,
+                         "the ledger has a refund, and the table %s has no column for the payment that it reverses: "
+                         "run the SQL that --check prints, and start again",
+                         table->name);
     }
     format_insert(sql, table);
     const enum sync_status status = pg_arrays_run(&arrays, table->session, sql);
@@ -163,7 +165,7 @@ const struct pg_layout pg_journal_layout = {
                "transfer_id text NOT NULL, from_account text NOT NULL, to_account text NOT NULL, "
                "amount bigint NOT NULL, from_balance bigint NOT NULL, to_balance bigint NOT NULL, "
                "legs_left int NOT NULL, data text, "
-               "unit text, reverses text, hold_seconds bigint, hold_deadline timestamptz, metadata text",
+               "unit text, reverses text, hold_seconds bigint, hold_deadline timestamptz, account_metadata text",
     .privileges = "SELECT, INSERT",
     .write = write_journal};
 
