@@ -159,24 +159,40 @@ static struct store *sample_with_collections(void)
 }
 
 /* A transfer of two legs, a pending one, and one that was refused. */
-static struct store *sample_with_journal(void)
+static struct store *sample_of_level(unsigned level)
 {
     struct store *store = probe_store(PROBE_SEED);
+    entry_level = level;
     tell_at(store, 1700000000000, "LEDGER.OPEN books bank UNIT EUR NOFLOOR");
     tell_at(store, 1700000000000, "LEDGER.OPEN books ann UNIT EUR");
     tell_at(store, 1700000000000, "LEDGER.TRANSFER books pay-1 bank ann 1000 AND ann bank 1 DATA text");
     tell_at(store, 1700000000000, "LEDGER.TRANSFER books pay-2 ann bank 300 PENDING 5");
     tell_at(store, 1700000000000, "LEDGER.TRANSFER books pay-3 ann bank 800");
+    entry_level = STORE_LEVEL_MAX;
+    return store;
+}
+
+static struct store *sample_with_journal(void)
+{
+    return sample_of_level(STORE_LEVEL_TERMS - 1);
+}
+
+/* Entries with each kind of terms, the sums of a reversal, and a suspended ledger. */
+static struct store *sample_with_terms(void)
+{
+    struct store *store = sample_of_level(STORE_LEVEL_TERMS);
+    tell_at(store, 1700000000000, "LEDGER.TRANSFER books back ann bank 9 REVERSES pay-1");
+    tell_at(store, 1700000000000, "LEDGER.CONFIG other KEEP 3600");
+    tell_at(store, 1700000000000, "LEDGER.OPEN other bob META a");
+    tell_at(store, 1700000000000, "LEDGER.OPEN other bob META b");
+    tell_at(store, 1700000000000, "LEDGER.CONFIG other SUSPEND");
     return store;
 }
 
 /* The same from before STORE_LEVEL_JOURNAL. */
 static struct store *sample_with_ledger(void)
 {
-    entry_level = STORE_LEVEL_JOURNAL - 1;
-    struct store *store = sample_with_journal();
-    entry_level = STORE_LEVEL_MAX;
-    return store;
+    return sample_of_level(STORE_LEVEL_JOURNAL - 1);
 }
 
 /* Every element and field that STORE_LEVEL_RETENTION has brought. The first seven commands are trimmed. */
@@ -219,9 +235,11 @@ static struct store *sample_with_chain(void)
         "LEDGER.ACK books archive 1 1699999000000-0 SEAL text",
         "LEDGER.IMPORT other TOKEN 9 BEGIN"};
     struct store *store = probe_store(PROBE_SEED);
+    entry_level = STORE_LEVEL_TERMS - 1;
     for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
         tell_at(store, i < 5 ? 1699999000000 : 1700000000000, lines[i]);
     }
+    entry_level = STORE_LEVEL_MAX;
     return store;
 }
 
@@ -267,7 +285,8 @@ static const struct {
                    {sample_with_retention, "snapshot-retention-v3.hex"},
                    {sample_with_older_groups, "snapshot-groups-v3.hex"},
                    {sample_with_producers, "snapshot-producers-v3.hex"},
-                   {sample_with_chain, "snapshot-chain-v3.hex"}};
+                   {sample_with_chain, "snapshot-chain-v3.hex"},
+                   {sample_with_terms, "snapshot-terms-v3.hex"}};
 
 START_TEST(collections_have_the_bytes_of_the_golden_file)
 {

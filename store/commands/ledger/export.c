@@ -205,7 +205,8 @@ static void export_record(struct exporter *x, struct iovec element)
     }
     record_begin(x, record.state == STATE_REFUSED ? "refusal" : "hold");
     put_bytes(x, "id", record.id);
-    put_unless(x, "deadline", record.due_ms, 0);
+    const bool is_kept_open = record.state == STATE_PENDING && record.true_due_ms != 0;
+    put_unless(x, "deadline", is_kept_open ? record.true_due_ms : record.due_ms, 0);
     if (record.state == STATE_REFUSED) {
         put_refusal(x, &record);
     } else {

@@ -32,8 +32,7 @@ const char *ledger_error_format(enum ledger_outcome outcome, unsigned leg, char 
         [LEDGER_NOT_IN_PART] = "ERR a transfer with several legs can only be posted as a whole",
         [LEDGER_OTHER_LEGS] = "ERR AMOUNTS needs one amount for each leg of the hold",
         [LEDGER_NOT_PAID] = "NOTPAID the id after REVERSES has moved no money, or is older than the ledger's retention",
-        [LEDGER_TRIMMED] = "TRIMMED the payment has left the journal, so it can't be reversed: look for it in the "
-                           "archive, and refund it without REVERSES",
+        [LEDGER_TRIMMED] = "TRIMMED the payment is past KEEP: find it in the archive, and refund it without REVERSES",
         [LEDGER_OVER_PAYMENT] = "OVERPAYMENT the reversals would exceed what the payment has moved between these "
                                 "accounts: nothing was transferred",
         [LEDGER_AWAITS_REPLAY] = "NOLEDGER the ledger is suspended until its archive is replayed: nothing was changed. "

@@ -4,6 +4,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "base/number.h"
 #include "store/budgets.h"
 #include "store/keyspace/key.h"
 #include "store/value/ledger/ledger_import.h"
@@ -110,25 +111,29 @@ static uint64_t index_mark(struct iovec element)
     return stream_number_read(element.iov_base, 8);
 }
 
+/* When a suspended ledger trims next. 0: the element is not its head. */
+static uint64_t suspended_due_ms(struct iovec element)
+{
+    return (element_flags(element) & LEDGER_SUSPENDED) != 0 ? max_u64(head_number(element, HEAD_DUE), 1) : 0;
+}
+
+/* Of a large value, it may read only the index, since the elements are about to change. */
 static uint64_t next_deadline(const struct value *ledger)
 {
-    uint64_t next_ms = KEYSPACE_NO_DEADLINE;
+    uint64_t next_ms = KEYSPACE_NO_DEADLINE, hidden_ms = 0;
     struct cursor cursor;
-    if (ledger->large != NULL) {
-        const struct tree *index = &ledger->large->index;
-        const uint64_t first = index->count > 0 ? index_mark(tree_first(index)) : next_ms;
-        next_ms = first <= INT64_MAX ? first : next_ms; /* higher marks are journal samples, not deadlines */
-    } else if (value_at(ledger, 0, &cursor)) {
+    if (ledger->large != NULL && ledger->large->index.count > 0) {
+        const struct iovec first = tree_first(&ledger->large->index);
+        next_ms = index_mark(first) <= INT64_MAX ? index_mark(first) : next_ms; /* higher marks are journal samples */
+        hidden_ms = next_ms == SUSPENDED ? stream_number_read((const uint8_t *)first.iov_base + 8, 8) : 0;
+    } else if (ledger->large == NULL && value_at(ledger, 0, &cursor)) {
         next_ms = timed(cursor.element) ? deadline_of(cursor.element) : next_ms;
+        hidden_ms = suspended_due_ms(cursor.element);
         if (ledger_first(ledger, ELEMENT_DUE, &cursor) && deadline_of(cursor.element) < next_ms) {
             next_ms = deadline_of(cursor.element);
         }
     }
-    if (next_ms != SUSPENDED) {
-        return next_ms;
-    }
-    return (ledger_flags(ledger) & LEDGER_SUSPENDED) != 0 ? head_number(value_first(ledger), HEAD_DUE)
-                                                          : LEDGER_NEVER_MS;
+    return next_ms != SUSPENDED ? next_ms : hidden_ms != 0 ? hidden_ms : LEDGER_NEVER_MS;
 }
 
 struct store_backlog ledger_backlog(const struct key *key, uint64_t time_ms)
@@ -163,7 +168,8 @@ __attribute__((noinline)) static size_t index_deadline(uint8_t to[VALUE_INDEX_BY
                                                        uint32_t seed)
 {
     const bool is_head = element_kind(element) == ELEMENT_HEAD; /* the head changes in place, so it isn't hashed */
-    const uint64_t hash = is_head ? 0 : XXH3_64bits_withSeed(element.iov_base, element.iov_len, seed);
+    const uint64_t hash =
+        is_head ? suspended_due_ms(element) : XXH3_64bits_withSeed(element.iov_base, element.iov_len, seed);
     (void)stream_number_write(stream_number_write(to, deadline_of(element), 8), hash, 8);
     return LEDGER_INDEX_BYTES;
 }

@@ -91,6 +91,14 @@ static uint64_t archived(const struct value *ledger, const struct ledger_head *h
     return (head->flags & (LEDGER_KEEPS | LEDGER_NO_ARCHIVE)) == LEDGER_KEEPS ? 0 : UINT64_MAX;
 }
 
+bool ledger_is_ripe(const struct value_change *ledger, const struct ledger_entry *first)
+{
+    struct ledger_head head;
+    ledger_head_read(&ledger->value, &head);
+    return (head.flags & LEDGER_KEEPS) != 0 && first->at.ms + head.keep_s * 1000 <= store_time_ms(ledger->store) &&
+           first->n + first->left <= archived(&ledger->value, &head);
+}
+
 struct trimming {
     struct value_change *ledger;
     struct ledger_head head;

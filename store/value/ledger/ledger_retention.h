@@ -3,6 +3,7 @@
 #define LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_RETENTION_H
 
 #include "store/value/ledger/ledger_element.h"
+#include "store/value/ledger/ledger_journal.h"
 
 /* How far the time in an id may be ahead of its entries. */
 #define LEDGER_ID_AHEAD_MS UINT64_C(60000)
@@ -27,5 +28,7 @@ unsigned ledger_retain(struct value_change *ledger);
 /* XTRIM: removes the entries before `id` that retention allows, at most `limit`, but at least those of one transfer.
  * Returns their number. */
 uint64_t ledger_trim(struct value_change *ledger, struct stream_id id, uint64_t limit);
+/* True if the next steps of trimming would remove the transfer with this first entry. */
+bool ledger_is_ripe(const struct value_change *ledger, const struct ledger_entry *first);
 
 #endif

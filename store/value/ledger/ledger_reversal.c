@@ -3,6 +3,7 @@
 #include "store/arg.h"
 #include "store/value/ledger/ledger_id.h"
 #include "store/value/ledger/ledger_order.h"
+#include "store/value/ledger/ledger_retention.h"
 #include "store/value/ledger/ledger_tombstone.h"
 
 bool reversed_parse(struct iovec element, struct ledger_reversed *reversed)
@@ -62,15 +63,17 @@ static bool take_back(const struct ledger_legs *paid, const struct ledger_leg *l
     return wanted == 0;
 }
 
-enum ledger_outcome ledger_reversal_plan(const struct value *ledger, unsigned flags, const struct ledger_legs *legs,
-                                         struct ledger_reversed *after)
+enum ledger_outcome ledger_reversal_plan(const struct value_change *change, const struct ledger_legs *legs,
+                                         bool is_exact, struct ledger_reversed *after)
 {
+    const struct value *ledger = &change->value;
     struct ledger_entry first;
     struct ledger_legs paid;
     struct ledger_id id;
     struct record record;
     struct cursor cursor;
-    const enum ledger_outcome found = ledger_id_find(ledger, flags, legs->reverses, &id, &record);
+    const enum ledger_outcome found =
+        ledger_id_find(ledger, ledger_flags(ledger) | LEDGER_EXTENDED, legs->reverses, &id, &record);
     if (found != LEDGER_DONE || (record.state != STATE_DONE && !record_is_posted(&record))) {
         return found == LEDGER_ID_EXPIRED ? LEDGER_TRIMMED : LEDGER_NOT_PAID;
     }
@@ -79,6 +82,9 @@ enum ledger_outcome ledger_reversal_plan(const struct value *ledger, unsigned fl
         return LEDGER_TRIMMED;
     }
     ledger_legs_read(&cursor, &first, &paid);
+    if (!is_exact && ledger_is_ripe(change, &first)) {
+        return LEDGER_TRIMMED;
+    }
     (void)reversed_find(ledger, after->payment, after);
     after->n = paid.n;
     for (unsigned i = 0; i < legs->n; i++) {

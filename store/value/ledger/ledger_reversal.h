@@ -3,7 +3,7 @@
  * payment has moved.
  *
  * The ledger knows a payment's legs only from its entries. So the sums of its reversals are trimmed with those entries,
- * and it can't be reversed from then on. */
+ * and it can't be reversed once they are due for that. So the outcome does not depend on how far trimming has come. */
 #ifndef LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_REVERSAL_H
 #define LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_REVERSAL_H
 
@@ -24,8 +24,8 @@ void reversed_write(struct value_change *ledger, const struct ledger_reversed *r
 void reversed_trim(struct value_change *ledger, struct stream_id trimmed);
 
 /* Adds the legs of a new reversal to its payment's sums, and gives them in `after`. Changes nothing. Returns
- * LEDGER_DONE, or why the payment can't be reversed. `flags` are the ledger's. */
-enum ledger_outcome ledger_reversal_plan(const struct value *ledger, unsigned flags, const struct ledger_legs *legs,
-                                         struct ledger_reversed *after);
+ * LEDGER_DONE, or why the payment can't be reversed. An exact replay counts for as long as the entries are there. */
+enum ledger_outcome ledger_reversal_plan(const struct value_change *ledger, const struct ledger_legs *legs,
+                                         bool is_exact, struct ledger_reversed *after);
 
 #endif

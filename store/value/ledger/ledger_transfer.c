@@ -405,15 +405,16 @@ static inline void plan_transfer(struct plan *plan, struct value_change *ledger,
 
 /* An exact replay repeats what the lost ledger has allowed, although the payment may have been trimmed since. Then
  * after->n is 0. */
-static bool check_reversal(const struct value_change *ledger, unsigned flags, const struct ledger_transfer *transfer,
+static bool check_reversal(const struct value_change *ledger, const struct ledger_transfer *transfer,
                            struct ledger_reversed *after, struct ledger_result *result)
 {
-    const enum ledger_outcome outcome = ledger_reversal_plan(&ledger->value, flags, &transfer->legs, after);
+    const bool is_exact = transfer->replay != NULL && transfer->replay->is_exact;
+    const enum ledger_outcome outcome = ledger_reversal_plan(ledger, &transfer->legs, is_exact, after);
     if (outcome != LEDGER_DONE) {
         after->n = 0;
         result->outcome = outcome;
     }
-    return outcome == LEDGER_DONE || (transfer->replay != NULL && transfer->replay->is_exact);
+    return outcome == LEDGER_DONE || is_exact;
 }
 
 static void overrule_refusal(struct value_change *ledger, unsigned flags, struct iovec text)
@@ -444,7 +445,7 @@ bool ledger_transfer_try(struct value_change *ledger, unsigned flags, const stru
     struct ledger_reversed reversed;
     struct plan plan;
     if (check_id(ledger, flags, transfer, &a, result) &&
-        (transfer->legs.reverses.iov_len == 0 || check_reversal(ledger, flags, transfer, &reversed, result))) {
+        (transfer->legs.reverses.iov_len == 0 || check_reversal(ledger, transfer, &reversed, result))) {
         plan_transfer(&plan, ledger, flags, transfer, result);
     }
     return a.is_known;
@@ -463,7 +464,7 @@ void ledger_transfer(struct value_change *ledger, unsigned flags, const struct l
                                  : !check_id(ledger, flags, transfer, &a, result)) {
         return;
     }
-    if (reverses && !check_reversal(ledger, flags, transfer, &reversed, result)) {
+    if (reverses && !check_reversal(ledger, transfer, &reversed, result)) {
         return;
     }
     ledger_id_note(ledger, flags, &a.id);
