@@ -4,9 +4,10 @@ import collections
 import csv
 import random
 
-from cluster import CALM, wait_for
+from cluster import CALM, Cluster, lockstepd_path, wait_for
 from harness import cluster_test, expect, expect_equal, test
 from shards import SLOTS, ShardedCluster, insist, key_slot
+from test_inherited import OLDER
 from test_ledger_replay_together import PEOPLE, SEEDS, Ledgers, attempt
 from test_ledger_tools import ODD, Books, as_map, read_lines, uuid7, write_lines
 from test_shard_backup import restored
@@ -235,6 +236,34 @@ def a_replay_names_the_consumer_that_is_in_its_way(cluster):
 
 
 @cluster_test(1)
+def a_suspended_ledger_trims_by_a_shorter_keep_during_its_replay(cluster):
+    ledgers = Ledgers(cluster, ["books"]).open()
+    books = ledgers.first
+    ledgers.save()
+    for step in range(15):
+        books.pipeline([("LEDGER.TRANSFER", "books", f"{step}:{n}", "bank", "ann", 1, "DATA", "x" * 4000)
+                        for n in range(100)])
+        ledgers.archive()
+    ledgers.restore()
+    books.call("CONFIG", "KEEP", 0, "SUSPEND")
+    cluster.leader().call("CONFIG", "SET", "maxmemory", "3mb")
+    books.run("replay", books.place)
+    expect_equal((ledgers.balances(), books.info()["keep"]), ([1500], 3600), "the balance and KEEP")
+
+
+@cluster_test(1)
+def a_replay_without_lost_entries_leaves_newer_settings(cluster):
+    books = Books(cluster).open("KEEP", 60)
+    books.archive()
+    books.call("CONFIG", "KEEP", MONTH_S)
+    books.lockstep("backup", books.dir / "backup")
+    with restored(books.dir / "backup", [1]) as (shard,):
+        books = Books(shard, place=books.place)
+        books.run("replay", books.place, says="stay as they are")
+        expect_equal(books.info()["keep"], MONTH_S, "KEEP")
+
+
+@cluster_test(1)
 def an_archive_without_terms_replays_with_the_default_deadline(cluster):
     ledgers = Ledgers(cluster, ["books"]).open()
     books = ledgers.first
@@ -282,3 +311,37 @@ def a_hold_that_has_expired_since_the_archive_is_not_captured(cluster):
     ledgers.restore()
     ledgers.replay()
     expect_equal(attempt(books, "LEDGER.POST", "books", "hold"), "NOTPENDING", "a late capture")
+
+
+@test
+def the_tools_work_before_the_feature_level_is_raised():
+    cluster = Cluster(3)
+    cluster.binary = OLDER
+    with cluster:
+        ledgers = Ledgers(cluster, ["books"]).open()
+        cluster.binary = lockstepd_path()
+        for node in cluster.nodes:
+            node.stop()
+            node.start()
+            cluster.wait_leader(everywhere=True)
+        ledgers.save()
+        for node in cluster.nodes * 2:
+            cluster.nodes.append(cluster.nodes.pop(cluster.nodes.index(node)))  # the tools ask the first one
+            ledgers.first.pay()
+            ledgers.archive()
+            ledgers.restore()
+            ledgers.replay()
+        ledgers.first.audit()
+
+
+@cluster_test(1)
+def a_refund_between_ledgers_is_not_torn_by_trimming(cluster):
+    """Each command trims a step, and a LEDGER.SEND consists of several."""
+    for payment in range(0, 300, 25):
+        ledgers = Ledgers(cluster, [f"east{payment}", f"west{payment}"]).open("KEEP", 0)
+        (east, west), books = ledgers.keys, ledgers.first
+        books.pipeline([("LEDGER.SEND", east, west, n, "bank", "ann", 1) for n in range(400)])
+        with cluster.leader().client() as client:
+            refund = ("LEDGER.SEND", west, east, "refund", "ann", "bank", 1, "REVERSES", payment)
+            replies = client.pipeline([("MULTI",), ("LEDGER.CONFIG", east, "NOARCHIVE"), refund, ("EXEC",)])[-1]
+        expect_equal((replies[1].code, ledgers.balances()), ("TRIMMED", [0, 400]), f"the refund of {payment}")

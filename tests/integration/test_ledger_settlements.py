@@ -2,6 +2,7 @@
 
 import json
 import os
+import time
 from collections.abc import Iterable
 
 from cluster import Cluster
@@ -56,6 +57,26 @@ def an_audit_tells_settlements_from_torn_payments(cluster: Cluster) -> None:
     Ledgers(cluster, ["east0", "west0"]).run("audit", says="note: counted as part of a settlement")
 
 
+def go_on(ledgers: Ledgers, minutes: int) -> None:
+    """Each ledger gets a later entry."""
+    ms = time.time_ns() // 10 ** 6 + minutes * 60000
+    ledgers.first.pipeline([("LEDGER.REPLAY", ms, 0, 0, "OPEN", key, f"later{minutes}") for key in ledgers.keys])
+
+
+@cluster_test(1)
+def a_replay_takes_no_torn_payment_for_the_rest_of_a_settlement(cluster: Cluster) -> None:
+    ledgers = Ledgers(cluster, ["east", "west"]).open()
+    east, west = ledgers.all
+    ledgers.send(east, west, 1000)
+    ledgers.save()
+    book(ledgers, EAST, "e", -700)
+    ledgers.archive(east)
+    torn = ledgers.send(west, east, 700)
+    ledgers.archive(west)
+    ledgers.restore()
+    expect_equal(left_out(ledgers.replay(code=3)), [("east", "e"), ("west", torn[3])], "left out")
+
+
 @cluster_test(1)
 def a_replay_brings_back_a_settlement_whole_or_not_at_all(cluster: Cluster) -> None:
     ledgers = Ledgers(cluster, ["east", "west"]).open()
@@ -64,6 +85,7 @@ def a_replay_brings_back_a_settlement_whole_or_not_at_all(cluster: Cluster) -> N
     ledgers.save()
     for step in ((EAST, "e1", -300), (WEST, "w", 700), (EAST, "e2", -400)):
         book(ledgers, *step)
+    go_on(ledgers, 2)
     ledgers.archive()
     ledgers.restore()
     east.run("replay", east.place, code=3, says="TORN")

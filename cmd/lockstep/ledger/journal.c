@@ -55,7 +55,6 @@ bool journal_info(struct ledger_client *client, const char *consumer, struct jou
     if (!ledger_client_info(client, &all)) {
         return false;
     }
-    ledger_client_note_level(client, &all);
     *info =
         (struct journal_info){.added = record_number(&all, "added"),
                               .watermark_ms = record_number(&all, "watermark"),

@@ -160,6 +160,17 @@ void ledger_client_note_level(struct ledger_client *client, const struct record 
     client->has_terms = record_get(info, "suspended").iov_base != NULL;
 }
 
+bool ledger_client_ask_level(struct ledger_client *client)
+{
+    struct record info = {0};
+    struct iovec reply;
+    const bool ok = ledger_client_transact(
+                        client, (const char *const *const[]){LEDGER_ARGS("LEDGER.INFO", ledger_key_arg)}, 1, &reply) &&
+                    (record_append_reply(&info, reply) || ledger_client_malformed(client));
+    ledger_client_note_level(client, &info);
+    return ok;
+}
+
 bool ledger_client_info(struct ledger_client *client, struct record *info)
 {
     struct iovec reply;

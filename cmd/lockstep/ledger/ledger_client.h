@@ -52,8 +52,9 @@ bool ledger_client_page(struct ledger_client *client, struct iovec reply, char c
                         struct reply_cursor *items);
 /* LEDGER.INFO, borrowed until the next command. */
 bool ledger_client_info(struct ledger_client *client, struct record *info);
-/* Sets `has_terms` by a reply of LEDGER.INFO. */
+/* Sets `has_terms` by a reply of LEDGER.INFO in a transaction. Outside one, a read knows no feature level. */
 void ledger_client_note_level(struct ledger_client *client, const struct record *info);
+bool ledger_client_ask_level(struct ledger_client *client);
 /* For commands on several ledgers: fails if the nodes serve only one shard. Commands keep their order. */
 bool ledger_client_reach_all_shards(struct ledger_client *client);
 /* Returns the history id that identifies the cluster: that of the first shard's first group, since slots and prefixes

@@ -204,6 +204,12 @@ static bool is_same_account(const struct replay *r, const struct half *a, const 
            record_compare(half_suffix(r, a), half_suffix(r, b)) == 0;
 }
 
+/* If the partner's archive ends before the half, or soon after, it may just lack the other half of a LEDGER.SEND. */
+static bool is_surely_manual(const struct half *half)
+{
+    return half->ms + CLEARING_SKEW_MS < journal_id_ms(request_arg(half->partner->fork.end.id));
+}
+
 static void add_parts(const struct replay *r, const struct half *model, unsigned side, struct lines *parts)
 {
     const struct replay_ledger *l = side == 0 ? model->ledger : model->partner;
@@ -212,7 +218,7 @@ static void add_parts(const struct replay *r, const struct half *model, unsigned
         struct payoff_part part = {.ms = half->ms, .owner = half};
         part.sums[side] = half->amount;
         if (half_is_alone(half) && half->amount != 0 && half->partner == (side == 0 ? model->partner : model->ledger) &&
-            record_compare(half_suffix(r, half), half_suffix(r, model)) == 0) {
+            record_compare(half_suffix(r, half), half_suffix(r, model)) == 0 && is_surely_manual(half)) {
             lines_add(parts, &part, sizeof part);
         }
     }

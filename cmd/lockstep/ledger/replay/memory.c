@@ -74,12 +74,25 @@ void replay_plan_memory(struct replay *r, struct replay_ledger *l)
     }
 }
 
+static bool set_keep(struct replay_ledger *l, uint64_t seconds)
+{
+    char digits[RECORD_DIGITS_MAX];
+    (void)record_digits(digits, seconds);
+    return ledger_client_call(&l->client, LEDGER_ARGS("LEDGER.CONFIG", ledger_key_arg, "KEEP", digits), NULL);
+}
+
+bool replay_restore_keep(struct replay_ledger *l)
+{
+    return !l->keeps_less || set_keep(l, l->keeps_s[1]);
+}
+
 bool replay_await_memory(struct replay_ledger *l)
 {
     char error[LEDGER_CLIENT_ERROR_MAX], advice[ADVICE_MAX];
     struct journal_info full, now;
     memcpy(error, l->client.error, sizeof error);
-    if (!journal_info(&l->client, l->fork.consumer, &full)) {
+    l->keeps_less = l->keeps_s[0] < l->keeps_s[1];
+    if ((l->keeps_less && !set_keep(l, l->keeps_s[0])) || !journal_info(&l->client, l->fork.consumer, &full)) {
         return false;
     }
     now = full;

@@ -31,6 +31,9 @@ static bool plan(struct replay *r, const struct replay_ledger *used, const struc
         if (!find_fork(r, l, head, &l->fork)) {
             return false;
         }
+        if (!ledger_client_ask_level(&l->client)) {
+            return replay_fail(r, l);
+        }
         if (l->fork.has_terms && !l->client.has_terms) {
             (void)ledger_client_fail(
                 &l->client,
@@ -100,6 +103,11 @@ static bool resume(struct replay *r, struct replay_ledger *l, bool is_complete)
     if (!journal_info(&l->client, "", &info)) {
         return replay_fail(r, l);
     }
+    if (!info.is_suspended && l->n_replayed > 0 && l->client.has_terms) {
+        replay_note(r, l,
+                    "note: the ledger was not suspended. If clients have used it, ids that it refused over ten minutes "
+                    "ago, and captures that got -NOTPENDING, may be paid now without being named");
+    }
     if (info.is_suspended && !is_complete) {
         replay_note(r, l, "note: the ledger stays suspended. To open it as it is, send LEDGER.CONFIG %.*s RESUME",
                     RECORD_SHOWN(l->client.key));
@@ -123,10 +131,12 @@ static bool run(struct replay *r)
         replay_plan_memory(r, l);
     }
     if (ok && !send_all(r)) {
-        return ledger_client_fail(r->client, "%s. When that is resolved, run the same command again", r->client->error);
+        return ledger_client_fail(
+            r->client, "%s. When that is resolved, run the same command again: replayed holds stay open until then",
+            r->client->error);
     }
     for (struct replay_ledger *l = r->ledgers; ok && l < end; l++) {
-        ok = verify(r, l) && replay_refusals(r, l);
+        ok = (replay_restore_keep(l) || replay_fail(r, l)) && verify(r, l) && replay_refusals(r, l);
         leaves_out = leaves_out || l->n_left_out > 0;
     }
     ok = ok && halves_check(r);

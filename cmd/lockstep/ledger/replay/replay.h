@@ -17,6 +17,8 @@ struct replay_ledger {
     /* The result */
     uint64_t n_replayed, n_present, n_left_out;
     uint64_t exact_n;      /* the last entry that was sent with its old number */
+    uint64_t keeps_s[2];   /* the KEEP that the ledger had, and the one that it has got from the archive */
+    bool keeps_less;       /* for lack of memory, it has the first one again */
     uint64_t trimmed_n;    /* how many entries were trimmed when memory was last full */
     uint64_t cut_segment;  /* the file with entry `cut_n` */
     struct lines left_out; /* the entries, each with its `ledger` and `error` */
@@ -58,6 +60,8 @@ bool replay_settings(struct replay *replay, struct replay_ledger *ledger);
 void replay_plan_memory(struct replay *replay, struct replay_ledger *ledger);
 /* After -OOM: waits until the ledger has trimmed entries. False: it does not, and its error says why (memory.c). */
 bool replay_await_memory(struct replay_ledger *ledger);
+/* After the last change: undoes what replay_await_memory has done to KEEP. */
+bool replay_restore_keep(struct replay_ledger *ledger);
 /* Sends the changes of all ledgers, as planned (sender.c). */
 bool replay_changes(struct replay *replay);
 /* Restores the ids that the lost ledger had refused, or had let expire (refusals.c). */

@@ -28,7 +28,7 @@ static bool create(struct replay_ledger *l, const struct chain *chain)
     }
     ok = (ok || ledger_client_fail(&l->client, "the archive's settings are invalid")) &&
          upload_begin(&upload, &l->client) && upload_add(&upload, &head, 1) && upload_commit(&upload) &&
-         journal_info(&l->client, "", &(struct journal_info){0});
+         ledger_client_ask_level(&l->client);
     free(room.data);
     return ok && (!l->client.has_terms ||
                   ledger_client_call(&l->client, LEDGER_ARGS("LEDGER.CONFIG", ledger_key_arg, "SUSPEND"), NULL));
@@ -64,28 +64,16 @@ bool replay_prepare(struct replay *r, struct replay_ledger *l)
 
 /* --- Settings and consumers --------------------------------------------------------------------------------------- */
 
-/* True if the archive has settings that the ledger can't have had yet. If no entry is lost, only a restore suggests
- * that. */
-static bool is_archive_newer(struct replay_ledger *l)
-{
-    struct segments segments;
-    struct journal_info info;
-    struct owner owner = {0};
-    if (l->fork.common.n < l->fork.end.n) {
-        return true;
-    }
-    const uint64_t history_id = ledger_client_history_id(&l->client).id;
-    const bool is_read = segments_init(&segments, &l->client, l->place) && owner_read(&segments, &owner) &&
-                         journal_info(&l->client, "", &info);
-    segments_fini(&segments);
-    return is_read && info.added == l->fork.end.n && history_id != 0 && owner.history_id != 0 &&
-           history_id != owner.history_id;
-}
-
 /* TIMEDIDS and WIDE can't be undone, so they are always newer. */
 static bool configure(struct replay *r, struct replay_ledger *l, const struct record *wanted, bool is_newer)
 {
     char keep[RECORD_DIGITS_MAX], dedup[RECORD_DIGITS_MAX], text[120] = "";
+    struct journal_info info;
+    if (!journal_info(&l->client, "", &info)) {
+        return false;
+    }
+    l->keeps_s[0] = info.keep_s;
+    l->keeps_s[1] = is_newer ? record_number(wanted, "keep") : 0;
     const char *words[10] = {"LEDGER.CONFIG", ledger_key_arg}, **more = words + 2;
     (void)record_digits(keep, record_number(wanted, "keep"));
     (void)record_digits(dedup, record_number(wanted, "dedup"));
@@ -141,7 +129,7 @@ bool replay_settings(struct replay *r, struct replay_ledger *l)
     if (l->settings.len == 0) {
         return true;
     }
-    const bool is_newer = is_archive_newer(l);
+    const bool is_newer = l->fork.common.n < l->fork.end.n; /* the archiver stores settings before entries */
     bool ok = settings_fetch(&l->client, &live);
     for (size_t at = l->settings.len; ok && lines_previous(&l->settings, &at, &line);) {
         if (has_line(&live, line) || !record_from_json(&record, line, &room, (char[RECORD_ERROR_MAX]){0})) {
@@ -149,8 +137,19 @@ bool replay_settings(struct replay *r, struct replay_ledger *l)
         }
         if (record_has(&record, "type", "ledger")) {
             ok = configure(r, l, &record, is_newer && !l->fork.is_used);
-        } else if (is_newer && record_has(&record, "type", "consumer")) {
-            ok = create_consumer(l, record_get(&record, "name"));
+        } else if (record_has(&record, "type", "consumer")) {
+            replay_note(r, l,
+                        is_newer ? "note: the archived consumer \"%.*s\" is created. It begins at the oldest entry"
+                                 : "note: the archive names the consumer \"%.*s\", which the ledger lacks",
+                        RECORD_SHOWN(record_get(&record, "name")));
+            ok = !is_newer || create_consumer(l, record_get(&record, "name"));
+        }
+    }
+    for (size_t at = 0; ok && is_newer && lines_next(&live, &at, &line);) {
+        if (!has_line(&l->settings, line) && record_from_json(&record, line, &room, (char[RECORD_ERROR_MAX]){0}) &&
+            record_has(&record, "type", "consumer")) {
+            replay_note(r, l, "note: the archive lacks the consumer \"%.*s\". If it is gone, destroy it again",
+                        RECORD_SHOWN(record_get(&record, "name")));
         }
     }
     free(live.data);
