@@ -196,3 +196,19 @@ def a_connector_that_is_ahead_lets_a_replay_trim() -> None:
                 restored.leader().call("CONFIG", "SET", "maxmemory", "20mb")
                 books.pay()
                 wait_rows(pg, copy, 1504)
+
+
+@test
+def a_connector_that_is_ahead_acknowledges_nothing_from_after_the_restore() -> None:
+    with connected() as (cluster, pg, argv):
+        books = Books(cluster).open("KEEP", 3600)
+        succeeds(cluster, *argv)
+        books.lockstep("backup", books.dir / "backup")
+        books.pay(9)
+        succeeds(cluster, *argv)
+        with RestoredCluster(1, books.dir / "backup") as restored, restored.leader().client() as client:
+            Books(restored).pay()
+            Books(restored).call("CONFIG", "SUSPEND")
+            with Connector(restored, *argv) as copy:
+                copy.wait_active()
+                expect_equal(consumers(client)[NAME], 3, "what the connector has acknowledged")

@@ -216,7 +216,8 @@ static enum sync_status attach(struct journal *j, bool may_skip)
 }
 
 /* After a restore, the destination is ahead of the ledger. It has the entries that the replay brings back, so they are
- * acknowledged: otherwise they could not be trimmed, and might not fit. */
+ * acknowledged: otherwise they could not be trimmed, and might not fit. Entries from after the restore are younger than
+ * the position, and must stay. */
 static enum sync_status await_replay(struct journal *j)
 {
     struct consumer *c = &j->consumer;
@@ -231,7 +232,8 @@ static enum sync_status await_replay(struct journal *j)
     if (!awaits) {
         return status == SYNC_OK ? attach(j, false) : status;
     }
-    return c->exists && c->acknowledged < c->added && c->last_id[0] != '\0'
+    return c->exists && c->acknowledged < c->added && c->last_id[0] != '\0' &&
+                   strtoull(c->last_id, NULL, 10) <= strtoull(j->id, NULL, 10)
                ? consumer_acknowledge(c, c->added, c->last_id, &(bool){false})
                : SYNC_OK;
 }
