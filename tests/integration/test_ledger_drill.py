@@ -345,3 +345,18 @@ def a_refund_between_ledgers_is_not_torn_by_trimming(cluster):
             refund = ("LEDGER.SEND", west, east, "refund", "ann", "bank", 1, "REVERSES", payment)
             replies = client.pipeline([("MULTI",), ("LEDGER.CONFIG", east, "NOARCHIVE"), refund, ("EXEC",)])[-1]
         expect_equal((replies[1].code, ledgers.balances()), ("TRIMMED", [0, 400]), f"the refund of {payment}")
+
+
+@cluster_test(1)
+def a_payment_between_ledgers_is_whole_right_after_a_resumption(cluster):
+    """It needs the funds of holds that have become overdue meanwhile."""
+    ledgers = Ledgers(cluster, ["east", "west"]).open()
+    east = ledgers.first
+    east.pay(10)
+    holds = [("LEDGER.TRANSFER", "east", n, "ann", "bob", 1, "PENDING", 1) for n in range(100)]
+    east.pipeline([("MULTI",), *holds, ("LEDGER.CONFIG", "east", "SUSPEND"), ("EXEC",)])
+    ledgers.all[1].call("TRANSFER", "clock", "bank", "bob", 1, "PENDING", 1)
+    wait_timeout(ledgers.all[1], "clock")
+    east.pipeline([("MULTI",), ("LEDGER.CONFIG", "east", "RESUME"), ("LEDGER.SEND", "east", "west", "s", "ann", "ann", 100),
+                   ("EXEC",)])
+    expect_equal(ledgers.balances(), [0, 100], "the balances")

@@ -232,14 +232,24 @@ static struct store_call call_of(const struct store_call *outer, const struct se
     return call;
 }
 
-/* Opening a ledger forgets expired ids. So open it before the dry run, or the transfer could see other ids. */
+/* Opening a ledger forgets expired ids, and a transfer releases overdue holds if it needs their funds. Both must come
+ * before the dry run, or the transfer could have another outcome. */
+static bool open_half(struct store_call *call)
+{
+    struct value_change ledger;
+    const bool is_open = ledger_open_change(call, call->argv[1], &ledger);
+    if (is_open && call->level >= STORE_LEVEL_TERMS) {
+        ledger_release_overdue(call, &ledger);
+    }
+    return is_open;
+}
+
 static bool try_halves_cb(void *ctx, const struct send *send, int64_t verdicts[SEND_SIDES])
 {
     struct store_call *outer = ctx;
-    struct value_change ledger;
     for (unsigned i = 0; i < SEND_SIDES; i++) {
         struct store_call call = call_of(outer, &send->halves[i]);
-        if (!ledger_open_change(&call, call.argv[1], &ledger) || !try_half(&call, &verdicts[i])) {
+        if (!open_half(&call) || !try_half(&call, &verdicts[i])) {
             outer->has_failed = true;
             return false;
         }
