@@ -472,7 +472,7 @@ static int prepare(struct program *program)
     }
     inherited_cache_apply(&program->config, node_dir_group(program->dir, 0));
     if (program->config.io_threads == 0) {
-        program->config.io_threads = cores_io_threads(cores_available());
+        program->config.io_threads = cores_io_threads(cores_available() / program->config.pool_nodes);
     }
     return descriptors_prepare(&program->config, node_dir_groups(program->dir)) ? 0 : EXIT_SYSTEM;
 }

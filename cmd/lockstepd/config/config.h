@@ -108,6 +108,9 @@ struct config {
     uint32_t spare_after_s, spare_after_min_s;
     char join_token[PASSWORD_HASH_BYTES]; /* as CONFIG_PASSWORD says; "": none */
     bool wait_for_init;
+    char *host_name, *zone;          /* NULL: the host of its address; none */
+    char *pool, *pool_seeds;         /* config/pool.h; NULL: the node is not of the pool; none */
+    unsigned pool_nodes, pool_index; /* both from 1 */
     uint32_t election_timeout_ms;
     uint32_t heartbeat_ms;              /* config_finish replaces 0 by a tenth of the election timeout */
     uint32_t clock_rate_error_ppm;      /* parts per million */

@@ -8,6 +8,8 @@
 #include "base/error.h"
 #include "cmd/files/scratch_file.h"
 #include "cmd/lockstepd/config/internal.h"
+#include "cmd/lockstepd/config/pool.h"
+#include "cmd/topology/place.h"
 #include "net/tls/keys.h"
 
 #define REFUSE(error, ...) error_format(error, CONFIG_ERROR_MAX, __VA_ARGS__)
@@ -290,6 +292,13 @@ static bool finish_batches(const struct config *config, char *error)
                   config->batch_bytes_max, config->entry_bytes_max);
 }
 
+static bool finish_place(const struct config *config, char *error)
+{
+    return ((config->host_name == NULL || place_label_is_valid(config->host_name)) &&
+            (config->zone == NULL || place_label_is_valid(config->zone))) ||
+           REFUSE(error, "host-name and availability-zone have " PLACE_LABEL_RULE);
+}
+
 static void note(struct config_errors *errors, bool ok, const char *why)
 {
     if (!ok) {
@@ -320,12 +329,13 @@ bool config_finish(struct config *config, char *error)
     char why[CONFIG_ERROR_MAX];
 
     note(&errors,
-         finish_join(config, why) && finish_members(config, &own, why) && finish_spare(config, &own, why) &&
-             finish_ports(config, own, why) && finish_services(config, why),
+         config_finish_pool(config, why) && finish_join(config, why) && finish_members(config, &own, why) &&
+             finish_spare(config, &own, why) && finish_ports(config, own, why) && finish_services(config, why),
          why);
     note(&errors, finish_shard_of(config, why), why);
     note(&errors, config_check_tls(config, why), why);
     note(&errors, finish_via(config, why), why);
+    note(&errors, finish_place(config, why), why);
     note(&errors, finish_heartbeat(config, why), why);
     note(&errors, finish_reads(config, why), why);
     note(&errors, finish_redirect(config, why), why);

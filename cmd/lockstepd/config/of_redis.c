@@ -31,7 +31,6 @@ static const struct {
      {.reason = REPLICATION, .instead = NAME_NODES, .harmless = true}},
     {{"cluster-enabled"}, {.reason = SHARDS, .instead = ADD_SHARDS}},
     {{"cluster-*", "tls-cluster", "slot-migration-*"}, {.reason = SHARDS, .instead = ADD_SHARDS, .harmless = true}},
-    {{"availability-zone"}, {.reason = "nodes have regions", .instead = "name the region in each member line"}},
     {{"daemonize", "syslog-enabled"}, {.reason = FOREGROUND}},
     {{"supervised", "syslog-*", "*proc-title*", "always-show-logo", "oom-score-adj*", "crash-*"},
      {.reason = FOREGROUND, .harmless = true}},

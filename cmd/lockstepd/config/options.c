@@ -116,6 +116,21 @@ static const struct config_option options[] = {
     {"join-token", CONFIG_PASSWORD, FIELD(join_token), 0, 0, "", CONFIG_FIXED,
      "Credential of a spare that has neither the cluster's password nor a node certificate. lockstep member token "
      "makes one."},
+    {"availability-zone", CONFIG_TEXT, FIELD(zone), 0, 64, "", CONFIG_NODE,
+     "Zone of this node: the hosts that may fail together with its own. Replicas are spread over zones, and clients "
+     "can read in theirs. Unlike a region, it changes no group and no key."},
+    {"host-name", CONFIG_TEXT, FIELD(host_name), 0, 64, "", CONFIG_FIXED,
+     "Name of the machine on which this node runs. Without this option, nodes share a host if their addresses do."},
+    {"pool", CONFIG_TEXT, FIELD(pool), 0, 200, "", CONFIG_FIXED,
+     "Make this node part of the cluster's pool, from which shards take their nodes. The value is the address of this "
+     "host's first node: HOST[:PORT[:PEERPORT]] [REGION]."},
+    {"pool-nodes", CONFIG_NUMBER32, FIELD(pool_nodes), 1, 256, "1", CONFIG_FIXED,
+     "How many nodes of the pool this host runs. They share its memory, its cores and tier-size equally."},
+    {"pool-index", CONFIG_NUMBER32, FIELD(pool_index), 1, 256, "1", CONFIG_FIXED,
+     "Which of those nodes this is. Node K adds K - 1 to all ports, /K to dir and tier-dir, and .K to other files."},
+    {"pool-seeds", CONFIG_TEXT, FIELD(pool_seeds), 0, 4000, "", CONFIG_FIXED,
+     "Where a node of the pool asks for the cluster: other hosts' first nodes, or any members, as "
+     "HOST[:PORT[:PEERPORT]], separated by commas or blanks."},
     {"shard-of", CONFIG_TEXT, FIELD(shard_of), 0, 200, "", CONFIG_FIXED,
      "Start a further shard of a running cluster: HOST:PORT of any of its nodes. Start with empty directories and the "
      "member lines of the new shard, then run lockstep shard add. Later it is dialled if all addresses have changed."},

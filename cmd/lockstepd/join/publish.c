@@ -10,6 +10,7 @@
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/node/join/profile.h"
 #include "cmd/lockstepd/node/join/removed_certs.h"
+#include "cmd/lockstepd/node/place.h"
 #include "cmd/lockstepd/node/shards/calls.h"
 #include "store/settings.h"
 
@@ -92,6 +93,7 @@ static void remove_obsolete(struct group *first)
             is_of_former_member(&info, name, "protection-of-node-") ||
             is_of_former_member(&info, name, "data-bound-of-node-") ||
             is_of_former_member(&info, name, "options-of-node-") ||
+            is_of_former_member(&info, name, PLACE_RECORD_PREFIX) ||
             is_of_former_member(&info, name, "tier-bound-of-node-") ||
             (is_of_former_member(&info, name, "key-of-node-") && !removed_certs_find(first, text, node))) {
             records_remove(first, name, text);
@@ -112,6 +114,7 @@ void publish_tick(struct gate *gate)
         publish_name(gate, leads);
     }
     protection_publish(gate);
+    place_publish(gate->first_group, gate->config);
     if (leads) {
         publish_keys(gate);
         remove_obsolete(gate->first_group);

@@ -8,6 +8,10 @@
 void capacity_measure(struct memory_budget *budget, const struct config *c, unsigned n_groups)
 {
     machine_memory_find(budget);
+    if (c->pool != NULL) {
+        budget->n_sharing = c->pool_nodes;
+        (void)machine_memory_refresh(budget, "");
+    }
     budget->n_groups = n_groups;
     budget->n_io_threads = c->io_threads > 1 ? c->io_threads - 1 : 0;
     budget->buffer_bytes = c->log_tail_bytes + 4 * c->inflight_bytes;

@@ -44,7 +44,7 @@ static void apply_rlimit(struct memory_budget *budget, int resource, uint64_t us
 static void take_smallest(struct memory_budget *budget, uint64_t cgroup)
 {
     const uint64_t machine = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
-    const uint64_t resident = min_u64(machine, cgroup);
+    const uint64_t resident = min_u64(machine, cgroup) / max_u64(budget->n_sharing, 1);
 
     budget->counts_mappings = budget->rlimit_bytes < resident;
     budget->bytes = min_u64(resident, budget->rlimit_bytes);

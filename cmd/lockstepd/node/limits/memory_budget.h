@@ -14,6 +14,7 @@ struct memory_budget {
     bool rlimit_is_data;  /* it is ulimit -d */
     uint64_t rlimit_used; /* bytes that counted against the limit at the start */
     /* The owner sets the remaining fields. */
+    unsigned n_sharing; /* nodes that share the machine or the cgroup equally; 0: one */
     unsigned n_groups;
     unsigned n_io_threads; /* not counting the thread that executes commands */
     uint64_t buffer_bytes; /* the most memory that one group's log takes */

@@ -329,7 +329,8 @@ static bool has_joined(const char *dir)
 
 bool spare_knows_cluster(const struct config *config, char *error)
 {
-    if (config->spare == NULL || config->join != NULL || config->n_members > 0 || has_joined(config->dir)) {
+    if (config->spare == NULL || config->pool != NULL || config->join != NULL || config->n_members > 0 ||
+        has_joined(config->dir)) {
         return true;
     }
     (void)snprintf(error, CONFIG_ERROR_MAX, "spare needs join: HOST:PORT of a node of the shard that it is for");

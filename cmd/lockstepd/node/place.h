@@ -1,0 +1,18 @@
+/* Where a member runs: its failure domains. A member that names any records them in its shard's settings, so they are
+ * known while it is down. Format: docs/internals/FORMATS.md, section Places. Loop thread only, but for place_own. */
+#ifndef LOCKSTEP_LOCKSTEPD_NODE_PLACE_H
+#define LOCKSTEP_LOCKSTEPD_NODE_PLACE_H
+
+#include "cmd/lockstepd/node/groups/group.h"
+#include "cmd/topology/place.h"
+
+#define PLACE_RECORD_PREFIX "place-of-node-"
+
+/* `host` is that of the node's address. */
+struct place place_own(const struct config *config, const char *host);
+/* `first` is the node's first group. */
+struct place place_of(struct group *first, const struct replica_server *member);
+/* Call it periodically, while the group is current. */
+void place_publish(struct group *first, const struct config *config);
+
+#endif
