@@ -187,3 +187,26 @@ enum frame_status frame_reader_next(struct frame_reader *r, enum frame_kind *kin
     r->start += wire_bytes;
     return FRAME_OK;
 }
+
+enum frame_status frame_read_one(const void *bytes, size_t len, enum frame_kind *kind, struct iovec *payload)
+{
+    struct frame_reader reader;
+    const void *found = NULL;
+    size_t size = 0;
+    char *space;
+
+    frame_reader_init(&reader, FRAME_ONE_BYTES_MAX);
+    enum frame_status status = frame_reader_space(&reader, len, &space, &size);
+    if (status == FRAME_OK) {
+        size = len < size ? len : size;
+        memcpy(space, bytes, size);
+        frame_reader_fed(&reader, size);
+        status = frame_reader_next(&reader, kind, &found, &size);
+    }
+    if (status == FRAME_OK && payload->iov_base != NULL) {
+        payload->iov_len = size < payload->iov_len ? size : payload->iov_len;
+        memcpy(payload->iov_base, found, payload->iov_len);
+    }
+    frame_reader_fini(&reader);
+    return status;
+}

@@ -11,6 +11,7 @@
 #define FRAME_HEADER_BYTES 16u
 #define FRAME_ALIGN 8u
 #define FRAME_VERSION 1u
+#define FRAME_ONE_BYTES_MAX 1024u /* of the payload that frame_read_one takes */
 
 enum frame_kind {
     FRAME_HELLO = 1,  /* who the sender is: the first frame in both directions */
@@ -72,5 +73,10 @@ static inline size_t frame_reader_held(const struct frame_reader *reader)
  */
 enum frame_status frame_reader_next(struct frame_reader *reader, enum frame_kind *kind, const void **payload,
                                     size_t *len) __attribute__((warn_unused_result));
+
+/* Reads the frame at the start of `bytes`, as of a connection that brings only one. Unless `payload->iov_base` is NULL,
+ * it gets up to `payload->iov_len` bytes of the payload, and `iov_len` their number. */
+enum frame_status frame_read_one(const void *bytes, size_t len, enum frame_kind *kind, struct iovec *payload)
+    __attribute__((warn_unused_result));
 
 #endif

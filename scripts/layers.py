@@ -11,6 +11,7 @@ ORDER = [
     ["commands"],
     ["console"],
     ["metrics"],
+    ["pool"],
     ["join", "control"],
     ["session"],
     ["router"],

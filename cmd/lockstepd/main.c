@@ -42,6 +42,9 @@
 #include "cmd/lockstepd/node/spare/spare.h"
 #include "cmd/lockstepd/node/stop_watchdog.h"
 #include "cmd/lockstepd/node/tier/scratch.h"
+#include "cmd/lockstepd/node/spare/pool_node.h"
+#include "cmd/lockstepd/pool/pool.h"
+#include "cmd/lockstepd/pool/release.h"
 #include "cmd/lockstepd/sentinel/sentinel.h"
 #include "cmd/lockstepd/session/shards/redirect_port.h"
 #include "cmd/lockstepd/session/session.h"
@@ -71,6 +74,7 @@ struct program {
     uv_timer_t identity_check;
     struct small_files_scrubber scrubber;
     struct leave leave;
+    struct pool_release release;
     bool becomes_spare;
     struct config_member claimant; /* the member that has shown that this node must become a spare */
     bool is_twin;
@@ -154,7 +158,8 @@ static int read_config(struct config *config, int argc, char **argv, bool check_
     }
     if (bind != CONFIG_BIND_OK ||
         (config->tls_cert_file != NULL && (config->certificates = certificates_new(config, error)) == NULL) ||
-        ((check_only || (config->spare != NULL && config->join != NULL)) && !config_check_machine(config, error))) {
+        ((check_only || config->pool != NULL || (config->spare != NULL && config->join != NULL)) &&
+         !config_check_machine(config, error))) {
         return refuse(config, error, EXIT_CONFIG);
     }
     return 0;
@@ -249,8 +254,14 @@ static void identity_check_cb(uv_timer_t *timer)
     if (program->stopping) {
         return;
     }
+    const char *released =
+        program->config.pool != NULL ? pool_release_tick(&program->release, program->node, uv_now(timer->loop)) : NULL;
     if (node_is_twin(program->node)) {
         program->is_twin = true;
+        program_stop(program);
+    } else if (released != NULL) {
+        log_printf(program->log, LOG_LEVEL_INFO, "%s: setting its files aside, and returning to the pool", released);
+        program->becomes_spare = true;
         program_stop(program);
     } else if (program->config.n_members > 0 && spare_is_due(program->node)) {
         log_write(program->log, LOG_LEVEL_WARNING, 0,
@@ -345,7 +356,10 @@ static int exit_code(enum start_error error)
 
 static size_t query_cb(void *sessions, const void *frame, size_t len, const struct tls *tls, void *answer)
 {
-    return gate_query(((struct sessions *)sessions)->services->gate, frame, len, tls, answer);
+    const struct services *services = ((struct sessions *)sessions)->services;
+    const size_t answered = pool_query(services->pool, frame, len, tls, answer);
+
+    return answered > 0 ? answered : gate_query(services->gate, frame, len, tls, answer);
 }
 
 /* Returns the exit code. */
@@ -371,8 +385,9 @@ static int run(struct program *program)
         if (sessions_attach(program->sessions, program->node, &program->loop) &&
             redirect_port_attach(program->sessions)) {
             services->gate = gate_open(program->sessions);
+            services->pool = services->gate != NULL ? pool_attach(program->sessions) : NULL;
         }
-        status = services->gate != NULL
+        status = services->pool != NULL
                      ? health_open(program->node, program->sessions, &program->loop, &program->health)
                      : START_IO;
         status = status == START_OK
@@ -392,6 +407,9 @@ static int run(struct program *program)
             store_search_set_spawn(group_store(node_group(program->node, i)), detached_run);
         }
         log_write(program->log, LOG_LEVEL_INFO, replica_term(group_replica(node_first_group(program->node))), "ready");
+        if (program->config.pool != NULL && program->config.shard_of != NULL) {
+            bootstrap_order(node_bootstrap(program->node));
+        }
         watch_identity(program);
         small_files_scrubber_start(&program->scrubber, &program->loop, program->config.dir, program->log);
         systemd_ready(&program->loop);
@@ -424,6 +442,9 @@ static int run_on_loop(struct program *program)
     uv_walk(&program->loop, close_cb, NULL);
     (void)uv_run(&program->loop, UV_RUN_DEFAULT);
     (void)uv_loop_close(&program->loop);
+    if (program->becomes_spare && program->release.first_shard[0] != '\0') {
+        (void)pool_node_remember(program->config.dir, program->release.first_shard); /* else it asks its seeds */
+    }
     if (program->becomes_spare) {
         program->restarts = spare_become(program->dir, &program->claimant);
         code = program->restarts ? code : cannot_create("dir", program->config.dir, errno);
@@ -468,7 +489,7 @@ static int prepare(struct program *program)
     if (twin_is_marked(node_dir_group(program->dir, 0), error) ||
         !join_prepare(&program->config, program->dir, JOIN_TIMEOUT_S, error)) {
         fprintf(stderr, "lockstepd: %s\n", error);
-        return EXIT_CONFIG;
+        return program->config.pool != NULL && program->config.shard_of != NULL ? EXIT_IO : EXIT_CONFIG;
     }
     inherited_cache_apply(&program->config, node_dir_group(program->dir, 0));
     if (program->config.io_threads == 0) {

@@ -126,15 +126,20 @@ bool connection_uses_tls(void)
                          : variable(CONNECTION_CACERT_VARIABLE) != NULL || variable(CONNECTION_CERT_VARIABLE) != NULL;
 }
 
+struct tls_settings connection_tls_settings(void)
+{
+    return (struct tls_settings){.cert_file = variable(CONNECTION_CERT_VARIABLE),
+                                 .key_file = variable(CONNECTION_KEY_VARIABLE),
+                                 .ca_file = variable(CONNECTION_CACERT_VARIABLE),
+                                 .auth = TLS_AUTH_YES};
+}
+
 struct tls_keys *connection_tls_keys(char error[TLS_ERROR_MAX])
 {
     if (uses_other_login) {
         return tls_keys_new(other_login.tls, error);
     }
-    const struct tls_settings settings = {.cert_file = variable(CONNECTION_CERT_VARIABLE),
-                                          .key_file = variable(CONNECTION_KEY_VARIABLE),
-                                          .ca_file = variable(CONNECTION_CACERT_VARIABLE),
-                                          .auth = TLS_AUTH_YES};
+    const struct tls_settings settings = connection_tls_settings();
     if ((settings.cert_file == NULL) != (settings.key_file == NULL)) {
         snprintf(error, TLS_ERROR_MAX, "give both --cert and --key, or neither");
         return NULL;

@@ -50,7 +50,9 @@ struct connection *connection_open_foreign(const struct address *address, const 
                                            unsigned timeout_ms, char error[CONNECTION_ERROR_MAX]);
 void connection_close(struct connection *connection);
 bool connection_uses_tls(void);
-/* The files that the variables name, for TLS_CLIENT. NULL: `error` says why. Free with tls_keys_free. */
+/* The files that the variables name, for TLS_CLIENT. */
+struct tls_settings connection_tls_settings(void);
+/* Loads those files. NULL: `error` says why. Free with tls_keys_free. */
 struct tls_keys *connection_tls_keys(char error[TLS_ERROR_MAX]);
 #define CONNECTION_ANSWER_BYTES ((size_t)1024 * 1024)
 /* From now on an answer has at most `bytes_max`, and is complete `answer_ms` after the call that waits for it. Long

@@ -6,9 +6,12 @@
 #include <string.h>
 
 #include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/cluster/pool_init.h"
 #include "cmd/lockstep/cluster/view/leader.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
+#include "cmd/lockstep/terminal.h"
+#include "store/slots.h"
 
 #define TIMEOUT_MS_DEFAULT 2000u
 #define WAIT_S_DEFAULT 15u
@@ -22,7 +25,11 @@ static const char usage_text[] =
     "Run it once. Every node in the member lines must answer. Nothing is changed if one of\n"
     "them has data, or if a running cluster knows one of them. After the loss of all disks,\n"
     "use `lockstep restore` instead.\n"
-    "\n" SEEDS_TEXT "  --wait SECONDS          how long to wait for nodes that are starting (default 15)\n"
+    "\n"
+    "With --shards, the cluster is made of nodes that wait in the pool, and --addr names the\n"
+    "first node of each host. After an interruption, run the same command again.\n"
+    "\n" SEEDS_TEXT "  --shards N              found 1 to 64 shards from the pool\n"
+    "  --wait SECONDS          how long to wait for nodes that are starting (default 15)\n"
     "  --timeout-ms T          timeout to connect and for each reply (default 2000)\n"
     "  --if-new                exit with 0 also if the cluster exists already\n"
     "  --json                  print one JSON object\n"
@@ -36,8 +43,9 @@ enum finding { FINDING_READY, FINDING_WAITS, FINDING_EXISTS };
 
 struct init {
     struct seeds seeds;
-    uint32_t wait_s, timeout_ms;
+    uint32_t wait_s, timeout_ms, n_shards;
     bool if_new, json;
+    struct node_status founded;
     struct node_founding plan; /* as the first node that answers has it */
     char cluster[33];
     enum finding finding;
@@ -129,10 +137,10 @@ static bool has_all_leaders(const struct node_status *status)
     return has;
 }
 
-static int await_leaders(const struct init *init)
+static int await_leaders(struct init *init)
 {
     const uint64_t until_ms = now_ms() + ELECTION_WAIT_MS;
-    char error[CONNECTION_ERROR_MAX], history[HISTORY_TEXT_BYTES];
+    char error[CONNECTION_ERROR_MAX];
     struct node_status status = {0};
 
     for (unsigned i = 0; i < init->plan.n_founders; i++) {
@@ -146,14 +154,24 @@ static int await_leaders(const struct init *init)
             pause_ms(POLL_MS);
         }
     }
-    history_id_format(status.history.id, history);
+    init->founded = status;
+    return EXIT_OK;
+}
+
+static void report_founded(const struct init *init)
+{
+    const struct node_status *status = &init->founded;
+    char history[HISTORY_TEXT_BYTES];
+
+    history_id_format(status->history.id, history);
     if (init->json) {
-        json_print(json_pack("{s:b, s:s, s:s}", "founded", true, "cluster", status.cluster, "history", history));
+        json_print(json_pack("{s:b, s:s, s:s}", "founded", true, "cluster", status->cluster, "history", history));
+    } else if (init->n_shards > 0) {
+        printf("Founded with %u shard%s.\n", init->n_shards, init->n_shards == 1 ? "" : "s");
     } else {
         printf("Founded with %u node%s, history %s. Node %" PRIu64 " leads.\n", init->plan.n_founders,
-               init->plan.n_founders == 1 ? "" : "s", history, status.leader);
+               init->plan.n_founders == 1 ? "" : "s", history, status->leader);
     }
-    return EXIT_OK;
 }
 
 static int report_existing(const struct init *init)
@@ -167,12 +185,58 @@ static int report_existing(const struct init *init)
     return init->if_new ? EXIT_OK : EXIT_PARTLY;
 }
 
+static int found(void *ctx, const struct seeds *founders)
+{
+    struct init *init = ctx;
+    const uint64_t until_ms = now_ms() + (uint64_t)init->wait_s * 1000;
+
+    init->seeds = *founders;
+    for (poll_nodes(init); init->finding == FINDING_WAITS && now_ms() < until_ms; poll_nodes(init)) {
+        pause_ms(POLL_MS);
+    }
+    if (init->finding == FINDING_EXISTS) {
+        return EXIT_PARTLY;
+    }
+    if (init->finding == FINDING_WAITS) {
+        fprintf(stderr, "lockstep init: %s\n%s\n", init->why,
+                init->n_shards > 0 ? "Run the same command again." : "Nothing was changed.");
+        return EXIT_FAILED;
+    }
+    return permit(init) ? await_leaders(init) : EXIT_FAILED;
+}
+
+static int found_from_pool(struct init *init)
+{
+    const struct seeds hosts = init->seeds;
+    struct pool_init pool = {&hosts, init->n_shards, init->wait_s, init->timeout_ms, found, init, {.n = 0}};
+    char error[CONNECTION_ERROR_MAX];
+    unsigned at;
+
+    terminal_divert(init->json);
+    const int code = pool_init_run(&pool);
+    terminal_divert(false);
+    if (pool.members.n > 0 && node_status_first(&pool.members, init->timeout_ms, &init->founded, &at, error)) {
+        memcpy(init->cluster, init->founded.cluster, sizeof init->cluster);
+    }
+    find(init, FINDING_EXISTS, pool.members.n > 0 ? "it has data" : "these hosts are in its pool");
+    return code;
+}
+
+bool init_pool_if_new(const struct seeds *hosts, unsigned n_shards)
+{
+    struct init init = {
+        .seeds = *hosts, .wait_s = WAIT_S_DEFAULT, .timeout_ms = TIMEOUT_MS_DEFAULT, .n_shards = n_shards};
+
+    return found_from_pool(&init) != EXIT_FAILED;
+}
+
 int command_init(int argc, char **argv)
 {
     struct init init = {.wait_s = WAIT_S_DEFAULT, .timeout_ms = TIMEOUT_MS_DEFAULT};
     const struct option_rule rules[] = {{.name = "addr", .seeds = &init.seeds},
                                         {.name = "wait", .u32 = &init.wait_s, .min = 0, .max = 86400},
                                         {.name = "timeout-ms", .u32 = &init.timeout_ms, .min = 1, .max = 3600000},
+                                        {.name = "shards", .u32 = &init.n_shards, .min = 1, .max = STORE_SHARDS_MAX},
                                         {.name = "if-new", .flag = &init.if_new},
                                         {.name = "json", .flag = &init.json},
                                         {.name = NULL}};
@@ -182,16 +246,9 @@ int command_init(int argc, char **argv)
     if (code != OPTIONS_OK) {
         return code;
     }
-    const uint64_t until_ms = now_ms() + (uint64_t)init.wait_s * 1000;
-    for (poll_nodes(&init); init.finding == FINDING_WAITS && now_ms() < until_ms; poll_nodes(&init)) {
-        pause_ms(POLL_MS);
+    const int result = init.n_shards > 0 ? found_from_pool(&init) : found(&init, &init.seeds);
+    if (result == EXIT_OK) {
+        report_founded(&init);
     }
-    if (init.finding == FINDING_EXISTS) {
-        return report_existing(&init);
-    }
-    if (init.finding == FINDING_WAITS) {
-        fprintf(stderr, "lockstep init: %s\nNothing was changed.\n", init.why);
-        return EXIT_FAILED;
-    }
-    return permit(&init) ? await_leaders(&init) : EXIT_FAILED;
+    return result == EXIT_PARTLY ? report_existing(&init) : result;
 }

@@ -31,8 +31,8 @@ static const char usage_text[] =
     "  status              show the shards, and the moves that are under way\n"
     "  check               count the requests of clients that shards would refuse\n"
     "                      or slow down, and suggest prefixes for --together\n"
-    "  add NAME HOST:PORT  admit the nodes that were started with --shard-of as a\n"
-    "                      shard without slots. HOST:PORT is one of them\n"
+    "  add NAME            make a shard without slots from the pool\n"
+    "  add NAME HOST:PORT  the same from this node's shard, started with --shard-of\n"
     "  rebalance           move slots until the shards are even\n"
     "  move SLOTS NAME     give slots, such as 0-99,512, to a shard\n"
     "  remove NAME...      move all slots to the other shards, then retire the shard\n"
@@ -208,6 +208,7 @@ static int await_shard(struct shard_asker *asker, const char *name)
     return EXIT_OK;
 }
 
+/* Without `newcomer` and `self`, the shard comes from the pool. */
 static int add_shard(struct shard_options *o, const struct seeds *newcomer, const json_t *self)
 {
     char together[TOGETHER_TEXT_BYTES];
@@ -221,7 +222,7 @@ static int add_shard(struct shard_options *o, const struct seeds *newcomer, cons
     }
     const bool has_together = o->together.n > 0 || json_array_size(json_object_get(reply, "together")) > 0;
     json_decref(reply);
-    if (has_together && (is_below_level(&o->asker.seeds) || is_below_level(newcomer))) {
+    if (has_together && (is_below_level(&o->asker.seeds) || (newcomer != NULL && is_below_level(newcomer)))) {
         fputs("lockstep shard: --together needs feature level 9, also in the new shard: upgrade all nodes, then run "
               "lockstep upgrade\n",
               stderr);
@@ -233,7 +234,8 @@ static int add_shard(struct shard_options *o, const struct seeds *newcomer, cons
     for (size_t i = 0; i < json_array_size(self) && n < SHARD_ARGS_MAX; i++) {
         words[n++] = json_string_value(json_array_get(self, i));
     }
-    if ((reply = shard_ask(&o->asker, words, n)) == NULL) {
+    const char *const from_pool[] = {"TAKE", o->operands[0], together};
+    if ((reply = shard_ask(&o->asker, newcomer != NULL ? words : from_pool, newcomer != NULL ? n : 3)) == NULL) {
         return shard_fail(&o->asker);
     }
     json_decref(reply);
@@ -289,6 +291,9 @@ static int run_add(struct shard_options *o)
 {
     struct shard_asker newcomer = {.seeds.n = 1, .wait_s = o->asker.wait_s};
 
+    if (o->n_operands == 1) {
+        return add_shard(o, NULL, NULL);
+    }
     if (!option_address("HOST:PORT", o->operands[1], &newcomer.seeds.at[0])) {
         return EXIT_USAGE;
     }
@@ -390,7 +395,7 @@ static const struct action {
 } actions[] = {
     {"status", "[--json]", 0, 0, JSON, run_status},
     {"check", "[--seconds N] [--json]", 0, 0, SECONDS | JSON, run_check},
-    {"add", "NAME HOST:PORT [--together PREFIX]... [--yes]", 2, 2, TOGETHER | YES, run_add},
+    {"add", "NAME [HOST:PORT] [--together PREFIX]... [--yes]", 1, 2, TOGETHER | YES, run_add},
     {"rebalance", "[--by memory|load] [--detach | --dry-run]", 0, 0, BY | DRY_RUN | DETACH, run_rebalance},
     {"move", "SLOTS NAME [--detach]", 2, 2, DETACH, run_move},
     {"remove", "NAME... [--detach]", 1, NAMES_MAX, DETACH, run_remove},

@@ -28,6 +28,7 @@
 
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/command.h"
+#include "cmd/lockstep/cluster/pool_init.h"
 #include "cmd/lockstep/cluster/view/node_status.h"
 #include "cmd/lockstep/dev/internal.h"
 #include "cmd/lockstep/server_program.h"
@@ -61,6 +62,8 @@ static const char usage_text[] =
     "                           most 48 in all. Clients in cluster mode use the ports\n"
     "                           2000 above --port. With --regions each shard has --nodes\n"
     "                           nodes in each region, by default 1\n"
+    "  --hosts H                make the shards from a pool on 3 to 16 pretended hosts,\n"
+    "                           each with --nodes nodes (default: one for each shard)\n"
     "  --rtt MS                 a message to another region and back takes this long\n"
     "                           (default 50 milliseconds)\n"
     "  --dir D                  data directory (default ./data, with --regions\n"
@@ -482,6 +485,24 @@ static void ports_explain(const struct dev *dev, const char *protocol, uint32_t 
     }
 }
 
+/* The cluster decides which nodes serve, so this names none but the first. */
+static bool dev_found_pool(const struct dev *dev)
+{
+    struct seeds hosts = {.n = dev->n_hosts};
+
+    for (unsigned i = 0; i < hosts.n; i++) {
+        hosts.at[i] = (struct address){.host = "127.0.0.1", .port = dev->port + i * dev->nodes_wanted};
+    }
+    if (!init_pool_if_new(&hosts, dev->n_shards)) {
+        return false;
+    }
+    printf("\nTry this in a second terminal:\n"
+           "  lockstep host list --addr 127.0.0.1:%u\n"
+           "  lockstep host drain host-2 --addr 127.0.0.1:%u\n\n",
+           dev->port, dev->port);
+    return true;
+}
+
 static int dev_run(struct dev *dev)
 {
     (void)setenv(CONNECTION_TLS_VARIABLE, "no", 1); /* these nodes have no certificates */
@@ -491,17 +512,17 @@ static int dev_run(struct dev *dev)
     for (uint32_t i = 0; started && i < dev->n_nodes; i++) {
         started = dev_node_start(dev, &dev->nodes[i]);
     }
-    uint64_t leader = started ? dev_wait_ready(dev, &interrupted) : 0;
-    if (leader == 0) {
+    const uint64_t leader = started && dev->n_hosts == 0 ? dev_wait_ready(dev, &interrupted) : 0;
+    if (leader == 0 && !(started && dev->n_hosts > 0 && dev_found_pool(dev))) {
         dev_stop(dev);
         return interrupted ? EXIT_OK : EXIT_FAILED;
     }
-    if (dev->n_shards > 1) {
+    if (dev->n_shards > 1 && dev->n_hosts == 0) {
         dev_shards_explain(dev);
     }
     if (dev->n_regions > 0) {
         dev_regions_explain(dev);
-    } else if (dev->n_shards == 1) {
+    } else if (dev->n_shards == 1 && dev->n_hosts == 0) {
         printf("node %" PRIu64 " leads; try: redis-cli -p %" PRIu32 " SET greeting hello\n", leader, dev->port);
     }
     ports_explain(dev, "Sentinel", dev->sentinel);
@@ -541,13 +562,18 @@ static bool lockstepd_take(void *ctx, char *text)
 static bool options_finish(struct dev *dev)
 {
     static char directory[] = "./data", directory_of_regions[] = "./data-regions",
-                directory_of_shards[] = "./data-shards", directory_of_both[] = "./data-regions-shards";
+                directory_of_shards[] = "./data-shards", directory_of_both[] = "./data-regions-shards",
+                directory_of_hosts[] = "./data-hosts";
     const bool has_both = dev->n_regions > 0 && dev->n_shards > 1;
 
-    if (dev->nodes_wanted == 0) {
-        dev->nodes_wanted = has_both ? 1 : 3;
+    if (dev->n_hosts > 0 && dev->n_regions > 0) {
+        fputs("lockstep dev: give --hosts or --regions, not both\n", stderr);
+        return false;
     }
-    dev->n_nodes = dev_shard_nodes(dev) * dev->n_shards;
+    if (dev->nodes_wanted == 0) {
+        dev->nodes_wanted = dev->n_hosts > 0 ? dev->n_shards : has_both ? 1 : 3;
+    }
+    dev->n_nodes = dev_shard_nodes(dev) * (dev->n_hosts > 0 ? dev->n_hosts : dev->n_shards);
     if (dev_shard_nodes(dev) > DEV_MEMBERS_MAX || dev->n_nodes > DEV_NODES_MAX) {
         fprintf(stderr,
                 "lockstep dev: %u nodes are too many: a cluster may have %u, or with shards %u in each and %u in all. "
@@ -556,12 +582,13 @@ static bool options_finish(struct dev *dev)
         return false;
     }
     if (dev->dir == NULL) {
-        dev->dir = has_both             ? directory_of_both
+        dev->dir = dev->n_hosts > 0     ? directory_of_hosts
+                   : has_both           ? directory_of_both
                    : dev->n_regions > 0 ? directory_of_regions
                    : dev->n_shards > 1  ? directory_of_shards
                                         : directory;
     }
-    if (dev->n_shards > 1 && dev->sentinel == UINT32_MAX) {
+    if ((dev->n_shards > 1 || dev->n_hosts > 0) && dev->sentinel == UINT32_MAX) {
         dev->sentinel = 0;
     }
     /* A group whose voters stand in several regions needs four round trips. */
@@ -583,6 +610,7 @@ int command_dev(int argc, char **argv)
         {.name = "nodes", .u32 = &dev.nodes_wanted, .min = 1, .max = NODES_MAX},
         {.name = "regions", .u32 = &dev.n_regions, .min = 1, .max = DEV_REGIONS_MAX},
         {.name = "shards", .u32 = &dev.n_shards, .min = 1, .max = DEV_SHARDS_MAX},
+        {.name = "hosts", .u32 = &dev.n_hosts, .min = 3, .max = SEEDS_MAX},
         {.name = "rtt", .u32 = &dev.rtt_ms, .min = 0, .max = 10000},
         {.name = "dir", .text = &dev.dir},
         {.name = "port", .u32 = &dev.port, .min = 1, .max = 65535},

@@ -42,6 +42,7 @@ struct dev {
     uint32_t nodes_wanted;              /* in each region of each shard */
     uint32_t n_regions;                 /* 0: the cluster has no regions */
     uint32_t n_shards;                  /* from 1 */
+    uint32_t n_hosts;                   /* 0: there is no pool. Otherwise each has nodes_wanted nodes */
     bool is_divided;                    /* the shards were admitted, and given their slots */
     char obstacle[256];                 /* the last error while setting up the shards */
     uint32_t rtt_ms;                    /* between regions */

@@ -18,6 +18,9 @@
 
 /* --- The command line --------------------------------------------------------------------------------------------- */
 
+/* Short enough to watch the pool replace a node that was killed. */
+#define POOL_SPARE_AFTER_S 10u
+
 /* `argv` points into `text`. */
 struct arguments {
     char *argv[FLAGS_MAX + 1];
@@ -63,32 +66,49 @@ static void arguments_add_members(struct arguments *arguments, const struct dev 
     }
 }
 
+static void arguments_add_number(struct arguments *arguments, const char *flag, unsigned number)
+{
+    arguments_add(arguments, "%s", flag);
+    arguments_add(arguments, "%u", number);
+}
+
+static void arguments_add_pool(struct arguments *arguments, const struct dev *dev, const struct dev_node *node)
+{
+    const unsigned host = (node->number - 1) / dev->nodes_wanted, n = dev->nodes_wanted;
+
+    arguments_add(arguments, "--pool=127.0.0.1:%u", dev->port + host * n);
+    arguments_add(arguments, "--pool-seeds=127.0.0.1:%u,127.0.0.1:%u", dev->port, dev->port + n);
+    arguments_add(arguments, "--host-name=host-%u", host + 1);
+    arguments_add_number(arguments, "--pool-nodes", n);
+    arguments_add_number(arguments, "--pool-index", node->number - host * n);
+    arguments_add_number(arguments, "--spare-after", POOL_SPARE_AFTER_S);
+}
+
+/* A node of a pool gets the ports of its host's first one. */
 static void arguments_fill(struct arguments *arguments, const struct dev *dev, const struct dev_node *node)
 {
+    const struct dev_node *base = dev->n_hosts > 0 ? node - (node->number - 1) % dev->nodes_wanted : node;
+
     arguments->argc = 0;
     arguments->text_len = 0;
     arguments->argv[arguments->argc++] = (char *)(uintptr_t)dev->lockstepd;
-    arguments_add(arguments, "--id");
-    arguments_add(arguments, "%u", node->number);
+    if (dev->n_hosts == 0) {
+        arguments_add_number(arguments, "--id", node->number);
+    }
     arguments_add(arguments, "--dir");
     arguments_add(arguments, "%s", node->dir);
     arguments_add(arguments, "--bind");
     arguments_add(arguments, "127.0.0.1");
-    arguments_add(arguments, "--port");
-    arguments_add(arguments, "%u", node->port);
-    arguments_add(arguments, "--peer-port");
-    arguments_add(arguments, "%u", node->peer_port);
-    arguments_add(arguments, "--health-port");
-    arguments_add(arguments, "%u", node->console_port);
+    arguments_add_number(arguments, "--port", base->port);
+    arguments_add_number(arguments, "--peer-port", base->peer_port);
+    arguments_add_number(arguments, "--health-port", base->console_port);
     if (node->sentinel_port != 0) {
-        arguments_add(arguments, "--sentinel-port");
-        arguments_add(arguments, "%u", node->sentinel_port);
+        arguments_add_number(arguments, "--sentinel-port", base->sentinel_port);
     }
     if (node->memcached_port != 0) {
-        arguments_add(arguments, "--memcached-port");
-        arguments_add(arguments, "%u", node->memcached_port);
+        arguments_add_number(arguments, "--memcached-port", base->memcached_port);
     }
-    arguments_add_members(arguments, dev, node);
+    (dev->n_hosts > 0 ? arguments_add_pool : arguments_add_members)(arguments, dev, node);
     if (dev->election_timeout_ms > 0) {
         arguments_add(arguments, "--election-timeout-ms");
         arguments_add(arguments, "%" PRIu32, dev->election_timeout_ms);

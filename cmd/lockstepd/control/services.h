@@ -11,6 +11,7 @@
 struct services {
     struct control *control;
     struct gate *gate;                     /* join/gate.h. NULL: there is no peer port, as in the simulator */
+    struct pool *pool;                     /* pool/pool.h. NULL without a gate */
     struct notices *notices;               /* from backup services: node/backups/notices.h */
     struct overview *overview;             /* of all nodes: console/overview.h */
     struct snapshot_pins *snapshot_pins;   /* snapshots that are pinned while clients read them */

@@ -21,7 +21,7 @@
 
 /* --- What the cluster asks for ------------------------------------------------------------------------------------ */
 
-static void measure_data(struct node *node, struct join_requirements *terms)
+void gate_measure_data(struct node *node, struct join_requirements *terms)
 {
     const struct config *c = node_config(node);
     const uint64_t each = c->maxmemory != 0 && c->maxmemory < c->maxmemory_safe ? c->maxmemory : c->maxmemory_safe;
@@ -50,7 +50,7 @@ static struct join_requirements find_requirements(const struct gate *gate, char 
         terms.name = records_read(gate->first_group, RECORD_CLUSTER_NAME, name) ? name : gate->config->cluster_name;
     }
     protection_find(gate, &terms, password);
-    measure_data(gate->node, &terms);
+    gate_measure_data(gate->node, &terms);
     return terms;
 }
 

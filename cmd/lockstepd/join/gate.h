@@ -48,6 +48,9 @@ size_t gate_query(struct gate *gate, const void *frame, size_t len, const struct
  * lost disk. False if `gate` is NULL, or this node's copy is not current. */
 bool gate_refuses_own_credential(const struct gate *gate);
 
+/* Adds the sizes of this node's data to `terms`, and sets its limit. */
+void gate_measure_data(struct node *node, struct join_requirements *terms);
+
 /* One node that is checked for joining. */
 struct gate_candidate {
     enum applicant_kind kind;

@@ -14,6 +14,7 @@
 #include "cmd/lockstepd/node/join/removed_certs.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/cluster_options.h"
+#include "cmd/lockstepd/node/place.h"
 #include "cmd/lockstepd/node/shards/shards.h"
 #include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
@@ -162,7 +163,9 @@ static void plan(const struct sessions *owner, struct member_change *c)
         return;
     }
     ask_for(&c->new_node, c->action == MEMBER_ADD ? c->id : info.next_id, c->address);
+    /* The nodes of a pool's host share its certificate. */
     if (member != NULL && certificates_for_nodes(owner->config->certificates) != NULL &&
+        place_of(owner->first_group, member).pool_nodes == 0 &&
         !removed_certs_of_node(owner->first_group, c->id, c->key)) {
         ask_for(&c->old_node, c->id, member->address);
     }

@@ -12,6 +12,7 @@
 #include "cmd/lockstepd/control/balancer/balancer.h"
 #include "cmd/lockstepd/node/shards/list_changes.h"
 #include "cmd/lockstepd/node/shards/confirmation.h"
+#include "cmd/lockstepd/pool/pool.h"
 #include "cmd/lockstepd/session/shards/outside.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/check.h"
@@ -228,6 +229,11 @@ static bool is_status(const struct iovec *argv, unsigned argc)
     return argc == 3 && arg_is(argv[2], "status");
 }
 
+static bool is_for_pool(const struct services *services, const struct iovec *argv)
+{
+    return services->pool != NULL && pool_has_action(argv[2]);
+}
+
 /* `reply` NULL: the balancer has given none. */
 static void answer(struct call *call, bool asks_status, struct reply_reader *reply)
 {
@@ -267,9 +273,11 @@ static void answered_cb(void *ctx, struct reply_reader *reply)
 static void call_cb(struct wait *wait)
 {
     struct shard_wait *w = (struct shard_wait *)wait;
+    const struct services *services = wait->session->owner->services;
 
-    w->is_called = balancer_call(wait->session->owner->services->control->balancer, wait->argv + 2, wait->argc - 2,
-                                 answered_cb, w);
+    w->is_called = is_for_pool(services, wait->argv)
+                       ? pool_call(services->pool, wait->argv + 2, wait->argc - 2, answered_cb, w)
+                       : balancer_call(services->control->balancer, wait->argv + 2, wait->argc - 2, answered_cb, w);
     if (!w->is_called) {
         wait_fail(wait, ERROR_NO_MEMORY);
     }
@@ -416,6 +424,10 @@ void run_lockstep_shard(struct call *call)
         answer(call, asks_status, NULL);
     } else if (!are_on && !replica_is_leader(group_replica(owner->first_group))) {
         reply_change(call, owner->first_group, REPLICA_NOT_LEADER, "");
+    } else if (!are_on && is_for_pool(owner->services, call->argv)) {
+        struct render render;
+        render_init(&render, call->out, call->proto);
+        pool_serve(owner->services->pool, call->argv + 2, call->argc - 2, &render.reply);
     } else {
         ask_balancer(call);
     }

@@ -33,6 +33,11 @@ enum bootstrap_claim bootstrap_claim(const struct bootstrap_state *f)
     return !f->has_data && f->listened_ms < f->claim_until_ms ? f->claim : CLAIM_NONE;
 }
 
+void bootstrap_order(struct bootstrap_state *f)
+{
+    f->listens = f->needs_init = false;
+}
+
 void bootstrap_permit(struct bootstrap_state *f)
 {
     f->needs_init = false;

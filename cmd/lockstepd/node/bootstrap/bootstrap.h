@@ -73,6 +73,8 @@ void bootstrap_record_claim(struct bootstrap_state *founding, enum bootstrap_cla
 enum bootstrap_claim bootstrap_claim(const struct bootstrap_state *founding);
 /* Permit the bootstrap, for `lockstep init`. The permission lasts until this process ends. */
 void bootstrap_permit(struct bootstrap_state *founding);
+/* Like bootstrap_permit, for a shard that the cluster has just chosen from its pool. The node need not listen first. */
+void bootstrap_order(struct bootstrap_state *founding);
 bool bootstrap_needs_init(const struct bootstrap_state *founding);
 
 /* The stage of an empty group. */

@@ -47,15 +47,12 @@ static uint64_t name_hash(const struct identity_config *c, const struct config_m
 
 /* Makes the second half of the uuid. If a cluster begins with several nodes, they must all get the same uuid from their
  * configuration alone. So the addresses are hashed, since no two clusters share them, and the regions, since these say
- * who votes. If a cluster begins with a single node, the uuid is random. */
-static uint64_t distinction(struct env *env, const struct config_member *members, unsigned n)
+ * who votes. A single node draws a random number instead. */
+static uint64_t distinction(const struct config_member *members, unsigned n)
 {
     char text[REPLICA_SERVERS_MAX * (sizeof members[0].host + 64)];
     size_t len = 0;
 
-    if (n <= 1) {
-        return env->ops->random(env);
-    }
     for (unsigned i = 0; i < n; i++) {
         const char *region = members[i].region;
         len += (size_t)snprintf(text + len, sizeof text - len, "%llu %s %u %u%s%s\n", (unsigned long long)members[i].id,
@@ -63,6 +60,11 @@ static uint64_t distinction(struct env *env, const struct config_member *members
                                 region);
     }
     return XXH3_64bits(text, len);
+}
+
+void identity_of_shard(const uint8_t cluster[16], const struct config_member *members, unsigned n, uint8_t uuid[16])
+{
+    shard_uuid_make(cluster, (uint32_t)distinction(members, n), uuid);
 }
 
 /* Only a secondary shard is bootstrapped with merge groups. */
@@ -118,7 +120,7 @@ bool identity_find(struct env *env, const struct identity_config *c, struct iden
         memcpy(identity->cluster, &named, IDENTITY_NAMED_BYTES);
         return adopt(c, &state, named, identity, error);
     }
-    const uint64_t drawn = distinction(env, members, n);
+    const uint64_t drawn = n > 1 ? distinction(members, n) : env->ops->random(env);
     if (c->shard_of != NULL && is_merge_group(c)) {
         /* The nodes may have asked different shards, so overwrite the part of the uuid that identifies the shard. */
         memcpy(identity->cluster, c->shard_of, sizeof identity->cluster);

@@ -36,6 +36,8 @@ unsigned identity_members(const struct identity_config *config, struct config_me
 /* False: `error` (CONFIG_ERROR_MAX bytes) says what to do. A folder that is damaged, or that belongs to another cluster
  * or node, is no error here: replica_open refuses it. */
 bool identity_find(struct env *env, const struct identity_config *config, struct identity *identity, char *error);
+/* The uuid that a new shard of `cluster` gets from these members: several, sorted by id. */
+void identity_of_shard(const uint8_t cluster[16], const struct config_member *members, unsigned n, uint8_t uuid[16]);
 /* Find a new group's home region: the one that it is named after. A new shard also starts with the groups that were
  * added to its cluster. If the name of such a group matches no region, its home is the first region. */
 void identity_first_home(const struct identity_config *config, const struct identity *identity, const char *name,

@@ -40,7 +40,7 @@ static bool is_only_voter(const char *folder)
 static bool can_rejoin(const struct config *config, const struct node_dir *dir)
 {
     unsigned numbers[DATA_DIR_GROUPS_MAX];
-    const bool names_others = config->join != NULL || config->n_members > 1;
+    const bool names_others = config->join != NULL || config->pool != NULL || config->n_members > 1;
 
     /* If the file `renewal` exists, the folder is about to be replaced anyway. */
     return config->spare != NULL && names_others && node_dir_groups(dir) == 1 &&

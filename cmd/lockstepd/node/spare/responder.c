@@ -16,6 +16,7 @@
 
 struct responder {
     const struct config *config;
+    struct pool_node *pool;
     struct memory_budget budget;
     uv_loop_t loop;
     uv_async_t stop;
@@ -31,7 +32,7 @@ static size_t query_cb(void *ctx, const void *frame, size_t len, const struct tl
     struct challenge challenge;
 
     if (!challenge_decode(frame, len, &challenge)) {
-        return 0;
+        return r->pool != NULL ? pool_node_query(r->pool, frame, len, tls, answer) : 0;
     }
     (void)machine_memory_refresh(&r->budget, "");
     r->budget.n_groups = (unsigned)challenge.n_groups;
@@ -100,7 +101,7 @@ static const char *start(struct responder *r, char tls_error[TLS_ERROR_MAX])
     return uv_thread_create_ex(&r->thread, &options, run, r) == 0 ? NULL : "a thread can't be started";
 }
 
-struct responder *responder_open(const struct config *config, char *error)
+struct responder *responder_open(const struct config *config, struct pool_node *pool, char *error)
 {
     struct responder *r = calloc(1, sizeof *r);
     char tls_error[TLS_ERROR_MAX];
@@ -117,6 +118,7 @@ struct responder *responder_open(const struct config *config, char *error)
     (void)uv_timer_init(&r->loop, &r->reload);
     r->stop.data = r->reload.data = r;
     r->config = config;
+    r->pool = pool;
     capacity_measure(&r->budget, config, 1);
     const char *why = start(r, tls_error);
     if (why != NULL) {

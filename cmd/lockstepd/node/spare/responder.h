@@ -3,12 +3,13 @@
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_SPARE_RESPONDER_H
 #define LOCKSTEP_LOCKSTEPD_NODE_SPARE_RESPONDER_H
 
-#include "cmd/lockstepd/config/config.h"
+#include "cmd/lockstepd/node/spare/pool_node.h"
 
 struct responder;
 
-/* `config` is borrowed, and must keep its options. NULL: `error` (CONFIG_ERROR_MAX bytes) says what to do. */
-struct responder *responder_open(const struct config *config, char *error);
+/* `config` is borrowed, and must keep its options. So is `pool`, which is NULL unless the node is of the pool. NULL:
+ * `error` (CONFIG_ERROR_MAX bytes) says what to do. */
+struct responder *responder_open(const struct config *config, struct pool_node *pool, char *error);
 /* The peer port is free when this returns. */
 void responder_close(struct responder *responder);
 

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/error.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/join/joining_node.h"
 #include "cmd/lockstepd/node/join/profile.h"
@@ -17,6 +18,7 @@
 #include "cmd/lockstepd/node/join/join.h"
 #include "cmd/lockstepd/node/sync_request.h"
 #include "cmd/lockstepd/node/spare/offer.h"
+#include "cmd/lockstepd/node/spare/pool_node.h"
 #include "cmd/lockstepd/node/spare/responder.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "cmd/lockstepd/util/systemd.h"
@@ -25,12 +27,16 @@
 #include "net/frame.h"
 
 #define ROUND_MS 500u
+#define LASTING_ROUNDS 10u
 #define ADDRESS_BYTES 160u
 
 static const char id_file[] = "spare-id", spare_file[] = "spare";
 
 struct waiting {
     struct config *config;
+    struct pool_node *pool; /* NULL: the node is a spare of one shard */
+    struct pool_order order;
+    unsigned n_problems; /* rounds in a row in which the shard of that order has had one */
     struct offer offer;
     char members[OFFER_MEMBERS_BYTES]; /* as in the newest answer */
     bool has_group;                    /* offer.group is known */
@@ -50,28 +56,18 @@ static void format_address(const char *host, unsigned port, char text[ADDRESS_BY
 /* FRAME_OK: `answer` is filled in. A refusal becomes an answer with a problem. */
 static enum frame_status read_answer(const char *bytes, size_t len, struct offer_answer *answer)
 {
-    struct frame_reader reader;
+    char text[sizeof *answer];
     enum frame_kind kind = FRAME_DATA;
-    const void *payload = NULL;
-    size_t size = 0;
-    char *space;
+    struct iovec payload = {text, sizeof text};
+    const enum frame_status status = frame_read_one(bytes, len, &kind, &payload);
 
-    frame_reader_init(&reader, sizeof *answer);
-    enum frame_status status = frame_reader_space(&reader, len, &space, &size);
-    if (status == FRAME_OK) {
-        size = len < size ? len : size;
-        memcpy(space, bytes, size);
-        frame_reader_fed(&reader, size);
-        status = frame_reader_next(&reader, &kind, &payload, &size);
-    }
     if (status == FRAME_OK && kind == FRAME_REFUSAL) {
         *answer = (struct offer_answer){0};
         (void)snprintf(answer->problem, sizeof answer->problem, "refused, as by all versions before 0.4.0: %.*s",
-                       (int)size, (const char *)payload);
-    } else if (status == FRAME_OK && (kind != FRAME_HELLO || !offer_answer_decode(payload, size, answer))) {
-        status = FRAME_FOREIGN;
+                       (int)payload.iov_len, text);
+    } else if (status == FRAME_OK && (kind != FRAME_HELLO || !offer_answer_decode(text, payload.iov_len, answer))) {
+        return FRAME_FOREIGN;
     }
-    frame_reader_fini(&reader);
     return status;
 }
 
@@ -180,17 +176,49 @@ static void offer_to_members(struct waiting *w)
     }
 }
 
+/* A node of the pool is a spare only of the shard that its order names. It keeps that while no leader answers. */
+static void follow_pool(struct waiting *w)
+{
+    const bool has_problem = w->has_leader && strcmp(w->problem, OFFER_IS_CHECKED) != 0;
+    w->n_problems = has_problem && w->problem[0] != '\0' ? w->n_problems + 1 : 0;
+    const struct pool_order order = pool_node_ask(w->pool, w->n_problems >= LASTING_ROUNDS ? w->problem : "");
+
+    if (order.kind != POOL_REFER || w->order.kind != POOL_JOIN) {
+        w->has_group = w->has_group && strcmp(order.members, w->order.members) == 0;
+        w->order = order;
+    }
+    (void)snprintf(w->members, sizeof w->members, "%s", w->order.kind == POOL_JOIN ? w->order.members : "");
+}
+
 static void offer_to_all(struct waiting *w)
 {
+    if (w->pool != NULL) {
+        follow_pool(w);
+    }
     w->id = 0;
     w->has_leader = false;
     w->problem[0] = '\0';
     offer_to_members(w);
-    if (!w->has_leader) {
+    if (!w->has_leader && w->pool == NULL) {
         offer_to_seeds(w);
         if (w->has_leader) {
             offer_to_members(w);
         }
+    }
+}
+
+static void log_pool_state(struct waiting *w)
+{
+    const bool is_usable = w->order.kind == POOL_WAIT && w->order.text[0] == '\0';
+    char text[sizeof w->logged];
+
+    (void)snprintf(text, sizeof text, "waiting in the pool%s%s%s",
+                   w->order.kind == POOL_REFER ? " for `lockstep init`, or for the cluster's leader" : "",
+                   w->order.text[0] != '\0' ? ": " : "", w->order.text);
+    if (strcmp(text, w->logged) != 0) {
+        log_write(w->config->log, is_usable || w->order.kind == POOL_REFER ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING, 0,
+                  text);
+        memcpy(w->logged, text, sizeof text);
     }
 }
 
@@ -234,11 +262,32 @@ static void pause_between_rounds(const struct waiting *w)
     certificates_tick(config->certificates, uv_hrtime() / 1000000);
 }
 
+/* An earlier attempt to join a shard may have left its file. */
+static bool begin_founding(struct config *config, const struct node_dir *dir, const struct pool_order *order)
+{
+    const char *folder = node_dir_group(dir, 0);
+
+    log_write(config->log, LOG_LEVEL_INFO, 0, "this node of the pool founds a shard");
+    return (!small_file_exists(folder, "joined") || small_file_remove(folder, "joined")) &&
+           small_file_remove(config->dir, id_file) && pool_founding_store(config->dir, order) &&
+           small_file_remove(config->dir, spare_file);
+}
+
+bool spare_store_id(const struct config *config)
+{
+    char text[32];
+
+    (void)snprintf(text, sizeof text, "%" PRIu64 "\n", config->id);
+    return small_file_write(config->dir, id_file, text);
+}
+
 /* Offer this node until it gets an id. The file `spare` is removed last: after a crash before it, the leader gives the
  * same id again. False: errno says why. */
-static bool wait_for_id(struct config *config, struct node_dir *dir)
+static bool wait_for_id(struct config *config, struct node_dir *dir, struct pool_node *pool)
 {
-    struct waiting w = {.config = config, .offer = {.magic = OFFER_MAGIC, .after_s = config->spare_after_s}};
+    struct waiting w = {.config = config,
+                        .pool = pool,
+                        .offer = {.magic = OFFER_MAGIC, .after_s = pool != NULL ? UINT32_MAX : config->spare_after_s}};
     const struct sigaction action = {.sa_handler = signal_cb, .sa_flags = SA_RESTART};
     char stored[OFFER_MEMBERS_BYTES] = "", text[64];
 
@@ -251,6 +300,9 @@ static bool wait_for_id(struct config *config, struct node_dir *dir)
     (void)small_file_read(config->dir, spare_file, w.members, sizeof w.members);
     for (;; pause_between_rounds(&w)) {
         offer_to_all(&w);
+        if (w.order.kind == POOL_FOUND) {
+            return begin_founding(config, dir, &w.order);
+        }
         /* A refused spare must not remember the cluster: it may be the wrong one. */
         if ((w.problem[0] == '\0' || w.id != 0) && strcmp(stored, w.members) != 0) {
             if (!small_file_write(config->dir, spare_file, w.members)) {
@@ -261,19 +313,27 @@ static bool wait_for_id(struct config *config, struct node_dir *dir)
         if (w.id != 0 && join_at(config, dir, w.leader, w.problem)) {
             break;
         }
-        log_state(&w);
+        (pool != NULL && w.order.kind != POOL_JOIN ? log_pool_state : log_state)(&w);
     }
     joining_node_admit();
     (void)snprintf(text, sizeof text, "this spare joins the cluster as node %" PRIu64, w.id);
     log_write(config->log, LOG_LEVEL_INFO, 0, text);
-    (void)snprintf(text, sizeof text, "%" PRIu64 "\n", w.id);
-    return small_file_write(config->dir, id_file, text) && small_file_remove(config->dir, spare_file);
+    config->id = w.id;
+    return spare_store_id(config) && small_file_remove(config->dir, spare_file);
 }
 
 static bool take_id(struct config *config, char *error)
 {
     char text[32] = "", *end;
 
+    if (config->pool != NULL && pool_founding_exists(config->dir)) {
+        const bool ok = pool_founding_apply(config);
+        log_set_node(config->log, config->id);
+        return ok ||
+               error_format(error, CONFIG_ERROR_MAX,
+                            "%.400s/pool-founding is damaged, or this node's address has changed: empty the directory",
+                            config->dir);
+    }
     if (!small_file_read(config->dir, id_file, text, sizeof text) && errno == ENOENT) {
         return true;
     }
@@ -301,15 +361,22 @@ static bool cannot_write(const struct config *config, char *error)
 
 static enum start_error wait_as_spare(struct config *config, struct node_dir *dir, char *error)
 {
-    struct responder *responder = responder_open(config, error);
+    struct pool_node storage, *pool = config->pool != NULL ? &storage : NULL;
+    enum start_error status = START_PORT;
 
-    if (responder == NULL) {
-        return START_PORT;
+    if (pool != NULL) {
+        pool_node_init(pool, config);
     }
-    systemd_waiting("waiting as a spare");
-    const bool has_id = wait_for_id(config, dir) || cannot_write(config, error);
-    responder_close(responder);
-    return has_id ? START_OK : START_CONFIG;
+    struct responder *responder = responder_open(config, pool, error);
+    if (responder != NULL) {
+        systemd_waiting(pool != NULL ? "waiting in the pool" : "waiting as a spare");
+        status = wait_for_id(config, dir, pool) || cannot_write(config, error) ? START_OK : START_CONFIG;
+        responder_close(responder);
+    }
+    if (pool != NULL) {
+        pool_node_fini(pool);
+    }
+    return status;
 }
 
 static bool has_joined(const char *dir)
@@ -341,11 +408,14 @@ enum start_error spare_prepare(struct config *config, struct node_dir *dir, char
 {
     unsigned numbers[DATA_DIR_GROUPS_MAX];
     const bool is_empty = data_dir_groups(config->dir, numbers) == 0;
+    const bool is_pooled = config->pool != NULL;
     const bool has_waited =
-        small_file_exists(config->dir, spare_file) && !small_file_exists(node_dir_group(dir, 0), "state");
-    const bool waits = config->spare != NULL && (has_waited || (is_empty && config->join != NULL));
+        (small_file_exists(config->dir, spare_file) || (is_pooled && pool_founding_exists(config->dir))) &&
+        !small_file_exists(node_dir_group(dir, 0), "state");
+    const bool waits = config->spare != NULL && (has_waited || (is_empty && (config->join != NULL || is_pooled)));
 
-    if (is_empty && !small_file_remove(config->dir, id_file)) {
+    if ((is_empty && !small_file_remove(config->dir, id_file)) ||
+        (waits && is_pooled && !(spare_begin_waiting(config->dir) && pool_founding_end(config->dir)))) {
         (void)cannot_write(config, error);
         return START_CONFIG;
     }
@@ -363,12 +433,17 @@ static bool has_data(struct group *group)
            replica_leader(replica) != 0 || replica_is_repairing(replica);
 }
 
+bool spare_has_data(struct node *node)
+{
+    return node_count_groups(node, has_data) > 0;
+}
+
 bool spare_is_due(struct node *node)
 {
     const bool is_refused = replica_is_removed(group_replica(node_first_group(node))) ||
                             bootstrap_claim(node_bootstrap(node)) == CLAIM_CERTAIN;
 
-    return node_config(node)->spare != NULL && is_refused && node_count_groups(node, has_data) == 0;
+    return node_config(node)->spare != NULL && is_refused && !spare_has_data(node);
 }
 
 /* Renaming is atomic, and can't destroy anything. After a crash in between, the node is refused once more. */

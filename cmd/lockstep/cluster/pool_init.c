@@ -1,0 +1,298 @@
+#include "cmd/lockstep/cluster/pool_init.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/error.h"
+#include "cmd/lockstep/client/query.h"
+#include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/cluster/shard_follow.h"
+#include "cmd/lockstep/cluster/shard_print.h"
+#include "cmd/lockstep/command.h"
+#include "cmd/topology/planners/fleet.h"
+#include "cmd/topology/pool_message.h"
+#include "net/frame.h"
+
+#define PEER_PORT_DISTANCE 10000u
+#define HOST_NODES_MAX 256u
+#define REGION_MEMBERS 3u
+#define POLL_MS 200u
+/* Longer than the cluster waits for a new shard. */
+#define SHARD_WAIT_S 150u
+#define WHY_BYTES 700u
+
+struct census {
+    struct pool_notice notices[SEEDS_MAX * HOST_NODES_MAX];
+    unsigned n;
+    struct fleet fleet;
+};
+
+/* --- Asking the nodes --------------------------------------------------------------------------------------------- */
+
+static bool read_notice(struct connection *connection, struct pool_notice *notice)
+{
+    char bytes[FRAME_HEADER_BYTES + FRAME_ONE_BYTES_MAX], payload[sizeof *notice];
+    struct iovec found = {payload, sizeof payload};
+    enum frame_status status = FRAME_AGAIN;
+    const char *data;
+    size_t len = 0, more;
+
+    while (status == FRAME_AGAIN && connection_read_bytes(connection, &data, &more) && more <= sizeof bytes - len) {
+        memcpy(bytes + len, data, more);
+        len += more;
+        status = frame_read_one(bytes, len, &(enum frame_kind){0}, &found);
+    }
+    return status == FRAME_OK && pool_notice_decode(payload, found.iov_len, notice);
+}
+
+struct exchange {
+    struct address peer;
+    struct pool_order order;
+    struct pool_notice notice;
+};
+
+static bool exchange(const struct pool_init *init, struct exchange *x, char why[WHY_BYTES])
+{
+    _Alignas(FRAME_ALIGN) char frame[FRAME_HEADER_BYTES + sizeof x->order];
+    char error[CONNECTION_ERROR_MAX];
+    const struct tls_settings tls = connection_tls_settings();
+    struct connection *connection =
+        connection_open_foreign(&x->peer, connection_uses_tls() ? &tls : NULL, init->timeout_ms, error);
+
+    if (connection == NULL) {
+        return error_format(why, WHY_BYTES, "the peer port %s:%u does not answer, so its node may have data: %s",
+                            x->peer.host, x->peer.port, error);
+    }
+    memcpy(x->order.magic, POOL_ORDER_MAGIC, sizeof x->order.magic);
+    frame_write(frame, FRAME_HELLO, &(struct iovec){&x->order, sizeof x->order}, 1, sizeof x->order);
+    connection_limit(connection, init->timeout_ms, CONNECTION_ANSWER_BYTES);
+    const bool ok = connection_write(connection, frame, sizeof frame) && read_notice(connection, &x->notice);
+    connection_close(connection);
+    return (ok && x->notice.place.pool_nodes >= 1 && x->notice.place.pool_nodes <= HOST_NODES_MAX) ||
+           error_format(why, WHY_BYTES,
+                        "%s:%u does not answer as a node of a pool: check its option pool. With TLS, give --cert and "
+                        "--key with a node's certificate",
+                        x->peer.host, x->peer.port);
+}
+
+static bool take_census(const struct pool_init *init, struct census *c, char why[WHY_BYTES])
+{
+    c->n = 0;
+    for (const struct address *host = init->hosts->at; host < init->hosts->at + init->hosts->n; host++) {
+        for (unsigned k = 0, n = 1; k < n; k++) {
+            struct exchange x = {.peer = *host};
+            x.peer.port += PEER_PORT_DISTANCE + k;
+            if (!exchange(init, &x, why)) {
+                return false;
+            }
+            n = k == 0 ? x.notice.place.pool_nodes : n;
+            c->notices[c->n++] = x.notice;
+        }
+    }
+    return true;
+}
+
+static struct address address_of(const struct pool_notice *notice, unsigned port)
+{
+    struct address address = {.port = port};
+
+    (void)snprintf(address.host, sizeof address.host, "%s", notice->address.host);
+    return address;
+}
+
+static void add_seed(struct seeds *seeds, const struct pool_notice *notice)
+{
+    if (seeds->n < SEEDS_MAX) {
+        seeds->at[seeds->n++] = address_of(notice, notice->address.port);
+    }
+}
+
+/* --- The first shard ---------------------------------------------------------------------------------------------- */
+
+static void add_node(struct fleet *p, const struct pool_notice *notice)
+{
+    struct fleet_node node = {
+        .host = fleet_host(p, &notice->place), .port = notice->address.port, .owner = notice};
+
+    memcpy(node.region, notice->address.region, sizeof node.region);
+    for (unsigned i = 0; i < p->n_nodes; i++) {
+        if (((const struct pool_notice *)p->nodes[i].owner)->process == notice->process) {
+            return; /* its host is named twice */
+        }
+    }
+    if (node.host < FLEET_HOSTS_MAX) {
+        p->nodes[p->n_nodes++] = node;
+    }
+}
+
+/* Each region gets up to three members, and the first host's region is the first one. */
+static void choose_regions(const struct fleet *p, struct fleet_shard *shape)
+{
+    unsigned hosts[SEEDS_MAX] = {0}, n_regions = 0;
+    const char *regions[SEEDS_MAX];
+
+    for (const struct fleet_node *node = p->nodes; node < p->nodes + p->n_nodes; node++) {
+        unsigned i = 0;
+        while (i < n_regions && strcmp(regions[i], node->region) != 0) {
+            i++;
+        }
+        if (i < SEEDS_MAX) {
+            regions[i] = node->region;
+            n_regions += i == n_regions;
+            hosts[i] += node == p->nodes || node[-1].host != node->host;
+        }
+    }
+    for (unsigned i = 0; i < n_regions; i++) {
+        const unsigned most = n_regions * REGION_MEMBERS <= REPLICA_SERVERS_MAX ? REGION_MEMBERS : 1;
+        const unsigned n = n_regions == 1 || hosts[i] >= most ? most : hosts[i];
+        for (unsigned k = 0; k < n && shape->n < REPLICA_SERVERS_MAX; k++) {
+            memcpy(shape->members[shape->n++].region, regions[i], FLEET_REGION_BYTES);
+        }
+    }
+    for (; shape->n < REGION_MEMBERS; shape->n++) {
+        shape->members[shape->n] = shape->members[0];
+    }
+}
+
+/* Plans all shards, so that a pool that is too small shows before anything is changed. */
+static bool plan(const struct pool_init *init, struct census *c, char why[WHY_BYTES])
+{
+    struct fleet_shard shape = {0};
+
+    for (unsigned i = 0; i < c->n; i++) {
+        if ((c->notices[i].address.region[0] == '\0') != (c->notices[0].address.region[0] == '\0')) {
+            return error_format(why, WHY_BYTES, "give all hosts a region in their option pool, or none");
+        }
+        add_node(&c->fleet, &c->notices[i]);
+    }
+    choose_regions(&c->fleet, &shape);
+    for (unsigned i = 0; i < init->n_shards; i++) {
+        c->fleet.shards[i] = shape;
+        if (fleet_form(&c->fleet, &c->fleet.shards[i]) != NULL) {
+            return error_format(why, WHY_BYTES,
+                                "these hosts have nodes for %u shards: each needs %u nodes on different hosts. Name "
+                                "more hosts, or give them more nodes",
+                                i, shape.n);
+        }
+    }
+    return true;
+}
+
+static bool give_orders(struct pool_init *init, const struct census *c, struct pool_order *order, char why[WHY_BYTES])
+{
+    const struct fleet_shard *first = &c->fleet.shards[0];
+
+    for (unsigned i = 0; i < first->n; i++) {
+        if (!pool_members_add(order->members, &((const struct pool_notice *)first->members[i].owner)->address)) {
+            return error_format(why, WHY_BYTES, "the hosts' addresses are too long for a shard of %u", first->n);
+        }
+    }
+    for (unsigned i = 0; i < first->n; i++) {
+        const struct pool_notice *node = first->members[i].owner;
+        struct exchange x = {.peer = address_of(node, node->address.peer_port), .order = *order};
+        x.order.kind = POOL_FOUND;
+        x.order.id = i + 1;
+        x.order.process = node->process;
+        add_seed(&init->members, node);
+        if (node->state == POOL_WAITS && !exchange(init, &x, why)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static int found(struct pool_init *init, struct census *c)
+{
+    struct exchange x = {.order.kind = POOL_REFER};
+    char why[WHY_BYTES];
+
+    if (!plan(init, c, why)) {
+        fprintf(stderr, "lockstep init: %s\nNothing was changed.\n", why);
+        return EXIT_FAILED;
+    }
+    if (!give_orders(init, c, &x.order, why)) {
+        fprintf(stderr, "lockstep init: %s\nRun the same command again.\n", why);
+        return EXIT_FAILED;
+    }
+    const int code = init->found(init->ctx, &init->members);
+    for (unsigned i = 0; code == EXIT_OK && i < init->hosts->n; i++) { /* their seeds may name no founder */
+        x.peer = init->hosts->at[i];
+        x.peer.port += PEER_PORT_DISTANCE;
+        (void)exchange(init, &x, why);
+    }
+    return code;
+}
+
+/* --- Further shards ----------------------------------------------------------------------------------------------- */
+
+static bool is_in_use(const struct pool_init *init, const json_t *status)
+{
+    const json_t *shards = json_object_get(status, "shards");
+    char error[CONNECTION_ERROR_MAX];
+    json_t *info = query_info(&init->members.at[0], init->timeout_ms, error);
+    bool is = info == NULL || json_integer_value(json_object_get(info, "mem_logical")) > 0;
+
+    json_decref(info);
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        is = is || shard_number(json_array_get(shards, i), "keys") > 0;
+    }
+    return is;
+}
+
+static int take_shards(struct pool_init *init, bool existed)
+{
+    struct shard_asker asker = {.seeds = init->members, .wait_s = SHARD_WAIT_S};
+    json_t *status = shard_ask_status(&asker), *reply = NULL;
+    const size_t n_listed = json_array_size(json_object_get(status, "shards"));
+    int code = status == NULL ? shard_fail(&asker) : existed && is_in_use(init, status) ? EXIT_PARTLY : EXIT_OK;
+    char name[24];
+
+    for (unsigned k = 2, n = n_listed > 0 ? (unsigned)n_listed : 1; code == EXIT_OK && n < init->n_shards; k++) {
+        (void)snprintf(name, sizeof name, "shard-%u", k);
+        if (shard_find(status, name) == NULL) {
+            fprintf(stderr, "founding shard %u of %u\n", ++n, init->n_shards);
+            code = (reply = shard_ask(&asker, (const char *[]){"TAKE", name}, 2)) != NULL ? EXIT_OK : shard_fail(&asker);
+            json_decref(reply);
+        }
+    }
+    json_decref(status);
+    return code != EXIT_OK || init->n_shards == 1
+               ? code
+               : shard_submit_goal(&asker, (const char *[]){"REBALANCE"}, 1, false, NULL);
+}
+
+static bool await_census(const struct pool_init *init, struct census *c)
+{
+    const uint64_t until_ms = now_ms() + (uint64_t)init->wait_s * 1000;
+    char why[WHY_BYTES];
+
+    while (!take_census(init, c, why)) {
+        if (now_ms() >= until_ms) {
+            fprintf(stderr, "lockstep init: %s\nNothing was changed.\n", why);
+            return false;
+        }
+        pause_ms(POLL_MS);
+    }
+    return true;
+}
+
+int pool_init_run(struct pool_init *init)
+{
+    struct census *c = calloc(1, sizeof *c);
+    bool exists = false;
+
+    if (c == NULL || !await_census(init, c)) {
+        fputs(c == NULL ? "lockstep init: out of memory\n" : "", stderr);
+        free(c);
+        return EXIT_FAILED;
+    }
+    for (const struct pool_notice *notice = c->notices; notice < c->notices + c->n; notice++) {
+        exists = exists || notice->state >= POOL_BELONGS;
+        if (notice->state == POOL_SERVES) {
+            add_seed(&init->members, notice);
+        }
+    }
+    const int code = !exists ? found(init, c) : init->members.n > 0 ? EXIT_OK : EXIT_PARTLY;
+    free(c);
+    return code == EXIT_OK ? take_shards(init, exists) : code;
+}

@@ -1,0 +1,22 @@
+/* `lockstep init --shards`: founds a cluster from nodes that wait in the pool, and has it take its further shards. After
+ * an interruption, the same command goes on. */
+#ifndef LOCKSTEP_LOCKSTEP_CLUSTER_POOL_INIT_H
+#define LOCKSTEP_LOCKSTEP_CLUSTER_POOL_INIT_H
+
+#include "cmd/lockstep/options.h"
+
+struct pool_init {
+    const struct seeds *hosts; /* the first node of each */
+    uint32_t n_shards, wait_s, timeout_ms;
+    /* Founds the cluster of these initial members, as `lockstep init` does without a pool. Returns an exit code. */
+    int (*found)(void *ctx, const struct seeds *founders);
+    void *ctx;
+    struct seeds members; /* the result: nodes of the cluster */
+};
+
+/* Returns an exit code. EXIT_PARTLY: the cluster exists and is in use, which the caller reports. */
+int pool_init_run(struct pool_init *init);
+/* For `lockstep dev`: all of `lockstep init --shards --if-new` (init.c). False: a message says why it has failed. */
+bool init_pool_if_new(const struct seeds *hosts, unsigned n_shards);
+
+#endif

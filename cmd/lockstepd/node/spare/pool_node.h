@@ -1,0 +1,49 @@
+/* A node of the pool while it is no member (docs/internals/POOL.md). It announces itself to the first shard's leader,
+ * whose answer says whether it waits, becomes a spare of some shard, or founds one. Before there is a cluster, that
+ * order comes from `lockstep init`. Blocking, and used before the loop runs. */
+#ifndef LOCKSTEP_LOCKSTEPD_NODE_SPARE_POOL_NODE_H
+#define LOCKSTEP_LOCKSTEPD_NODE_SPARE_POOL_NODE_H
+
+#include <uv.h>
+
+#include "cmd/lockstepd/config/config.h"
+#include "cmd/topology/pool_message.h"
+#include "net/tls/tls.h"
+
+struct pool_node {
+    /* private */
+    const struct config *config;
+    struct pool_notice notice;
+    uint64_t problem_ms;
+    char stored[POOL_MEMBERS_BYTES];
+    uv_mutex_t lock; /* for the rest */
+    char first_shard[POOL_MEMBERS_BYTES];
+    struct pool_order from_init;
+};
+
+/* `config` is borrowed. */
+void pool_node_init(struct pool_node *node, const struct config *config);
+void pool_node_fini(struct pool_node *node);
+/* Asks for an order. `problem` is why a shard refuses the node, or "". POOL_REFER: no leader has answered, and `text`
+ * says why. */
+struct pool_order pool_node_ask(struct pool_node *node, const char *problem);
+/* Implements peers_config.query for a struct pool_node. Any thread. */
+size_t pool_node_query(void *node, const void *frame, size_t len, const struct tls *tls, void *answer);
+
+/* How a node with these options describes itself. Any thread. */
+struct pool_notice pool_node_describe(const struct config *config, enum pool_state state);
+struct pool_address pool_address_of(const struct config_member *member);
+/* Parses the next line of an order's members, and moves `*text` past it. False: there is none, or it is malformed. */
+bool pool_members_next(const char **text, struct config_member *member);
+/* Stores the first shard's members, for the next time that the node waits. False: errno says why. */
+bool pool_node_remember(const char *dir, const char *first_shard);
+
+/* Until a new shard has data, the file `pool-founding` holds what its initial members would have in their
+ * configuration. The first two return false if errno says why. */
+bool pool_founding_store(const char *dir, const struct pool_order *order);
+bool pool_founding_end(const char *dir);
+bool pool_founding_exists(const char *dir);
+/* Gives `config` the id, the member lines and shard-of. False: the file is damaged. */
+bool pool_founding_apply(struct config *config);
+
+#endif

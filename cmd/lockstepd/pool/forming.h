@@ -1,0 +1,31 @@
+/* A new shard from the pool, one at a time. A setting of the first shard names the chosen nodes:
+ *
+ *   stored --> each node gets POOL_FOUND --> all answer as members --> listed as a shard --> the setting is removed
+ *
+ * A shard that is not listed in time is given up, and its nodes return to the pool (release.h). Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_POOL_FORMING_H
+#define LOCKSTEP_LOCKSTEPD_POOL_FORMING_H
+
+#include "cmd/lockstepd/control/balancer/admin.h"
+#include "cmd/lockstepd/join/gate.h"
+#include "cmd/topology/pool_message.h"
+
+struct balancer;
+
+struct forming {
+    char name[SHARD_NAME_MAX + 1];
+    uint64_t since_ms; /* since 1970 */
+    char layout[ADMIN_LAYOUT_BYTES], together[TOGETHER_TEXT_BYTES];
+    char members[POOL_MEMBERS_BYTES];
+};
+
+/* False: no shard is being founded. */
+bool forming_read(struct group *first, struct forming *forming);
+/* Submits the setting, unless there is one. */
+void forming_store(struct group *first, const struct forming *forming);
+/* The id that the node at this address gets in the shard that is being founded; 0: none. */
+uint32_t forming_id_of(struct group *first, const struct config_member *address);
+/* `*is_adding` starts as false, and is true while the balancer has a request. */
+void forming_tick(struct gate *gate, struct balancer *balancer, bool *is_adding);
+
+#endif

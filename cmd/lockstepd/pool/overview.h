@@ -1,0 +1,29 @@
+/* All that the pool knows, as the planner's input and as the reply to LOCKSTEP SHARD HOSTS. Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_POOL_OVERVIEW_H
+#define LOCKSTEP_LOCKSTEPD_POOL_OVERVIEW_H
+
+#include "cmd/lockstepd/pool/forming.h"
+#include "cmd/lockstepd/pool/roster.h"
+#include "cmd/lockstepd/pool/survey.h"
+#include "cmd/topology/planners/fleet.h"
+
+/* A host drains while the first shard has the setting with this prefix and its name. */
+#define POOL_DRAINING_PREFIX "pool-draining-"
+
+struct pool_overview {
+    struct gate *gate;
+    struct roster roster;
+    struct survey survey;
+    char waits[400]; /* why a member that must move can't; "": there is none */
+};
+
+/* The shard whose configuration has, or is about to have, a node at this address. NULL: there is none. */
+const struct survey_report *pool_overview_claimant(const struct pool_overview *o, const struct config_member *address);
+/* Keeps the nodes in the roster that are copying a shard: they are silent, and have not recorded their places. */
+void pool_overview_keep_arriving(struct pool_overview *o);
+/* Gives the input (free). The owner of a node that waits is its struct roster_node, until the roster changes. NULL: out
+ * of memory, or there are too many hosts. */
+struct fleet *pool_overview_fleet(const struct pool_overview *o);
+void pool_overview_write(const struct pool_overview *o, const struct fleet *fleet, struct resp_buffer *out);
+
+#endif

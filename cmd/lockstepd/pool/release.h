@@ -1,0 +1,22 @@
+/* Says when a member that came from the pool goes back to it. Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_POOL_RELEASE_H
+#define LOCKSTEP_LOCKSTEPD_POOL_RELEASE_H
+
+#include "cmd/lockstepd/node/node.h"
+#include "cmd/topology/pool_message.h"
+
+/* Starts as zeros. */
+struct pool_release {
+    char first_shard[POOL_MEMBERS_BYTES]; /* set when the node is released: where it finds the cluster */
+    /* private */
+    const char *why;
+    uint64_t since_ms;
+    bool is_settled;
+};
+
+/* Call it a few times a second. Returns why the node is to go back now, a static text, or NULL. */
+const char *pool_release_tick(struct pool_release *release, struct node *node, uint64_t now_ms);
+/* The members of the first shard as this node knows them, the leader first. */
+void pool_list_first_shard(struct node *node, char members[POOL_MEMBERS_BYTES]);
+
+#endif

@@ -1,0 +1,205 @@
+#include "cmd/lockstepd/pool/survey.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cmd/lockstepd/calls/command.h"
+#include "cmd/lockstepd/join/gate.h"
+#include "cmd/lockstepd/node/address.h"
+#include "cmd/lockstepd/node/place.h"
+#include "cmd/lockstepd/node/spare/pool_node.h"
+#include "consensus/members/spares.h"
+
+#define MEMBERS_SERVICE "pool.members"
+#define REPLACE_SERVICE "pool.replace"
+#define HEAD_BYTES offsetof(struct survey_report, members)
+
+static_assert(HEAD_BYTES == 192, "wire format");
+static_assert(sizeof(struct survey_member) == 360, "wire format");
+
+/* --- At each shard's leader --------------------------------------------------------------------------------------- */
+
+static struct pool_address parse(const char *address)
+{
+    struct config_member member = {0};
+
+    (void)address_parse(address, &member);
+    return pool_address_of(&member);
+}
+
+static void describe(struct node *node, struct survey_report *report)
+{
+    struct group *first = node_first_group(node);
+    struct replica *replica = group_replica(first);
+    const struct replacement *last = replacement_newest(replica);
+    struct join_requirements needs = {0};
+    struct replica_info info;
+
+    replica_info(replica, &info);
+    gate_measure_data(node, &needs);
+    *report = (struct survey_report){
+        .data_bytes = needs.data_bytes, .limit_bytes = needs.limit_bytes, .leader = info.leader, .n = info.n_servers};
+    if (last->stage == REPLACEMENT_RUNNING) {
+        report->leaving = last->old_id;
+        report->arriving = last->new_id;
+        report->arriving_address = parse(last->address);
+    }
+    for (unsigned i = 0; i < info.n_servers; i++) {
+        const uint64_t id = info.servers[i].id;
+        report->members[i] = (struct survey_member){
+            .id = id,
+            .down_ms = replica_spares_is_up(replica, id) ? 0 : 1 + replica_spares_health(replica, id).down_us / 1000,
+            .address = parse(info.servers[i].address),
+            .place = place_of(first, &info.servers[i])};
+    }
+}
+
+static void members_cb(void *node, struct shard_answer *answer, const struct iovec *argv, unsigned argc)
+{
+    struct store_reply *reply = shard_answer_reply(answer);
+    struct survey_report report;
+
+    (void)argv, (void)argc;
+    if (!shards_is_outside(node_shards(node))) {
+        describe(node, &report);
+        reply->ops->bulk(reply, (const char *)&report, HEAD_BYTES + report.n * sizeof *report.members);
+    }
+    shard_answer_end(answer);
+}
+
+/* The new node has no credential from this: the gate checks it when it offers itself. */
+static void replace(struct node *node, uint64_t id, const char *address)
+{
+    const char *why = "";
+
+    if (replacement_begin(group_replica(node_first_group(node)), id, address, &why) != REPLICA_OK) {
+        node_log(node, LOG_LEVEL_DEBUG, "the pool can't replace node %" PRIu64 " now: %s", id, why);
+    }
+}
+
+static void replace_cb(void *node, struct shard_answer *answer, const struct iovec *argv, unsigned argc)
+{
+    char address[REPLICA_ADDRESS_MAX + 1];
+    uint64_t id;
+
+    if (argc == 3 && arg_digits(argv[1], &id) && arg_text(argv[2], address, sizeof address) &&
+        address_parse(address, &(struct config_member){0})) {
+        replace(node, id, address);
+    }
+    shard_answer_end(answer);
+}
+
+void survey_init(struct survey *s, struct node *node)
+{
+    *s = (struct survey){.node = node,
+                         .members = {.name = MEMBERS_SERVICE, .ctx = node, .serve = members_cb},
+                         .replace = {.name = REPLACE_SERVICE, .ctx = node, .serve = replace_cb}};
+    shard_serve(node_shards(node), &s->members);
+    shard_serve(node_shards(node), &s->replace);
+}
+
+void survey_fini(struct survey *s)
+{
+    free(s->shards);
+}
+
+/* --- At the first shard's leader ---------------------------------------------------------------------------------- */
+
+static bool is_address(const struct pool_address *a)
+{
+    return memchr(a->host, 0, sizeof a->host) != NULL && memchr(a->region, 0, sizeof a->region) != NULL;
+}
+
+static bool decode(struct iovec bytes, struct survey_report *report)
+{
+    if (bytes.iov_len < HEAD_BYTES || bytes.iov_len > sizeof *report) {
+        return false;
+    }
+    memcpy(report, bytes.iov_base, bytes.iov_len);
+    bool ok = report->n == (bytes.iov_len - HEAD_BYTES) / sizeof *report->members && is_address(&report->arriving_address);
+    for (unsigned i = 0; ok && i < report->n; i++) {
+        ok = is_address(&report->members[i].address) && place_is_terminated(&report->members[i].place);
+    }
+    return ok;
+}
+
+static void answered_cb(void *ctx, struct reply_reader *reply)
+{
+    struct surveyed_shard *shard = ctx;
+    struct reply_element element = {.kind = REPLY_NULL};
+    struct survey_report report;
+
+    shard->is_called = false;
+    if (reply != NULL) {
+        reply_next(reply, &element);
+    }
+    if (element.kind == REPLY_BULK && shard->called_round != 0 && decode(element.text, &report)) {
+        shard->report = report;
+        shard->round = shard->called_round;
+    }
+}
+
+bool survey_begin(struct survey *s)
+{
+    struct shards *shards = node_shards(s->node);
+    const struct iovec word = arg_of(MEMBERS_SERVICE);
+
+    if (s->shards == NULL && (s->shards = calloc(STORE_SHARDS_MAX, sizeof *s->shards)) == NULL) {
+        return false;
+    }
+    s->shards[0].round = ++s->round;
+    describe(s->node, &s->shards[0].report);
+    for (unsigned i = 1; i < STORE_SHARDS_MAX; i++) {
+        struct surveyed_shard *shard = &s->shards[i];
+        const uint64_t identity = shards_are_on(shards) ? shards_identity(shards, i) : 0;
+        if (identity != shard->identity) {
+            *shard = (struct surveyed_shard){.is_called = shard->is_called, .identity = identity};
+        }
+        if (identity != 0 && !shard->is_called) {
+            shard->called_round = s->round;
+            shard->is_called = shard_call(shards, i, &word, 1, answered_cb, shard);
+        }
+    }
+    return true;
+}
+
+bool survey_is_complete(const struct survey *s)
+{
+    bool is = true;
+
+    for (unsigned i = 0; i < STORE_SHARDS_MAX; i++) {
+        is = is && !(s->shards[i].is_called && s->shards[i].called_round == s->round);
+    }
+    return is;
+}
+
+void survey_end(struct survey *s)
+{
+    for (unsigned i = 0; i < STORE_SHARDS_MAX; i++) {
+        s->shards[i].is_fresh = s->shards[i].round == s->round;
+    }
+}
+
+void survey_replace(struct survey *s, unsigned shard, uint64_t id, const struct config_member *by)
+{
+    char digits[24], address[REPLICA_ADDRESS_MAX + 1];
+
+    address_format(by, address);
+    (void)snprintf(digits, sizeof digits, "%" PRIu64, id);
+    if (shard == 0) {
+        replace(s->node, id, address);
+    } else if (shards_identity(node_shards(s->node), shard) == s->shards[shard].identity) {
+        const struct iovec argv[] = {arg_of(REPLACE_SERVICE), arg_of(digits), arg_of(address)};
+        (void)shard_call(node_shards(s->node), shard, argv, 3, NULL, NULL);
+    }
+}
+
+const char *survey_shard_name(const struct survey *s, unsigned number)
+{
+    const struct shards *shards = node_shards(s->node);
+    const struct shard *shard = shards_are_on(shards) ? shards_get(shards, number) : NULL;
+
+    return number == 0 ? SHARD_FIRST_NAME : shard != NULL ? shard->name : NULL;
+}

@@ -1,0 +1,59 @@
+/* What a node of the pool says of itself, and what it is told. Each is one frame in place of a hello on a peer port, and
+ * is answered by the other kind. Format: docs/internals/FORMATS.md, section Pool. Pure. */
+#ifndef LOCKSTEP_TOPOLOGY_POOL_MESSAGE_H
+#define LOCKSTEP_TOPOLOGY_POOL_MESSAGE_H
+
+#include <stddef.h>
+
+#include "cmd/topology/place.h"
+
+#define POOL_LEVEL 12u
+#define POOL_NOTICE_MAGIC "LSPOOLN1"
+#define POOL_ORDER_MAGIC "LSPOOLO1"
+#define POOL_MEMBERS_BYTES 824u
+#define POOL_TEXT_BYTES 168u
+
+enum pool_state {
+    POOL_WAITS,
+    POOL_FOUNDS, /* it is an initial member, and has no data yet */
+    POOL_BELONGS, /* it waits, and knows a cluster */
+    POOL_SERVES
+};
+
+struct pool_address {
+    char host[120];
+    char region[20];
+    uint16_t port, peer_port;
+};
+
+struct pool_notice {
+    char magic[8];
+    uint64_t process;
+    uint64_t state; /* enum pool_state */
+    struct pool_address address;
+    struct place place;
+    char problem[POOL_TEXT_BYTES]; /* why a shard has lately refused it; "": none has */
+};
+
+enum pool_order_kind {
+    POOL_REFER, /* `members` are those of the first shard, if the sender knows them */
+    POOL_WAIT,  /* the same from that shard's leader. `text` says why the node is not used, or is "" */
+    POOL_JOIN,  /* be a spare of the shard with these members */
+    POOL_FOUND  /* be member `id` of a new shard. `text` is its shard-of, or "" for a new cluster */
+};
+
+struct pool_order {
+    char magic[8];
+    uint64_t process; /* of the node; it obeys no POOL_FOUND for another one */
+    uint32_t kind, id;
+    char text[POOL_TEXT_BYTES];
+    char members[POOL_MEMBERS_BYTES]; /* lines HOST:PORT:PEERPORT [REGION]: by id, or the leader first */
+};
+
+/* Both return false if the bytes are not a message of that kind. */
+bool pool_notice_decode(const void *bytes, size_t len, struct pool_notice *notice);
+bool pool_order_decode(const void *bytes, size_t len, struct pool_order *order);
+/* Appends a line. False: it does not fit, and `members` is as it was. */
+bool pool_members_add(char members[POOL_MEMBERS_BYTES], const struct pool_address *address);
+
+#endif
