@@ -52,7 +52,8 @@ static bool is_warm(const struct pool *pool)
 
 static bool has_survey(const struct pool *pool)
 {
-    return pool->term != 0 && pool->ended_ms > pool->led_ms && now_ms(pool) - pool->ended_ms <= 3 * ROUND_MS;
+    return pool->term != 0 && pool->ended_ms > pool->led_ms && now_ms(pool) - pool->ended_ms <= 3 * ROUND_MS &&
+           survey_has_all_shards(&pool->known.survey);
 }
 
 /* --- Nodes that wait ---------------------------------------------------------------------------------------------- */

@@ -141,6 +141,11 @@ static void answered_cb(void *ctx, struct reply_reader *reply)
     }
 }
 
+static uint64_t identity_of(const struct survey *s, unsigned shard)
+{
+    return shards_are_on(node_shards(s->node)) ? shards_identity(node_shards(s->node), shard) : 0;
+}
+
 bool survey_begin(struct survey *s)
 {
     struct shards *shards = node_shards(s->node);
@@ -153,9 +158,9 @@ bool survey_begin(struct survey *s)
     describe(s->node, &s->shards[0].report);
     for (unsigned i = 1; i < STORE_SHARDS_MAX; i++) {
         struct surveyed_shard *shard = &s->shards[i];
-        const uint64_t identity = shards_are_on(shards) ? shards_identity(shards, i) : 0;
+        const uint64_t identity = identity_of(s, i);
         if (identity != shard->identity) {
-            *shard = (struct surveyed_shard){.is_called = shard->is_called, .identity = identity};
+            *shard = (struct surveyed_shard){.is_called = shard->is_called, .is_new = true, .identity = identity};
         }
         if (identity != 0 && !shard->is_called) {
             shard->called_round = s->round;
@@ -179,7 +184,18 @@ void survey_end(struct survey *s)
 {
     for (unsigned i = 0; i < STORE_SHARDS_MAX; i++) {
         s->shards[i].is_fresh = s->shards[i].round == s->round;
+        s->shards[i].is_new = false;
     }
+}
+
+bool survey_has_all_shards(const struct survey *s)
+{
+    bool has = true;
+
+    for (unsigned i = 1; has && i < STORE_SHARDS_MAX; i++) {
+        has = !s->shards[i].is_new && s->shards[i].identity == identity_of(s, i);
+    }
+    return has;
 }
 
 void survey_replace(struct survey *s, unsigned shard, uint64_t id, const struct config_member *by)
@@ -190,7 +206,7 @@ void survey_replace(struct survey *s, unsigned shard, uint64_t id, const struct 
     (void)snprintf(digits, sizeof digits, "%" PRIu64, id);
     if (shard == 0) {
         replace(s->node, id, address);
-    } else if (shards_identity(node_shards(s->node), shard) == s->shards[shard].identity) {
+    } else if (identity_of(s, shard) == s->shards[shard].identity) {
         const struct iovec argv[] = {arg_of(REPLACE_SERVICE), arg_of(digits), arg_of(address)};
         (void)shard_call(node_shards(s->node), shard, argv, 3, NULL, NULL);
     }

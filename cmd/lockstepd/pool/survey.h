@@ -25,7 +25,7 @@ struct surveyed_shard {
     struct survey_report report; /* the newest; without members: there is none */
     bool is_fresh;               /* it is from the last round */
     /* private */
-    bool is_called;
+    bool is_called, is_new;
     uint64_t identity, round, called_round;
 };
 
@@ -46,6 +46,8 @@ bool survey_begin(struct survey *survey);
 bool survey_is_complete(const struct survey *survey);
 /* Sets `is_fresh`. */
 void survey_end(struct survey *survey);
+/* After a round: true if it was one of today's shards. */
+bool survey_has_all_shards(const struct survey *survey);
 /* A later round shows whether the replacement has begun. */
 void survey_replace(struct survey *survey, unsigned shard, uint64_t id, const struct config_member *by);
 /* "first" also without shards. NULL: there is no such shard. */
