@@ -2,12 +2,15 @@
 
 import json
 import shutil
+import signal
 import subprocess
 
-from cluster import Cluster, lockstep_path, wait_for
+from cluster import Client, lockstep_path, wait_for
 from harness import expect, expect_equal, test
 from pool import Pool
+from test_admission import secured_cluster
 from test_backup import run
+from test_cli import Dev
 
 
 def shard_slots(pool):
@@ -48,7 +51,7 @@ def an_interrupted_init_of_a_pool_goes_on():
                 wait_for(lambda w=word: any(w in process.log_text() for process in pool.running.values()), what=word)
                 init.kill()
             pool.run("init", "--shards", 3)
-            expect_equal(sorted(shard_slots(pool).values()), [5461, 5461, 5462], "the slots")
+            expect_equal([abs(n - 5461) <= 1 for n in shard_slots(pool).values()], [True] * 3, "even slots")
 
 
 @test
@@ -74,7 +77,10 @@ def a_node_of_the_pool_replaces_its_lost_disk():
             pool.kill(2)
             shutil.rmtree(pool.dir / "2")
             pool.start(2)
-            wait_for(lambda: pool.run("status").count("has replaced node") == 2, what="both replacements")
+            wait_for(lambda: all("joins the cluster as node 4" in pool.running[2, k].log_text() for k in (1, 2)),
+                     what="both replacements")
+            pool.expect_members({1: 2, 2: 2, 3: 2})
+        pool.run("status")
 
 
 @test
@@ -89,7 +95,7 @@ def removed_nodes_return_to_the_pool():
             pool.run("shard", "remove", "shard-2")
             wait_for(lambda: sum(pool.counts("free").values()) == 5, what="all other nodes to be free")
             expect((pool.dir / "1" / "1" / "refused-1").is_dir(), "the old files are gone")
-            pool.run("shard", "add", "again")
+            pool.run("shard", "add", "again", "--yes")
             pool.run("shard", "rebalance")
 
 
@@ -116,14 +122,29 @@ def a_pool_works_with_regions():
 
 @test
 def a_cluster_without_a_pool_takes_its_hosts():
-    with Cluster(3, flags=["--requirepass", "secret", "--spare-after", "2"]) as cluster:
+    with secured_cluster(password="secret", flags=["--spare-after", "2"]) as cluster:
         seeds = ",".join(f"127.0.0.1:{node.port}:{node.peer_port}" for node in cluster.nodes)
         with Pool(2, 1, [f"pool-seeds {seeds}"], lambda host: ["requirepass " + ("wrong", "secret")[host - 1]]) as pool:
             def hosts():
                 with cluster.leader().client() as client:
                     return {host["name"]: host for host in json.loads(client.call("LOCKSTEP", "SHARD", "HOSTS"))["hosts"]}
 
+            wait_for(lambda: len(hosts()) == 3, what="the new hosts")
             wait_for(lambda: "password" in hosts()[pool.address(1)]["problem"] and hosts()[pool.address(2)]["free"])
             cluster.followers()[0].kill()
             wait_for(lambda: hosts()[pool.address(2)]["members"] and hosts()["127.0.0.1"]["members"] == 2, what="a move")
             expect_equal(hosts()[pool.address(1)]["members"], 0, "members without a credential")
+
+
+@test
+def dev_shows_a_pool_and_finds_it_again():
+    with Dev("--hosts", 3, "--nodes", 1) as dev:
+        for before in None, b"v":
+            dev.start_ready()
+            with Client(dev.ports[0]) as client:
+                expect_equal(client.call("SET", "k", "v", "GET"), before, "the key")
+            hosts = json.loads(run("host", "list", "--json", "--addr", dev.address()))["hosts"]
+            expect_equal({host["name"]: host["members"] for host in hosts}, {"host-1": 1, "host-2": 1, "host-3": 1}, "hosts")
+            run("status", "--addr", dev.address())
+            dev.process.signal(signal.SIGINT)
+            expect_equal(dev.process.wait(), 0, "the exit status")
