@@ -18,6 +18,8 @@ const struct mirrored_file mirrored_files[MIRRORED_FILES] = {
     {.name = "restored"},
     {.name = "spare", .may_be_removed = true},
     {.name = "spare-id"},
+    {.name = "pool", .may_be_removed = true},
+    {.name = "pool-founding"},
     {.name = "nodes", .is_of_group = true},
     {.name = "joined", .is_of_group = true},
     {.name = "uuid", .is_of_group = true},

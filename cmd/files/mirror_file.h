@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define MIRRORED_FILES 14u
+#define MIRRORED_FILES 16u
 #define MIRROR_PREFIX "mirror-"
 #define MIRROR_SUM_BYTES 17u /* 16 hexadecimal digits and a blank */
 #define MIRROR_FORMAT "lockstep-mirror "

@@ -1,6 +1,7 @@
 """A cluster takes its nodes from a pool, and places them by itself."""
 
 import json
+import re
 import shutil
 import signal
 import subprocess
@@ -25,8 +26,8 @@ def a_pool_founds_shards_only_on_command_and_only_once():
         expect("may have data" in pool.run("init", "--shards", 2, "--wait", 0, code=1), "a silent node is ignored")
         pool.start(3, only=2)
         pool.run("init", "--shards", 2)
-        expect_equal((shard_slots(pool), pool.counts("members")), ({"first": 8192, "shard-2": 8192}, {1: 2, 2: 2, 3: 2}),
-                     "slots and members")
+        expect_equal(shard_slots(pool), {"first": 8192, "shard-2": 8192}, "the slots")
+        pool.expect_members({1: 2, 2: 2, 3: 2})
         pool.call("SET", "k", "v")
         expect("exists already" in pool.run("init", "--shards", 3, code=3), "a cluster in use is changed")
         pool.run("shard", "add", "blue")
@@ -58,7 +59,7 @@ def an_interrupted_init_of_a_pool_goes_on():
 def the_pool_empties_dead_and_draining_hosts_and_fills_new_ones():
     with Pool(4, 3) as pool:
         pool.run("init", "--shards", 3)
-        expect_equal(sorted(pool.counts("members").values()), [2, 2, 2, 3], "the members at first")
+        wait_for(lambda: sorted(pool.counts("members").values()) == [2, 2, 2, 3], what="even hosts")
         with pool.writing():
             pool.kill(1)
             pool.expect_members({2: 3, 3: 3, 4: 3})
@@ -148,3 +149,24 @@ def dev_shows_a_pool_and_finds_it_again():
             run("status", "--addr", dev.address())
             dev.process.signal(signal.SIGINT)
             expect_equal(dev.process.wait(), 0, "the exit status")
+
+
+@test
+def a_backup_is_restored_into_a_pool():
+    with Pool(4, 2) as pool:
+        pool.run("init", "--shards", 2)
+        pool.call("MSET", "a", 1, "b", 2)
+        pool.run("backup", pool.dir / "backup")
+        for host in 1, 2, 3, 4:
+            pool.kill(host)
+        shutil.rmtree(pool.dir / "4")
+        nodes = {f"{host}{shard}": (host, k) for k, shard in enumerate(("", ".shard-2")) for host in (1, 2, 3)}
+        words = ["--nodes", ",".join(f"{name}={pool.address(host)}:{pool.ports[k]}" for name, (host, k) in nodes.items())]
+        for name, (host, k) in nodes.items():
+            text = run("restore", pool.dir / "backup", "--to", pool.dir / f"{host}/{k + 1}", "--set-aside", "--id", name,
+                       *words)
+            words += re.search(r"--uuid \S+( --data \S+)?", text)[0].split() if name == "1" else []
+        for host in 1, 2, 3, 4:
+            pool.start(host)
+        wait_for(lambda: sorted(pool.counts("members").values()) == [1, 1, 2, 2], what="even hosts")
+        expect_equal(pool.call("MGET", "a", "b"), [b"1", b"2"], "the keys")

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "cmd/files/datadir.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/join/joining_node.h"
 #include "cmd/lockstepd/node/join/profile.h"
@@ -322,7 +323,25 @@ static bool wait_for_id(struct config *config, struct node_dir *dir, struct pool
     return spare_store_id(config) && small_file_remove(config->dir, spare_file);
 }
 
-static bool take_id(struct config *config, char *error)
+/* A directory that `lockstep restore` has made has the id only in its groups. */
+static bool adopt_id(struct config *config, const struct node_dir *dir, char *error)
+{
+    char why[DATADIR_ERROR_MAX];
+    struct datadir d;
+
+    config->id = 0;
+    if (datadir_open_locked(&d, node_dir_group(dir, 0), why)) {
+        config->id = d.state.id;
+        datadir_close(&d);
+    }
+    log_set_node(config->log, config->id);
+    return (config->id != 0 && spare_store_id(config)) ||
+           error_format(error, CONFIG_ERROR_MAX,
+                        "can't find or store this node's id: write it into %.400s/%s, or empty the directory",
+                        config->dir, id_file);
+}
+
+static bool take_id(struct config *config, const struct node_dir *dir, char *error)
 {
     char text[32] = "", *end;
 
@@ -335,7 +354,7 @@ static bool take_id(struct config *config, char *error)
                             config->dir);
     }
     if (!small_file_read(config->dir, id_file, text, sizeof text) && errno == ENOENT) {
-        return true;
+        return config->pool == NULL || adopt_id(config, dir, error);
     }
     const uint64_t id = strtoull(text, &end, 10);
     if (id == 0 || id > INT64_MAX || strcmp(end, "\n") != 0) {
@@ -420,7 +439,7 @@ enum start_error spare_prepare(struct config *config, struct node_dir *dir, char
         return START_CONFIG;
     }
     const enum start_error status = waits ? wait_as_spare(config, dir, error) : START_OK;
-    return status != START_OK || take_id(config, error) ? status : START_CONFIG;
+    return status != START_OK || take_id(config, dir, error) ? status : START_CONFIG;
 }
 
 /* --- Initial members that come too late --------------------------------------------------------------------------- */
