@@ -9,6 +9,7 @@
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/groups/lost/successors.h"
+#include "cmd/lockstepd/node/place.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/util/json.h"
 #include "consensus/members/replacement.h"
@@ -102,14 +103,28 @@ void status_not_ready_write(struct resp_buffer *out, struct sample *s, const str
     }
 }
 
+static void place_write(struct resp_buffer *out, const struct place *place)
+{
+    buffer_printf(out, ",\"host\":");
+    json_text(out, place->host);
+    buffer_printf(out, ",\"zone\":");
+    json_text(out, place->zone);
+    if (place->pool_nodes != 0) {
+        buffer_printf(out, ",\"pool_nodes\":%" PRIu32, place->pool_nodes);
+    }
+}
+
 static void member_write(struct resp_buffer *out, struct node *node, const struct replica_info *info,
                          const struct member *m)
 {
+    const struct place place = place_of_id(node_first_group(node), m->id, m->host);
+
     buffer_printf(out, "{\"id\":%" PRIu64 ",\"address\":", m->id);
     json_address(out, m->host, m->port);
     buffer_printf(out, ",\"peer_address\":");
     json_address(out, m->host, m->peer_port);
     buffer_printf(out, ",\"voter\":%s,\"connected\":%s", m->voter ? "true" : "false", m->connected ? "true" : "false");
+    place_write(out, &place);
     if (node_has_duplicate(node, m->id)) {
         buffer_printf(out, ",\"duplicate\":true");
     }

@@ -12,15 +12,6 @@
 
 #define TEXT_BYTES (2 * PLACE_LABEL_MAX + 32)
 
-struct place place_own(const struct config *config, const char *host)
-{
-    struct place place = {.pool_nodes = config->pool != NULL ? config->pool_nodes : 0};
-
-    (void)snprintf(place.host, sizeof place.host, "%s", config->host_name != NULL ? config->host_name : host);
-    (void)snprintf(place.zone, sizeof place.zone, "%s", config->zone != NULL ? config->zone : "");
-    return place;
-}
-
 static void read_record(struct group *first, uint64_t id, char name[RECORD_BYTES], char text[TEXT_BYTES])
 {
     struct store_setting setting;
@@ -33,14 +24,20 @@ static void read_record(struct group *first, uint64_t id, char name[RECORD_BYTES
 
 struct place place_of(struct group *first, const struct replica_server *member)
 {
-    char name[RECORD_BYTES], text[TEXT_BYTES], *rest = text;
     struct config_member address = {0};
+
+    (void)address_parse(member->address, &address);
+    return place_of_id(first, member->id, address.host);
+}
+
+struct place place_of_id(struct group *first, uint64_t id, const char *host)
+{
+    char name[RECORD_BYTES], text[TEXT_BYTES], *rest = text;
     struct place place = {0};
 
-    read_record(first, member->id, name, text);
-    (void)address_parse(member->address, &address);
-    const char *host = strsep(&rest, ","), *zone = strsep(&rest, ","), *nodes = strsep(&rest, ",");
-    (void)snprintf(place.host, sizeof place.host, "%.127s", host[0] != '\0' ? host : address.host);
+    read_record(first, id, name, text);
+    const char *named = strsep(&rest, ","), *zone = strsep(&rest, ","), *nodes = strsep(&rest, ",");
+    (void)snprintf(place.host, sizeof place.host, "%.127s", named[0] != '\0' ? named : host);
     (void)snprintf(place.zone, sizeof place.zone, "%.64s", zone != NULL ? zone : "");
     place.pool_nodes = nodes != NULL ? (uint32_t)strtoul(nodes, NULL, 10) : 0;
     return place;

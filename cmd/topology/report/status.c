@@ -35,6 +35,11 @@ static bool members_read(const json_t *array, struct node_status *status)
         if (!get_u64(object, "id", &member->id) || !get_address(object, "address", &member->address)) {
             return false;
         }
+        const char *host = object_text(object, "host"); /* older versions send none */
+        (void)snprintf(member->place.host, sizeof member->place.host, "%.127s",
+                       host[0] != '\0' ? host : member->address.host);
+        object_copy_text(object, "zone", member->place.zone, sizeof member->place.zone);
+        member->place.pool_nodes = (uint32_t)object_integer(object, "pool_nodes");
     }
     status->n_members = (unsigned)n;
     return true;
@@ -93,6 +98,8 @@ static bool status_read(const json_t *root, struct node_status *status)
     (void)get_u64(root, "restore_point_age_s", &status->restore_point_age_s);
     (void)get_u64(root, "rehearsal_s", &status->rehearsal_s);
     (void)get_u64(root, "rehearsal_age_s", &status->rehearsal_age_s);
+    (void)get_u64(root, "memory_claim", &status->memory_claim_bytes);
+    (void)get_u64(root, "host_memory", &status->host_memory_bytes);
     const json_t *cross = json_object_get(root, "cross_shard");
     (void)get_u64(cross, "routed", &status->routed);
     (void)get_u64(cross, "crossing", &status->crossing);

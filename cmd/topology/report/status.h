@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "cmd/topology/place.h"
 #include "cmd/topology/report/name.h"
 #include "cmd/topology/report/node_groups.h"
 #include "cmd/topology/report/node_history.h"
@@ -25,7 +26,14 @@ struct node_member {
     bool voter;
     bool is_linked;     /* it has a link to the node that reports it */
     bool has_duplicate; /* a second process with a copy of its data directory calls that node */
+    struct place place; /* its host is "" if no member of its shard has answered */
 };
+
+/* The name of the member's host, or else the host of its address. */
+static inline const char *node_member_host(const struct node_member *member)
+{
+    return member->place.host[0] != '\0' ? member->place.host : member->address.host;
+}
 
 /* A leadership transfer that the node began by itself. */
 struct node_handover {
@@ -80,8 +88,9 @@ struct node_status {
     uint64_t age_ms;     /* of its copy in the only or first group, at most; UINT64_MAX: not known */
     char not_ready[160]; /* the text of /ready if that fails, else "" */
     bool is_restarting;
-    bool is_loading;   /* also while it replays its log, when `role` does not say so */
-    bool refuses_keys; /* it lacks the group of some prefix */
+    bool is_loading;                                /* also while it replays its log, when `role` does not say so */
+    bool refuses_keys;                              /* it lacks the group of some prefix */
+    uint64_t memory_claim_bytes, host_memory_bytes; /* what it may take, 0: not known; what its machine has */
     char version[32];
     uint64_t feature_level, feature_level_max; /* level of the cluster; highest level that the node knows; 0: unknown */
 };

@@ -18,14 +18,15 @@ static const char harmless_fields[] =
     "outcome own peer_address problems "
     "ranges reads rebuild refused_why region repair role severity shard source stage state survives target uuid "
     "version waits "
-    "why "
+    "why zone "
     /* INFO, clients and the slow log */
     "aof_last_bgrewrite_status aof_last_write_status cmd command content flags ip leader_address local_reads_off "
-    "lockstep_version master_host master_link_status "
+    "availability_zone lockstep_version master_host master_link_status "
     "maxmemory_policy mem_allocator os raft_role rdb_last_bgsave_status redis_mode redis_version shard_name "
     "snapshot_fetch "
     /* Options */
-    "bind database-limits evict-databases join loglevel maxmemory-policy member notify-keyspace-events peer-auth "
+    "availability-zone host-name bind database-limits evict-databases join loglevel maxmemory-policy member "
+    "notify-keyspace-events peer-auth "
     "pipeline-order read-grants read-mode "
     "shard-balance shard-of tls-auth-clients tls-protocols";
 

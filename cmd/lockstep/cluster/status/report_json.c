@@ -61,6 +61,8 @@ static json_t *shard_json(const struct cluster_view *view)
                                    or_null(view->shard), "region", or_null(cluster_view_region(view, node->member.id)),
                                    "version", node->up ? or_null(node->status.version) : NULL);
         (void)json_object_update_new(object, node_json(view, node));
+        (void)json_object_update_new(object, json_pack("{s:s, s:s?}", "host", node_member_host(&node->member), "zone",
+                                                       or_null(node->member.place.zone)));
         (void)json_object_set_new(object, "health",
                                   node->up && node->status.health != HEALTH_UNKNOWN
                                       ? json_string(health_name(node->status.health))

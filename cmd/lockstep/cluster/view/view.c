@@ -119,6 +119,7 @@ static bool members_update(struct cluster_view *view, const struct cluster_node 
             known->id == member->id && (view->nodes[i].up || (known->address.port == member->address.port &&
                                                               strcmp(known->address.host, member->address.host) == 0));
         member->voter = known->voter;
+        member->place = known->place;
     }
     return same || members_ask(view, status, &authority->member.address, timeout_ms);
 }

@@ -22,6 +22,7 @@
 #include "cmd/lockstepd/session/submit.h"
 #include "cmd/lockstepd/control/copies/change.h"
 #include "cmd/lockstepd/session/shards/outside.h"
+#include "cmd/topology/place.h"
 #include "store/arg.h"
 #include "store/prepared.h"
 #include "store/settings.h"
@@ -227,6 +228,9 @@ static bool read_pairs(struct call *call, struct config_set *set)
     }
     if (!check_certificates(call, set, &trial) || !check_order(call, &trial) || !check_level(call, set)) {
         return false;
+    }
+    if (trial.zone != NULL && !place_label_is_valid(trial.zone)) {
+        return set_failed(call, "availability-zone", "argument must have " PLACE_LABEL_RULE);
     }
     if (trial.audit_users != NULL && trial.audit == NULL) {
         return set_failed(call, "audit-users", "there is no audit log: start the node with audit-log");
