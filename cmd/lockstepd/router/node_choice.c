@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/node/merge/merge_groups.h"
+#include "cmd/lockstepd/node/shards/places.h"
 #include "consensus/health/health.h"
 
 #define AVOID_MS 1000u
@@ -25,6 +26,8 @@ enum {
     RANK_FOLLOWER,
     RANK_NEAR_LEADER,
     RANK_NEAR_FOLLOWER,
+    RANK_ZONE_LEADER,
+    RANK_ZONE_FOLLOWER,
     RANK_SELF
 };
 
@@ -208,6 +211,14 @@ static const char *own_region(const struct router *router)
     return "";
 }
 
+static bool is_in_own_zone(const struct router *router, struct shard_peer peer)
+{
+    const char *zone = node_config(shards_node(router->shards))->zone;
+    const struct place *place = zone != NULL ? shards_place(router->shards, peer) : NULL;
+
+    return place != NULL && strcmp(place->zone, zone) == 0;
+}
+
 /* Links and regions come from the first group's directory. In another group's, only nodes that run it are linked. */
 bool node_choice_make(struct router *router, const struct destination *to, uint64_t spread, struct shard_peer *peer)
 {
@@ -227,7 +238,9 @@ bool node_choice_make(struct router *router, const struct destination *to, uint6
         if (!is_near && shard->members[i].region[0] != '\0' && group_merges(to->group)) {
             continue; /* that node serves the merge group of its own region */
         }
-        const unsigned place = is_near ? RANK_NEAR_LEADER : RANK_LEADER;
+        const unsigned place = !is_near                       ? RANK_LEADER
+                               : is_in_own_zone(router, name) ? RANK_ZONE_LEADER
+                                                              : RANK_NEAR_LEADER;
         const unsigned rank = rank_of(router, to->group, name, place + (name.id != in_group->leader));
         if (rank >= best_rank) {
             n = rank > best_rank ? 0 : n;

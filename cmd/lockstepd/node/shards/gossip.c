@@ -12,10 +12,12 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "cmd/lockstepd/node/place.h"
+
 #define LAG_TICKS 10u
 #define GUEST_TICKS 50u
 
-enum gossip_kind { GOSSIP_STATE = 1, GOSSIP_LIST, GOSSIP_OWNERS };
+enum gossip_kind { GOSSIP_STATE = 1, GOSSIP_LIST, GOSSIP_OWNERS, GOSSIP_PLACE };
 enum state_flags {
     STATE_ASKS = 1u << 0,
     STATE_ANSWERS = 1u << 1,
@@ -46,6 +48,12 @@ struct wire_run {
     uint64_t epoch;
 };
 static_assert(sizeof(struct wire_run) == 16, "wire format");
+
+struct wire_place {
+    uint8_t channel, kind, unused[2];
+    struct place place;
+};
+static_assert(sizeof(struct wire_place) == 204, "wire format");
 
 #define LIST_HEAD_BYTES 2u /* channel and kind; the text follows */
 
@@ -120,6 +128,15 @@ static bool send_state(struct shards *shards, const struct shard_node *to, unsig
     return shards_transmit(shards, to, pieces, 2);
 }
 
+/* Follows each state of the first group. */
+static bool send_place(struct shards *shards, const struct shard_node *to)
+{
+    struct wire_place frame = {
+        .channel = SHARD_CHANNEL_GOSSIP, .kind = GOSSIP_PLACE, .place = shards->directory->own_place};
+
+    return frame.place.host[0] == '\0' || shards_transmit(shards, to, &(struct iovec){&frame, sizeof frame}, 1);
+}
+
 /* Gossip that a full link does not accept stays due, and is tried again at the next tick. */
 static void send_due(struct shards *shards, struct outbox *box, struct shard_peer peer, struct contact *c)
 {
@@ -133,7 +150,7 @@ static void send_due(struct shards *shards, struct outbox *box, struct shard_pee
         c->list_version = version;
     }
     if ((c->due & ~(unsigned)DUE_OWNERS) != 0 && send_state(shards, &to, c->due)) {
-        c->due &= DUE_OWNERS;
+        c->due = (c->due & DUE_OWNERS) | (send_place(shards, &to) ? 0u : DUE_STATE);
     }
     if (c->due == DUE_OWNERS && (!shards->seen.leads || send_owners(shards, box, &to))) {
         c->due = 0;
@@ -189,6 +206,21 @@ void gossip_announce(struct shards *shards, unsigned due)
     }
 }
 
+/* CONFIG SET may have changed the zone. */
+static void follow_place(struct shards *shards)
+{
+    const struct shard *own = shards->own != SHARD_UNLISTED ? shards_get(shards, shards->own) : NULL;
+    const struct config *config = node_config(shards->node);
+
+    for (unsigned i = 0; own != NULL && i < own->n_members; i++) {
+        const struct place place = place_own(config, own->members[i].host);
+        if (own->members[i].id == config->id && memcmp(&place, &shards->directory->own_place, sizeof place) != 0) {
+            shards->directory->own_place = place;
+            gossip_announce(shards, DUE_STATE);
+        }
+    }
+}
+
 void gossip_tick(struct shards *shards)
 {
     struct directory *d = shards->directory;
@@ -210,6 +242,7 @@ void gossip_tick(struct shards *shards)
     }
     if (shards_has_list(shards)) {
         seed_tick(shards);
+        follow_place(shards);
     }
 }
 
@@ -260,7 +293,7 @@ void gossip_link_state(struct shards *shards, const struct shard_node *to, bool 
         c->due |= DUE_ASK | DUE_OWNERS;
         send_due_now(shards, peer, c);
     } else {
-        *c = (struct contact){0};
+        *c = (struct contact){.place = c->place};
     }
     directory_review(shards, peer.shard);
 }
@@ -380,6 +413,40 @@ static bool receive_owners(struct shards *shards, const struct shard_node *from,
     return true;
 }
 
+/* Later versions may append bytes. */
+static bool receive_place(struct shards *shards, const struct shard_node *from, const uint8_t *frame, size_t len)
+{
+    struct wire_place said;
+
+    if (len < sizeof said) {
+        return false;
+    }
+    memcpy(&said, frame, sizeof said);
+    if (!place_is_terminated(&said.place)) {
+        return false;
+    }
+    struct contact *c =
+        shards->directory == NULL
+            ? NULL
+            : directory_contact(shards,
+                                (struct shard_peer){shard_list_find(&shards->directory->list, from->uuid), from->id});
+    if (c != NULL) {
+        c->place = said.place;
+    }
+    return true;
+}
+
+const struct place *shards_place(const struct shards *shards, struct shard_peer peer)
+{
+    const struct contact *c = directory_contact(shards->first, peer);
+
+    if (c == NULL) {
+        return NULL;
+    }
+    const struct place *place = shards_is_self(shards->first, peer) ? &shards->first->directory->own_place : &c->place;
+    return place->host[0] != '\0' ? place : NULL;
+}
+
 bool gossip_receive(struct shards *shards, const struct shard_node *from, const uint8_t *frame, size_t len)
 {
     switch (len < LIST_HEAD_BYTES ? 0 : frame[1]) {
@@ -391,6 +458,8 @@ bool gossip_receive(struct shards *shards, const struct shard_node *from, const 
         return receive_list(shards, frame, len);
     case GOSSIP_OWNERS:
         return receive_owners(shards, from, frame, len);
+    case GOSSIP_PLACE:
+        return receive_place(shards, from, frame, len);
     default:
         return true; /* a kind of frame from a newer version */
     }

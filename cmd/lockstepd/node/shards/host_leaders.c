@@ -2,12 +2,21 @@
 
 #include <string.h>
 
+#include "cmd/lockstepd/node/shards/places.h"
+
+static const char *host_of(const struct shards *shards, const struct shard *shard, unsigned i)
+{
+    const struct place *place = shards_place(shards, (struct shard_peer){shard->number, shard->members[i].id});
+
+    return place != NULL ? place->host : shard->members[i].host;
+}
+
 /* NULL: the shard has no leader. */
-static const char *host_of_leader(const struct shard *shard)
+static const char *host_of_leader(const struct shards *shards, const struct shard *shard)
 {
     for (unsigned i = 0; shard != NULL && shard->is_led && i < shard->n_members; i++) {
         if (shard->members[i].id == shard->leader) {
-            return shard->members[i].host;
+            return host_of(shards, shard, i);
         }
     }
     return NULL;
@@ -22,9 +31,9 @@ void host_leaders_tick(const struct shards *shards)
         return;
     }
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
-        const char *host = number != own->number ? host_of_leader(shards_get(shards, number)) : NULL;
+        const char *host = number != own->number ? host_of_leader(shards, shards_get(shards, number)) : NULL;
         for (unsigned i = 0; host != NULL && i < own->n_members; i++) {
-            counts[i] += strcmp(own->members[i].host, host) == 0;
+            counts[i] += strcmp(host_of(shards, own, i), host) == 0;
         }
     }
     for (unsigned i = 0; i < own->n_members; i++) {

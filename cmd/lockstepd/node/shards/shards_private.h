@@ -14,6 +14,7 @@
 #include "cmd/lockstepd/node/shards/confirmation.h"
 #include "cmd/lockstepd/node/shards/early_snapshot.h"
 #include "cmd/lockstepd/node/shards/list_check.h"
+#include "cmd/lockstepd/node/shards/places.h"
 #include "cmd/lockstepd/node/shards/rollback.h"
 #include "cmd/lockstepd/node/shards/seed.h"
 #include "cmd/lockstepd/node/shards/shard_list.h"
@@ -37,6 +38,7 @@ struct contact {
     unsigned redirect_port; /* 0: it has not said */
     unsigned due;           /* bits of gossip_due */
     unsigned lag_ticks;     /* for how many ticks its list has been older than this node's */
+    struct place place;     /* outlasts the link; without a host: it has not said */
 };
 
 /* A node of a retired shard that does not know it yet. It is linked for a while, and only gets the list. */
@@ -52,6 +54,7 @@ struct directory {
     struct contact contacts[STORE_SHARDS_MAX][REPLICA_SERVERS_MAX]; /* in the order of the members */
     struct guest guests[SHARD_GUESTS_MAX];
     struct seed seed;
+    struct place own_place; /* as it is gossiped */
     /* What other nodes have said of the slots. The store may know better. */
     uint8_t owners[KEY_SLOTS];
     uint64_t epochs[KEY_SLOTS];
