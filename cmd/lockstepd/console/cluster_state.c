@@ -17,7 +17,9 @@
 #include "cmd/lockstepd/node/cluster_options.h"
 #include "cmd/lockstepd/node/links/handshake.h"
 #include "cmd/lockstepd/node/members.h"
+#include "cmd/lockstepd/node/place.h"
 #include "cmd/lockstepd/node/shards/confirmation.h"
+#include "cmd/lockstepd/node/shards/places.h"
 #include "cmd/lockstepd/node/shards/rollback.h"
 #include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
@@ -44,6 +46,7 @@ static void measure_node(struct sessions *owner, const struct replica_info *info
             (void)snprintf(node->region, sizeof node->region, "%s", region_of(info->servers[i].address));
         }
     }
+    node->place = place_of_id(owner->first_group, m->id, m->host);
     node->is_up = m->connected;
     node->health = overview_health(owner, m->id);
     node->lost_data = node_lost_data(owner->node, m->id);
@@ -286,6 +289,9 @@ struct state_node cluster_state_member(const struct state_shard *shard, unsigned
 
     memcpy(node.host, m->host, sizeof node.host);
     memcpy(node.region, m->region, sizeof node.region);
+    if (shard->places[i] != NULL) {
+        node.place = *shard->places[i];
+    }
     return node;
 }
 

@@ -12,6 +12,7 @@
 #include "cmd/lockstepd/node/shards/shards.h"
 #include "cmd/lockstepd/observe/time_series.h"
 #include "cmd/lockstepd/observe/ledgers.h"
+#include "cmd/topology/place.h"
 #include "consensus/health/health.h"
 #include "consensus/integrity/stall.h"
 #include "consensus/members/replacement.h"
@@ -35,6 +36,7 @@ struct state_node {
     char host[128];
     unsigned port; /* for clients */
     char region[CONFIG_REGION_MAX + 1];
+    struct place place; /* all empty: not known */
     bool is_self;
     bool is_up;                  /* this node has a link to it */
     uint64_t silent_s;           /* for how long the link has been down */
@@ -104,7 +106,8 @@ struct known_repository;
 /* Another shard. */
 struct state_shard {
     const struct shard *listed;
-    uint64_t silent_s[STATE_NODES_MAX]; /* for how long this node has had no link to each member */
+    uint64_t silent_s[STATE_NODES_MAX];          /* for how long this node has had no link to each member */
+    const struct place *places[STATE_NODES_MAX]; /* of each member; NULL: not known */
     /* Of the groups in which this node reaches no leader, the one in which the shard owns most slots. */
     const char *leaderless_group; /* NULL: there is none */
     unsigned slots;

@@ -237,6 +237,8 @@ static void write_node(struct resp_buffer *out, const struct state_node *node)
     string(out, "host", node->host);
     number(out, "port", node->port);
     string(out, "region", node->region);
+    string(out, "host_name", node->place.host);
+    string(out, "zone", node->place.zone);
     flag(out, "up", node->is_up);
     number(out, "silent_s", node->silent_s);
     if (node->has_metrics) {

@@ -4,6 +4,7 @@
  *   warnings_invariants.c   its history ids, slots and security settings
  *   warnings_health.c       its half-broken nodes and links
  *   warnings_memory.c       its data and databases near their limits
+ *   warnings_domains.c      its groups that depend on one node, host or zone
  *   warnings_users.c        its users that keep others waiting, or don't exist
  *   warnings_damage.c       its damaged files
  *   warnings_stall.c        its log entries that end nodes
@@ -231,6 +232,7 @@ bool finder_needs_all_nodes(const struct cluster_state *facts);
 
 bool finder_has_leaders(const struct cluster_state *facts);
 
+void finder_check_domains(struct finder *f, const struct state_group *group);
 void finder_check_health(struct finder *f, const struct state_node *node);
 void finder_check_indexes(struct finder *f, const struct state_node *node, uint64_t troubles);
 void finder_check_memory(struct finder *f, const struct state_group *group);

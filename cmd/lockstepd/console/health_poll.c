@@ -1,4 +1,5 @@
 #include "cmd/lockstepd/console/health_poll.h"
+#include "cmd/lockstepd/node/shards/places.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -228,6 +229,7 @@ bool health_poll_get(const struct health_poll *poll, unsigned number, struct sta
     }
     for (unsigned i = 0; i < shard->listed->n_members; i++) {
         const struct shard_member *m = &shard->listed->members[i];
+        shard->places[i] = shards_place(poll->shards, (struct shard_peer){number, m->id});
         shard->silent_s[i] = m->is_linked ? 0 : (now_ms - link_down_ms(p, m->id, now_ms)) / 1000;
         if (m->is_linked && p->reported_ms != 0 && shard->unreported_s == 0) {
             shard->report = &p->report; /* a report counts only while some node of the shard is linked */

@@ -857,6 +857,9 @@ static void find(const struct cluster_state *facts, struct warnings *found, bool
     for (unsigned i = 0; i < facts->n_nodes; i++) {
         check_node(&f, i);
     }
+    for (unsigned i = 0; i < facts->n_groups; i++) {
+        finder_check_domains(&f, &facts->groups[i]);
+    }
     finder_check_exposure(&f);
     finder_check_backups(&f);
     if (in_all_shards) {

@@ -314,10 +314,13 @@ function disk({ disk_free, disk_total }) {
   const used = disk_total - disk_free;
   return [`${Math.floor(100 * used / disk_total)} % `, el("small", null, `(${bytes(disk_free)} free)`), level(used, disk_total)];
 }
+function labels(node) {
+  return [node.region, node.zone, node.host_name !== node.host && node.host_name].filter(Boolean).map(label => `${label} `).join("");
+}
 function nodes(data) {
   const regions = data.nodes.some(node => node.region);
   const rows = data.nodes.map(node => {
-    const now = node.now, head = [el("b", null, node_name(node.id, node.part)), " ", el("small", null, regions ? `${node.region} ` : "", address(node, data))];
+    const now = node.now, head = [el("b", null, node_name(node.id, node.part)), " ", el("small", null, labels(node), address(node, data))];
     if (!now) return [head, role(node), ...Array(10).fill("")];
     const [wait, unit] = micros(now.sync_us);
     return [head, role(node), short(now.requests), short(now.clients), `${Math.round(now.busy / 10)} %`,
