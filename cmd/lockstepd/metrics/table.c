@@ -21,6 +21,7 @@
 #include "cmd/lockstepd/metrics/shards.h"
 #include "cmd/lockstepd/metrics/status.h"
 #include "cmd/lockstepd/metrics/users.h"
+#include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/backups/notices.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/primary.h"
@@ -290,12 +291,32 @@ static const struct scratch_status *scratch(const struct sample *s)
     return &node_tiering(s->owner->node)->disk;
 }
 
-/* The nodes of `lockstep dev` have no configuration to which the option could be added. */
-static bool lacks_wait_for_init(const struct config *config)
+static bool is_of_dev(void)
 {
     const char *launcher = getenv("LOCKSTEP_LAUNCHER");
 
-    return !config->wait_for_init && config->join == NULL && (launcher == NULL || strcmp(launcher, "dev") != 0);
+    return launcher != NULL && strcmp(launcher, "dev") == 0;
+}
+
+/* The nodes of `lockstep dev` have no configuration to which the option could be added. */
+static bool lacks_wait_for_init(const struct config *config)
+{
+    return !config->wait_for_init && config->join == NULL && !is_of_dev();
+}
+
+/* A node with less than the default maxmemory takes less memory in proportion. Nodes on loopback without labels are
+ * somebody's trial, and share a machine on purpose. */
+static uint64_t memory_claim(struct node *node, const struct config *c)
+{
+    struct member self;
+
+    if (is_of_dev() || (c->host_name == NULL && c->zone == NULL &&
+                        (!member_find(node, c->id, &self) || address_is_loopback(self.host)))) {
+        return 0;
+    }
+    return c->maxmemory == 0 || c->maxmemory >= c->maxmemory_safe
+               ? c->memory_bytes
+               : (uint64_t)((double)c->memory_bytes * (double)c->maxmemory / (double)c->maxmemory_safe);
 }
 
 /* --- The rows ----------------------------------------------------------------------------------------------------- */

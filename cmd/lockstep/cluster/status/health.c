@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "cmd/lockstep/cluster/shard_ask.h"
+#include "cmd/lockstep/cluster/status/hosts.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/format.h"
@@ -117,18 +118,24 @@ static void group_check(const struct cluster_view *view, const char *name, json_
     }
 }
 
-static void shard_check_health(const struct cluster_status_shard *shard, json_t *problems)
+static void shard_check_health(const struct cluster_status *cluster_status, const struct cluster_status_shard *shard,
+                               json_t *problems)
 {
     const struct cluster_view *view = &shard->view;
     char names[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX];
     const unsigned n = cluster_view_groups(view, names);
     const size_t before = json_array_size(problems);
+    bool lacks_host = false;
 
     if (view->leader == NULL) {
         add(problems, "no leader%s%s", view->shard[0] != '\0' ? " in shard " : "", view->shard);
     }
     for (unsigned i = 0; i < view->n; i++) {
-        node_check(view, &view->nodes[i], problems);
+        if (hosts_is_down(cluster_status, &view->nodes[i])) {
+            lacks_host = true;
+        } else {
+            node_check(view, &view->nodes[i], problems);
+        }
         duplicate_check(view, &view->nodes[i], problems);
     }
     for (unsigned g = 0; g < n && names[0][0] != '\0'; g++) {
@@ -138,13 +145,14 @@ static void shard_check_health(const struct cluster_status_shard *shard, json_t 
         add(problems, "%s%s lacks a voter until the replacement is finished",
             view->shard[0] != '\0' ? "shard " : "the cluster", view->shard);
     }
-    const bool is_explained = json_array_size(problems) > before;
+    const bool is_explained = lacks_host || json_array_size(problems) > before;
     for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n && !is_explained; node++) {
         if (node->up && node->status.not_ready[0] != '\0') {
             add(problems, "node %s is %s", NODE_NAME(node->member.id, view->shard), node->status.not_ready);
         }
     }
-    if (json_array_size(problems) == before && shard->row != NULL && !shard_is(shard->row, "state", "up")) {
+    if (!lacks_host && json_array_size(problems) == before && shard->row != NULL &&
+        !shard_is(shard->row, "state", "up")) {
         add(problems, "the nodes of shard %s answer here, but the cluster lists it as %s", view->shard,
             shard_text(shard->row, "state"));
     }
@@ -154,8 +162,9 @@ json_t *health_problems(const struct cluster_status *cluster_status)
 {
     json_t *problems = json_array();
 
+    hosts_add_problems(cluster_status, problems);
     for (unsigned i = 0; i < cluster_status->n; i++) {
-        shard_check_health(&cluster_status->shards[i], problems);
+        shard_check_health(cluster_status, &cluster_status->shards[i], problems);
     }
     if (shard_list_has_wrong_owners(cluster_status->list)) {
         add(problems, "not every slot has exactly one owner");

@@ -9,6 +9,7 @@
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/shard_print.h"
 #include "cmd/lockstep/cluster/status/health.h"
+#include "cmd/lockstep/cluster/status/hosts.h"
 #include "cmd/lockstep/cluster/status/warnings.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/table.h"
@@ -17,7 +18,13 @@
 #define DAY_MS 86400000u
 #define SCRUB_SHOWN_S 60u
 
-static void row_add(struct table *table, const struct cluster_view *view, const struct cluster_node *node)
+/* The columns of hosts and zones are shown only if some node names one. */
+struct labels {
+    bool has_hosts, has_zones;
+};
+
+static void row_add(struct table *table, const struct cluster_view *view, const struct cluster_node *node,
+                    struct labels labels)
 {
     const struct node_status *status = &node->status;
     char address[ADDRESS_TEXT_MAX], span[SPAN_BYTES];
@@ -25,6 +32,8 @@ static void row_add(struct table *table, const struct cluster_view *view, const 
     address_format(address, &node->member.address);
     table_add(table, "%s", NODE_NAME(node->member.id, view->shard));
     table_add(table, "%s", address);
+    table_add(table, "%s", labels.has_hosts ? node_member_host(&node->member) : "");
+    table_add(table, "%s", labels.has_zones && node->member.place.zone[0] == '\0' ? "-" : node->member.place.zone);
     table_add(table, "%s", cluster_view_region(view, node->member.id));
     table_add(table, "%s", cluster_node_role(node));
     if (node->up) {
@@ -44,12 +53,20 @@ static void row_add(struct table *table, const struct cluster_view *view, const 
 
 static void nodes_print(const struct cluster_status *cluster_status)
 {
-    static const char *const headings[] = {"node",    "address", "region", "role",    "term",
-                                           "applied", "lag",     "reads",  "up-time", "version"};
-    struct table table = {.headings = headings, .n_columns = sizeof headings / sizeof headings[0], .n_left = 4};
+    static const char *const headings[] = {"node", "address", "host", "zone",  "region",  "role",
+                                           "term", "applied", "lag",  "reads", "up-time", "version"};
+    struct table table = {.headings = headings, .n_columns = sizeof headings / sizeof headings[0], .n_left = 6};
+    struct labels labels = {0};
 
     for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at);) {
-        row_add(&table, at.view, at.node);
+        const struct node_member *member = &at.node->member;
+        const struct address *listed = at.node->moved ? &at.node->expected : &member->address;
+        labels.has_hosts =
+            labels.has_hosts || (member->place.host[0] != '\0' && strcmp(member->place.host, listed->host) != 0);
+        labels.has_zones = labels.has_zones || member->place.zone[0] != '\0';
+    }
+    for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at);) {
+        row_add(&table, at.view, at.node, labels);
     }
     table_print(&table);
 }
@@ -232,7 +249,9 @@ void status_report_print(const struct status_report *report)
     backups_print(health_backup_times(cluster_status));
     scrub_print(cluster_status);
     founding_advice_print(cluster_status);
-    warnings_print(report->warnings);
+    json_t *warnings = hosts_filter_warnings(cluster_status, report->warnings);
+    warnings_print(warnings);
+    json_decref(warnings);
     json_t *advice = advice_find(cluster_status);
     warnings_print(advice);
     json_decref(advice);

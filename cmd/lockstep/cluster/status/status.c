@@ -28,6 +28,8 @@ static const char usage_text[] =
     "  --help                  show this help\n"
     "\n"
     "Columns:\n"
+    "  host     the option host-name; shown if some node has it\n"
+    "  zone     the option availability-zone; likewise\n"
     "  role     leader, follower, learner (has no vote), candidate, loading (reads its data\n"
     "           after a start, and has no vote yet), removed, refused (the others do not let\n"
     "           it in), waiting (for `lockstep init`) or down\n"

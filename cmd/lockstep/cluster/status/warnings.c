@@ -7,6 +7,7 @@
 
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/status/health.h"
+#include "cmd/lockstep/cluster/status/hosts.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/parallel.h"
@@ -162,6 +163,7 @@ json_t *warnings_fetch(const struct cluster_status *cluster_status, unsigned tim
         }
     }
     upgrade_warn(cluster_status, all);
+    hosts_add_warnings(cluster_status, all);
     for (size_t i = 0; i < json_array_size(all); i++) {
         json_t *warning = json_array_get(all, i);
         (void)json_array_insert(sorted, shard_is(warning, "severity", "critical") ? n_critical++ : i, warning);
