@@ -107,7 +107,7 @@ static void hello_reply(struct call *call)
     struct sessions *owner = call->session->owner;
     struct resp_buffer *out = call->out;
     const bool is_primary = primary_is_self(owner->node);
-    resp_write_map(out, call->proto, 7);
+    resp_write_map(out, call->proto, owner->config->zone != NULL ? 8 : 7);
     call_pair_text(call, "server", owner->config->standalone ? "redis" : "lockstep");
     call_pair_text(call, "version", REDIS_VERSION);
     call_bulk_text(call, "proto");
@@ -118,6 +118,9 @@ static void hello_reply(struct call *call)
     call_pair_text(call, "role", is_primary ? "master" : "replica");
     call_bulk_text(call, "modules");
     modules_write_list(out, call->proto);
+    if (owner->config->zone != NULL) {
+        call_pair_text(call, "availability_zone", owner->config->zone);
+    }
 }
 
 /* What HELLO asks for. */

@@ -170,7 +170,12 @@ static void slots_node(struct call *call, const struct cluster_node *node)
     call_bulk_text(call, node->host);
     resp_write_integer(call->out, node->port);
     call_bulk_text(call, node->name);
-    resp_write_array(call->out, 0);
+    if (node->zone[0] != '\0') {
+        resp_write_map(call->out, call->proto, 1);
+        call_pair_text(call, "availability-zone", node->zone);
+    } else {
+        resp_write_array(call->out, 0);
+    }
 }
 
 static void slots_range(struct call *call, const struct cluster_shard *shard, unsigned first, unsigned last)
@@ -212,7 +217,7 @@ void run_cluster_slots(struct call *call)
 
 static void write_shard_node(struct call *call, const struct cluster_shard *shard, const struct cluster_node *node)
 {
-    resp_write_map(call->out, call->proto, 7);
+    resp_write_map(call->out, call->proto, node->zone[0] != '\0' ? 8 : 7);
     call_pair_text(call, "id", node->name);
     call_bulk_text(call, "port");
     resp_write_integer(call->out, node->port);
@@ -221,6 +226,9 @@ static void write_shard_node(struct call *call, const struct cluster_shard *shar
     call_pair_text(call, "role", node == shard->primary ? "master" : "replica");
     call_pair_number(call, "replication-offset", node->offset);
     call_pair_text(call, "health", node->is_healthy ? "online" : "fail");
+    if (node->zone[0] != '\0') {
+        call_pair_text(call, "availability-zone", node->zone);
+    }
 }
 
 static void write_shards(struct call *call, const struct cluster_view *view)

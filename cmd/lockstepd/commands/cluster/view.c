@@ -6,7 +6,9 @@
 #include "cmd/lockstepd/console/cluster_state.h"
 #include "cmd/lockstepd/console/overview.h"
 #include "cmd/lockstepd/control/services.h"
+#include "cmd/lockstepd/node/place.h"
 #include "cmd/lockstepd/node/primary.h"
+#include "cmd/lockstepd/node/shards/places.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 
@@ -38,12 +40,15 @@ static void take_own(struct cluster_shard *to, const struct session *s, struct r
                                    .is_self = m->self,
                                    .is_healthy = is_healthy(s->owner, info, m)};
         memcpy(n->host, m->host, sizeof n->host);
+        const struct place place =
+            m->self ? place_own(s->owner->config, m->host) : place_of_id(s->owner->first_group, m->id, m->host);
+        memcpy(n->zone, place.zone, sizeof n->zone);
         member_name(node, m->id, n->name);
         to->primary = m->primary ? n : to->primary;
     }
 }
 
-static void take_other(struct cluster_shard *to, const struct shard *shard)
+static void take_other(struct cluster_shard *to, const struct shards *shards, const struct shard *shard)
 {
     const struct shard_member *contact = redirect_contact(shard);
 
@@ -55,6 +60,10 @@ static void take_other(struct cluster_shard *to, const struct shard *shard)
         struct cluster_node *n = &to->nodes[i];
         *n = (struct cluster_node){.port = redirect_port_at(m), .peer_port = m->peer_port, .is_healthy = m->is_linked};
         memcpy(n->host, m->host, sizeof n->host);
+        const struct place *place = shards_place(shards, (struct shard_peer){shard->number, m->id});
+        if (place != NULL) {
+            memcpy(n->zone, place->zone, sizeof n->zone);
+        }
         member_name_in(shard->uuid, m->id, n->name);
         to->primary = m == contact ? n : to->primary;
     }
@@ -89,7 +98,7 @@ struct cluster_view *cluster_view_new(const struct session *s)
         const struct shard *other = other_shard(s, number);
         places[number] = (uint8_t)view->n_shards;
         if (other != NULL) {
-            take_other(&view->shards[view->n_shards++], other);
+            take_other(&view->shards[view->n_shards++], shards, other);
         } else if (number == own) {
             take_own(&view->shards[view->n_shards++], s, &view->info);
         }

@@ -5,12 +5,14 @@
 #define LOCKSTEP_LOCKSTEPD_COMMANDS_CLUSTER_VIEW_H
 
 #include "cmd/lockstepd/node/shards/shards.h"
+#include "cmd/topology/place.h"
 
 struct session;
 
 struct cluster_node {
     char name[NODE_NAME_LEN + 1];
     char host[128];
+    char zone[PLACE_ZONE_BYTES]; /* "": it names none */
     unsigned port, peer_port;
     uint64_t offset; /* member.match; 0 in other shards */
     bool is_self, is_healthy;
