@@ -232,7 +232,7 @@ enum replica_status replacement_begin(struct replica *r, uint64_t id, const char
         (void)change(r, REPLICA_REMOVE, id, "");
         return later(why, "the unfinished replacement is being cancelled");
     }
-    address = address != NULL ? address : replica_spares_find(r, region_of(old->address));
+    address = address != NULL ? address : replica_spares_find(r, region_of(old->address), id);
     if (address == NULL) {
         return later(why, replacement_no_spare);
     }

@@ -44,10 +44,18 @@ void replacement_tick(struct replica *replica, const struct replacement_groups *
 enum replica_status replacement_begin(struct replica *replica, uint64_t id, const char *address, const char **why)
     __attribute__((warn_unused_result));
 
+/* How well a spare would take the place of one member. Zeros: nothing speaks against it. */
+struct spare_fit {
+    uint64_t id;
+    unsigned crowding;   /* of several spares, the one with the least is chosen */
+    bool takes_majority; /* a group would come to depend on the spare's host, so only an operator may decide that */
+};
+
 struct spare_offer {
     const char *address; /* as the configuration would store it */
     uint64_t after_us;   /* it replaces a voter that has been down for so long */
     bool was_met;        /* a member has this address, and is known to have had a disk */
+    struct spare_fit fits[REPLICA_SERVERS_MAX];
 };
 /* A node without data offers itself, as it does again and again. Returns the id under which it is to start. 0: it
  * waits; if it is needed nevertheless, `*why` (a static text, else "") says what for. */

@@ -7,6 +7,8 @@
 
 /* An offer is valid this long: a spare asks the members in turn, and each that is down may cost it a timeout. */
 #define OFFER_US 15000000u
+/* Offers that are this close count as equally new. */
+#define AS_NEW_US 5000000u
 /* At most this much of a gap between ticks counts as a member's downtime: a longer gap is a pause of this process. */
 #define TICK_US_MAX 500000u
 /* A spare at a member's address shows that the member is gone. But a new leader may not have dialled it yet. */
@@ -97,23 +99,42 @@ unsigned replica_spares_list(struct replica *r, const char *addresses[REPLACEMEN
     return n;
 }
 
-const char *replica_spares_find(struct replica *r, const char *region)
+static struct spare_fit fit_for(const struct spare_fit fits[REPLICA_SERVERS_MAX], uint64_t id)
 {
-    const struct waiting_spare *newest = NULL;
+    for (unsigned i = 0; i < REPLICA_SERVERS_MAX; i++) {
+        if (fits[i].id == id) {
+            return fits[i];
+        }
+    }
+    return (struct spare_fit){.id = id};
+}
+
+static bool is_better(const struct waiting_spare *a, const struct waiting_spare *b, uint64_t id)
+{
+    const unsigned of_a = fit_for(a->fits, id).crowding, of_b = fit_for(b->fits, id).crowding;
+    const bool are_as_new = a->until_us < b->until_us + AS_NEW_US && b->until_us < a->until_us + AS_NEW_US;
+
+    return are_as_new && of_a != of_b ? of_a < of_b : a->until_us > b->until_us;
+}
+
+const char *replica_spares_find(struct replica *r, const char *region, uint64_t id)
+{
+    const struct waiting_spare *best = NULL;
 
     for (unsigned i = 0; i < REPLACEMENT_SPARES_MAX; i++) {
         const struct waiting_spare *spare = &r->spares.list[i];
         if (is_waiting(r, spare) && strcmp(region_of(spare->address), region) == 0 &&
-            (newest == NULL || spare->until_us > newest->until_us)) {
-            newest = spare;
+            (best == NULL || is_better(spare, best, id))) {
+            best = spare;
         }
     }
-    return newest != NULL ? newest->address : NULL;
+    return best != NULL ? best->address : NULL;
 }
 
 /* Record a spare's offer. If the list is full, the oldest offer is evicted. */
-static void remember(struct replica *r, const char *address)
+static void remember(struct replica *r, const struct spare_offer *offer)
 {
+    const char *address = offer->address;
     struct waiting_spare *place = &r->spares.list[0];
 
     for (unsigned i = 1; i < REPLACEMENT_SPARES_MAX && strcmp(place->address, address) != 0; i++) {
@@ -121,6 +142,7 @@ static void remember(struct replica *r, const char *address)
         place = strcmp(spare->address, address) == 0 || spare->until_us < place->until_us ? spare : place;
     }
     (void)snprintf(place->address, sizeof place->address, "%s", address);
+    memcpy(place->fits, offer->fits, sizeof place->fits);
     place->until_us = replica_now_us(r) + OFFER_US;
 }
 
@@ -134,8 +156,9 @@ void replacement_withdraw(struct replica *r, const char *address)
 }
 
 /* The member that this spare should replace, 0: none. That is the one at its address, or else the new node of
- * `running`, or any voter if that is NULL. */
-static uint64_t choose(struct replica *r, const struct spare_offer *offer, const struct replacement *running)
+ * `running`, or any voter if that is NULL. Sets `*why` if only the spare's host speaks against a member. */
+static uint64_t choose(struct replica *r, const struct spare_offer *offer, const struct replacement *running,
+                       const char **why)
 {
     struct member_health chosen = {0};
 
@@ -149,7 +172,12 @@ static uint64_t choose(struct replica *r, const struct spare_offer *offer, const
         }
         if (is_wanted && health.down_us >= offer->after_us && health.down_us > chosen.down_us &&
             strcmp(region_of(server->address), region_of(offer->address)) == 0) {
-            chosen = health;
+            if (fit_for(offer->fits, server->id).takes_majority) {
+                *why = "its host would get a majority of the voters: start a spare elsewhere, or run `lockstep member "
+                       "replace`";
+            } else {
+                chosen = health;
+            }
         }
     }
     return chosen.id;
@@ -158,8 +186,10 @@ static uint64_t choose(struct replica *r, const struct spare_offer *offer, const
 /* True if this spare is needed, but blocked by a replacement whose new node has died and that can be cancelled. */
 static bool is_held_up(struct replica *r, const struct spare_offer *offer, const struct replacement *running)
 {
+    const char *ignored;
+
     return replica_members_find(r, running->old_id) != NULL && !replica_spares_is_up(r, running->new_id) &&
-           replica_spares_health(r, running->new_id).down_us > offer->after_us && choose(r, offer, NULL) != 0;
+           replica_spares_health(r, running->new_id).down_us > offer->after_us && choose(r, offer, NULL, &ignored) != 0;
 }
 
 uint64_t replacement_offer(struct replica *r, const struct spare_offer *offer, const char **why)
@@ -167,7 +197,7 @@ uint64_t replacement_offer(struct replica *r, const struct spare_offer *offer, c
     const struct replica_server *there = replica_members_at(r, offer->address);
 
     *why = "";
-    remember(r, offer->address);
+    remember(r, offer);
     if (r->dead || !replica_is_leader(r) || replica_change_pending(r)) {
         return 0;
     }
@@ -180,7 +210,7 @@ uint64_t replacement_offer(struct replica *r, const struct spare_offer *offer, c
     }
     const struct replacement *last = &replica_settings_newest(r)->replacement;
     const struct replacement *running = last->stage == REPLACEMENT_RUNNING ? last : NULL;
-    const uint64_t id = choose(r, offer, running);
+    const uint64_t id = choose(r, offer, running, why);
     if (running != NULL && is_held_up(r, offer, running)) {
         (void)!replacement_begin(r, running->new_id, NULL, why); /* only cancels it */
     } else if (id != 0 && !replica_spares_is_up(r, id)) {

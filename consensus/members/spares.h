@@ -17,6 +17,7 @@ struct replica_spares {
     struct waiting_spare {
         char address[REPLICA_ADDRESS_MAX + 1];
         uint64_t until_us;
+        struct spare_fit fits[REPLICA_SERVERS_MAX];
     } list[REPLACEMENT_SPARES_MAX];
     struct member_health health[REPLICA_SERVERS_MAX];
     uint64_t term, tick_us; /* when `health` was last updated */
@@ -30,7 +31,8 @@ struct member_health replica_spares_health(const struct replica *r, uint64_t id)
 bool replica_spares_is_up(struct replica *r, uint64_t id);
 /* The addresses of the spares that wait. Returns their number. */
 unsigned replica_spares_list(struct replica *r, const char *addresses[REPLACEMENT_SPARES_MAX]);
-/* The spare in this region with the newest offer, since the others may have stopped. NULL: there is none. */
-const char *replica_spares_find(struct replica *r, const char *region);
+/* The spare in this region that best fits in place of member `id`. Only the newest offers count, since the other spares
+ * may have stopped. NULL: there is none. */
+const char *replica_spares_find(struct replica *r, const char *region, uint64_t id);
 
 #endif

@@ -33,7 +33,8 @@ static void observe(struct sim_spares *spares, struct replica *replica, const st
 static void tick(struct sim_spares *spares, struct sim_node *node)
 {
     char address[REPLICA_ADDRESS_MAX + 1];
-    const struct spare_offer offer = {spares->address != NULL ? spares->address : address, spares->after_us, true};
+    const struct spare_offer offer = {
+        .address = spares->address != NULL ? spares->address : address, .after_us = spares->after_us, .was_met = true};
     struct replacement_status status;
     struct replica_info info;
     const char *why;

@@ -6,6 +6,7 @@
 
 #include "cmd/lockstepd/join/gate.h"
 #include "cmd/lockstepd/join/named_address.h"
+#include "cmd/lockstepd/join/spare_fit.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/groups/region_name.h"
 #include "cmd/lockstepd/node/spare/offer.h"
@@ -251,12 +252,29 @@ static const char *check(struct gate *gate, const struct replica_info *info, con
     return c.refusal[0] == '\0' ? NULL : spare->refusal;
 }
 
+static struct place place_of_spare(struct gate *gate, const char *address)
+{
+    struct config_member node = {0};
+
+    (void)address_parse(address, &node);
+    const struct join_probe_result *result = probes_result(&gate->probes, &node, 0);
+    struct place place = result != NULL ? result->place : (struct place){0};
+    if (place.host[0] == '\0') {
+        (void)snprintf(place.host, sizeof place.host, "%.127s", node.host);
+    }
+    return place;
+}
+
 /* Returns the id under which the spare is to start; 0: it waits. */
 static uint64_t pass_on(struct gate *gate, const struct replica_info *info, const struct offer *offer,
                         const char **problem)
 {
     struct group *first = gate->first_group;
-    const struct spare_offer spare = {offer->address, after_us(gate, offer), was_met(first, info, offer->address)};
+    const struct place place = place_of_spare(gate, offer->address);
+    struct spare_offer spare = {
+        .address = offer->address, .after_us = after_us(gate, offer), .was_met = was_met(first, info, offer->address)};
+
+    spare_fit_judge(gate->node, &place, spare.fits);
     const struct replacement before = *replacement_newest(group_replica(first));
     const uint64_t id = replacement_offer(group_replica(first), &spare, problem);
     const struct replacement *now = replacement_newest(group_replica(first));

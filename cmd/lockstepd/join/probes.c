@@ -64,6 +64,10 @@ static uint64_t answer_cb(void *ctx, uint64_t id, const void *frame, size_t len,
     memcpy(one->next.key, all->key, sizeof all->key);
     all->key[0] = '\0';
     if (profile_decode(frame, len, &one->next.profile)) {
+        if (len >= sizeof(struct profile) + sizeof(struct place)) {
+            memcpy(&one->next.place, (const uint8_t *)frame + sizeof(struct profile), sizeof(struct place));
+            one->next.place = place_is_terminated(&one->next.place) ? one->next.place : (struct place){0};
+        }
         conclude(one, JOIN_PROBE_ANSWERED);
     }
     return 0;

@@ -5,6 +5,7 @@
 #define LOCKSTEP_LOCKSTEPD_JOIN_PROBES_H
 
 #include "cmd/lockstepd/node/join/profile.h"
+#include "cmd/topology/place.h"
 #include "net/peer.h"
 
 /* The timeout of a probe. It is shorter than the command line's timeout for a reply. */
@@ -24,6 +25,7 @@ struct join_probe_result {
     uint64_t begun_ms; /* scale of uv_now */
     uint8_t nonce[PROOF_BYTES];
     struct profile profile;
+    struct place place;         /* of a spare; its host is "" unless it has the option host-name */
     char key[TLS_KEY_ID_BYTES]; /* of its certificate; "": not known */
     char failure[128];
 };

@@ -133,8 +133,9 @@ static void offer_spares(struct watch *w)
         char address[REPLICA_ADDRESS_MAX + 1];
         const char *why;
         sim_regions_address(first, i, false, address);
-        if (spare->is_lost && replacement_offer(first->nodes[leader].replica,
-                                                &(struct spare_offer){address, 3600 * SECOND, false}, &why) == i + 1) {
+        if (spare->is_lost &&
+            replacement_offer(first->nodes[leader].replica,
+                              &(struct spare_offer){.address = address, .after_us = 3600 * SECOND}, &why) == i + 1) {
             for (unsigned k = 1; k < from->n_groups; k++) {
                 (void)process_renew_group(spare, from->groups[k].name, from->groups[k].uuid);
             }

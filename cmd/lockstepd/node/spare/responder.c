@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/limits/capacity.h"
 #include "cmd/lockstepd/node/limits/machine_memory.h"
+#include "cmd/lockstepd/node/place.h"
 #include "net/peer.h"
 
 /* A small stack: the C library keeps it after the thread ends, and under `ulimit -v` that leaves less for data. */
@@ -41,7 +42,9 @@ static size_t query_cb(void *ctx, const void *frame, size_t len, const struct tl
         profile_prove(&profile, r->config, challenge.nonce);
     }
     memcpy(answer, &profile, sizeof profile);
-    return sizeof profile;
+    const struct place place = place_own(r->config, "");
+    memcpy((uint8_t *)answer + sizeof profile, &place, sizeof place);
+    return sizeof profile + sizeof place;
 }
 
 static void reload_cb(uv_timer_t *timer)
