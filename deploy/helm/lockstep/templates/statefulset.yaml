@@ -132,10 +132,21 @@ spec:
               if lockstepd --help | grep -q -e --wait-for-init; then
                   export LOCKSTEPD_WAIT_FOR_INIT="${LOCKSTEPD_WAIT_FOR_INIT-yes}"
               fi
+              # Images up to 0.6.0 lack these options. A label has at most 64 characters, and the name of a Kubernetes node 253.
+              if lockstepd --help | grep -q -e --host-name; then
+                  if [ ${#POD_HOST} -gt 64 ]; then POD_HOST=$(printf %.53s-%s "$POD_HOST" "$(echo "$POD_HOST" | cksum | cut -d' ' -f1)"); fi
+                  export LOCKSTEPD_HOST_NAME="${LOCKSTEPD_HOST_NAME-$POD_HOST}"
+                  export LOCKSTEPD_AVAILABILITY_ZONE="${LOCKSTEPD_AVAILABILITY_ZONE-$POD_ZONE}"
+              fi
               exec lockstep-start
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_HOST
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            {{- /* Kubernetes 1.35 copies this label from the pod's node. Without the label, the variable is empty. */}}
+            - name: POD_ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - name: IDS_ABOVE
               valueFrom: {configMapKeyRef: {name: {{ $name }}, key: idsAbove}}
             - {name: INITIAL_NODES, value: {{ quote $founders.count }}}

@@ -81,6 +81,10 @@ func setNodeVariables(c *state.Cluster, shard int, p *pod) {
 	}
 	p.set("LOCKSTEP_ADDR", address)
 	p.set("PEERS", c.Address(shard, 0)+","+c.Address(shard, 1)+","+c.Address(shard, 2))
+	p.setFrom("POD_HOST", corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{FieldPath: "spec.nodeName"}})
+	// Kubernetes 1.35 copies this label from the pod's node. Without the label, the variable is empty.
+	p.setFrom("POD_ZONE", corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{
+		FieldPath: "metadata.labels['" + corev1.LabelTopologyZone + "']"}})
 	p.set("LOCKSTEP_LAUNCHER", "kubernetes")
 	p.set("LOCKSTEPD_DIR", "/data/node")
 	p.set("LOCKSTEPD_BIND", "* -::*") // IPv6, too, if the kernel has it
