@@ -1,5 +1,7 @@
 """The chart on hosts that have only IPv6, that die, or whose volumes grow only offline."""
 
+import json
+
 from harness import expect, expect_equal
 from helm_release import SINGLE, Release
 from on_kubernetes import kubernetes_test
@@ -20,6 +22,19 @@ def chart_runs_with_ipv6(kube):
     (connector,) = kube.pods("lockstep-sync")
     kube.wait(lambda: kube.run("curl", "--fail", "--silent", f"http://[{connector.address}]:8479/metrics",
                                check=False).returncode == 0, "the connector's metrics", timeout=60)
+
+
+@kubernetes_test()
+def chart_names_hosts_and_zones(kube):
+    """This control plane does not copy the zone from the node, so the test labels the pod."""
+    release = Release(kube, *SINGLE, r"podLabels.topology\.kubernetes\.io/zone=eu-1a")
+    pod = release.pod(0)
+
+    def labels():
+        (node,) = json.loads(pod.run("lockstep", "status", "--json")[0])["nodes"]
+        return node["host"], node["zone"]
+
+    kube.wait(lambda: labels() == (pod.host, "eu-1a"), "the labels")
 
 
 @kubernetes_test()

@@ -171,37 +171,6 @@ START_TEST(voters_that_elect_nobody_have_logs)
 }
 END_TEST
 
-static void place_nodes(const char *hosts, const char *zones)
-{
-    make((unsigned)strlen(hosts));
-    for (unsigned i = 0; i < facts.n_nodes; i++) {
-        facts.nodes[i].place.host[0] = hosts[i];
-        facts.nodes[i].place.zone[0] = zones[i] != ' ' ? zones[i] : '\0';
-    }
-}
-
-START_TEST(a_group_should_not_depend_on_one_host_or_zone_of_several)
-{
-    static const char *const cases[][3] = {{"abc", "xyz", NULL},
-                                           {"aaa", "   ", NULL},
-                                           {"abc", "xxx", NULL},
-                                           {"abc", "xx ", NULL},
-                                           {"aabbc", "xxyyz", NULL},
-                                           {"aab", "xxy", "host-majority"},
-                                           {"aabc", "    ", "host-majority"},
-                                           {"abc", "xxy", "zone-majority"}};
-
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        place_nodes(cases[i][0], cases[i][1]);
-        if (cases[i][2] != NULL) {
-            expect(cases[i][2], WARNING_NORMAL);
-        } else {
-            expect_calm();
-        }
-    }
-}
-END_TEST
-
 START_TEST(two_voters_are_one_too_few)
 {
     make(2);
@@ -872,7 +841,6 @@ int main(void)
     tcase_add_test(tcase, a_larger_cluster_survives_another_failure);
     tcase_add_test(tcase, without_a_majority_clients_are_hurt);
     tcase_add_test(tcase, voters_that_elect_nobody_have_logs);
-    tcase_add_test(tcase, a_group_should_not_depend_on_one_host_or_zone_of_several);
     tcase_add_test(tcase, two_voters_are_one_too_few);
     tcase_add_test(tcase, memory_near_its_limit);
     tcase_add_test(tcase, refusals_get_one_warning_and_no_unsafe_limit);

@@ -14,7 +14,7 @@ fi
 if lockstepd --help | grep -q -e --wait-for-init; then export LOCKSTEPD_WAIT_FOR_INIT=yes; fi
 # Images up to 0.6.0 lack these options. A label has at most 64 characters, and the name of a Kubernetes node 253.
 if lockstepd --help | grep -q -e --host-name; then
-    if [ ${#POD_HOST} -gt 64 ]; then POD_HOST=$(printf %.53s-%s "$POD_HOST" "$(echo "$POD_HOST" | cksum | cut -d' ' -f1)"); fi
+    [ ${#POD_HOST} -le 64 ] || POD_HOST=$(printf %.53s-%.10s "$POD_HOST" "$(echo "$POD_HOST" | sha256sum)")
     export LOCKSTEPD_HOST_NAME="${LOCKSTEPD_HOST_NAME-$POD_HOST}"
     export LOCKSTEPD_AVAILABILITY_ZONE="${LOCKSTEPD_AVAILABILITY_ZONE-$POD_ZONE}"
 fi
