@@ -17,8 +17,9 @@ def label(shard, hosts, zones):
     for node, host, zone in zip(shard.nodes, hosts, zones):
         node.start(["--host-name", host, "--availability-zone", zone])
     shard.start()
+    wanted = list(zip(hosts, zones))
     for node in shard.nodes:
-        wait_for(lambda node=node: [(row["host"], row["zone"]) for row in node.status()["members"]] == list(zip(hosts, zones)),
+        wait_for(lambda node=node: [(row["host"], row["zone"]) for row in node.status()["members"]] == wanted,
                  what="%r to know the labels" % node)
     return shard
 
@@ -63,6 +64,9 @@ def domains_are_not_shown_without_labels(cluster):
     expect_equal(node.call("CLUSTER", "SLOTS")[0][2][3], [], "CLUSTER SLOTS")
     with node.client() as client:
         expect_error(client, "ERR", "CONFIG", "SET", "availability-zone", "a,b")
+        client.call("CONFIG", "SET", "availability-zone", "a")
+        client.call("CONFIG", "SET", "availability-zone", "")
+        expect(b"availability_zone" not in client.call("HELLO"), "HELLO names a zone that was cleared")
     path = os.path.join(cluster.dir, "valkey.conf")
     with open(path, "w") as file:
         file.write("bind 127.0.0.1\navailability-zone eu-1a\n")
@@ -93,6 +97,9 @@ def domains_sum_up_a_host_that_is_down():
         expect("host c is down" in text and "does not answer" not in text, "%s", text)
         nodes = run_json("status", "--addr", addr(cluster), code=3)["all_nodes"]
         expect_equal([node["host"] + node["zone"] for node in nodes], ["ax", "by", "cz"] * 2, "the labels")
+        cluster.shards[1].kill_all()
+        text = run("status", "--addr", addr(cluster), code=3)
+        expect("host %s is down" % HOST not in text, "%s", text)
 
 
 @test
@@ -108,8 +115,8 @@ def domains_are_reported_as_in_valkey():
             wait_for(lambda: wanted == {pairs(row)[b"port"]: pairs(row).get(b"availability-zone")
                                         for shard in client.call("CLUSTER", "SHARDS") for row in pairs(shard)[b"nodes"]},
                      what="the zones in CLUSTER SHARDS")
-            expect_equal({row[1]: pairs(row[3])[b"availability-zone"] for run_ in client.call("CLUSTER", "SLOTS") for row in run_[2:]},
-                         wanted, "CLUSTER SLOTS")
+            rows = [row for slots in client.call("CLUSTER", "SLOTS") for row in slots[2:]]
+            expect_equal({row[1]: pairs(row[3])[b"availability-zone"] for row in rows}, wanted, "CLUSTER SLOTS")
 
 
 @test
@@ -169,4 +176,5 @@ def domains_let_glide_read_in_its_zone():
                            cwd=cluster.dir, env=dict(os.environ, PYTHONPATH=os.path.join(folder, "site")), check=True,
                            timeout=2 * PATIENCE)
             reads = [calls(node, "get") - old for node, old in zip(cluster.nodes, before)]
-            expect(reads[i] > 0 and reads[i + 3] > 0 and reads[i] + reads[i + 3] == sum(reads) >= 100, "zone %s: %s", zone, reads)
+            expect(reads[i] > 0 and reads[i + 3] > 0 and reads[i] + reads[i + 3] == sum(reads) >= 100,
+                   "zone %s: %s", zone, reads)

@@ -19,6 +19,9 @@ static struct host host_of(const struct cluster_status *cluster_status, const st
     for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at);) {
         const struct node_status *status = &at.node->status;
         if (strcmp(node_member_host(&at.node->member), node_member_host(&node->member)) != 0) {
+            /* The labels of a shard that is down are unknown, so its node may be on any host with that address. */
+            host.answering += at.node->up && node->member.place.host[0] == '\0' &&
+                              strcmp(at.node->member.address.host, node->member.address.host) == 0;
             continue;
         }
         host.first = host.first != NULL ? host.first : at.node;
