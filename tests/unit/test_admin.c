@@ -367,7 +367,7 @@ START_TEST(status_and_info_say_who_reads_and_how)
         strstr(text, ",\"local_reads\":\"new-term\",\"local_left_us\":0,\"exposed\":98,\"transfers\":2,"));
     ck_assert_ptr_nonnull(strstr(text, ",\"reads\":{\"local\":11,\"waited\":12,\"confirmed\":0,\"riding\":0,"
                                        "\"session\":13,\"stale\":14,\"too_stale\":15}"));
-    ck_assert_ptr_nonnull(strstr(text, ",\"grant_left_us\":500}"));
+    ck_assert_ptr_nonnull(strstr(text, ",\"grant_left_us\":500,"));
     free(text);
     text = bulk_of("INFO lockstep");
     ck_assert_ptr_nonnull(strstr(text, "\r\nlocal_reads:0\r\nlocal_reads_off:new-term\r\nlocal_reads_left_us:0\r\n"));

@@ -93,7 +93,8 @@ void finder_check_domains(struct finder *f, const struct state_group *group)
             voters[n++] = last->place;
         }
     }
-    if (n == 0 || group->is_retired || facts->replaced_id != 0) { /* a replacement changes the voters one by one */
+    /* A replacement changes the voters one by one, and the copy of a region that is cut off may be outdated. */
+    if (n == 0 || group->is_retired || facts->replaced_id != 0 || (group->is_copy && group->leader == 0)) {
         return;
     }
     if (n == 1 && facts->n_nodes >= 3) {

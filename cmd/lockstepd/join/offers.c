@@ -274,7 +274,7 @@ static uint64_t pass_on(struct gate *gate, const struct replica_info *info, cons
     struct spare_offer spare = {
         .address = offer->address, .after_us = after_us(gate, offer), .was_met = was_met(first, info, offer->address)};
 
-    spare_fit_judge(gate->node, &place, spare.fits);
+    spare_fit_check(gate->node, &place, spare.fits);
     const struct replacement before = *replacement_newest(group_replica(first));
     const uint64_t id = replacement_offer(group_replica(first), &spare, problem);
     const struct replacement *now = replacement_newest(group_replica(first));

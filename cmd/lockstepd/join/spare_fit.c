@@ -3,9 +3,9 @@
 #include "cmd/lockstepd/node/place.h"
 #include "cmd/topology/domains.h"
 
-/* The spare would take the vote of `heir_of`. That is the member to be replaced, unless the member is itself the new
+/* The spare would take the vote of `old_id`. That is the member to be replaced, unless the member is itself the new
  * node of a replacement. */
-static void judge_in(struct node *node, struct group *group, const struct place *spare, uint64_t heir_of,
+static void check_in(struct node *node, struct group *group, const struct place *spare, uint64_t old_id,
                      struct spare_fit *fit)
 {
     struct place others[REPLICA_SERVERS_MAX];
@@ -16,8 +16,8 @@ static void judge_in(struct node *node, struct group *group, const struct place 
     replica_info(group_replica(group), &info);
     for (const struct replica_server *server = info.servers; server < info.servers + info.n_servers; server++) {
         const struct place place = place_of(node_first_group(node), server);
-        if (server->id == fit->id || server->id == heir_of) {
-            votes = votes || server->voter || heir_of != fit->id;
+        if (server->id == fit->id || server->id == old_id) {
+            votes = votes || server->voter || old_id != fit->id;
             was_there = was_there || strcmp(place.host, spare->host) == 0;
         } else if (server->voter) {
             others[n++] = place;
@@ -30,7 +30,7 @@ static void judge_in(struct node *node, struct group *group, const struct place 
     }
 }
 
-void spare_fit_judge(struct node *node, const struct place *spare, struct spare_fit fits[REPLICA_SERVERS_MAX])
+void spare_fit_check(struct node *node, const struct place *spare, struct spare_fit fits[REPLICA_SERVERS_MAX])
 {
     struct replica *first = group_replica(node_first_group(node));
     const struct replacement *last = replacement_newest(first);
@@ -42,7 +42,7 @@ void spare_fit_judge(struct node *node, const struct place *spare, struct spare_
         const bool is_new = last->stage == REPLACEMENT_RUNNING && last->new_id == id;
         fits[i] = (struct spare_fit){.id = id};
         for (unsigned g = 0; g < node_groups(node); g++) {
-            judge_in(node, node_group(node, g), spare, is_new ? last->old_id : id, &fits[i]);
+            check_in(node, node_group(node, g), spare, is_new ? last->old_id : id, &fits[i]);
         }
     }
 }

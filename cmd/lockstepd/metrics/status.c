@@ -124,7 +124,6 @@ static void member_write(struct resp_buffer *out, struct node *node, const struc
     buffer_printf(out, ",\"peer_address\":");
     json_address(out, m->host, m->peer_port);
     buffer_printf(out, ",\"voter\":%s,\"connected\":%s", m->voter ? "true" : "false", m->connected ? "true" : "false");
-    place_write(out, &place);
     if (node_has_duplicate(node, m->id)) {
         buffer_printf(out, ",\"duplicate\":true");
     }
@@ -140,6 +139,7 @@ static void member_write(struct resp_buffer *out, struct node *node, const struc
         buffer_printf(out, ",\"differs\":%s,\"grant_left_us\":%" PRIu64, m->differs ? "true" : "false",
                       m->grant_left_us);
     }
+    place_write(out, &place);
     buffer_printf(out, "}");
 }
 
