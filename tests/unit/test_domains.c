@@ -29,7 +29,9 @@ START_TEST(a_group_should_not_depend_on_one_host_or_zone_of_several)
     found = (struct warnings){0};
     for (unsigned i = 0; i < facts.n_nodes; i++) {
         voters[i].host[0] = cases[_i].hosts[i];
-        memcpy(voters[i].zone, &cases[_i].zones[i], cases[_i].zones[i] != ' ');
+        if (cases[_i].zones[i] != ' ') {
+            voters[i].zone[0] = cases[_i].zones[i];
+        }
         facts.nodes[i].place = voters[i];
         facts.groups[0].votes[i] = true;
     }

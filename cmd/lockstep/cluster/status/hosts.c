@@ -49,7 +49,7 @@ void hosts_add_problems(const struct cluster_status *cluster_status, json_t *pro
 
     for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at);) {
         const struct host host = host_of(cluster_status, at.node);
-        if (host.first == at.node && hosts_is_down(cluster_status, at.node)) {
+        if (host.nodes > 1 && host.answering == 0 && host.first == at.node) {
             (void)snprintf(text, sizeof text,
                            "host %s is down: none of its %u nodes answers (node %s: %s). Start them, or repair the "
                            "network. If the host is lost, see lockstep member replace",
