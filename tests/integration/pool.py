@@ -16,8 +16,8 @@ from test_backup import run
 class Pool:
     """As a context manager, it starts hosts 1 to `hosts`. `lines` go into the file of each, and `own(host)` gives more."""
 
-    def __init__(self, hosts, nodes, lines=(), own=lambda host: ()):
-        self.n_hosts, self.nodes, self.lines, self.own = hosts, nodes, list(lines), own
+    def __init__(self, hosts, nodes, lines=(), own=lambda host: (), joins=None):
+        self.n_hosts, self.nodes, self.lines, self.own, self.joins = hosts, nodes, list(lines), own, joins
         self.network, self.running = f"127.{random.randrange(1, 255)}.{random.randrange(255)}", {}
         self.regions = {}
 
@@ -44,7 +44,7 @@ class Pool:
         return ",".join(f"{self.address(host)}:{self.ports[0]}" for host in sorted({host for host, _ in self.running}))
 
     def start(self, host, only=None):
-        seeds = ",".join(f"{self.address(other)}:{self.ports[0]}" for other in (1, 2, 3))
+        seeds = self.joins or ",".join(f"{self.address(other)}:{self.ports[0]}" for other in (1, 2, 3))
         lines = [f"pool {self.address(host)}:{self.ports[0]} {self.regions.get(host, '')}", f"pool-nodes {self.nodes}",
                  f"pool-seeds {seeds}", f"bind {self.address(host)}", f"dir {self.dir}/{host}",
                  "election-timeout-ms 1000", "spare-after 3", *self.lines, *self.own(host)]

@@ -125,7 +125,7 @@ def a_pool_works_with_regions():
 def a_cluster_without_a_pool_takes_its_hosts():
     with secured_cluster(password="secret", flags=["--spare-after", "2"]) as cluster:
         seeds = ",".join(f"127.0.0.1:{node.port}:{node.peer_port}" for node in cluster.nodes)
-        with Pool(2, 1, [f"pool-seeds {seeds}"], lambda host: ["requirepass " + ("wrong", "secret")[host - 1]]) as pool:
+        with Pool(2, 1, own=lambda host: ["requirepass " + ("wrong", "secret")[host - 1]], joins=seeds) as pool:
             def hosts():
                 with cluster.leader().client() as client:
                     return {host["name"]: host for host in json.loads(client.call("LOCKSTEP", "SHARD", "HOSTS"))["hosts"]}
