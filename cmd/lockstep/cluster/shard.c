@@ -77,7 +77,7 @@ static const char usage_text[] =
     "         down\n"
     "  nodes  those that are connected to the first shard's leader, and all\n"
     "  full   memory as a share of maxmemory\n"
-    "  load   requests per second at all its nodes, weighed by their cost\n"
+    "  load   execution time per second at all its nodes; a plain GET counts 1\n"
     "\n"
     "Exit codes:\n"
     "  0  done\n" EXIT_CHANGE_TEXT "  3  status: a shard is down or joining. check: some requests would be refused\n"

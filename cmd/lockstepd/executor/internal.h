@@ -125,7 +125,7 @@ static inline void exec_meter_begin(struct executor *ex, const struct exec_sessi
 }
 
 /* The slow path of exec_meter_end: for a call that was timed or large, or that another node counts. */
-void exec_meter_note(struct meter *meter, const struct exec_request *request, struct meter_call *call, bool failed);
+void exec_meter_note(struct executor *ex, const struct exec_request *request, struct meter_call *call, bool failed);
 
 /* `request` is the request that the call belongs to. It may be NULL for a read of a local session. */
 static inline void exec_meter_end(struct executor *ex, const struct exec_request *request, struct meter_call call,
@@ -137,7 +137,7 @@ static inline void exec_meter_end(struct executor *ex, const struct exec_request
     if (meter_is_large(meter, &call, meter_reply_bytes(meter, render_bytes(reply))) || meter_is_timing(meter) ||
         (call.session->reports && request != NULL && request->command == NULL)) {
         struct meter_call copy = call; /* so that `call` stays in registers */
-        exec_meter_note(meter, request, &copy, failed);
+        exec_meter_note(ex, request, &copy, failed);
     } else {
         (void)meter_end(meter, failed);
     }

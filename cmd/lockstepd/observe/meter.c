@@ -88,7 +88,7 @@ static struct meter_row *move_call(struct meter *m, struct meter_call *call)
     return to;
 }
 
-static void note_time(struct meter *m, struct meter_row *row, const struct meter_call *call)
+static uint64_t note_time(struct meter *m, struct meter_row *row, const struct meter_call *call)
 {
     const uint64_t calls = call->is_sample && row->calls > row->covered ? row->calls - row->covered : 1;
 
@@ -99,6 +99,7 @@ static void note_time(struct meter *m, struct meter_row *row, const struct meter
     if (call->ns >= m->slow_ns) {
         m->slow(m->ctx, call);
     }
+    return calls;
 }
 
 void meter_add(struct meter *m, const struct meter_call *call, bool failed)
@@ -107,33 +108,34 @@ void meter_add(struct meter *m, const struct meter_call *call, bool failed)
 
     meter_count(m, row, 1, failed);
     if (call->ns > 0) {
-        note_time(m, &m->rows[row], call);
+        (void)note_time(m, &m->rows[row], call);
     }
 }
 
 void meter_add_time(struct meter *m, const struct meter_call *call)
 {
-    note_time(m, &m->rows[meter_row_of(m, call->command)], call);
+    (void)note_time(m, &m->rows[meter_row_of(m, call->command)], call);
 }
 
-void meter_stop(struct meter *m, struct meter_call *call)
+uint64_t meter_stop(struct meter *m, struct meter_call *call)
 {
     const uint64_t ns = m->spent_ns + uv_hrtime() - m->since_ns;
     struct meter_row *row = m->row->stands_in ? move_call(m, call) : m->row;
 
     m->since_ns = 0;
     if (m->asked && ns < TOO_SHORT_NS) {
-        return;
+        return 0;
     }
     if (!m->asked) {
         row->next = choose_next(m, row->calls);
     }
     call->ns = ns;
     call->is_sample = !m->asked && ns < LONG_NS;
-    note_time(m, row, call);
+    const uint64_t calls = note_time(m, row, call);
     if (m->each != NULL) {
         m->each(m->ctx, call);
     }
+    return calls;
 }
 
 struct meter_pause meter_pause(struct meter *m)

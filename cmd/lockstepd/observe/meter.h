@@ -135,8 +135,9 @@ static inline void meter_weigh(struct meter *meter, struct meter_call *call, siz
         meter->large(meter->ctx, call);
     }
 }
-/* Stop the clock and record the call. The caller fills in `call`, except for its time. */
-void meter_stop(struct meter *meter, struct meter_call *call);
+/* Stop the clock and record the call. The caller fills in `call`, except for its time. Returns the number of calls that
+ * this one stands for; 0: its time was discarded. */
+uint64_t meter_stop(struct meter *meter, struct meter_call *call);
 
 /* Calls that are not timed, and their errors. */
 static inline void meter_count(struct meter *meter, unsigned row, unsigned calls, bool failed)

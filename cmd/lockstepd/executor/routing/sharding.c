@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/routing/seal.h"
 #include "consensus/plant.h"
@@ -13,7 +14,9 @@
 #include "store/settings.h"
 #include "store/slots.h"
 
-/* Weights in a slot's load: all nodes of a shard log and apply a write, but only one executes a read. */
+/* A slot's load is execution time, in units of about what a plain GET costs a node. No request counts less than one. */
+#define LOAD_UNIT_NS 2000u
+/* The factors of that time: all nodes of a shard log and apply a write, but only one executes a read. */
 #define READ_LOAD 1u
 #define WRITE_LOAD 4u
 
@@ -168,6 +171,30 @@ void sharding_count(const struct executor *ex, const struct store_request *in, u
     }
     if (ex->sharding.seen != NULL) {
         ex->sharding.seen(ex->sharding.seen_ctx, in);
+    }
+}
+
+static void tally_cb(void *ctx, unsigned slot)
+{
+    (void)slot;
+    ++*(unsigned *)ctx;
+}
+
+void sharding_count_time(const struct executor *ex, const struct store_request *in, uint64_t ns, uint64_t calls)
+{
+    unsigned n_slots = 0;
+
+    if (ex->sharding.load == NULL || ns <= LOAD_UNIT_NS || calls == 0) {
+        return;
+    }
+    /* A longer gap between samples consists of calls that other nodes have executed. */
+    const uint64_t total_ns = (ns - LOAD_UNIT_NS) * min_u64(calls, 2 * (uint64_t)METER_INTERVAL);
+    const uint64_t load = total_ns * (exec_is_write(in->command) ? WRITE_LOAD : READ_LOAD) / LOAD_UNIT_NS;
+
+    store_request_each_slot(ex->config.store, in, tally_cb, &n_slots);
+    if (n_slots > 0) {
+        struct count count = {ex->sharding.load, (uint32_t)min_u64(load / n_slots, INT32_MAX)};
+        store_request_each_slot(ex->config.store, in, count_cb, &count);
     }
 }
 

@@ -48,7 +48,9 @@ bool sharding_is_locked(const struct executor *ex, const struct exec_session *se
 /* True if the request needs all shards but would run only on this one: it concerns all keys
  * (exec_session.wants_all_shards), or changes users, options or functions. */
 bool sharding_is_partial(const struct executor *ex, const struct exec_session *session, const struct store_request *in);
-/* Count a client's request in the load of its slots. */
+/* Adds the least that a client's request costs to the load of its slots. */
 void sharding_count(const struct executor *ex, const struct store_request *input, unsigned slot);
+/* Adds the rest, for a command that has taken `ns`. It is a sample that stands for so many `calls`. */
+void sharding_count_time(const struct executor *ex, const struct store_request *input, uint64_t ns, uint64_t calls);
 
 #endif

@@ -12,11 +12,15 @@
 
 /* --- Pausing ------------------------------------------------------------------------------------------------------ */
 
-void exec_meter_note(struct meter *meter, const struct exec_request *request, struct meter_call *call, bool failed)
+void exec_meter_note(struct executor *ex, const struct exec_request *request, struct meter_call *call, bool failed)
 {
+    struct meter *meter = ex->config.meter;
+
     meter_weigh(meter, call, call->reply_bytes);
     if (meter_end(meter, failed)) {
-        meter_stop(meter, call);
+        const struct store_request in = {.command = call->command, .argv = call->argv, .argc = call->argc};
+        const uint64_t calls = meter_stop(meter, call);
+        sharding_count_time(ex, &in, call->ns, calls);
     }
     if (call->session->reports) {
         calls_report(call->session, request,
