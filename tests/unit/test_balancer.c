@@ -2,6 +2,7 @@
 #include <check.h>
 #include <string.h>
 
+#include "cmd/lockstepd/control/balancer/elastic.h"
 #include "cmd/lockstepd/control/balancer/goal.h"
 #include "cmd/lockstepd/control/balancer/plan.h"
 #include "cmd/lockstepd/control/balancer/report.h"
@@ -286,18 +287,127 @@ START_TEST(auto_acts_after_five_minutes_of_imbalance)
 {
     uint64_t since_ms = 0;
 
-    plan.imbalance_percent = 10;
-    ck_assert(!plan_is_due(&plan, 1000, &since_ms));
-    ck_assert(!plan_is_due(&plan, 300999, &since_ms));
-    ck_assert(plan_is_due(&plan, 301000, &since_ms));
-    plan.imbalance_percent = 9;
-    ck_assert(!plan_is_due(&plan, 302000, &since_ms));
-    plan.imbalance_percent = 50;
-    ck_assert(!plan_is_due(&plan, 303000, &since_ms));
+    ck_assert(!plan_has_lasted(true, 1000, PLAN_AUTO_AFTER_MS, &since_ms));
+    ck_assert(!plan_has_lasted(true, 300999, PLAN_AUTO_AFTER_MS, &since_ms));
+    ck_assert(plan_has_lasted(true, 301000, PLAN_AUTO_AFTER_MS, &since_ms));
+    ck_assert(!plan_has_lasted(false, 302000, PLAN_AUTO_AFTER_MS, &since_ms));
+    ck_assert(!plan_has_lasted(true, 303000, PLAN_AUTO_AFTER_MS, &since_ms));
 
     ck_assert(plan_slot_rests(5000, 3604999));
     ck_assert(!plan_slot_rests(5000, 3605000));
     ck_assert(!plan_slot_rests(1, 2));
+}
+END_TEST
+
+/* Executes the plan that `elastic` chooses, as if all earlier moves were long ago. Returns its aim, or -1. */
+static int elastic_step(void)
+{
+    static struct plan plans[GOAL_AIMS];
+    struct elastic_findings findings = {0};
+    uint64_t memory[STORE_SHARDS_MAX] = {0};
+    enum goal_aim aim;
+
+    for (unsigned i = 0; i < GOAL_AIMS; i++) {
+        input.leaves_room = i == AIM_LOAD;
+        ck_assert(plan_balance(&input, i == AIM_LOAD ? PLAN_BY_LOAD : PLAN_BY_MEMORY, &plans[i]));
+    }
+    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+        memory[input.owner[slot]] += input.bytes[slot];
+    }
+    elastic_examine(&findings, &input, plans, memory);
+    if (!elastic_choose(&findings, &aim)) {
+        return -1;
+    }
+    plan = plans[aim];
+    memcpy(input.owner, plan.owner, sizeof input.owner);
+    return (int)aim;
+}
+
+static void heat(unsigned first, unsigned n, uint64_t total)
+{
+    for (unsigned slot = first; slot < first + n; slot++) {
+        input.load[slot] += total / n;
+    }
+}
+
+START_TEST(elastic_prefers_even_load_to_even_memory_while_the_load_lasts)
+{
+    make(2, 2, 1024);
+    heat(0, 4096, ELASTIC_LITTLE_LOAD / 2);
+    ck_assert_int_eq(elastic_step(), -1);
+    heat(0, 4096, 8 * ELASTIC_LITTLE_LOAD);
+    ck_assert_int_eq(elastic_step(), AIM_LOAD);
+    assert_near(planned(0, input.load), planned(1, input.load), 5);
+    ck_assert_int_eq(elastic_step(), -1);
+    memset(input.load, 0, sizeof input.load);
+    ck_assert_int_eq(elastic_step(), AIM_MEMORY);
+    ck_assert_int_eq(elastic_step(), -1);
+}
+END_TEST
+
+START_TEST(elastic_relieves_a_full_shard_first_and_fills_none_for_load)
+{
+    make(2, 2, 1024);
+    input.shards[0].maxmemory = input.shards[1].maxmemory = 16 * MIB;
+    memset(input.owner, 1, KEY_SLOTS);
+    memset(input.owner, 0, 2048);
+    heat(0, 2048, 8 * ELASTIC_LITTLE_LOAD);
+    ck_assert_int_eq(elastic_step(), AIM_ROOM);
+    while (elastic_step() == AIM_LOAD) {
+    }
+    ck_assert_uint_le(planned(1, input.bytes), 16 * MIB / 3 * 2);
+    ck_assert_int_eq(elastic_step(), -1);
+}
+END_TEST
+
+/* Even without the hour for which a moved slot stays, and with 2 % of noise in each measurement. */
+START_TEST(elastic_moves_end_under_a_steady_load)
+{
+    static uint64_t steady[KEY_SLOTS];
+    unsigned n_plans = 0;
+
+    random_state = (uint64_t)_i;
+    const unsigned n = 2 + (unsigned)random_below(7);
+    make(n, n - (unsigned)random_below(2), 1024);
+    for (unsigned i = 0; i < 6; i++) {
+        const unsigned width = 1u << random_below(13), first = (unsigned)random_below(KEY_SLOTS - width);
+        heat(first, width, random_below(10 * ELASTIC_LITTLE_LOAD));
+    }
+    const uint64_t maxmemory = _i % 3 == 0 ? 0 : 16 * MIB / n * (120 + random_below(150)) / 100;
+    for (unsigned shard = 0; shard < n; shard++) {
+        input.shards[shard].maxmemory = maxmemory;
+    }
+    memcpy(steady, input.load, sizeof steady);
+    for (unsigned round = 0; round < 30; round++) {
+        for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+            input.load[slot] = steady[slot] * (98 + random_below(5)) / 100;
+        }
+        n_plans += elastic_step() >= 0;
+    }
+    ck_assert_uint_le(n_plans, 6);
+}
+END_TEST
+
+static bool are_crowded(uint64_t maxmemory, const uint64_t memory[2], const uint64_t busy_percent[2])
+{
+    struct elastic_usage usage = {0};
+
+    for (unsigned i = 0; i < 2; i++) {
+        elastic_add_usage(&usage, &(struct shard_report){.numbers = {[REPORT_MEMORY] = memory[i],
+                                                                     [REPORT_MAXMEMORY] = maxmemory,
+                                                                     [REPORT_BUSY_PERCENT] = busy_percent[i]}});
+    }
+    return elastic_is_crowded(&usage);
+}
+
+START_TEST(a_shard_is_wanted_only_if_moves_would_not_help)
+{
+    const uint64_t none[] = {0, 0}, one[] = {100, 20}, both[] = {85, 80};
+
+    ck_assert(are_crowded(100, both, none));
+    ck_assert(are_crowded(0, none, both));
+    ck_assert(!are_crowded(100, one, one));
+    ck_assert(!are_crowded(0, both, none));
 }
 END_TEST
 
@@ -335,9 +445,11 @@ END_TEST
 
 START_TEST(goals_keep_their_texts)
 {
-    static const char *const good[] = {"done", "stopped", "failed no room at all", "memory",
-                                       "load", "auto",    "move 63 0-99,512",      "remove 9223372036854775810"};
-    static const char *const bad[] = {"", "shuffle", "memory 1", "move 64 1", "move 1 16384", "remove 3", "remove"};
+    static const char *const good[] = {
+        "done",      "stopped",          "failed no room at all",     "memory", "load", "auto", "auto load",
+        "auto room", "move 63 0-99,512", "remove 9223372036854775810"};
+    static const char *const bad[] = {"",          "shuffle",      "memory 1", "auto 1",
+                                      "move 64 1", "move 1 16384", "remove 3", "remove"};
     char text[GOAL_TEXT_BYTES];
     struct goal goal;
 
@@ -377,6 +489,10 @@ int main(void)
     tcase_add_loop_test(tcase, random_clusters_become_even_and_then_stay, 0, 40);
     tcase_add_test(tcase, failing_moves_are_retried_for_ten_minutes_unless_memory_is_lacking);
     tcase_add_test(tcase, auto_acts_after_five_minutes_of_imbalance);
+    tcase_add_test(tcase, elastic_prefers_even_load_to_even_memory_while_the_load_lasts);
+    tcase_add_test(tcase, elastic_relieves_a_full_shard_first_and_fills_none_for_load);
+    tcase_add_loop_test(tcase, elastic_moves_end_under_a_steady_load, 0, 40);
+    tcase_add_test(tcase, a_shard_is_wanted_only_if_moves_would_not_help);
     tcase_add_test(tcase, a_report_is_read_as_it_was_written_and_never_beyond_its_end);
     tcase_add_test(tcase, goals_keep_their_texts);
     suite_add_tcase(suite, tcase);

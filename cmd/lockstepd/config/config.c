@@ -146,7 +146,7 @@ const char *config_choices(enum config_type type)
     case CONFIG_ORDER:
         return "connection, slot, batch";
     case CONFIG_BALANCE:
-        return "manual, auto";
+        return "manual, auto, elastic";
     default:
         return "";
     }

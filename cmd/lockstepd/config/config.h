@@ -209,7 +209,8 @@ struct config {
 enum config_read_grants { READ_GRANTS_ALL, READ_GRANTS_LEADER };
 /* With several shards: which requests of a pipeline take effect in order. */
 enum config_pipeline_order { PIPELINE_ORDER_CONNECTION, PIPELINE_ORDER_SLOT, PIPELINE_ORDER_BATCH };
-enum config_shard_balance { SHARD_BALANCE_MANUAL, SHARD_BALANCE_AUTO };
+enum config_shard_balance { SHARD_BALANCE_MANUAL, SHARD_BALANCE_AUTO, SHARD_BALANCE_ELASTIC };
+#define SHARD_BALANCE_ELASTIC_LEVEL 12u /* older nodes can't read that value */
 
 /* The limit in force; 0: none. */
 static inline uint64_t config_maxmemory(const struct config *config)
@@ -254,7 +255,7 @@ enum config_type {
     CONFIG_POLICY,    /* a word: STORE_POLICY_NAMES */
     CONFIG_AUTH,      /* a word: no, optional, yes */
     CONFIG_ORDER,     /* a word: connection, slot, batch */
-    CONFIG_BALANCE,   /* a word: manual, auto */
+    CONFIG_BALANCE,   /* a word: manual, auto, elastic */
     CONFIG_DATABASES, /* all, or numbers of databases: 0,3 */
     CONFIG_DATABASE_LIMITS, /* 1=4gb,2=512mb */
     CONFIG_USER_LIMITS,     /* batch:connections=100,requests=5000 web:requests=20000 */

@@ -146,7 +146,9 @@ static const struct config_option options[] = {
      "with an error, and changes nothing."},
     {"shard-balance", CONFIG_BALANCE, FIELD(shard_balance), 0, 0, "manual", CONFIG_CLUSTER,
      "manual: slots move between shards only on request. auto: the cluster also moves them when its shards have been "
-     "out of balance for some minutes."},
+     "out of balance for some minutes. elastic: it also evens out load, and takes a shard from the pool when the "
+     "shards "
+     "are nearly full or busy (needs feature level 12)."},
     {"shard-move-rate", CONFIG_SIZE64, FIELD(shard_move_rate), 0, TIB, "16mb", CONFIG_CLUSTER,
      "Most data that a shard sends per second when its slots move. A lower rate slows clients down less and takes "
      "longer. A move exceeds it to catch up with writes. 0: no limit."},

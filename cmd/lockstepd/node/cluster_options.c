@@ -108,6 +108,9 @@ static bool is_dormant(const struct cluster_options *o, struct group *group, con
     if (config_needs_level_11(option)) {
         return replica_feature_level_newest(group_replica(group)) < STORE_LEVEL_DATABASE_RULES;
     }
+    if (option->type == CONFIG_BALANCE && o->config->shard_balance == SHARD_BALANCE_ELASTIC) {
+        return replica_feature_level_newest(group_replica(group)) < SHARD_BALANCE_ELASTIC_LEVEL;
+    }
     return !config_is_given(o->config, option) &&
            (is_for_shards ? !store_setting_find(group_store(group), "shard-0", &(struct store_setting){0})
                           : strcmp(option->name, "spare-after-min") == 0);

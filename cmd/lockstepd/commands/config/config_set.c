@@ -191,6 +191,21 @@ static bool check_order(struct call *call, const struct config *trial)
                       "batch needs feature level 9: upgrade all nodes, then run lockstep upgrade");
 }
 
+static bool check_balance(struct call *call, const struct config *trial)
+{
+    const struct sessions *owner = call->session->owner;
+    bool is_set = false;
+
+    for (unsigned i = 2; i < call->argc; i += 2) {
+        is_set = is_set || arg_is(call->argv[i], "shard-balance");
+    }
+    return !is_set || trial->shard_balance != SHARD_BALANCE_ELASTIC ||
+           (replica_feature_level(group_replica(owner->first_group)) >= SHARD_BALANCE_ELASTIC_LEVEL &&
+            shards_secondaries_have_level(owner->shards, SHARD_BALANCE_ELASTIC_LEVEL)) ||
+           set_failed(call, "shard-balance",
+                      "elastic needs feature level 12: upgrade all nodes, then run lockstep upgrade");
+}
+
 /* A leader of an older version would evict from all databases, and its nodes would ignore the other options. */
 static bool check_level(struct call *call, const struct config_set *set)
 {
@@ -225,7 +240,8 @@ static bool read_pairs(struct call *call, struct config_set *set)
             return false;
         }
     }
-    if (!check_certificates(call, set, &trial) || !check_order(call, &trial) || !check_level(call, set)) {
+    if (!check_certificates(call, set, &trial) || !check_order(call, &trial) || !check_balance(call, &trial) ||
+        !check_level(call, set)) {
         return false;
     }
     if (trial.audit_users != NULL && trial.audit == NULL) {

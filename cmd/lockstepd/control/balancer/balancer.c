@@ -11,6 +11,7 @@
 #include "cmd/lockstepd/control/balancer/admin.h"
 #include "cmd/lockstepd/control/balancer/alignment.h"
 #include "cmd/lockstepd/control/balancer/status.h"
+#include "cmd/lockstepd/control/balancer/watch.h"
 #include "consensus/plant.h"
 
 #define SERVICE "shard.admin"
@@ -21,7 +22,6 @@
 /* Intervals between poll rounds */
 #define WORKING_MS 50u
 #define PAUSED_MS 500u
-#define WATCHING_MS 10000u /* with `shard-balance auto` */
 #define LONG_MOVE_BYTES ((uint64_t)1 << 20)
 /* Ages of the cached status for the console */
 #define FRESH_MS 1000u
@@ -54,10 +54,9 @@ struct balancer {
     uint64_t goal_revision;
     bool is_storing; /* a new goal is being stored, until the revision or the term changes */
     uint64_t stored_ms;
-    bool has_news;                         /* an owner or a leader has changed since the last round began */
-    uint64_t news_ms;                      /* when the last round with news began */
-    uint64_t uneven_ms;                    /* see plan_is_due */
-    uint64_t watched_ms;                   /* when plan_is_due was last called */
+    bool has_news;    /* an owner or a leader has changed since the last round began */
+    uint64_t news_ms; /* when the last round with news began */
+    struct balance_watch watch;
     struct request requests[REQUESTS_MAX]; /* the oldest first */
     unsigned n_requests;
     struct reply_record recent; /* see balancer_recent_status */
@@ -222,30 +221,14 @@ static bool add_request(struct balancer *b, const struct iovec *argv, unsigned a
 
 static bool is_watching(const struct balancer *b)
 {
-    return node_config(b->node)->shard_balance == SHARD_BALANCE_AUTO && shards_are_on(b->shards) &&
-           !goal_is_active(&b->goal) && now_ms(b) - b->watched_ms >= WATCHING_MS;
+    return !goal_is_active(&b->goal) && balance_watch_is_due(&b->watch, &b->parts[0].job, now_ms(b));
 }
 
 static void watch(struct balancer *b)
 {
-    struct goal goal = {.kind = GOAL_AUTO};
-    struct plan plan;
-    unsigned worst = 0;
+    struct goal goal = b->goal;
 
-    if (now_ms(b) - b->watched_ms > 3 * (uint64_t)WATCHING_MS) {
-        b->uneven_ms = 0; /* the imbalance was not monitored meanwhile */
-    }
-    b->watched_ms = now_ms(b);
-    for (unsigned i = 0; i < b->n_parts; i++) {
-        if (job_plan(&b->parts[i].job, &goal, &plan, goal.message) != JOB_PLANNED) {
-            b->uneven_ms = 0;
-            return;
-        }
-        worst = plan.imbalance_percent > worst ? plan.imbalance_percent : worst;
-    }
-    plan.imbalance_percent = worst;
-    if (plan_is_due(&plan, now_ms(b), &b->uneven_ms)) {
-        b->uneven_ms = 0;
+    if (balance_watch_check(&b->watch, &b->parts[0].job, now_ms(b), &goal)) {
         store_goal(b, &goal);
     }
 }
@@ -293,7 +276,7 @@ static bool moves_are_long(const struct balancer *b)
 static bool is_round_due(const struct balancer *b)
 {
     if (!goal_is_active(&b->goal)) {
-        return is_watching(b) ||
+        return (shards_are_on(b->shards) && is_watching(b)) ||
                (now_ms(b) - b->parts[0].shard_poll.begun_ms >= PAUSED_MS && alignment_is_due(&b->parts[0].job));
     }
     /* Poll less often during long moves: a round costs each leader about 1 ms. A move's end sets `has_news`. */
@@ -311,6 +294,7 @@ static bool follow_leadership(struct balancer *b)
     if (term != b->term) {
         b->term = term;
         b->is_storing = false;
+        b->watch = (struct balance_watch){0};
         reset_jobs(b);
         (void)end_round(b, true); /* its reports may be of any age */
     }
@@ -334,7 +318,7 @@ static void advance(struct balancer *b)
     }
     if (has_ended && !b->is_storing && goal_is_active(&b->goal)) {
         work(b);
-    } else if (has_ended && !b->is_storing && is_watching(b)) {
+    } else if ((has_ended || !shards_are_on(b->shards)) && !b->is_storing && is_watching(b)) {
         watch(b);
     }
     if (!is_round_open(b) && !b->is_storing && (is_asked || is_round_due(b))) {
@@ -460,6 +444,12 @@ bool balancer_call(struct balancer *b, const struct iovec *argv, unsigned argc, 
     }
     memcpy(words + 1, argv, argc * sizeof *argv);
     return shard_call(b->shards, 0, words, 1 + argc, done, ctx);
+}
+
+bool balancer_wants_shard(const struct balancer *b)
+{
+    return !b->is_stopped && b->term != 0 && !goal_is_active(&b->goal) &&
+           balance_watch_wants_shard(&b->watch, &b->parts[0].job);
 }
 
 void balancer_own_status(struct balancer *b, bool is_unconfirmed, struct store_reply *reply)

@@ -1,10 +1,11 @@
-/* Executes the operator's requests about shards, and rebalances them automatically with `shard-balance auto`
+/* Executes the operator's requests about shards, and rebalances them automatically with `shard-balance`
  * (docs/internals/SHARDS.md). It runs at the leader of the first shard. Loop thread only.
  *
  *   balancer_admin      the operator's requests: they change the list of shards, or the goal
  *   balancer_goal       the desired state, stored as a setting of the first shard
  *   balancer_job        the work for a goal: moves, failures, retiring shards
  *   balancer_plan       which shard should own which slot
+ *   balancer_watch      when the balancer sets a goal by itself; balancer_elastic has the rules of `elastic`
  *   balancer_survey     poll rounds, in which every shard is asked for a report
  *   balancer_reporter   each node's answers to polls; balancer_report is their encoding
  *   balancer_status     the replies to STATUS and to a dry run */
@@ -29,5 +30,8 @@ void balancer_own_status(struct balancer *balancer, bool is_unconfirmed, struct 
 /* For the console, which can't wait: returns the JSON of the last STATUS reply, and requests a newer one. The text is
  * borrowed until the next loop event. It is empty if there is no recent reply, or sharding is off. */
 struct iovec balancer_recent_status(struct balancer *balancer);
+/* True at the first shard's leader if `shard-balance` is `elastic`, and the shards have been nearly full or busy for a
+ * while. It stays true until the list of shards has grown, or the need has passed. A new shard gets slots by itself. */
+bool balancer_wants_shard(const struct balancer *balancer);
 
 #endif

@@ -7,6 +7,7 @@
 
 static const char *const names[GOAL_KINDS] = {"none", "done", "stopped", "failed", "memory",
                                               "load", "auto", "move",    "remove"};
+static const char *const aims[GOAL_AIMS] = {"", "load", "room"};
 
 const char *goal_name(enum goal_kind kind)
 {
@@ -21,6 +22,8 @@ bool goal_format(const struct goal *goal, char text[GOAL_TEXT_BYTES])
     switch (goal->kind) {
     case GOAL_FAILED:
         return snprintf(text, GOAL_TEXT_BYTES, "%s %s", name, goal->message) < (int)GOAL_TEXT_BYTES;
+    case GOAL_AUTO:
+        return snprintf(text, GOAL_TEXT_BYTES, "%s%s%s", name, goal->aim != AIM_MEMORY ? " " : "", aims[goal->aim]) > 0;
     case GOAL_MOVE:
         (void)slot_set_format(&goal->slots, slots);
         return snprintf(text, GOAL_TEXT_BYTES, "%s %u %s", name, goal->target, slots) < (int)GOAL_TEXT_BYTES;
@@ -49,6 +52,11 @@ static bool parse_rest(struct goal *goal, struct iovec rest)
     case GOAL_FAILED:
         (void)snprintf(goal->message, sizeof goal->message, "%.*s", (int)rest.iov_len, (const char *)rest.iov_base);
         return true;
+    case GOAL_AUTO:
+        for (unsigned aim = AIM_LOAD; aim < GOAL_AIMS; aim++) {
+            goal->aim = arg_is(rest, aims[aim]) ? (enum goal_aim)aim : goal->aim;
+        }
+        return rest.iov_len == 0 || goal->aim != AIM_MEMORY;
     case GOAL_MOVE:
         if (!arg_digits(take_word(&rest), &target) || target >= STORE_SHARDS_MAX) {
             return false;

@@ -18,14 +18,23 @@ enum goal_kind {
     /* Active goals */
     GOAL_MEMORY,
     GOAL_LOAD,
-    GOAL_AUTO, /* as GOAL_MEMORY, but slots that were moved lately stay */
+    GOAL_AUTO, /* begun by the balancer itself */
     GOAL_MOVE,
     GOAL_REMOVE,
     GOAL_KINDS
 };
 
+/* What GOAL_AUTO evens out. */
+enum goal_aim {
+    AIM_MEMORY, /* slots that were moved lately stay */
+    AIM_LOAD,   /* the same, unless a shard has no slots */
+    AIM_ROOM,   /* memory, with all slots */
+    GOAL_AIMS
+};
+
 struct goal {
     enum goal_kind kind;
+    enum goal_aim aim;                /* of GOAL_AUTO */
     unsigned target;                  /* GOAL_MOVE: the destination shard */
     struct slot_set slots;            /* GOAL_MOVE: the slots to move */
     uint64_t leaving;                 /* GOAL_REMOVE: a mask of the secondary shards to remove; otherwise 0 */

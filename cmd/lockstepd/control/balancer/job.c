@@ -90,12 +90,15 @@ static bool can_plan(const struct job *job, const struct goal *goal, char messag
 static void pin(const struct job *job, const struct goal *goal, struct balance_input *input)
 {
     const uint64_t time_ms = wall_clock_us() / 1000;
+    const bool spares_moved =
+        goal->kind == GOAL_AUTO && (goal->aim == AIM_MEMORY || (goal->aim == AIM_LOAD && !plan_has_empty_shard(input)));
     uint64_t epoch;
 
     input->pinned = (struct slot_set){0};
+    input->leaves_room = goal->kind == GOAL_AUTO && goal->aim == AIM_LOAD;
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
         (void)shards_owner(job->shards, slot, &epoch);
-        if (goal->kind == GOAL_REMOVE || (goal->kind == GOAL_AUTO && plan_slot_rests(epoch, time_ms))) {
+        if (goal->kind == GOAL_REMOVE || (spares_moved && plan_slot_rests(epoch, time_ms))) {
             slot_set_add(&input->pinned, slot);
         }
     }
@@ -124,7 +127,7 @@ enum job_planning job_plan(const struct job *job, const struct goal *goal, struc
         return JOB_IMPOSSIBLE;
     }
     if (goal->kind != GOAL_MOVE &&
-        !plan_balance(input, goal->kind == GOAL_LOAD ? PLAN_BY_LOAD : PLAN_BY_MEMORY, plan)) {
+        !plan_balance(input, goal->kind == GOAL_LOAD || goal->aim == AIM_LOAD ? PLAN_BY_LOAD : PLAN_BY_MEMORY, plan)) {
         (void)snprintf(message, GOAL_MESSAGE_BYTES,
                        "the other shards have no room: the data would fill more than 90 %% of their maxmemory");
         return JOB_IMPOSSIBLE;

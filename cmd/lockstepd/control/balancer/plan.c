@@ -68,9 +68,11 @@ static bool fits(const struct plan_shard *shard, uint64_t bytes)
 static bool slot_fits(const struct planner *p, unsigned shard, unsigned slot)
 {
     const struct plan_shard *to = &p->input->shards[shard];
+    const uint64_t bytes = p->peak_bytes[shard] + p->input->bytes[slot];
+    const bool has_room =
+        p->input->leaves_room && to->maxmemory != 0 ? bytes <= to->maxmemory / 3 * 2 : fits(to, bytes);
 
-    return p->input->bytes[slot] == 0 || fits(to, p->peak_bytes[shard] + p->input->bytes[slot]) ||
-           (to->evicts && !stays(p, p->input->owner[slot]));
+    return p->input->bytes[slot] == 0 || has_room || (to->evicts && !stays(p, p->input->owner[slot]));
 }
 
 static void assign_slot(struct planner *p, unsigned slot, unsigned shard)
@@ -304,6 +306,16 @@ bool plan_balance(const struct balance_input *input, enum plan_measure measure, 
     return true;
 }
 
+bool plan_has_empty_shard(const struct balance_input *input)
+{
+    bool has_empty = false;
+
+    for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
+        has_empty |= input->shards[shard].is_present && memchr(input->owner, (int)shard, KEY_SLOTS) == NULL;
+    }
+    return has_empty;
+}
+
 bool plan_give(const struct balance_input *input, const struct slot_set *slots, unsigned target, struct plan *plan)
 {
     struct planner p;
@@ -370,14 +382,14 @@ uint64_t plan_backoff_ms(unsigned failures)
     return (uint64_t)BACKOFF_MS << (failures < FAILURES_MAX ? failures : FAILURES_MAX);
 }
 
-bool plan_is_due(const struct plan *plan, uint64_t now_ms, uint64_t *since_ms)
+bool plan_has_lasted(bool holds, uint64_t now_ms, uint64_t wait_ms, uint64_t *since_ms)
 {
-    if (plan->imbalance_percent < PLAN_AUTO_PERCENT) {
+    if (!holds) {
         *since_ms = 0;
     } else if (*since_ms == 0) {
         *since_ms = now_ms;
     }
-    return *since_ms != 0 && now_ms - *since_ms >= PLAN_AUTO_AFTER_MS;
+    return holds && now_ms - *since_ms >= wait_ms;
 }
 
 bool plan_slot_rests(uint64_t epoch, uint64_t now_ms)

@@ -26,7 +26,11 @@ struct balance_input {
     uint8_t owner[KEY_SLOTS];
     uint64_t bytes[KEY_SLOTS], load[KEY_SLOTS];
     struct slot_set pinned; /* these slots stay where they are, unless their shard is draining */
+    bool leaves_room;       /* plan_balance fills only two thirds of a shard's maxmemory */
 };
+
+/* True if a shard that is present has no slots. */
+bool plan_has_empty_shard(const struct balance_input *input);
 
 struct plan {
     uint8_t owner[KEY_SLOTS];
@@ -65,8 +69,8 @@ uint64_t plan_backoff_ms(unsigned failures);
 /* `shard-balance auto` acts once the imbalance has been at least PLAN_AUTO_PERCENT for PLAN_AUTO_AFTER_MS. */
 #define PLAN_AUTO_PERCENT 10u
 #define PLAN_AUTO_AFTER_MS ((uint64_t)5 * 60 * 1000)
-/* True if automatic balancing should start. `*since_ms` keeps the time when the imbalance began; 0: there is none. */
-bool plan_is_due(const struct plan *plan, uint64_t now_ms, uint64_t *since_ms);
+/* True if a condition has held at each call for `wait_ms`. `*since_ms` keeps when it began; 0: it does not hold. */
+bool plan_has_lasted(bool holds, uint64_t now_ms, uint64_t wait_ms, uint64_t *since_ms);
 /* True if a slot with this epoch was moved within the last hour. An epoch is at least the cluster time of its move. */
 bool plan_slot_rests(uint64_t epoch, uint64_t now_ms);
 

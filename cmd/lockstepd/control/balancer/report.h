@@ -7,7 +7,8 @@
 #include "cmd/lockstepd/control/move/move.h"
 #include "net/resp.h"
 
-/* Load is the weighted number of requests (shards_load). It decays so that it covers about this many seconds. */
+/* Load is execution time, in units of about one GET (shards_load). It decays so that it covers about this many seconds.
+ */
 #define REPORT_LOAD_SECONDS 10u
 
 /* Part of the wire format. Append new numbers at the end: readers skip those that they don't know. */
@@ -26,6 +27,7 @@ enum report_number {
     REPORT_MOVE_BYTES_SENT,
     REPORT_ABORTED_EPOCH,
     REPORT_IS_RESYNCING, /* a merge group has yet to compare with other regions after a move */
+    REPORT_BUSY_PERCENT, /* the CPU time of the leader's event loop, lately */
     REPORT_NUMBERS
 };
 

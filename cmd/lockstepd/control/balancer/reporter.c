@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "cmd/lockstepd/control/balancer/report.h"
+#include "cmd/lockstepd/node/loop_watch.h"
 #include "cmd/lockstepd/node/shards/calls.h"
 #include "cmd/lockstepd/node/shards/early_snapshot.h"
 #include "store/eviction.h"
@@ -35,6 +35,7 @@ struct reporter {
     const struct mover *mover;
     struct samples *samples; /* NULL until shards are on */
     uint64_t sampled_us;
+    struct busy_gauge gauge;
     struct node_load node_load[REPLICA_SERVERS_MAX];
 };
 
@@ -159,7 +160,20 @@ static bool is_owned(const struct store *store, unsigned slot)
     return store_slot_state(store, slot) == STORE_SLOT_OPEN || store_slot_state(store, slot) == STORE_SLOT_FROZEN;
 }
 
-static void describe(const struct reporter *r, const struct store *store, struct shard_report *report)
+void reporter_usage(struct node *node, struct group *group, struct busy_gauge *gauge, struct shard_report *report)
+{
+    const uint64_t at_us = group_now_us(group);
+
+    if (at_us - gauge->at_us >= SAMPLE_US) {
+        const uint64_t cpu_us = loop_watch_cpu_us();
+        *gauge = (struct busy_gauge){at_us, cpu_us, (cpu_us - gauge->cpu_us) * 100 / (at_us - gauge->at_us)};
+    }
+    report->numbers[REPORT_BUSY_PERCENT] = gauge->percent;
+    report->numbers[REPORT_MEMORY] = store_charged_memory(group_store(group));
+    report->numbers[REPORT_MAXMEMORY] = node_config(node)->maxmemory_of_group[node_number_of(node, group)];
+}
+
+static void describe(struct reporter *r, const struct store *store, struct shard_report *report)
 {
     const struct config *config = node_config(r->node);
     const struct store_move *move = store_move(store);
@@ -170,8 +184,7 @@ static void describe(const struct reporter *r, const struct store *store, struct
     numbers[REPORT_IS_JOINED] = store_is_sharded(group_store(node_first_group(r->node))) &&
                                 store_slots_are_counted(store) && !store_is_recovering(store) &&
                                 !early_snapshot_is_awaited(r->shards);
-    numbers[REPORT_MEMORY] = store_charged_memory(store);
-    numbers[REPORT_MAXMEMORY] = config->maxmemory_of_group[node_number_of(r->node, shards_group(r->shards))];
+    reporter_usage(r->node, shards_group(r->shards), &r->gauge, report);
     numbers[REPORT_EVICTS] = config->maxmemory_policy != STORE_NOEVICTION;
     numbers[REPORT_LEFTOVER_KEYS] = store_leftover_keys(store);
     (void)store_setting_number(store, STORE_SHARED_VERSION_SETTING, &numbers[REPORT_SHARED_VERSION]);
@@ -218,7 +231,7 @@ static uint64_t write_rows(const struct reporter *r, const struct store *store, 
     return keys;
 }
 
-static void write_report(const struct reporter *r, const struct store *store, struct report_writer *writer)
+static void write_report(struct reporter *r, const struct store *store, struct report_writer *writer)
 {
     struct shard_report report = {0};
     struct resp_buffer rows;

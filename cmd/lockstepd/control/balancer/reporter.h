@@ -3,11 +3,18 @@
 #ifndef LOCKSTEP_LOCKSTEPD_CONTROL_BALANCER_REPORTER_H
 #define LOCKSTEP_LOCKSTEPD_CONTROL_BALANCER_REPORTER_H
 
-#include "cmd/lockstepd/control/move/move.h"
+#include "cmd/lockstepd/control/balancer/report.h"
 
 #define REPORT_SERVICE "shard.report"
 
 /* Attaches itself to `shards`, which free it. False: out of memory. */
 bool reporter_attach(struct shards *shards, const struct mover *mover);
+
+/* Measures how busy this node's event loop is. Starts as zeros. */
+struct busy_gauge {
+    uint64_t at_us, cpu_us, percent;
+};
+/* Fills in the group's memory and maxmemory, and how busy the node has been since an earlier call with this gauge. */
+void reporter_usage(struct node *node, struct group *group, struct busy_gauge *gauge, struct shard_report *report);
 
 #endif

@@ -1,0 +1,44 @@
+/* The decisions of `shard-balance elastic`: when slots move, what their plan evens out, and when the cluster needs
+ * another shard (docs/internals/SHARDS.md). Pure.
+ *
+ * A plan by memory and a plan by load would undo each other. So load comes first, unless a shard is nearly full:
+ *
+ *   - a plan by load fills no shard beyond two thirds, so it never makes one nearly full
+ *   - otherwise memory is evened out only if no plan by load would follow */
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_BALANCER_ELASTIC_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_BALANCER_ELASTIC_H
+
+#include "cmd/lockstepd/control/balancer/goal.h"
+#include "cmd/lockstepd/control/balancer/plan.h"
+#include "cmd/lockstepd/control/balancer/report.h"
+
+/* A shard with less load than this, which is a tenth of a core, needs no relief. */
+#define ELASTIC_LITTLE_LOAD ((uint64_t)50000 * REPORT_LOAD_SECONDS)
+
+/* Each is true if it holds for the groups of any name. Starts as zeros. */
+struct elastic_findings {
+    bool has_full_shard;    /* and a plan by memory would relieve it */
+    bool has_busy_shard;    /* a plan by load would relieve one */
+    bool has_empty_shard;   /* it has no slots */
+    bool is_uneven;         /* by memory */
+    bool load_forbids;      /* a plan by memory would make a shard busy */
+    bool load_is_unsettled; /* slots have moved so lately that their load is too low */
+};
+
+/* Adds the findings for the groups of one name. `plans` has a plan for each aim. `memory` is by shard. */
+void elastic_examine(struct elastic_findings *findings, const struct balance_input *input,
+                     const struct plan plans[GOAL_AIMS], const uint64_t memory[STORE_SHARDS_MAX]);
+/* False: no slots should move. */
+bool elastic_choose(const struct elastic_findings *findings, enum goal_aim *aim);
+
+/* Sums over the groups of one name in all shards. Starts as zeros. */
+struct elastic_usage {
+    uint64_t memory, maxmemory, busy_percent;
+    unsigned n_shards;
+    bool is_unlimited; /* a shard has no maxmemory */
+};
+void elastic_add_usage(struct elastic_usage *usage, const struct shard_report *report);
+/* True if the shards are on average nearly full or nearly busy, so that moves among them can't help. */
+bool elastic_is_crowded(const struct elastic_usage *usage);
+
+#endif
