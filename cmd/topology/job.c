@@ -75,6 +75,7 @@ bool job_amend(struct job *job, const struct job *repeated)
         memcpy(job->without_shard, repeated->without_shard, sizeof job->without_shard);
     }
     job->request = repeated->request;
+    job->sweep.is_on = job->phase == 0 && !job->is_committed ? repeated->sweep.is_on : job->sweep.is_on;
     memcpy(job->token, repeated->token, sizeof job->token);
     job->timeout_ms = repeated->timeout_ms;
     job->reason = JOB_NO_REASON;

@@ -3,11 +3,14 @@
 #ifndef LOCKSTEP_TOPOLOGY_JOB_H
 #define LOCKSTEP_TOPOLOGY_JOB_H
 
+#include "cmd/topology/place.h"
 #include "cmd/topology/report/origins.h"
 
 /* From this feature level on, the cluster stores and runs jobs. */
 #define JOB_LEVEL 10u
 #define JOB_LEVEL_RESTART 11u /* an older leader would not run a job of this kind */
+#define JOB_LEVEL_HOSTS 12u   /* an older leader would drop `struct job_sweep` from the record */
+#define JOB_PARKED_BYTES 2900u
 #define JOB_TEXT_BYTES 1024u
 #define JOB_ADVICE_BYTES 200u
 #define JOB_STALLED_S 10u
@@ -87,6 +90,15 @@ struct job_visit {
     } attempts;
 };
 
+/* A restart that goes host by host. It passes over all shards twice for each host (planners/rolling.c). */
+struct job_sweep {
+    bool is_on;
+    char host[PLACE_HOST_BYTES];   /* "": the next one is not chosen yet */
+    bool awaits;                   /* this is the second pass */
+    bool is_first_asked;           /* a node of the first shard restarts, and its visit is parked */
+    char parked[JOB_PARKED_BYTES]; /* the visits of the other shards: " SHARD:ASKED:PROCESS:RESTARTED:RESTARTED..." */
+};
+
 struct job {
     uint64_t id, version;                /* the version counts the changes of the record */
     char cluster[NODE_GROUP_UUID_BYTES]; /* the uuid of the group whose leader runs it */
@@ -104,10 +116,18 @@ struct job {
     uint64_t created_s, progress_s; /* since 1970 */
     uint64_t restarting;            /* the node that was asked to restart, and is not back; 0: none */
     struct job_visit visit;
+    struct job_sweep sweep;
     /* Of the shards that were visited */
     struct origins origins;
     bool has_region, has_merge_groups, lacks_merge_group;
 };
+
+/* True if no other job of the same runner may restart a node now. Those that can run beside a sweep work in the first
+ * shard. */
+static inline bool job_restarts_node(const struct job *job)
+{
+    return job->restarting != 0 || job->sweep.is_first_asked;
+}
 
 /* Ends the job. No other function changes `state`. */
 void job_end(struct job *job, enum job_state state);

@@ -62,6 +62,11 @@ static const struct field job_fields[] = {
     FIELD(job, "attempt_state", NUMBER, visit.attempts.state),
     FIELD(job, "attempt_process", NUMBER, visit.attempts.process),
     FIELD(job, "attempts", NUMBER, visit.attempts.n),
+    FIELD(job, "by_host", FLAG, sweep.is_on),
+    FIELD(job, "host", TEXT, sweep.host),
+    FIELD(job, "awaits_host", FLAG, sweep.awaits),
+    FIELD(job, "first_asked", FLAG, sweep.is_first_asked),
+    FIELD(job, "parked", TEXT, sweep.parked),
     FIELD(job, "has_region", FLAG, has_region),
     FIELD(job, "has_merge_groups", FLAG, has_merge_groups),
     FIELD(job, "lacks_merge_group", FLAG, lacks_merge_group),
@@ -82,7 +87,7 @@ static const struct field origin_fields[] = {
 /* A prefix need not be UTF-8, and a text may be cut inside a character. So both are percent-encoded. */
 static json_t *text_write(const char *text)
 {
-    char encoded[3 * JOB_TEXT_BYTES];
+    char encoded[3 * JOB_PARKED_BYTES]; /* the longest text */
     size_t len = 0;
 
     for (const unsigned char *at = (const unsigned char *)text; *at != '\0'; at++) {

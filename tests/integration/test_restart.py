@@ -177,6 +177,54 @@ def restart_covers_all_shards_and_outlives_its_command_and_its_runner():
         load.verify(runner)
 
 
+@contextlib.contextmanager
+def cluster_on_three_hosts():
+    """Three shards. Node N of each is on the host hN, and runs the program hosts[N]."""
+    with tempfile.TemporaryDirectory() as folder, ShardedCluster([3], starts=False) as cluster:
+        hosts = {n: Path(folder, f"h{n}") for n in (1, 2, 3)}
+        for path in hosts.values():
+            install(path, None)
+        for i in range(3):
+            shard = cluster.empty_shard(size=3) if i > 0 else cluster.first
+            for node in shard.nodes:
+                node.argv = lambda flags=(), node=node, argv=node.argv: [hosts[node.id], *argv(flags)[1:], "--host-name", f"h{node.id}"]
+            shard.start()
+            if i > 0:
+                cluster.admit(shard)
+        for shard in cluster.shards:
+            wait_for(lambda shard=shard: {m["host"] for m in shard.leader().status()["members"]} == {"h1", "h2", "h3"},
+                     what="the names of the hosts")
+        yield cluster, hosts
+
+
+@test
+def restart_goes_host_by_host():
+    with cluster_on_three_hosts() as (cluster, hosts), Load(cluster) as load:
+        order = hosts[1].with_name("order")
+        for n, path in hosts.items():  # no node comes back before the host's others have stopped
+            install(path, wrapper(path, f"{{ echo {n} >>{order}; until [ $(grep -c {n} {order}) = 3 ]; do sleep 0.05; done; }}"))
+        planned = [row["node"][0] for row in json.loads(run(cluster, "restart", "--dry-run", "--json"))["nodes"]]
+        run(cluster, "restart")
+        for nodes in planned, order.read_text().split():
+            expect_equal(sorted("".join(nodes[i:i + 3]) for i in (0, 3, 6)), ["111", "222", "333"], "the rounds")
+        expect_equal(restarts(cluster), [1] * 9, "restarts")
+        load.wait_acks(50)
+        load.verify(cluster.first.leader())
+
+
+@test
+def restart_goes_to_no_further_host_after_a_casualty():
+    with cluster_on_three_hosts() as (cluster, hosts):
+        for path in hosts.values():  # only the last shard's node stays down
+            install(path, wrapper(path, f"[[ $* != *{cluster.shards[2].dir}* ]] || exit 0"))
+        begin(cluster.first, "restart").kill()
+        lost = wait_for(lambda: next((node for node in cluster.nodes if not node.alive()), None), what="a casualty")
+        wait_for(lambda: f"node {lost.id}.s2 does not answer since its restart" in run(cluster, "job", "list"), what="the wait")
+        run(cluster, "restart", "--without", f"{lost.id}.s2", code=1)
+        expect("was given up after its restart" in run(cluster, "job", "wait", 1, code=1), "the job has not failed")
+        expect_equal(restarts(cluster), [int(node.id == lost.id) for node in cluster.nodes], "restarts")
+
+
 @test
 def restart_covers_all_regions():
     with Merged("cart:") as cluster:

@@ -10,7 +10,8 @@
 
 static const char usage[] =
     "Usage: lockstep restart [OPTION]...\n"
-    "Restart all nodes of all shards and regions, one after the other.\n"
+    "Restart all nodes of all shards and regions, one after the other. If shards\n"
+    "share hosts, it goes host by host, and restarts one node of each shard at once.\n"
     "Spares are only listed: restart them on their hosts.\n"
     "\n"
     "Each node starts the program that is now installed at its path, and reads its\n"
@@ -29,19 +30,39 @@ static const char usage[] =
     "Exit codes:\n"
     "  0  all nodes have restarted and caught up; --dry-run: all checks have passed\n" EXIT_CHANGE_TEXT;
 
+static bool should_sweep(const struct cluster_status *cluster_status)
+{
+    const struct cluster_view *views[STORE_SHARDS_MAX];
+    unsigned n = 0;
+
+    for (; n < cluster_status->n && n < STORE_SHARDS_MAX; n++) {
+        views[n] = &cluster_status->shards[n].view;
+    }
+    return rolling_should_sweep(views, n);
+}
+
 /* Appends the nodes that are not left out, in the order in which a job would restart them now. */
 static void list_nodes(const struct job *job, const struct cluster_status *cluster_status, json_t *rows)
 {
-    for (unsigned i = 0; i < cluster_status->n; i++) {
-        const struct cluster_view *view = &cluster_status->shards[i].view;
-        struct job rest = *job;
-        memset(&rest.visit, 0, sizeof rest.visit);
-        for (const struct cluster_node *node; (node = rolling_next(&rest, view)) != NULL;) {
-            node_set_add(&rest.visit.restarted, node->member.id);
-            (void)json_array_append_new(rows, json_pack("{s:s, s:s}", "node", NODE_NAME(node->member.id, view->shard),
-                                                        "version", node->status.version));
+    struct node_set listed[STORE_SHARDS_MAX] = {0};
+    struct job rest = *job;
+
+    memset(&rest.visit, 0, sizeof rest.visit);
+    do {
+        rest.sweep.host[0] = '\0';
+        for (unsigned i = 0; i < cluster_status->n && i < STORE_SHARDS_MAX; i++) {
+            const struct cluster_view *view = &cluster_status->shards[i].view;
+            rest.visit.restarted = listed[i];
+            for (const struct cluster_node *node; (node = rolling_next(&rest, view)) != NULL;) {
+                rolling_choose_host(&rest, node);
+                node_set_add(&rest.visit.restarted, node->member.id);
+                (void)json_array_append_new(rows,
+                                            json_pack("{s:s, s:s}", "node", NODE_NAME(node->member.id, view->shard),
+                                                      "version", node->status.version));
+            }
+            listed[i] = rest.visit.restarted;
         }
-    }
+    } while (rest.sweep.host[0] != '\0');
 }
 
 /* Call before the restarts: a node that has just started has not heard from the spares. The longest list counts. */
@@ -104,6 +125,7 @@ static int run(struct job_client *p, bool json)
 
     if (cluster_status_get(&cluster_status, &p->seeds, (unsigned)p->job.timeout_ms)) {
         list_spares(&cluster_status, spares);
+        p->job.sweep.is_on = should_sweep(&cluster_status);
     }
     cluster_status_free(&cluster_status);
     cluster_status = (struct cluster_status){0};

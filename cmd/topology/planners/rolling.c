@@ -1,9 +1,20 @@
 /* `lockstep restart`. First all nodes of all shards check their installed programs. Then they restart into them, one
- * after the other. A node that leads groups hands them over as it stops. */
+ * after the other. A node that leads groups hands them over as it stops.
+ *
+ * If shards share hosts, the job *sweeps*: it restarts the nodes of one host in all shards together. A planner sees one
+ * shard at a time, so each host takes two passes over the shards. The first asks one node in each shard, and goes on
+ * without waiting. The second stays in each shard until all its nodes on that host are back, and have caught up. Within
+ * a shard, the steps and their conditions are those of a job that does not sweep. */
 #include "cmd/topology/planners/rolling.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
 
 #include "cmd/topology/planners/restart.h"
 #include "cmd/topology/quorum.h"
+
+/* Room in job_sweep.parked for nodes that join while the job runs. */
+#define SPARE_PARKED_BYTES 200u
 
 static bool is_left_out(const struct job *job, const struct cluster_view *view, uint64_t id)
 {
@@ -20,6 +31,42 @@ static unsigned count_leaderships(const struct node_status *status)
     return n;
 }
 
+static bool has_host(const struct cluster_view *view, const char *host)
+{
+    bool has = false;
+
+    for (unsigned i = 0; i < view->n; i++) {
+        has = has || strcmp(node_member_host(&view->nodes[i].member), host) == 0;
+    }
+    return has;
+}
+
+bool rolling_should_sweep(const struct cluster_view *const *views, unsigned n)
+{
+    bool has_several = false, is_shared = false;
+    size_t bytes = SPARE_PARKED_BYTES;
+
+    for (unsigned shard = 0; shard < n; shard++) {
+        const struct cluster_view *view = views[shard];
+        size_t id_bytes_max = 0;
+        if (view->leader == NULL || view->leader->status.feature_level < JOB_LEVEL_HOSTS) {
+            return false;
+        }
+        for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {
+            const char *host = node_member_host(&node->member);
+            const size_t id_bytes = 1 + strlen(DIGITS(node->member.id));
+            has_several = has_several || strcmp(host, node_member_host(&views[0]->leader->member)) != 0;
+            for (unsigned earlier = 0; earlier < shard; earlier++) {
+                is_shared = is_shared || has_host(views[earlier], host);
+            }
+            id_bytes_max = id_bytes > id_bytes_max ? id_bytes : id_bytes_max;
+            bytes += id_bytes;
+        }
+        bytes += id_bytes_max + strlen(" 63:9223372036854775807");
+    }
+    return has_several && is_shared && bytes <= JOB_PARKED_BYTES;
+}
+
 const struct cluster_node *rolling_next(const struct job *job, const struct cluster_view *view)
 {
     const struct cluster_node *next = NULL;
@@ -32,9 +79,20 @@ const struct cluster_node *rolling_next(const struct job *job, const struct clus
         if (node->member.id == job->visit.asked) {
             return node; /* the request of an earlier runner may still take effect */
         }
+        if (job->sweep.host[0] != '\0' &&
+            strncmp(job->sweep.host, node_member_host(&node->member), PLACE_HOST_BYTES - 1) != 0) {
+            continue;
+        }
         next = next == NULL || count_leaderships(&node->status) < count_leaderships(&next->status) ? node : next;
     }
     return next;
+}
+
+void rolling_choose_host(struct job *job, const struct cluster_node *next)
+{
+    if (job->sweep.is_on && job->sweep.host[0] == '\0') {
+        (void)snprintf(job->sweep.host, sizeof job->sweep.host, "%.127s", node_member_host(&next->member));
+    }
 }
 
 /* False: the job waits. */
@@ -146,7 +204,8 @@ static bool claim_all(struct plan *p, const struct cluster_node *next)
     return has_all;
 }
 
-enum plan_result rolling_restart(struct plan *p)
+/* The next step in this shard. `*is_accepted`: a node has just agreed to restart. */
+static enum plan_result restart_next(struct plan *p, bool *is_accepted)
 {
     struct job_visit *v = &p->job.visit;
 
@@ -170,6 +229,7 @@ enum plan_result rolling_restart(struct plan *p)
     if (next == NULL) {
         return DONE;
     }
+    rolling_choose_host(&p->job, next);
     if (!claim_all(p, next)) {
         return WAITS;
     }
@@ -181,5 +241,111 @@ enum plan_result rolling_restart(struct plan *p)
         v->asked = asked;
         v->asked_process = asked_process;
     }
+    *is_accepted = answer != NULL && answer->kind == ANSWER_RESTARTS;
     return answer == NULL || p->job.restarting != 0 ? WAITS : report(p, next->member.id, answer);
+}
+
+/* --- Host by host ------------------------------------------------------------------------------------------------- */
+
+/* Moves the visit of this shard to job_sweep.parked. False: there is no room. */
+static bool park(struct job *job)
+{
+    const struct job_visit *v = &job->visit;
+    char *text = job->sweep.parked;
+    const size_t before = strlen(text);
+    size_t len = before + (size_t)snprintf(text + before, JOB_PARKED_BYTES - before,
+                                           " %" PRIu64 ":%" PRIu64 ":%" PRIu64, job->shard, v->asked, v->asked_process);
+
+    for (unsigned i = 0; i < v->restarted.n && len < JOB_PARKED_BYTES; i++) {
+        len += (size_t)snprintf(text + len, JOB_PARKED_BYTES - len, ":%" PRIu64, v->restarted.ids[i]);
+    }
+    if (len >= JOB_PARKED_BYTES) {
+        text[before] = '\0';
+        return false;
+    }
+    job->sweep.is_first_asked |= job->shard == 0 && v->asked != 0;
+    job->restarting = 0;
+    memset(&job->visit, 0, sizeof job->visit);
+    return true;
+}
+
+static uint64_t take_number(char **at)
+{
+    return **at == ':' ? strtoull(*at + 1, at, 10) : 0;
+}
+
+/* The reverse of `park`. Does nothing if the shard has no parked visit. */
+static void resume(struct job *job)
+{
+    struct job_visit *v = &job->visit;
+    char head[24];
+    const int len = snprintf(head, sizeof head, " %" PRIu64 ":", job->shard);
+    char *begin = strstr(job->sweep.parked, head);
+
+    if (begin == NULL) {
+        return;
+    }
+    char *at = begin + len - 1;
+    job->restarting = v->asked = take_number(&at);
+    v->asked_process = take_number(&at);
+    for (uint64_t id; (id = take_number(&at)) != 0;) {
+        node_set_add(&v->restarted, id);
+    }
+    memmove(begin, at, strlen(at) + 1);
+    job->sweep.is_first_asked &= job->shard != 0;
+}
+
+/* A restart that pauses writes is awaited at once: a bad program must not stop more than one shard. */
+static bool may_go_on(const struct plan *p)
+{
+    return !p->job.sweep.awaits &&
+           quorum_without(&(struct quorum_question){.view = p->view, .id = p->job.visit.asked}).result == QUORUM_KEPT;
+}
+
+/* DONE: the pass goes on to the next shard. */
+static enum plan_result sweep_shard(struct plan *p)
+{
+    bool is_accepted = false;
+
+    resume(&p->job);
+    if (p->job.restarting != 0) {
+        (void)plan_wait(p, JOB_AWAITS_RESTART, "node %s restarts, with the others of host %s",
+                        NAMED(p, p->job.restarting), p->job.sweep.host);
+    }
+    if (!restart_is_over(p)) {
+        return WAITS;
+    }
+    const enum plan_result result = restart_next(p, &is_accepted);
+    if (result != DONE && !(is_accepted && may_go_on(p))) {
+        return result;
+    }
+    if (!park(&p->job)) {
+        p->job.is_committed = false; /* so that the refusal ends the job */
+        return plan_refuse(p, "too many nodes have joined since the job began: repeat the command");
+    }
+    return DONE;
+}
+
+static enum plan_result sweep(struct plan *p)
+{
+    struct job_sweep *s = &p->job.sweep;
+    const bool is_removed = p->job.shard != 0 && p->view->shard[0] == '\0'; /* the view is of the first shard then */
+    const enum plan_result result = is_removed ? DONE : sweep_shard(p);
+
+    if (result != DONE || p->input.next_shard != 0 || s->host[0] == '\0') {
+        return result;
+    }
+    p->job.shard = 0;
+    memset(&p->job.visit, 0, sizeof p->job.visit);
+    s->awaits = !s->awaits;
+    (void)plan_wait(p, JOB_AWAITS_RESTART, "the nodes of host %s %s", s->host, s->awaits ? "restart" : "are back");
+    if (!s->awaits) {
+        s->host[0] = '\0';
+    }
+    return WAITS;
+}
+
+enum plan_result rolling_restart(struct plan *p)
+{
+    return p->job.sweep.is_on ? sweep(p) : restart_next(p, &(bool){false});
 }

@@ -4,7 +4,13 @@
 
 #include "cmd/topology/job.h"
 
-/* The node of the shard that restarts next: one that leads the fewest groups. NULL: none is left. */
+/* True if a job for these shards should go host by host (job_sweep.is_on): there are several hosts, shards share one,
+ * the feature level suffices, and the job's record has room for all nodes. */
+bool rolling_should_sweep(const struct cluster_view *const *views, unsigned n);
+/* The node of the shard that restarts next: one that leads the fewest groups. In a sweep it is on the host whose turn
+ * it is, if that is chosen. NULL: none is left. */
 const struct cluster_node *rolling_next(const struct job *job, const struct cluster_view *view);
+/* In a sweep without a host, it becomes the turn of this node's host. */
+void rolling_choose_host(struct job *job, const struct cluster_node *next);
 
 #endif

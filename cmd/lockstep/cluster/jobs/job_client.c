@@ -145,7 +145,7 @@ static const char *find_job_in_the_way(const struct job_client *p, const struct 
 
     (void)job_records_get(&records, view, timeout_of(p), error);
     for (const struct job *other = records.at; other < records.at + records.n; other++) {
-        if (job_yields_to(&next_step, other) || (other->state == JOB_RUNNING && other->restarting != 0)) {
+        if (job_yields_to(&next_step, other) || (other->state == JOB_RUNNING && job_restarts_node(other))) {
             (void)snprintf(reason, sizeof reason, "job %s (%s) comes first", NODE_NAME(other->id, view->shard),
                            job_kinds[other->request.kind]);
             return reason;

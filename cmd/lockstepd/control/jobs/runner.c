@@ -205,7 +205,7 @@ static struct plan_input input_of(struct job_round *r)
                            job_kinds[other->request.kind]);
             input.blocked = r->blocked;
         }
-        if (other->restarting != 0) {
+        if (job_restarts_node(other)) {
             (void)snprintf(r->restart_blocked, sizeof r->restart_blocked, "job %" PRIu64 " (%s) restarts a node",
                            other->id, job_kinds[other->request.kind]);
             input.restart_blocked = r->restart_blocked;
@@ -243,6 +243,7 @@ static enum stage record(struct job_round *r)
                  next.state == JOB_RUNNING ? plan_phase_name(&next) : job_states[next.state],
                  job_public_text(&next)[0] != '\0' ? ": " : "", job_public_text(&next));
     }
+    next.progress_s = next.shard != r->job.shard ? (uint64_t)time(NULL) : next.progress_s;
     r->job = next;
     return job_table_write(&j->table, r->group, &r->job) ? CONFIRM : END;
 }
@@ -303,7 +304,7 @@ static void end_round(struct job_round *r)
     timeout_clear(j->calls.timeouts, &r->timeout);
     list_remove(&r->link);
     for (struct job_round *other = next_round(j, NULL); other != NULL; other = next_round(j, other)) {
-        other->has_missed_restart |= r->job.restarting != 0 && other->job.request.kind != JOB_REGION_RECOVER;
+        other->has_missed_restart |= job_restarts_node(&r->job) && other->job.request.kind != JOB_REGION_RECOVER;
     }
     free(r);
 }
