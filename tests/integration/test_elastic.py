@@ -60,7 +60,8 @@ def elastic_relieves_a_shard_that_is_busy_with_few_costly_requests():
         node = cluster.first.nodes[0]
         costly = store_sets(node, range(8192), 8)
         for i in range(8):  # as much memory, so that `auto` would see no reason to move
-            cluster.shards[1].nodes[0].call("SADD", key_in_slots(range(8192, 16384), "cold%d-" % i), *range(10**6, 10**6 + 20000))
+            key = key_in_slots(range(8192, 16384), "cold%d-" % i)
+            cluster.shards[1].nodes[0].call("SADD", key, *range(10**6, 10**6 + 20000))
 
         def kept():
             slots = cluster.slots_of(cluster.first)
@@ -85,6 +86,19 @@ def elastic_gives_a_new_shard_its_share_although_slots_have_just_moved():
         cluster.wait_idle()
         cluster.add_shard()
         wait_for(are_even, what="three even shards")
+
+
+@test
+def elastic_needs_a_shard_each_time_that_the_cluster_fills_up():
+    with ShardedCluster([1], flags=[*QUICK, "--shard-balance", "elastic", "--maxmemory", "16mb"]) as cluster:
+        node = cluster.first.nodes[0]
+        for needs in 1, 2:
+            for i in range(3500):  # 85 % of one shard
+                node.call("SET", "k%d-%d" % (needs, i), os.urandom(4000))
+            wait_for(lambda needs=needs: node.log_text().count("needs another one") >= needs, what="the need")
+            added = cluster.add_shard()
+            wait_for(lambda added=added: cluster.slots_of(added), what="slots for the new shard")
+            cluster.wait_idle()
 
 
 @test

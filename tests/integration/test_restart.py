@@ -187,7 +187,8 @@ def cluster_on_three_hosts():
         for i in range(3):
             shard = cluster.empty_shard(size=3) if i > 0 else cluster.first
             for node in shard.nodes:
-                node.argv = lambda flags=(), node=node, argv=node.argv: [hosts[node.id], *argv(flags)[1:], "--host-name", f"h{node.id}"]
+                node.argv = lambda flags=(), node=node, argv=node.argv: [
+                    hosts[node.id], *argv(flags)[1:], "--host-name", f"h{node.id}"]
             shard.start()
             if i > 0:
                 cluster.admit(shard)
@@ -202,7 +203,8 @@ def restart_goes_host_by_host():
     with cluster_on_three_hosts() as (cluster, hosts), Load(cluster) as load:
         order = hosts[1].with_name("order")
         for n, path in hosts.items():  # no node comes back before the host's others have stopped
-            install(path, wrapper(path, f"{{ echo {n} >>{order}; until [ $(grep -c {n} {order}) = 3 ]; do sleep 0.05; done; }}"))
+            gate = f"until [ $(grep -c {n} {order}) = 3 ]; do sleep 0.05; done"
+            install(path, wrapper(path, f"{{ echo {n} >>{order}; {gate}; }}"))
         planned = [row["node"][0] for row in json.loads(run(cluster, "restart", "--dry-run", "--json"))["nodes"]]
         run(cluster, "restart")
         for nodes in planned, order.read_text().split():
@@ -219,7 +221,7 @@ def restart_goes_to_no_further_host_after_a_casualty():
             install(path, wrapper(path, f"[[ $* != *{cluster.shards[2].dir}* ]] || exit 0"))
         begin(cluster.first, "restart").kill()
         lost = wait_for(lambda: next((node for node in cluster.nodes if not node.alive()), None), what="a casualty")
-        wait_for(lambda: f"node {lost.id}.s2 does not answer since its restart" in run(cluster, "job", "list"), what="the wait")
+        wait_for(lambda: f"{lost.id}.s2 does not answer since its restart" in run(cluster, "job", "list"), what="the wait")
         run(cluster, "restart", "--without", f"{lost.id}.s2", code=1)
         expect("was given up after its restart" in run(cluster, "job", "wait", 1, code=1), "the job has not failed")
         expect_equal(restarts(cluster), [int(node.id == lost.id) for node in cluster.nodes], "restarts")

@@ -308,7 +308,7 @@ static int elastic_step(void)
     enum goal_aim aim;
 
     for (unsigned i = 0; i < GOAL_AIMS; i++) {
-        input.leaves_room = i == AIM_LOAD;
+        input.leaves_space = i == AIM_LOAD;
         ck_assert(plan_balance(&input, i == AIM_LOAD ? PLAN_BY_LOAD : PLAN_BY_MEMORY, &plans[i]));
     }
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
@@ -352,7 +352,7 @@ START_TEST(elastic_relieves_a_full_shard_first_and_fills_none_for_load)
     memset(input.owner, 1, KEY_SLOTS);
     memset(input.owner, 0, 2048);
     heat(0, 2048, 8 * ELASTIC_LITTLE_LOAD);
-    ck_assert_int_eq(elastic_step(), AIM_ROOM);
+    ck_assert_int_eq(elastic_step(), AIM_SPACE);
     while (elastic_step() == AIM_LOAD) {
     }
     ck_assert_uint_le(planned(1, input.bytes), 16 * MIB / 3 * 2);
@@ -446,8 +446,8 @@ END_TEST
 START_TEST(goals_keep_their_texts)
 {
     static const char *const good[] = {
-        "done",      "stopped",          "failed no room at all",     "memory", "load", "auto", "auto load",
-        "auto room", "move 63 0-99,512", "remove 9223372036854775810"};
+        "done",       "stopped",          "failed no room at all",     "memory", "load", "auto", "auto load",
+        "auto space", "move 63 0-99,512", "remove 9223372036854775810"};
     static const char *const bad[] = {"",          "shuffle",      "memory 1", "auto 1",
                                       "move 64 1", "move 1 16384", "remove 3", "remove"};
     char text[GOAL_TEXT_BYTES];

@@ -226,10 +226,14 @@ static bool is_watching(const struct balancer *b)
 
 static void watch(struct balancer *b)
 {
+    const bool has_wanted = balancer_wants_shard(b);
     struct goal goal = b->goal;
 
     if (balance_watch_check(&b->watch, &b->parts[0].job, now_ms(b), &goal)) {
         store_goal(b, &goal);
+    }
+    if (!has_wanted && balancer_wants_shard(b)) {
+        node_log(b->node, LOG_LEVEL_INFO, "the shards are nearly full or busy: the cluster needs another one");
     }
 }
 

@@ -40,12 +40,12 @@ void elastic_examine(struct elastic_findings *f, const struct balance_input *inp
     uint64_t before[STORE_SHARDS_MAX], after[STORE_SHARDS_MAX];
 
     sum_by_shard(input->owner, input->bytes, before);
-    sum_by_shard(plans[AIM_ROOM].owner, input->bytes, after);
+    sum_by_shard(plans[AIM_SPACE].owner, input->bytes, after);
     for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
         f->has_full_shard |= is_nearly_full(memory[shard], input->shards[shard].maxmemory) &&
                              after[shard] * 100 < before[shard] * (100 - PLAN_AUTO_PERCENT);
     }
-    f->has_empty_shard |= plan_has_empty_shard(input) && plans[AIM_ROOM].imbalance_percent >= PLAN_AUTO_PERCENT;
+    f->has_empty_shard |= plan_has_empty_shard(input) && plans[AIM_SPACE].imbalance_percent >= PLAN_AUTO_PERCENT;
     f->is_uneven |= plans[AIM_MEMORY].imbalance_percent >= PLAN_AUTO_PERCENT;
     f->has_busy_shard |= relieves(input, input->owner, plans[AIM_LOAD].owner, ELASTIC_LITTLE_LOAD, RELIEF_PERCENT);
     f->load_forbids |=
@@ -59,7 +59,7 @@ bool elastic_choose(const struct elastic_findings *f, enum goal_aim *aim)
         return true;
     }
     if (f->has_full_shard || f->has_empty_shard) {
-        *aim = AIM_ROOM;
+        *aim = AIM_SPACE;
         return true;
     }
     *aim = AIM_MEMORY;

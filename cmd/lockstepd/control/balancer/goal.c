@@ -7,7 +7,7 @@
 
 static const char *const names[GOAL_KINDS] = {"none", "done", "stopped", "failed", "memory",
                                               "load", "auto", "move",    "remove"};
-static const char *const aims[GOAL_AIMS] = {"", "load", "room"};
+static const char *const aims[GOAL_AIMS] = {"", "load", "space"};
 
 const char *goal_name(enum goal_kind kind)
 {

@@ -28,7 +28,7 @@ enum goal_kind {
 enum goal_aim {
     AIM_MEMORY, /* slots that were moved lately stay */
     AIM_LOAD,   /* the same, unless a shard has no slots */
-    AIM_ROOM,   /* memory, with all slots */
+    AIM_SPACE,  /* memory, with all slots */
     GOAL_AIMS
 };
 

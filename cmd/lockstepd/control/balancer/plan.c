@@ -69,10 +69,10 @@ static bool slot_fits(const struct planner *p, unsigned shard, unsigned slot)
 {
     const struct plan_shard *to = &p->input->shards[shard];
     const uint64_t bytes = p->peak_bytes[shard] + p->input->bytes[slot];
-    const bool has_room =
-        p->input->leaves_room && to->maxmemory != 0 ? bytes <= to->maxmemory / 3 * 2 : fits(to, bytes);
+    const bool has_space =
+        p->input->leaves_space && to->maxmemory != 0 ? bytes <= to->maxmemory / 3 * 2 : fits(to, bytes);
 
-    return p->input->bytes[slot] == 0 || has_room || (to->evicts && !stays(p, p->input->owner[slot]));
+    return p->input->bytes[slot] == 0 || has_space || (to->evicts && !stays(p, p->input->owner[slot]));
 }
 
 static void assign_slot(struct planner *p, unsigned slot, unsigned shard)

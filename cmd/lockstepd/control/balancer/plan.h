@@ -26,7 +26,7 @@ struct balance_input {
     uint8_t owner[KEY_SLOTS];
     uint64_t bytes[KEY_SLOTS], load[KEY_SLOTS];
     struct slot_set pinned; /* these slots stay where they are, unless their shard is draining */
-    bool leaves_room;       /* plan_balance fills only two thirds of a shard's maxmemory */
+    bool leaves_space;      /* plan_balance fills only two thirds of a shard's maxmemory */
 };
 
 /* True if a shard that is present has no slots. */
