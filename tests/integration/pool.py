@@ -16,7 +16,8 @@ from test_backup import run
 class Pool:
     """As a context manager, it starts hosts 1 to `hosts`. `lines` go into the file of each, and `own(host)` gives more."""
 
-    def __init__(self, hosts, nodes, lines=(), own=lambda host: ()):
+    def __init__(self, hosts, nodes, lines=(), own=lambda host: (), election_timeout_ms=1000):
+        self.election_timeout_ms = election_timeout_ms
         self.n_hosts, self.nodes, self.lines, self.own = hosts, nodes, list(lines), own
         self.network, self.running = f"127.{random.randrange(1, 255)}.{random.randrange(255)}", {}
         self.regions = {}
@@ -47,7 +48,7 @@ class Pool:
         seeds = ",".join(f"{self.address(other)}:{self.ports[0]}" for other in (1, 2, 3))
         lines = [f"pool {self.address(host)}:{self.ports[0]} {self.regions.get(host, '')}", f"pool-nodes {self.nodes}",
                  f"pool-seeds {seeds}", f"bind {self.address(host)}", f"dir {self.dir}/{host}",
-                 "election-timeout-ms 1000", "spare-after 3", *self.lines, *self.own(host)]
+                 f"election-timeout-ms {self.election_timeout_ms}", "spare-after 3", *self.lines, *self.own(host)]
         (self.dir / f"{host}.conf").write_text("\n".join(lines) + "\n")
         for index in [only] if only else range(1, self.nodes + 1):
             self.running[host, index] = Process([lockstepd_path(), self.dir / f"{host}.conf", "--pool-index", index],

@@ -1,11 +1,13 @@
 """The load of shards, and `shard-balance elastic`."""
 
 import contextlib
+import json
 import os
 import threading
 
 from cluster import PATIENCE, Cluster, lockstepd_path, wait_for
 from harness import Skip, expect, expect_equal, expect_error, test
+from pool import Pool
 from shards import ShardedCluster, key_in_slots, key_slot
 
 QUICK = ["--election-timeout-ms", 100]  # `elastic` waits for 100 of them
@@ -99,6 +101,22 @@ def elastic_needs_a_shard_each_time_that_the_cluster_fills_up():
             added = cluster.add_shard()
             wait_for(lambda added=added: cluster.slots_of(added), what="slots for the new shard")
             cluster.wait_idle()
+
+
+@test
+def elastic_takes_a_shard_from_the_pool_when_the_cluster_fills_up():
+    with Pool(3, 3, ["maxmemory 16mb"], election_timeout_ms=300) as pool:
+        def slots():
+            return {row["name"]: row["slots"] for row in json.loads(pool.call("LOCKSTEP", "SHARD", "STATUS"))["shards"]}
+
+        pool.run("init", "--shards", 1)
+        pool.call("CONFIG", "SET", "shard-balance", "elastic")
+        values = {"k%d" % i: os.urandom(40000) for i in range(355)}  # 85 % of one shard
+        for key, value in values.items():
+            pool.call("SET", key, value)
+        wait_for(lambda: slots().get("shard-2", 0) > 7000, 3 * PATIENCE, "slots for a new shard", interval=0.5)
+        expect_equal(pool.counts("free"), {1: 1, 2: 1, 3: 1}, "the free nodes")
+        expect(all(pool.call("GET", key) == value for key, value in values.items()), "a value is lost")
 
 
 @test

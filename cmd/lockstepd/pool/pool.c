@@ -361,6 +361,29 @@ static void take_steps(struct pool *pool, struct fleet *p)
     }
 }
 
+/* For `shard-balance elastic`. It comes after the round's steps, so that replacements get free nodes first. */
+static void grow(struct pool *pool)
+{
+    struct forming forming = {0};
+    char why[WHY_BYTES];
+    unsigned number = 2;
+
+    if (!balancer_wants_shard(pool->sessions->services->control->balancer) || !has_survey(pool) ||
+        !may_take_shard(pool)) {
+        return;
+    }
+    do {
+        (void)snprintf(forming.name, sizeof forming.name, "shard-%u", number++);
+    } while (has_shard(pool, forming.name));
+    (void)together_format(&(struct together){0}, forming.together);
+    struct fleet *p = pool_overview_fleet(&pool->known);
+    if (p != NULL && !take_shard(pool, p, &forming, why) && pool->known.waits[0] == '\0') {
+        (void)snprintf(pool->known.waits, sizeof pool->known.waits, "the cluster needs another shard, but %s",
+                       why + strlen("ERR "));
+    }
+    free(p);
+}
+
 static void end_round(struct pool *pool)
 {
     survey_end(&pool->known.survey);
@@ -370,6 +393,7 @@ static void end_round(struct pool *pool)
     struct fleet *p = is_warm(pool) ? pool_overview_fleet(&pool->known) : NULL;
     if (p != NULL) {
         take_steps(pool, p);
+        grow(pool);
     }
     free(p);
 }
