@@ -68,7 +68,8 @@ def chart_refuses_just_the_host_names_that_lockstepd_refuses():
 
 @test
 def chart_knows_the_options_that_a_cluster_stores():
-    rows = re.findall(r"^\| `(\S+)` \| (.*?) \| .*? \| (.*?) \|", Path(ROOT, "docs/reference/options.md").read_text(), re.M)
+    rows = re.findall(r"^\| `(\S+)` \| (.*?) \| .*? \| \w+ \| (.*?) \|",
+                      Path(ROOT, "docs/reference/options.md").read_text(), re.M)
     stored = {name: default for name, default, scope in rows if scope == "all nodes" or name == "election-timeout-ms"}
     listed = yaml.safe_load(Path(CHART, "files/cluster-options.yaml").read_text())
     expect_equal(listed.items() ^ stored.items(), set(), "differences from the reference")
