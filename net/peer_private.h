@@ -5,7 +5,7 @@
 
 #include <assert.h>
 
-#include "net/frame.h"
+#include "net/scan/frame.h"
 #include "net/list.h"
 #include "net/listener.h"
 #include "net/peer.h"

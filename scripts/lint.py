@@ -38,7 +38,7 @@ LAYERS = {
               IMPURE),
     "consensus": ({"consensus"}, {"xxhash", "xxh_x86dispatch", "lz4frame"}, IMPURE),
     "net/tls": ({"net/tls"}, {"openssl/*"}, set()),
-    "net/scan": ({"net/scan"}, set(), set()),
+    "net/scan": ({"net/scan"}, {"xxhash", "xxh_x86dispatch"}, set()),
     "net": ({"net", "net/tls", "net/scan"}, {"uv", "xxhash", "xxh_x86dispatch"}, set()),
     "cmd/common": ({"cmd/common"}, set(), IMPURE),
     "cmd/files": ({"cmd/files", "consensus", "store"}, {"xxhash"}, set()),

@@ -1,5 +1,5 @@
-/* What a node of the pool says of itself, and what it is told. Each is one frame in place of a hello on a peer port, and
- * is answered by the other kind. Format: docs/internals/FORMATS.md, section Pool. Pure. */
+/* What a node of the pool says of itself, and what it is told. Each is one frame in place of a hello on a peer port,
+ * and is answered by the other kind. Format: docs/internals/FORMATS.md, section Pool. Pure. */
 #ifndef LOCKSTEP_TOPOLOGY_POOL_MESSAGE_H
 #define LOCKSTEP_TOPOLOGY_POOL_MESSAGE_H
 
@@ -15,7 +15,7 @@
 
 enum pool_state {
     POOL_WAITS,
-    POOL_FOUNDS, /* it is an initial member, and has no data yet */
+    POOL_FOUNDS,  /* it is an initial member, and has no data yet */
     POOL_BELONGS, /* it waits, and knows a cluster */
     POOL_SERVES
 };

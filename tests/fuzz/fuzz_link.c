@@ -1,7 +1,7 @@
 /* The frame reader of peer links: any bytes, and well-formed frames with damage. The first byte of the input chooses
  * the limit. The second one chooses how the input is split, and whether checksums are corrected before reading, so that
  * the fuzzer gets past them. The same bytes must give the same frames however they are split. */
-#include "net/frame.h"
+#include "net/scan/frame.h"
 
 #include <stdint.h>
 #include <stdlib.h>

@@ -11,7 +11,7 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "net/frame.h"
+#include "net/scan/frame.h"
 
 static int stranger_new(unsigned port)
 {

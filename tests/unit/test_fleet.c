@@ -33,8 +33,8 @@ static unsigned count_members(unsigned host, int port)
     return n;
 }
 
-/* What the next survey would show. */
-static void survey(void)
+/* What the next poll would show. */
+static void take_poll(void)
 {
     fleet.n_nodes = 0;
     for (unsigned host = 0; host < fleet.n_hosts; host++) {
@@ -69,7 +69,7 @@ static void found(unsigned n_hosts, unsigned n_shards)
         hosts[i].bytes = 10 * GB;
     }
     for (unsigned i = 0; i < n_shards; i++) {
-        survey();
+        take_poll();
         fleet.shards[i] = (struct fleet_shard){.n = MEMBERS, .data_bytes = 2 * GB, .limit_bytes = 10 * GB};
         ck_assert_ptr_null(fleet_form(&fleet, &fleet.shards[i]));
     }
@@ -120,7 +120,7 @@ static unsigned run(void)
     for (unsigned round = 0, n_open = 0; round < ROUNDS_MAX; round++) {
         unsigned arriving[HOSTS] = {0};
         const unsigned before = n_moves;
-        survey();
+        take_poll();
         for (struct fleet_step step = fleet_next(&fleet); step.node != NULL; step = fleet_next(&fleet)) {
             check_step(step);
             fleet.shards[step.shard].arriving = fleet.shards[step.shard].members[MEMBERS].id = ++next_id;

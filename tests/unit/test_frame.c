@@ -1,5 +1,5 @@
 /* Frames of links between nodes, as bytes. */
-#include "net/frame.h"
+#include "net/scan/frame.h"
 #include "tests/unit/suite.h"
 
 #include <check.h>

@@ -20,7 +20,7 @@
 #include "cmd/lockstepd/node/links/waiter_message.h"
 #include "cmd/lockstepd/observe/node_metrics.h"
 #include "consensus/messages/message.h"
-#include "net/frame.h"
+#include "net/scan/frame.h"
 #include "tests/unit/fake_links_group.h"
 #include "tests/unit/suite.h"
 #include "tests/unit/temp_dir.h"

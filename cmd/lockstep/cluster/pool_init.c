@@ -11,7 +11,7 @@
 #include "cmd/lockstep/command.h"
 #include "cmd/topology/planners/fleet.h"
 #include "cmd/topology/pool_message.h"
-#include "net/frame.h"
+#include "net/scan/frame.h"
 
 #define PEER_PORT_DISTANCE 10000u
 #define HOST_NODES_MAX 256u
@@ -21,7 +21,7 @@
 #define SHARD_WAIT_S 150u
 #define WHY_BYTES 700u
 
-struct census {
+struct pool_nodes {
     struct pool_notice notices[SEEDS_MAX * HOST_NODES_MAX];
     unsigned n;
     struct fleet fleet;
@@ -70,12 +70,12 @@ static bool exchange(const struct pool_init *init, struct exchange *x, char why[
     connection_close(connection);
     return (ok && x->notice.place.pool_nodes >= 1 && x->notice.place.pool_nodes <= HOST_NODES_MAX) ||
            error_format(why, WHY_BYTES,
-                        "%s:%u does not answer as a node of a pool: check its option pool. With TLS, give --cert and "
-                        "--key with a node's certificate",
+                        "%s:%u does not answer as a node of a pool: check its option pool. With TLS, "
+                        "lockstep needs a node's certificate",
                         x->peer.host, x->peer.port);
 }
 
-static bool take_census(const struct pool_init *init, struct census *c, char why[WHY_BYTES])
+static bool list_nodes(const struct pool_init *init, struct pool_nodes *c, char why[WHY_BYTES])
 {
     c->n = 0;
     for (const struct address *host = init->hosts->at; host < init->hosts->at + init->hosts->n; host++) {
@@ -111,8 +111,7 @@ static void add_seed(struct seeds *seeds, const struct pool_notice *notice)
 
 static void add_node(struct fleet *p, const struct pool_notice *notice)
 {
-    struct fleet_node node = {
-        .host = fleet_host(p, &notice->place), .port = notice->address.port, .owner = notice};
+    struct fleet_node node = {.host = fleet_host(p, &notice->place), .port = notice->address.port, .owner = notice};
 
     memcpy(node.region, notice->address.region, sizeof node.region);
     for (unsigned i = 0; i < p->n_nodes; i++) {
@@ -155,7 +154,7 @@ static void choose_regions(const struct fleet *p, struct fleet_shard *shape)
 }
 
 /* Plans all shards, so that a pool that is too small shows before anything is changed. */
-static bool plan(const struct pool_init *init, struct census *c, char why[WHY_BYTES])
+static bool plan(const struct pool_init *init, struct pool_nodes *c, char why[WHY_BYTES])
 {
     struct fleet_shard shape = {0};
 
@@ -178,7 +177,8 @@ static bool plan(const struct pool_init *init, struct census *c, char why[WHY_BY
     return true;
 }
 
-static bool give_orders(struct pool_init *init, const struct census *c, struct pool_order *order, char why[WHY_BYTES])
+static bool give_orders(struct pool_init *init, const struct pool_nodes *c, struct pool_order *order,
+                        char why[WHY_BYTES])
 {
     const struct fleet_shard *first = &c->fleet.shards[0];
 
@@ -201,7 +201,7 @@ static bool give_orders(struct pool_init *init, const struct census *c, struct p
     return true;
 }
 
-static int found(struct pool_init *init, struct census *c)
+static int found(struct pool_init *init, struct pool_nodes *c)
 {
     struct exchange x = {.order.kind = POOL_REFER};
     char why[WHY_BYTES];
@@ -251,7 +251,8 @@ static int take_shards(struct pool_init *init, bool existed)
         (void)snprintf(name, sizeof name, "shard-%u", k);
         if (shard_find(status, name) == NULL) {
             fprintf(stderr, "founding shard %u of %u\n", ++n, init->n_shards);
-            code = (reply = shard_ask(&asker, (const char *[]){"TAKE", name}, 2)) != NULL ? EXIT_OK : shard_fail(&asker);
+            code =
+                (reply = shard_ask(&asker, (const char *[]){"TAKE", name}, 2)) != NULL ? EXIT_OK : shard_fail(&asker);
             json_decref(reply);
         }
     }
@@ -261,12 +262,12 @@ static int take_shards(struct pool_init *init, bool existed)
                : shard_submit_goal(&asker, (const char *[]){"REBALANCE"}, 1, false, NULL);
 }
 
-static bool await_census(const struct pool_init *init, struct census *c)
+static bool await_nodes(const struct pool_init *init, struct pool_nodes *c)
 {
     const uint64_t until_ms = now_ms() + (uint64_t)init->wait_s * 1000;
     char why[WHY_BYTES];
 
-    while (!take_census(init, c, why)) {
+    while (!list_nodes(init, c, why)) {
         if (now_ms() >= until_ms) {
             fprintf(stderr, "lockstep init: %s\nNothing was changed.\n", why);
             return false;
@@ -278,10 +279,10 @@ static bool await_census(const struct pool_init *init, struct census *c)
 
 int pool_init_run(struct pool_init *init)
 {
-    struct census *c = calloc(1, sizeof *c);
+    struct pool_nodes *c = calloc(1, sizeof *c);
     bool exists = false;
 
-    if (c == NULL || !await_census(init, c)) {
+    if (c == NULL || !await_nodes(init, c)) {
         fputs(c == NULL ? "lockstep init: out of memory\n" : "", stderr);
         free(c);
         return EXIT_FAILED;

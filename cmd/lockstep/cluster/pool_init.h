@@ -1,5 +1,5 @@
-/* `lockstep init --shards`: founds a cluster from nodes that wait in the pool, and has it take its further shards. After
- * an interruption, the same command goes on. */
+/* `lockstep init --shards`: founds a cluster from nodes that wait in the pool, and has it take its further shards.
+ * After an interruption, the same command goes on. */
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_POOL_INIT_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_POOL_INIT_H
 

@@ -76,9 +76,12 @@ static void arguments_add_pool(struct arguments *arguments, const struct dev *de
 {
     const unsigned host = (node->number - 1) / dev->nodes_wanted, n = dev->nodes_wanted;
 
-    arguments_add(arguments, "--pool=127.0.0.1:%u", dev->port + host * n);
-    arguments_add(arguments, "--pool-seeds=127.0.0.1:%u,127.0.0.1:%u", dev->port, dev->port + n);
-    arguments_add(arguments, "--host-name=host-%u", host + 1);
+    arguments_add(arguments, "--pool");
+    arguments_add(arguments, "127.0.0.1:%u", dev->port + host * n);
+    arguments_add(arguments, "--pool-seeds");
+    arguments_add(arguments, "127.0.0.1:%u,127.0.0.1:%u", dev->port, dev->port + n);
+    arguments_add(arguments, "--host-name");
+    arguments_add(arguments, "host-%u", host + 1);
     arguments_add_number(arguments, "--pool-nodes", n);
     arguments_add_number(arguments, "--pool-index", node->number - host * n);
     arguments_add_number(arguments, "--spare-after", POOL_SPARE_AFTER_S);

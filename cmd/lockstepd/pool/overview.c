@@ -18,10 +18,11 @@ static bool is_at(const struct pool_address *a, const struct config_member *b)
     return a->peer_port == b->peer_port && strcmp(a->host, b->host) == 0;
 }
 
-const struct survey_report *pool_overview_claimant(const struct pool_overview *o, const struct config_member *address)
+const struct pool_poll_report *pool_overview_claimant(const struct pool_overview *o,
+                                                      const struct config_member *address)
 {
-    for (unsigned i = 0; o->survey.shards != NULL && i < STORE_SHARDS_MAX; i++) {
-        const struct survey_report *report = &o->survey.shards[i].report;
+    for (unsigned i = 0; o->poll.shards != NULL && i < STORE_SHARDS_MAX; i++) {
+        const struct pool_poll_report *report = &o->poll.shards[i].report;
         bool claims = is_at(&report->arriving_address, address);
         for (unsigned k = 0; k < report->n; k++) {
             claims = claims || is_at(&report->members[k].address, address);
@@ -36,7 +37,7 @@ const struct survey_report *pool_overview_claimant(const struct pool_overview *o
 void pool_overview_keep_arriving(struct pool_overview *o)
 {
     for (struct roster_node *node = o->roster.nodes; node != NULL && node < o->roster.nodes + o->roster.n; node++) {
-        const struct survey_report *claimant = pool_overview_claimant(o, &node->address);
+        const struct pool_poll_report *claimant = pool_overview_claimant(o, &node->address);
         if (claimant != NULL && is_at(&claimant->arriving_address, &node->address)) {
             node->seen_ms = uv_now(o->gate->loop);
         }
@@ -50,7 +51,7 @@ static bool is_listed(const struct pool_overview *o, const struct config_member 
     bool is = false;
 
     for (unsigned i = 0; shards_are_on(shards) && i < STORE_SHARDS_MAX; i++) {
-        const struct shard *shard = o->survey.shards[i].is_fresh ? NULL : shards_get(shards, i);
+        const struct shard *shard = o->poll.shards[i].is_fresh ? NULL : shards_get(shards, i);
         for (unsigned k = 0; shard != NULL && k < shard->n_members; k++) {
             is = is || (shard->members[k].peer_port == address->peer_port &&
                         strcmp(shard->members[k].host, address->host) == 0);
@@ -72,7 +73,7 @@ static bool set_node(struct fleet *p, struct fleet_node *node, const struct pool
 }
 
 /* A new member has not recorded its place yet. */
-static const struct place *place_of_member(const struct pool_overview *o, const struct survey_member *member)
+static const struct place *place_of_member(const struct pool_overview *o, const struct pool_poll_member *member)
 {
     for (unsigned i = 0; member->place.pool_nodes == 0 && i < o->roster.n; i++) {
         if (is_at(&member->address, &o->roster.nodes[i].address)) {
@@ -85,25 +86,26 @@ static const struct place *place_of_member(const struct pool_overview *o, const 
 static bool add_shard(const struct pool_overview *o, struct fleet *p, unsigned number)
 {
     const struct config *config = o->gate->config;
-    const struct survey_report *r = &o->survey.shards[number].report;
+    const struct pool_poll_report *r = &o->poll.shards[number].report;
     const uint64_t dead_ms = 1000 * max_u64(config->spare_after_s, config->spare_after_min_s);
     struct fleet_shard *s = &p->shards[number];
     bool ok = true;
 
     *s = (struct fleet_shard){.n = (unsigned)r->n,
-                                  .data_bytes = r->data_bytes,
-                                  .limit_bytes = r->limit_bytes,
-                                  .is_stale = r->n > 0 && !o->survey.shards[number].is_fresh,
-                                  .is_replacing = r->leaving != 0,
-                                  .leaving = r->leaving,
-                                  .arriving = r->arriving};
+                              .data_bytes = r->data_bytes,
+                              .limit_bytes = r->limit_bytes,
+                              .is_stale = r->n > 0 && !o->poll.shards[number].is_fresh,
+                              .is_replacing = r->leaving != 0,
+                              .leaving = r->leaving,
+                              .arriving = r->arriving};
     for (unsigned i = 0; ok && i < r->n; i++) {
-        const struct survey_member *m = &r->members[i];
+        const struct pool_poll_member *m = &r->members[i];
         const bool is_dead = m->down_ms >= max_u64(dead_ms, m->id == r->arriving ? START_MS : 0);
-        s->members[i] = (struct fleet_node){
-            .id = m->id,
-            .state = is_dead ? FLEET_DEAD : m->down_ms > 0 ? FLEET_DOWN : FLEET_UP,
-            .leads = m->id == r->leader};
+        s->members[i] = (struct fleet_node){.id = m->id,
+                                            .state = is_dead          ? FLEET_DEAD
+                                                     : m->down_ms > 0 ? FLEET_DOWN
+                                                                      : FLEET_UP,
+                                            .leads = m->id == r->leader};
         ok = set_node(p, &s->members[i], &m->address, place_of_member(o, m));
     }
     return ok;
@@ -113,12 +115,13 @@ static bool add_waiting(const struct pool_overview *o, struct fleet *p, const st
 {
     struct fleet_node *added = &p->nodes[p->n_nodes++];
 
-    *added = (struct fleet_node){
-        .owner = node,
-        .bytes = node->bytes,
-        .is_taken = !node->is_checked || roster_problem(node)[0] != '\0' ||
-                    uv_now(o->gate->loop) < node->reserved_until_ms || pool_overview_claimant(o, &node->address) != NULL ||
-                    is_listed(o, &node->address) || forming_id_of(o->gate->first_group, &node->address) != 0};
+    *added = (struct fleet_node){.owner = node,
+                                 .bytes = node->bytes,
+                                 .is_taken = !node->is_checked || roster_problem(node)[0] != '\0' ||
+                                             uv_now(o->gate->loop) < node->reserved_until_ms ||
+                                             pool_overview_claimant(o, &node->address) != NULL ||
+                                             is_listed(o, &node->address) ||
+                                             forming_id_of(o->gate->first_group, &node->address) != 0};
     return set_node(p, added, &node->notice.address, &node->notice.place);
 }
 
@@ -214,8 +217,9 @@ static void write_shards(const struct pool_overview *o, const struct fleet *p, s
     buffer_printf(out, ",\"moves\":[");
     for (unsigned i = 0; i < STORE_SHARDS_MAX; i++) {
         const struct fleet_shard *s = &p->shards[i];
-        if (s->is_replacing && survey_shard_name(&o->survey, i) != NULL) {
-            buffer_printf(out, "%s{\"shard\":\"%s\",\"node\":%" PRIu64, comma, survey_shard_name(&o->survey, i), s->leaving);
+        if (s->is_replacing && pool_poll_shard_name(&o->poll, i) != NULL) {
+            buffer_printf(out, "%s{\"shard\":\"%s\",\"node\":%" PRIu64, comma, pool_poll_shard_name(&o->poll, i),
+                          s->leaving);
             write_field(out, ",", "from", host_of(p, s, s->leaving));
             write_field(out, ",", "to", host_of(p, s, s->arriving));
             buffer_printf(out, "}");
@@ -225,8 +229,8 @@ static void write_shards(const struct pool_overview *o, const struct fleet *p, s
     buffer_printf(out, "],\"silent\":[");
     comma = "";
     for (unsigned i = 0; i < STORE_SHARDS_MAX; i++) {
-        if (survey_shard_name(&o->survey, i) != NULL && !o->survey.shards[i].is_fresh) {
-            buffer_printf(out, "%s\"%s\"", comma, survey_shard_name(&o->survey, i));
+        if (pool_poll_shard_name(&o->poll, i) != NULL && !o->poll.shards[i].is_fresh) {
+            buffer_printf(out, "%s\"%s\"", comma, pool_poll_shard_name(&o->poll, i));
             comma = ",";
         }
     }

@@ -4,7 +4,7 @@
 
 #include "cmd/lockstepd/pool/forming.h"
 #include "cmd/lockstepd/pool/roster.h"
-#include "cmd/lockstepd/pool/survey.h"
+#include "cmd/lockstepd/pool/poll.h"
 #include "cmd/topology/planners/fleet.h"
 
 /* A host drains while the first shard has the setting with this prefix and its name. */
@@ -13,12 +13,13 @@
 struct pool_overview {
     struct gate *gate;
     struct roster roster;
-    struct survey survey;
+    struct pool_poll poll;
     char waits[400]; /* why a member that must move can't; "": there is none */
 };
 
 /* The shard whose configuration has, or is about to have, a node at this address. NULL: there is none. */
-const struct survey_report *pool_overview_claimant(const struct pool_overview *o, const struct config_member *address);
+const struct pool_poll_report *pool_overview_claimant(const struct pool_overview *o,
+                                                      const struct config_member *address);
 /* Keeps the nodes in the roster that are copying a shard: they are silent, and have not recorded their places. */
 void pool_overview_keep_arriving(struct pool_overview *o);
 /* Gives the input (free). The owner of a node that waits is its struct roster_node, until the roster changes. NULL: out

@@ -37,7 +37,7 @@ struct pool {
     uint64_t term; /* in which this node runs the pool; 0: it does not */
     uint64_t led_ms, asked_ms, begun_ms, ended_ms;
     uint64_t took_ms; /* when it submitted a new shard */
-    bool is_surveying, is_adding, is_stopped;
+    bool is_polling, is_adding, is_stopped;
 };
 
 static uint64_t now_ms(const struct pool *pool)
@@ -50,17 +50,17 @@ static bool is_warm(const struct pool *pool)
     return now_ms(pool) - pool->led_ms >= WARM_UP_MS;
 }
 
-static bool has_survey(const struct pool *pool)
+static bool has_poll(const struct pool *pool)
 {
     return pool->term != 0 && pool->ended_ms > pool->led_ms && now_ms(pool) - pool->ended_ms <= 3 * ROUND_MS &&
-           survey_has_all_shards(&pool->known.survey);
+           pool_poll_has_all_shards(&pool->known.poll);
 }
 
 /* --- Nodes that wait ---------------------------------------------------------------------------------------------- */
 
 static void give_order(struct pool *pool, const struct roster_node *node, struct pool_order *order)
 {
-    const struct survey_report *claimant = pool_overview_claimant(&pool->known, &node->address);
+    const struct pool_poll_report *claimant = pool_overview_claimant(&pool->known, &node->address);
     struct group *first = pool->sessions->first_group;
     struct forming forming;
     struct member self;
@@ -71,7 +71,7 @@ static void give_order(struct pool *pool, const struct roster_node *node, struct
         order->kind = POOL_JOIN;
         order->members[0] = '\0';
         for (int leads = 1; leads >= 0; leads--) {
-            for (const struct survey_member *m = claimant->members; m < claimant->members + claimant->n; m++) {
+            for (const struct pool_poll_member *m = claimant->members; m < claimant->members + claimant->n; m++) {
                 (void)((m->id == claimant->leader) == leads && pool_members_add(order->members, &m->address));
             }
         }
@@ -125,7 +125,7 @@ static bool has_shard(const struct pool *pool, const char *name)
     bool has = false;
 
     for (unsigned i = 0; i < STORE_SHARDS_MAX && !has; i++) {
-        const char *other = survey_shard_name(&pool->known.survey, i);
+        const char *other = pool_poll_shard_name(&pool->known.poll, i);
         has = other != NULL && strcmp(other, name) == 0;
     }
     return has;
@@ -139,7 +139,7 @@ static bool may_take_shard(const struct pool *pool)
                !forming_read(pool->sessions->first_group, &(struct forming){0});
 
     for (unsigned i = 0; may && i < STORE_SHARDS_MAX; i++) {
-        may = survey_shard_name(&o->survey, i) == NULL || o->survey.shards[i].report.n > 0;
+        may = pool_poll_shard_name(&o->poll, i) == NULL || o->poll.shards[i].report.n > 0;
     }
     for (unsigned i = 0; may && i < o->roster.n; i++) {
         may = o->roster.nodes[i].is_checked;
@@ -312,7 +312,7 @@ void pool_serve(struct pool *pool, const struct iovec *argv, unsigned argc, stru
         refuse(reply, "ERR LOCKSTEP SHARD HOSTS | DRAIN host [CANCEL] | TAKE name [prefixes]");
     } else if (replica_feature_level(group_replica(pool->sessions->first_group)) < POOL_LEVEL) {
         refuse(reply, "ERR hosts and their pool need feature level 12: run `lockstep upgrade`");
-    } else if (!has_survey(pool)) {
+    } else if (!has_poll(pool)) {
         refuse(reply, ERROR_CHANGE_LATER, "the shards are being asked for their members");
     } else if ((request.fleet = pool_overview_fleet(&pool->known)) == NULL) {
         refuse(reply, ERROR_NO_MEMORY);
@@ -347,9 +347,9 @@ static void take_steps(struct pool *pool, struct fleet *p)
     while ((step = fleet_next(p)).node != NULL) {
         const struct roster_node *node = step.node->owner;
         o->roster.nodes[node - o->roster.nodes].reserved_until_ms = now_ms(pool) + RESERVED_MS;
-        survey_replace(&o->survey, step.shard, step.member->id, &node->address);
+        pool_poll_replace(&o->poll, step.shard, step.member->id, &node->address);
     }
-    const char *shard = step.member != NULL ? survey_shard_name(&o->survey, step.shard) : NULL;
+    const char *shard = step.member != NULL ? pool_poll_shard_name(&o->poll, step.shard) : NULL;
     o->waits[0] = '\0';
     if (shard != NULL) {
         (void)snprintf(o->waits, sizeof o->waits,
@@ -368,7 +368,7 @@ static void grow(struct pool *pool)
     char why[WHY_BYTES];
     unsigned number = 2;
 
-    if (!balancer_wants_shard(pool->sessions->services->control->balancer) || !has_survey(pool) ||
+    if (!balancer_wants_shard(pool->sessions->services->control->balancer) || !has_poll(pool) ||
         !may_take_shard(pool)) {
         return;
     }
@@ -386,9 +386,9 @@ static void grow(struct pool *pool)
 
 static void end_round(struct pool *pool)
 {
-    survey_end(&pool->known.survey);
+    pool_poll_end(&pool->known.poll);
     pool_overview_keep_arriving(&pool->known);
-    pool->is_surveying = false;
+    pool->is_polling = false;
     pool->ended_ms = now_ms(pool);
     struct fleet *p = is_warm(pool) ? pool_overview_fleet(&pool->known) : NULL;
     if (p != NULL) {
@@ -410,7 +410,7 @@ static bool follow_leadership(struct pool *pool)
     if (term != pool->term) {
         pool->term = term;
         pool->led_ms = now_ms(pool);
-        pool->is_surveying = false;
+        pool->is_polling = false;
         roster_clear(&pool->known.roster);
     }
     return leads;
@@ -427,10 +427,10 @@ static void tick_cb(void *ctx)
     roster_tick(&o->roster, o->gate);
     forming_tick(o->gate, pool->sessions->services->control->balancer, &pool->is_adding);
     const bool is_due = now_ms(pool) - pool->begun_ms >= ROUND_MS;
-    if (!pool->is_surveying && is_due && (o->roster.n > 0 || now_ms(pool) - pool->asked_ms < INTEREST_MS)) {
+    if (!pool->is_polling && is_due && (o->roster.n > 0 || now_ms(pool) - pool->asked_ms < INTEREST_MS)) {
         pool->begun_ms = now_ms(pool);
-        pool->is_surveying = survey_begin(&o->survey);
-    } else if (pool->is_surveying && (is_due || survey_is_complete(&o->survey))) {
+        pool->is_polling = pool_poll_begin(&o->poll);
+    } else if (pool->is_polling && (is_due || pool_poll_is_complete(&o->poll))) {
         end_round(pool);
     }
 }
@@ -445,7 +445,7 @@ static void free_cb(void *ctx)
     struct pool *pool = ctx;
 
     roster_clear(&pool->known.roster);
-    survey_fini(&pool->known.survey);
+    pool_poll_fini(&pool->known.poll);
     free(pool);
 }
 
@@ -461,7 +461,7 @@ struct pool *pool_attach(struct sessions *sessions)
     pool->sessions = sessions;
     pool->asked_ms = uv_now(sessions->loop) - INTEREST_MS;
     pool->known.gate = sessions->services->gate;
-    survey_init(&pool->known.survey, sessions->node);
+    pool_poll_init(&pool->known.poll, sessions->node);
     shards_attach(sessions->shards, &pool->module);
     shard_serve(sessions->shards, &pool->service);
     return pool;

@@ -26,7 +26,8 @@ static void add(char members[POOL_MEMBERS_BYTES], const char *host, unsigned por
 void pool_list_first_shard(struct node *node, char members[POOL_MEMBERS_BYTES])
 {
     const bool is_further = shard_uuid_is_further(group_uuid(node_first_group(node)));
-    const struct shard *first = is_further && shards_are_on(node_shards(node)) ? shards_get(node_shards(node), 0) : NULL;
+    const struct shard *first =
+        is_further && shards_are_on(node_shards(node)) ? shards_get(node_shards(node), 0) : NULL;
     struct member own[REPLICA_SERVERS_MAX];
     struct replica_info info;
     const unsigned n = is_further ? 0 : members_get(node, &info, own);
@@ -88,8 +89,9 @@ const char *pool_release_tick(struct pool_release *r, struct node *node, uint64_
     const struct config *config = node_config(node);
     const char *why = find_reason(node);
 
-    if (!r->is_settled && node_count_groups(node, is_behind) == 0) {
-        r->is_settled = !pool_founding_exists(config->dir) || (spare_store_id(config) && pool_founding_end(config->dir));
+    if (!r->has_caught_up && node_count_groups(node, is_behind) == 0) {
+        r->has_caught_up =
+            !pool_founding_exists(config->dir) || (spare_store_id(config) && pool_founding_end(config->dir));
     }
     if (why == NULL || r->first_shard[0] == '\0') { /* a shard that has been removed forgets the others */
         pool_list_first_shard(node, r->first_shard);

@@ -11,7 +11,7 @@ struct pool_release {
     /* private */
     const char *why;
     uint64_t since_ms;
-    bool is_settled;
+    bool has_caught_up;
 };
 
 /* Call it a few times a second. Returns why the node is to go back now, a static text, or NULL. */

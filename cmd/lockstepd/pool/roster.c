@@ -70,7 +70,7 @@ const char *roster_problem(const struct roster_node *node)
 }
 
 /* The planner, and later the shard, check that the data fits. */
-static void judge(struct gate *gate, struct roster_node *node, const struct join_probe_result *result)
+static void check(struct gate *gate, struct roster_node *node, const struct join_probe_result *result)
 {
     struct gate_candidate c = {.kind = APPLICANT_SHARD,
                                .node = node->address,
@@ -80,7 +80,8 @@ static void judge(struct gate *gate, struct roster_node *node, const struct join
 
     if (gate_check(gate, &c) &&
         (result->outcome != JOIN_PROBE_ANSWERED || result->profile.process != node->notice.process)) {
-        (void)snprintf(c.refusal, sizeof c.refusal, "it does not answer at its peer port: check bind, pool and the firewall");
+        (void)snprintf(c.refusal, sizeof c.refusal,
+                       "it does not answer at its peer port: check bind, pool and the firewall");
     }
     if (c.refusal[0] != '\0' && !rules_is_same_reason(c.refusal, node->refusal)) {
         gate_report(gate, NULL, &c);
@@ -94,7 +95,8 @@ static void judge(struct gate *gate, struct roster_node *node, const struct join
 static bool is_due(const struct roster_node *node, uint64_t now_ms)
 {
     return node->probed_ms == 0 && now_ms >= node->reserved_until_ms &&
-           (!node->is_checked || now_ms - node->checked_ms >= (node->refusal[0] != '\0' ? RECHECK_REFUSED_MS : RECHECK_MS));
+           (!node->is_checked ||
+            now_ms - node->checked_ms >= (node->refusal[0] != '\0' ? RECHECK_REFUSED_MS : RECHECK_MS));
 }
 
 void roster_tick(struct roster *roster, struct gate *gate)
@@ -107,7 +109,7 @@ void roster_tick(struct roster *roster, struct gate *gate)
         const struct join_probe_result *result =
             node->probed_ms != 0 ? probes_result(&gate->probes, &node->address, node->probed_ms) : NULL;
         if (result != NULL && !gate->permissions->users_unknown) {
-            judge(gate, node, result);
+            check(gate, node, result);
         }
         node->probed_ms = result != NULL || now_ms - node->probed_ms > GATE_WAIT_MS ? 0 : node->probed_ms;
         n_probes += node->probed_ms != 0;

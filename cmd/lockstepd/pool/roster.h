@@ -12,7 +12,7 @@ struct roster_node {
     bool is_checked;
     char refusal[PROFILE_REFUSAL_BYTES]; /* "": none */
     uint64_t bytes;                      /* of data that it can hold */
-    uint64_t reserved_until_ms;          /* it was chosen, which no survey may show yet */
+    uint64_t reserved_until_ms;          /* it was chosen, which no poll may show yet */
     uint64_t seen_ms;
     /* private */
     uint64_t checked_ms, probed_ms; /* probed_ms 0: no probe is under way */

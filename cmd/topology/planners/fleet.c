@@ -177,10 +177,9 @@ static bool is_worthwhile(const struct fleet *p, const struct fleet_shard *s, co
     const unsigned now = crowding(p, s, s->n, m, m->host);
 
     return holds(choice.node, s->limit_bytes) &&
-           (reason == IS_CROWDED
-                ? choice.crowding < now
-                : choice.crowding == now &&
-                      share_difference(&p->hosts[m->host], -1, &p->hosts[choice.node->host], 1) >= 0);
+           (reason == IS_CROWDED ? choice.crowding < now
+                                 : choice.crowding == now &&
+                                       share_difference(&p->hosts[m->host], -1, &p->hosts[choice.node->host], 1) >= 0);
 }
 
 static bool may_transfer(const struct fleet *p, const struct fleet_shard *s, const struct fleet_node *to)
@@ -211,7 +210,8 @@ static void consider(struct fleet *p, struct fleet_step step, enum reason reason
     const struct fleet_shard *s = &p->shards[step.shard];
 
     if (!is_candidate(p, s, step.member, reason) ||
-        (search->step.member != NULL && (reason != IS_UNEVEN || !is_more_urgent(p, step.member, search->step.member)))) {
+        (search->step.member != NULL &&
+         (reason != IS_UNEVEN || !is_more_urgent(p, step.member, search->step.member)))) {
         return;
     }
     const struct choice choice = choose(p, s, s->n, step.member);

@@ -9,7 +9,7 @@
 #include "cmd/lockstepd/node/place.h"
 #include "cmd/lockstepd/node/sync_request.h"
 #include "cmd/lockstepd/util/small_file.h"
-#include "net/frame.h"
+#include "net/scan/frame.h"
 
 /* The cluster chooses other nodes for so long after a shard has refused this one. */
 #define PROBLEM_MS 600000u

@@ -25,7 +25,7 @@
 #include "cmd/lockstepd/util/systemd.h"
 #include "consensus/env/data_dir.h"
 #include "consensus/repair/damage.h"
-#include "net/frame.h"
+#include "net/scan/frame.h"
 
 #define ROUND_MS 500u
 #define LASTING_ROUNDS 10u

@@ -1,7 +1,7 @@
 /* Frames of links between nodes, as bytes: a writer, and a reader for bytes that arrive in chunks. Knows nothing of
  * sockets nor of what frames mean. Any thread. Format: docs/internals/FORMATS.md, section Links. */
-#ifndef LOCKSTEP_NET_FRAME_H
-#define LOCKSTEP_NET_FRAME_H
+#ifndef LOCKSTEP_NET_SCAN_FRAME_H
+#define LOCKSTEP_NET_SCAN_FRAME_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -44,7 +44,7 @@ static inline size_t frame_wire_bytes(size_t len)
 }
 /* Write a frame of frame_wire_bytes(len) bytes. The n chunks of the payload have `len` bytes together, at most
  * UINT32_MAX. */
-void frame_write(void *to, enum frame_kind kind, const struct iovec *pieces, unsigned n, size_t len);
+void frame_write(void *to, enum frame_kind kind, const struct iovec *chunks, unsigned n, size_t len);
 /* Like frame_write for FRAME_DATA, without a copy: the payload is in wire[1] to wire[n]. Sets wire[0] to the header,
  * and wire[n + 1] to the padding. False: out of memory. */
 bool frame_wrap(unsigned char header[FRAME_HEADER_BYTES], struct iovec *wire, unsigned n, size_t len);

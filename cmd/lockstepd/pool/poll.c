@@ -1,4 +1,4 @@
-#include "cmd/lockstepd/pool/survey.h"
+#include "cmd/lockstepd/pool/poll.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -14,10 +14,10 @@
 
 #define MEMBERS_SERVICE "pool.members"
 #define REPLACE_SERVICE "pool.replace"
-#define HEAD_BYTES offsetof(struct survey_report, members)
+#define HEAD_BYTES offsetof(struct pool_poll_report, members)
 
 static_assert(HEAD_BYTES == 192, "wire format");
-static_assert(sizeof(struct survey_member) == 360, "wire format");
+static_assert(sizeof(struct pool_poll_member) == 360, "wire format");
 
 /* --- At each shard's leader --------------------------------------------------------------------------------------- */
 
@@ -29,7 +29,7 @@ static struct pool_address parse(const char *address)
     return pool_address_of(&member);
 }
 
-static void describe(struct node *node, struct survey_report *report)
+static void describe(struct node *node, struct pool_poll_report *report)
 {
     struct group *first = node_first_group(node);
     struct replica *replica = group_replica(first);
@@ -39,7 +39,7 @@ static void describe(struct node *node, struct survey_report *report)
 
     replica_info(replica, &info);
     gate_measure_data(node, &needs);
-    *report = (struct survey_report){
+    *report = (struct pool_poll_report){
         .data_bytes = needs.data_bytes, .limit_bytes = needs.limit_bytes, .leader = info.leader, .n = info.n_servers};
     if (last->stage == REPLACEMENT_RUNNING) {
         report->leaving = last->old_id;
@@ -48,7 +48,7 @@ static void describe(struct node *node, struct survey_report *report)
     }
     for (unsigned i = 0; i < info.n_servers; i++) {
         const uint64_t id = info.servers[i].id;
-        report->members[i] = (struct survey_member){
+        report->members[i] = (struct pool_poll_member){
             .id = id,
             .down_ms = replica_spares_is_up(replica, id) ? 0 : 1 + replica_spares_health(replica, id).down_us / 1000,
             .address = parse(info.servers[i].address),
@@ -59,7 +59,7 @@ static void describe(struct node *node, struct survey_report *report)
 static void members_cb(void *node, struct shard_answer *answer, const struct iovec *argv, unsigned argc)
 {
     struct store_reply *reply = shard_answer_reply(answer);
-    struct survey_report report;
+    struct pool_poll_report report;
 
     (void)argv, (void)argc;
     if (!shards_is_outside(node_shards(node))) {
@@ -91,16 +91,16 @@ static void replace_cb(void *node, struct shard_answer *answer, const struct iov
     shard_answer_end(answer);
 }
 
-void survey_init(struct survey *s, struct node *node)
+void pool_poll_init(struct pool_poll *s, struct node *node)
 {
-    *s = (struct survey){.node = node,
-                         .members = {.name = MEMBERS_SERVICE, .ctx = node, .serve = members_cb},
-                         .replace = {.name = REPLACE_SERVICE, .ctx = node, .serve = replace_cb}};
+    *s = (struct pool_poll){.node = node,
+                            .members = {.name = MEMBERS_SERVICE, .ctx = node, .serve = members_cb},
+                            .replace = {.name = REPLACE_SERVICE, .ctx = node, .serve = replace_cb}};
     shard_serve(node_shards(node), &s->members);
     shard_serve(node_shards(node), &s->replace);
 }
 
-void survey_fini(struct survey *s)
+void pool_poll_fini(struct pool_poll *s)
 {
     free(s->shards);
 }
@@ -112,13 +112,14 @@ static bool is_address(const struct pool_address *a)
     return memchr(a->host, 0, sizeof a->host) != NULL && memchr(a->region, 0, sizeof a->region) != NULL;
 }
 
-static bool decode(struct iovec bytes, struct survey_report *report)
+static bool decode(struct iovec bytes, struct pool_poll_report *report)
 {
     if (bytes.iov_len < HEAD_BYTES || bytes.iov_len > sizeof *report) {
         return false;
     }
     memcpy(report, bytes.iov_base, bytes.iov_len);
-    bool ok = report->n == (bytes.iov_len - HEAD_BYTES) / sizeof *report->members && is_address(&report->arriving_address);
+    bool ok =
+        report->n == (bytes.iov_len - HEAD_BYTES) / sizeof *report->members && is_address(&report->arriving_address);
     for (unsigned i = 0; ok && i < report->n; i++) {
         ok = is_address(&report->members[i].address) && place_is_terminated(&report->members[i].place);
     }
@@ -127,9 +128,9 @@ static bool decode(struct iovec bytes, struct survey_report *report)
 
 static void answered_cb(void *ctx, struct reply_reader *reply)
 {
-    struct surveyed_shard *shard = ctx;
+    struct pool_poll_shard *shard = ctx;
     struct reply_element element = {.kind = REPLY_NULL};
-    struct survey_report report;
+    struct pool_poll_report report;
 
     shard->is_called = false;
     if (reply != NULL) {
@@ -141,12 +142,12 @@ static void answered_cb(void *ctx, struct reply_reader *reply)
     }
 }
 
-static uint64_t identity_of(const struct survey *s, unsigned shard)
+static uint64_t identity_of(const struct pool_poll *s, unsigned shard)
 {
     return shards_are_on(node_shards(s->node)) ? shards_identity(node_shards(s->node), shard) : 0;
 }
 
-bool survey_begin(struct survey *s)
+bool pool_poll_begin(struct pool_poll *s)
 {
     struct shards *shards = node_shards(s->node);
     const struct iovec word = arg_of(MEMBERS_SERVICE);
@@ -157,10 +158,10 @@ bool survey_begin(struct survey *s)
     s->shards[0].round = ++s->round;
     describe(s->node, &s->shards[0].report);
     for (unsigned i = 1; i < STORE_SHARDS_MAX; i++) {
-        struct surveyed_shard *shard = &s->shards[i];
+        struct pool_poll_shard *shard = &s->shards[i];
         const uint64_t identity = identity_of(s, i);
         if (identity != shard->identity) {
-            *shard = (struct surveyed_shard){.is_called = shard->is_called, .is_new = true, .identity = identity};
+            *shard = (struct pool_poll_shard){.is_called = shard->is_called, .is_new = true, .identity = identity};
         }
         if (identity != 0 && !shard->is_called) {
             shard->called_round = s->round;
@@ -170,7 +171,7 @@ bool survey_begin(struct survey *s)
     return true;
 }
 
-bool survey_is_complete(const struct survey *s)
+bool pool_poll_is_complete(const struct pool_poll *s)
 {
     bool is = true;
 
@@ -180,7 +181,7 @@ bool survey_is_complete(const struct survey *s)
     return is;
 }
 
-void survey_end(struct survey *s)
+void pool_poll_end(struct pool_poll *s)
 {
     for (unsigned i = 0; i < STORE_SHARDS_MAX; i++) {
         s->shards[i].is_fresh = s->shards[i].round == s->round;
@@ -188,7 +189,7 @@ void survey_end(struct survey *s)
     }
 }
 
-bool survey_has_all_shards(const struct survey *s)
+bool pool_poll_has_all_shards(const struct pool_poll *s)
 {
     bool has = true;
 
@@ -198,7 +199,7 @@ bool survey_has_all_shards(const struct survey *s)
     return has;
 }
 
-void survey_replace(struct survey *s, unsigned shard, uint64_t id, const struct config_member *by)
+void pool_poll_replace(struct pool_poll *s, unsigned shard, uint64_t id, const struct config_member *by)
 {
     char digits[24], address[REPLICA_ADDRESS_MAX + 1];
 
@@ -212,7 +213,7 @@ void survey_replace(struct survey *s, unsigned shard, uint64_t id, const struct 
     }
 }
 
-const char *survey_shard_name(const struct survey *s, unsigned number)
+const char *pool_poll_shard_name(const struct pool_poll *s, unsigned number)
 {
     const struct shards *shards = node_shards(s->node);
     const struct shard *shard = shards_are_on(shards) ? shards_get(shards, number) : NULL;

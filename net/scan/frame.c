@@ -1,4 +1,4 @@
-#include "net/frame.h"
+#include "net/scan/frame.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -69,17 +69,17 @@ bool frame_wrap(unsigned char header[FRAME_HEADER_BYTES], struct iovec *wire, un
     return true;
 }
 
-void frame_write(void *to, enum frame_kind kind, const struct iovec *pieces, unsigned n, size_t len)
+void frame_write(void *to, enum frame_kind kind, const struct iovec *chunks, unsigned n, size_t len)
 {
     unsigned char *frame = to;
     unsigned char *p = frame + FRAME_HEADER_BYTES;
     const size_t wire_bytes = frame_wire_bytes(len);
     header_begin(frame, kind, len);
     for (unsigned i = 0; i < n; i++) {
-        if (pieces[i].iov_len > 0) {
-            memcpy(p, pieces[i].iov_base, pieces[i].iov_len);
+        if (chunks[i].iov_len > 0) {
+            memcpy(p, chunks[i].iov_base, chunks[i].iov_len);
         }
-        p += pieces[i].iov_len;
+        p += chunks[i].iov_len;
     }
     assert(p == frame + FRAME_HEADER_BYTES + len);
     memset(p, 0, wire_bytes - FRAME_HEADER_BYTES - len);
