@@ -1,5 +1,5 @@
-# Writes a C file with the bytes of other files: cmake -DHEADER=... -DOUTPUT=... "-DFILES=a;b" -P embed.cmake
-# HEADER declares `page_files`, which ends with a file without a name.
+# Writes a C file with the bytes of other files: cmake -DNAME=... -DHEADER=... -DOUTPUT=... "-DFILES=a;b" -P embed.cmake
+# HEADER declares `struct NAME_file NAME_files[]`, which ends with a file without a name.
 set(bytes "")
 set(rows "")
 foreach(file IN LISTS FILES)
@@ -10,4 +10,4 @@ foreach(file IN LISTS FILES)
     string(APPEND bytes "static const unsigned char ${identifier}[] = {${hex}};\n")
     string(APPEND rows "    {\"${name}\", ${identifier}, sizeof ${identifier}},\n")
 endforeach()
-file(WRITE ${OUTPUT} "#include \"${HEADER}\"\n\n${bytes}\nconst struct page_file page_files[] = {\n${rows}    {0}};\n")
+file(WRITE ${OUTPUT} "#include \"${HEADER}\"\n\n${bytes}\nconst struct ${NAME}_file ${NAME}_files[] = {\n${rows}    {0}};\n")

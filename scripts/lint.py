@@ -58,7 +58,7 @@ EXCEPTIONS = [
     (r"net/http/[a-z_]+\.[ch]$", {"microhttpd", "gnutls/*"}, False),
     (r"cmd/lockstep/storage/(cipher|keys)\.c$", {"sodium"}, False),
     (r"store/value/ledger/ledger_hash\.c$", {"sodium"}, False),
-    (r"cmd/lockstep/cert/authority\.c$", {"openssl/*"}, False),
+    (r"cmd/lockstep/(cert/authority|host/bundle)\.c$", {"openssl/*"}, False),
     (r"cmd/lockstep/ledger/(record\.c|trailer\.h)$", {"openssl/*"}, False),
     (r"cmd/lockstep/s3/(client\.c|signature\.[ch])$", {"curl/*", "openssl/*"}, False),
     (r"cmd/lockstep/s3/credentials/issuer\.c$", {"curl/*"}, False),

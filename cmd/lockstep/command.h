@@ -28,6 +28,7 @@ struct subcommand {
 
 int command_dev(int argc, char **argv);
 int command_init(int argc, char **argv);
+int command_host(int argc, char **argv);
 int command_status(int argc, char **argv);
 int command_top(int argc, char **argv);
 int command_trace(int argc, char **argv);

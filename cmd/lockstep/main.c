@@ -17,6 +17,7 @@ static const struct subcommand subcommands[] = {
     {"restart", command_restart, "restart all nodes in turn, into the installed program", "Everyday"},
     {"upgrade", command_upgrade, "switch on the new features of a version", "Everyday"},
     {"support", command_support, "write a support bundle, without keys or secrets", "Everyday"},
+    {"host", command_host, "set up, upgrade, drain and remove hosts", "Topology"},
     {"init", command_init, "bootstrap a new cluster", "Topology"},
     {"member", command_member, "add and remove nodes", "Topology"},
     {"transfer", command_transfer, "hand leadership to another node", "Topology"},
@@ -70,7 +71,10 @@ static void usage(FILE *out)
           "  LOCKSTEP_PASSWORD  the password of that user\n"
           "  LOCKSTEP_TLS, LOCKSTEP_CACERT, LOCKSTEP_CERT, LOCKSTEP_KEY\n"
           "                     \"yes\" for --tls, and the files for the options of these names\n"
-          "                     (a file is enough for TLS, unless LOCKSTEP_TLS is \"no\")\n\n"
+          "                     (a file is enough for TLS, unless LOCKSTEP_TLS is \"no\")\n"
+          "  LOCKSTEP_OPERATOR_DIR\n"
+          "                     where `lockstep host add` keeps the hosts, the CA and the\n"
+          "                     password, which are the defaults of the above (~/.lockstep)\n\n"
           "A first try: run `lockstep dev`, and in a second terminal `lockstep status` and\n"
           "`lockstep cli SET greeting hello`.\n",
           out);

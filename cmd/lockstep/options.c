@@ -14,6 +14,7 @@
 #include "cmd/lockstep/client/connection.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/help_text.h"
+#include "cmd/lockstep/host/directory.h"
 
 static uint64_t suffix_factor(const char *suffix)
 {
@@ -124,10 +125,16 @@ static const struct {
 #define TLS_OPTIONS (sizeof tls_options / sizeof tls_options[0])
 #define OPTION_TLS 512 /* codes of those */
 
+static char addresses_taken[SEEDS_MAX * ADDRESS_TEXT_MAX]; /* all values of --addr, each followed by a comma */
+
 static bool rule_take(const struct option_rule *rule, char *text)
 {
     char option[64];
 
+    if (strcmp(rule->name, "addr") == 0) {
+        const size_t len = strlen(addresses_taken);
+        (void)snprintf(addresses_taken + len, sizeof addresses_taken - len, "%s,", text);
+    }
     snprintf(option, sizeof option, "--%s", rule->name);
     if (rule->flag != NULL) {
         return *rule->flag = true;
@@ -171,6 +178,29 @@ static bool environment_take(const struct option_rule *rule)
         fputs("lockstep: this is from the environment variable " ADDRESS_VARIABLE "\n", stderr);
         return false;
     }
+    return true;
+}
+
+/* Where nothing else names a node, take the hosts of the operator's directory. Its CA and password are for those. */
+static bool directory_take(const struct option_rule *rules, const bool *given)
+{
+    static char copy[sizeof addresses_taken]; /* the rule may keep it */
+    const struct option_rule *addr = NULL;
+
+    for (unsigned i = 0; rules[i].name != NULL; i++) {
+        if (given[i] && rules[i].names_node) {
+            return true;
+        }
+        addr = strcmp(rules[i].name, "addr") == 0 ? &rules[i] : addr;
+    }
+    if (addr == NULL) {
+        return true;
+    }
+    if (addresses_taken[0] == '\0' && (!directory_addresses(copy, sizeof copy, addr->address != NULL) ||
+                                       (copy[0] != '\0' && !rule_take(addr, copy)))) {
+        return false;
+    }
+    directory_log_in(addresses_taken);
     return true;
 }
 
@@ -428,6 +458,9 @@ int options_read(const struct command_line *line, int argc, char **argv)
         if (!given[i] && strcmp(line->rules[i].name, "addr") == 0 && !environment_take(&line->rules[i])) {
             return EXIT_USAGE;
         }
+    }
+    if (!directory_take(line->rules, given)) {
+        return EXIT_FAILED;
     }
     seeds_complete(line->rules);
     last_read.usage = line->usage;

@@ -41,7 +41,8 @@ struct option_rule {
     uint64_t min, max;
     double *real; /* from `low` to `high` */
     double low, high;
-    /* For "addr", the default is $LOCKSTEP_ADDR. */
+    bool names_node; /* it is another way to write --addr, so the operator's directory supplies nothing */
+    /* For "addr", the default is $LOCKSTEP_ADDR, and then the hosts of the operator's directory (host/directory.h). */
     struct address *address;             /* one */
     struct seeds *seeds;                 /* several addresses; default: the ports of `lockstep dev` */
     bool (*take)(void *ctx, char *text); /* parses anything else; false: it has printed a message */

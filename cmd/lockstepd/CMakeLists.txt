@@ -4,8 +4,8 @@ list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/main.c)
 # The page of the console stands in the program.
 file(GLOB page CONFIGURE_DEPENDS console/page/*)
 add_custom_command(OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/page.c
-    COMMAND ${CMAKE_COMMAND} -DHEADER=cmd/lockstepd/console/page.h -DOUTPUT=${CMAKE_CURRENT_BINARY_DIR}/page.c
-        "-DFILES=${page}" -P ${PROJECT_SOURCE_DIR}/cmake/embed.cmake
+    COMMAND ${CMAKE_COMMAND} -DNAME=page -DHEADER=cmd/lockstepd/console/page.h
+        -DOUTPUT=${CMAKE_CURRENT_BINARY_DIR}/page.c "-DFILES=${page}" -P ${PROJECT_SOURCE_DIR}/cmake/embed.cmake
     DEPENDS ${page} ${PROJECT_SOURCE_DIR}/cmake/embed.cmake VERBATIM)
 add_library(lockstep_page STATIC ${CMAKE_CURRENT_BINARY_DIR}/page.c)
 target_link_libraries(lockstep_page PRIVATE lockstep_flags)

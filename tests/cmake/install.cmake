@@ -7,7 +7,7 @@ if(NOT status EQUAL 0)
     message(FATAL_ERROR "cmake --install: ${status}\n${output}")
 endif()
 foreach(file bin/lockstep bin/lockstepd share/man/man1/lockstep.1 share/man/man8/lockstepd.8
-        lib/systemd/system/lockstepd.service lib/systemd/system/lockstep-backup.service
+        lib/systemd/system/lockstepd.service lib/systemd/system/lockstepd@.service lib/systemd/system/lockstep-backup.service
         lib/systemd/system/lockstep-ledger-archive@.service share/bash-completion/completions/lockstep)
     if(NOT EXISTS ${PREFIX}/${file})
         message(FATAL_ERROR "${file} was not installed\n${output}")

@@ -116,6 +116,7 @@ def unit_is_good():
     """systemd knows all settings of the units, and finds little that it could still forbid."""
     levels = []
     for package, name in ((NAME + ".deb", "lockstepd.service"), (NAME + ".deb", "lockstep-backup.service"),
+                          (NAME + ".deb", "lockstepd@.service"),
                           (NAME + ".deb", "lockstep-ledger-archive@.service"), (SYNC, "lockstep-sync@.service")):
         with scratch() as tree:
             subprocess.run(["dpkg-deb", "--extract", package, tree], check=True)

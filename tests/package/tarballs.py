@@ -60,7 +60,7 @@ def tarballs_say_what_they_contain():
                      if path.is_file() and path.name != "SHA256SUMS"}
             expect_equal(sums, files, "the checksums")
             units = {f"lib/systemd/system/{name}.service"
-                     for name in ("lockstepd", "lockstep-backup", "lockstep-ledger-archive@")}
+                     for name in ("lockstepd", "lockstepd@", "lockstep-backup", "lockstep-ledger-archive@")}
             expect_equal((units | {"share/man/man1/lockstep.1", "LICENSE"}) - set(files), set(), "missing files")
             bill = json.loads((tree / "sbom.cdx.json").read_text())
             programs = bill["metadata"]["component"]["components"]

@@ -15,6 +15,8 @@
 
 #include "cmd/files/saved_text.h"
 #include "cmd/lockstep/command.h"
+#include "cmd/lockstep/format.h"
+#include "cmd/lockstep/host/directory.h"
 #include "cmd/lockstep/client/connection.h"
 #include "cmd/lockstep/client/url.h"
 #include "cmd/lockstep/client/split_args.h"
@@ -466,9 +468,9 @@ int command_cli(int argc, char **argv)
     uint32_t port = 0;
     const struct option_rule rules[] = {
         {.name = "addr", .address = &cli.address},
-        {.name = "host", .letter = 'h', .text = &host},
-        {.name = "port", .letter = 'p', .u32 = &port, .min = 1, .max = 65535},
-        {.name = "url", .letter = 'u', .text = &url},
+        {.name = "host", .letter = 'h', .text = &host, .names_node = true},
+        {.name = "port", .letter = 'p', .u32 = &port, .min = 1, .max = 65535, .names_node = true},
+        {.name = "url", .letter = 'u', .text = &url, .names_node = true},
         {.name = "database", .letter = 'n', .u32 = &cli.database, .max = INT32_MAX},
         {.name = "pass", .letter = 'a', .take = take_variable, .ctx = CONNECTION_PASSWORD_VARIABLE},
         {.name = "user", .take = take_variable, .ctx = CONNECTION_USER_VARIABLE},
@@ -492,6 +494,11 @@ int command_cli(int argc, char **argv)
         return EXIT_USAGE;
     }
     cli.address.port = port != 0 ? port : cli.address.port;
+    if (url != NULL || host != NULL || port != 0) {
+        char address[ADDRESS_TEXT_MAX];
+        address_format(address, &cli.address);
+        directory_log_in(address);
+    }
     const bool terminal = isatty(STDOUT_FILENO) == 1;
     cli.raw = cli.raw || (!no_raw && !terminal);
     cli.out = terminal ? stdout : terminal_unguarded(); /* a file gets every byte as it is */

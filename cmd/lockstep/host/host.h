@@ -1,0 +1,32 @@
+/* The actions of `lockstep host`. Each returns the exit code of the process. */
+#ifndef LOCKSTEP_LOCKSTEP_HOST_HOST_H
+#define LOCKSTEP_LOCKSTEP_HOST_HOST_H
+
+#include <jansson.h>
+
+#include "cmd/lockstep/options.h"
+
+#define HOST_NODES_MAX 256u
+/* A node also listens on its client port plus these. remote.sh checks that all three are free. */
+#define HOST_CONSOLE_OFFSET 1000u
+#define HOST_PEER_OFFSET 10000u
+
+/* Zero and NULL: not given. */
+struct host_options {
+    struct seeds seeds;
+    uint32_t nodes, port, wait_s;
+    char *zone, *region, *output, *join;
+    bool yes, json, cancel, detach;
+};
+
+/* `targets` are [USER@]HOST, and are overwritten. None: all hosts of the operator's directory. */
+int host_add(const struct host_options *options, char **targets, unsigned n);
+int host_list(const struct host_options *options);
+int host_drain(const struct host_options *options, const char *name);
+int host_remove(const struct host_options *options, const char *name);
+
+/* Restarts the nodes of a host of hosts.json, and waits until its members have caught up. `serving` has the indexes of
+ * the members, separated by blanks. remote.sh then records `digest`. False: a message says why not. */
+bool host_restart(const json_t *host, const char *serving, const char *digest, uint32_t wait_s);
+
+#endif

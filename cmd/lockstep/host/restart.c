@@ -1,0 +1,141 @@
+/* Restarts the nodes of one host through systemd, in rounds. A round takes the nodes that wait in the pool, and all
+ * members that get their permit to stop, which is at most one of each shard. So a host of a healthy cluster needs one
+ * round. The next round, or the next host, begins when these members have caught up. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/cluster/may_stop.h"
+#include "cmd/lockstep/cluster/shard_ask.h"
+#include "cmd/lockstep/format.h"
+#include "cmd/lockstep/host/bundle.h"
+#include "cmd/lockstep/host/directory.h"
+#include "cmd/lockstep/host/host.h"
+#include "cmd/lockstep/progress.h"
+#include "consensus/health/stop.h"
+
+#define TIMEOUT_MS 2000u
+#define POLL_MS 200u
+/* The first permit of a round must still hold when its node stops. */
+#define GATHER_MS (STOP_FLAG_MS / 3)
+#define WHY_BYTES (CONNECTION_ERROR_MAX + ADDRESS_TEXT_MAX + 100)
+
+enum stage { STAGE_FREE, STAGE_MEMBER, STAGE_PERMITTED, STAGE_RESTARTED, STAGE_DONE };
+
+struct restart {
+    const json_t *host;
+    unsigned n;
+    enum stage stages[HOST_NODES_MAX];
+    char why[WHY_BYTES]; /* what the command waits for */
+};
+
+static unsigned count(const struct restart *r, enum stage stage)
+{
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < r->n; i++) {
+        n += r->stages[i] == stage;
+    }
+    return n;
+}
+
+static struct address address_of(const struct restart *r, unsigned index)
+{
+    struct address address = {.port = (unsigned)shard_number(r->host, "port") + index};
+
+    (void)snprintf(address.host, sizeof address.host, "%s", shard_text(r->host, "host"));
+    return address;
+}
+
+/* Moves a member to its next stage, if it has got its permit, or has caught up. */
+static void advance(struct restart *r, unsigned index)
+{
+    const struct seeds seeds = {.at = {address_of(r, index)}, .n = 1};
+    const bool stops = r->stages[index] == STAGE_MEMBER;
+    char error[CONNECTION_ERROR_MAX], address[ADDRESS_TEXT_MAX];
+    struct cluster_view view = {0};
+    struct node_status status;
+
+    address_format(address, &seeds.at[0]);
+    if (!node_status_fetch(&seeds.at[0], TIMEOUT_MS, &status, error) ||
+        !cluster_view_get(&view, &seeds, TIMEOUT_MS, error)) {
+        (void)snprintf(r->why, sizeof r->why, "%s does not answer: %s", address, error);
+        return;
+    }
+    const struct cluster_node *node = cluster_view_node(&view, status.id);
+    if (stops ? quorum_allows(may_stop_ask(&view, status.id, TIMEOUT_MS)) &&
+                    may_stop_take_permit(&view, status.id, TIMEOUT_MS)
+              : node != NULL && node->up && quorum_group_to_catch_up(&view, node) == NULL) {
+        r->stages[index] = stops ? STAGE_PERMITTED : STAGE_DONE;
+    } else {
+        (void)snprintf(r->why, sizeof r->why, stops ? "the shard of %s can't do without it" : "%s is catching up",
+                       address);
+    }
+    cluster_view_free(&view);
+}
+
+static void advance_all(struct restart *r, enum stage stage)
+{
+    uint64_t first_ms = 0;
+
+    for (unsigned i = 0; i < r->n && (first_ms == 0 || now_ms() < first_ms + GATHER_MS); i++) {
+        if (r->stages[i] == stage) {
+            advance(r, i);
+            first_ms = first_ms == 0 && r->stages[i] == STAGE_PERMITTED ? now_ms() : first_ms;
+        }
+    }
+}
+
+static bool restart_round(struct restart *r, const char *digest)
+{
+    char arguments[4 * HOST_NODES_MAX + BUNDLE_HASH_BYTES + 1];
+    size_t len = 0;
+
+    printf("%s: restarting %u of %u nodes\n", shard_text(r->host, "host"),
+           count(r, STAGE_FREE) + count(r, STAGE_PERMITTED), r->n);
+    for (unsigned i = 0; i < r->n; i++) {
+        if (r->stages[i] == STAGE_FREE || r->stages[i] == STAGE_PERMITTED) {
+            len += (size_t)snprintf(arguments + len, sizeof arguments - len, "%u ", i + 1);
+            r->stages[i] = r->stages[i] == STAGE_FREE ? STAGE_DONE : STAGE_RESTARTED;
+        }
+    }
+    (void)snprintf(arguments + len, sizeof arguments - len, "\n%s", count(r, STAGE_MEMBER) == 0 ? digest : "");
+    json_t *facts = bundle_run(&(struct bundle){0}, r->host, "restart", arguments);
+    const bool ok = facts != NULL;
+    json_decref(facts);
+    return ok;
+}
+
+bool host_restart(const json_t *host, const char *serving, const char *digest, uint32_t wait_s)
+{
+    struct restart r = {.host = host, .n = (unsigned)shard_number(host, "nodes")};
+    const struct address first = address_of(&r, 0);
+    char address[ADDRESS_TEXT_MAX], *end = NULL;
+    uint64_t progress_ms = now_ms();
+
+    r.n = r.n < HOST_NODES_MAX ? r.n : HOST_NODES_MAX;
+    for (unsigned long k = strtoul(serving, &end, 10); k >= 1 && k <= r.n; k = strtoul(end, &end, 10)) {
+        r.stages[k - 1] = STAGE_MEMBER;
+    }
+    address_format(address, &first);
+    directory_log_in(address);
+    for (unsigned done = 0; done < r.n; done = count(&r, STAGE_DONE)) {
+        advance_all(&r, count(&r, STAGE_RESTARTED) > 0 ? STAGE_RESTARTED : STAGE_MEMBER);
+        if (count(&r, STAGE_PERMITTED) > 0 || count(&r, STAGE_FREE) == r.n) {
+            if (!restart_round(&r, digest)) {
+                return false;
+            }
+            progress_ms = now_ms();
+        } else if (count(&r, STAGE_DONE) > done) {
+            progress_ms = now_ms();
+        } else if (now_ms() >= progress_ms + (uint64_t)wait_s * 1000) {
+            fprintf(stderr, "lockstep host: %s: see `lockstep status`\n", r.why);
+            return false;
+        } else {
+            progress_wait("host", r.why);
+            pause_ms(POLL_MS);
+        }
+    }
+    return true;
+}
