@@ -103,7 +103,7 @@ def install(machines, topology="one group"):
         shutil.copy(package(), machine.home)
     if topology != "one group":
         return set_up(topology, machines, package())
-    skipped = (*OTHER_WAY, TARBALL, "Uninstall")
+    skipped = (*OTHER_WAY, TARBALL, "Three commands", "Uninstall")  # test_hosts.py runs the three commands
     return run_page(read("docs/guides/install.md"), machines, lambda block: block.section not in skipped)
 
 
