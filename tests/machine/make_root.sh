@@ -11,7 +11,7 @@ die() { echo "error: $*" >&2 && exit 1; }
 
 out=$1 tree=$1/tree
 packages='systemd,systemd-sysv,dbus,kmod,iproute2,procps,python3,logrotate,e2fsprogs,xfsprogs,redis-tools,'
-packages+='iptables,docker.io,?exact-name(docker-cli),' # the last is a package of its own since Debian 13
+packages+='openssh-server,iptables,docker.io,?exact-name(docker-cli),' # the last is a package of its own since Debian 13
 packages+=$(dpkg-deb --field "$2" Depends | sed 's/ *([^)]*)//g; s/ //g')
 inputs=$(cat - "$0" "$HERE/guest/terminals"* <<<"$packages" | sha256sum)
 [ "$(cat "$out/root.inputs" 2>/dev/null)" != "$inputs" ] || exit 0
@@ -34,7 +34,7 @@ truncate --size=0 "$tree/etc/resolv.conf" "$tree/etc/apt/sources.list"
 {
     systemctl=(chroot "$tree" systemctl --quiet)
     "${systemctl[@]}" enable terminals
-    "${systemctl[@]}" disable docker.service docker.socket containerd e2scrub_reap
+    "${systemctl[@]}" disable ssh docker.service docker.socket containerd e2scrub_reap
     "${systemctl[@]}" mask getty.target timers.target ldconfig systemd-journal-catalog-update
 } 2>"$out/root.log"
 mke2fs -q -t ext4 -d "$tree" "$out/root.img" 8G >>"$out/root.log"
