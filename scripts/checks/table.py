@@ -209,7 +209,7 @@ CHECKS = [
     kubernetes_run("operator", "operator_", NEW_GO),
     kubernetes_run("terraform", "terraform_", NEW_GO, TOFU),
 
-    *(machine_run(name) for name in ("install", "tarball", "pool", "service", "memory", "power")),
+    *(machine_run(name) for name in ("install", "tarball", "hosts", "service", "memory", "power")),
     machine_run("upgrade", HISTORY),
     machine_run("compose", MICROMAMBA),
 

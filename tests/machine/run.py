@@ -10,11 +10,11 @@ from pathlib import Path
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("integration", "releases")]
 
 from guides import compose, install, tarball, upgrade  # noqa: E402
-from pool import pool  # noqa: E402
+from hosts import hosts  # noqa: E402
 from power import power  # noqa: E402
 from service import memory, service  # noqa: E402
 
-CHECKS = {check.__name__: check for check in (install, tarball, upgrade, pool, service, memory, power, compose)}
+CHECKS = {check.__name__: check for check in (install, tarball, upgrade, hosts, service, memory, power, compose)}
 
 
 def passes(name: str, options: argparse.Namespace) -> bool:

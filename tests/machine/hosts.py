@@ -27,9 +27,9 @@ def pids(shell: Terminal) -> set[str]:
     return set(shell.succeed("systemctl show --value --property MainPID lockstepd@1 lockstepd@2").split())
 
 
-def pool(options: argparse.Namespace) -> str:
+def hosts(options: argparse.Namespace) -> str:
     """lockstep host add starts template units, which found a cluster, are upgraded, and come back after a reboot"""
-    with running("pool", {"lockstep.deb": options.package}) as guest:
+    with running("hosts", {"lockstep.deb": options.package}) as guest:
         shell = guest.terminals[0]
         shell.succeed(f"dpkg-deb --extract lockstep.deb package\n{ADDRESSES}\n{SSHD}")
         shell.succeed("lockstep host add root@10.0.0.1 --nodes 2 --yes")
