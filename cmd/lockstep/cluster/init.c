@@ -10,6 +10,7 @@
 #include "cmd/lockstep/cluster/view/leader.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
+#include "cmd/lockstep/host/directory.h"
 #include "cmd/lockstep/terminal.h"
 #include "store/slots.h"
 
@@ -168,6 +169,7 @@ static void report_founded(const struct init *init)
         json_print(json_pack("{s:b, s:s, s:s}", "founded", true, "cluster", status->cluster, "history", history));
     } else if (init->n_shards > 0) {
         printf("Founded with %u shard%s.\n", init->n_shards, init->n_shards == 1 ? "" : "s");
+        directory_print_url();
     } else {
         printf("Founded with %u node%s, history %s. Node %" PRIu64 " leads.\n", init->plan.n_founders,
                init->plan.n_founders == 1 ? "" : "s", history, status->leader);
