@@ -2,19 +2,17 @@
 
 import hashlib
 import json
-import os
 import re
 import subprocess
 import tempfile
 from pathlib import Path
 
-from cluster import ROOT, lockstepd_path, wait_for
+from cluster import ROOT, lockstep_path, lockstepd_path, wait_for
 from harness import expect, expect_equal, test
 from pages import run_page
 from ssh_hosts import ssh_hosts
 from topologies import succeed
 
-LOCKSTEP = os.path.join(os.path.dirname(lockstepd_path()), "lockstep")
 FILES = "find /etc/lockstep* /usr/local /var/lib/lockstep* 2>/dev/null | sort; grep lockstep /etc/passwd; true"
 PIDS = "cat /var/log/lockstepd@*.pid"
 # Another build of the server, as far as its hash can tell.
@@ -29,7 +27,7 @@ LOST = "sed 's/.*/GET key&/' acknowledged | lockstep cli | diff - acknowledged"
 
 def lockstep(directory, *words, **variables):
     environment = {"PATH": "/nowhere", "LOCKSTEP_OPERATOR_DIR": f"{directory}/operator", **variables}
-    return subprocess.run([LOCKSTEP, *words], env=environment, text=True, stdin=subprocess.DEVNULL,
+    return subprocess.run([lockstep_path(), *words], env=environment, text=True, stdin=subprocess.DEVNULL,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
 
 
@@ -219,6 +217,7 @@ def hosts_die_come_go_and_are_upgraded_under_writes():
         hosts[0].process.kill()
         wait_for(lambda: members() == {2: 8, 3: 8, 4: 8}, timeout=300, what="the replicas' return")
         await_writes()
+        expect("10.0.0.1" in run("lockstep host list"), "the dead host is not shown")
         run("lockstep host remove 10.0.0.1")
 
         run("lockstep host add root@10.0.0.5")
@@ -226,6 +225,7 @@ def hosts_die_come_go_and_are_upgraded_under_writes():
         expect_equal(members(), {3: 8, 4: 8, 5: 8}, "the members after the drain")
         run("lockstep host remove 10.0.0.2")
         expect_failure(hosts[1], "systemctl is-active --quiet lockstepd@1")
+        wait_for(lambda: set(hosts_of(operator)) == {"10.0.0.3", "10.0.0.4", "10.0.0.5"}, what="the hosts to be forgotten")
         await_writes()
 
         printed = run(NEW_PROGRAM + "; lockstep host add")

@@ -86,6 +86,25 @@ static void print_hosts(const json_t *hosts)
     }
 }
 
+/* The cluster forgets a dead host when it has replaced its members, but the operator's directory does not. */
+static void print_absent(const json_t *reply)
+{
+    json_t *cluster = directory_load();
+    const json_t *hosts = json_object_get(cluster, "hosts");
+    bool is_its_cluster = false;
+
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        is_its_cluster = is_its_cluster || row_of(reply, shard_text(json_array_get(hosts, i), "host")) != NULL;
+    }
+    for (size_t i = 0; is_its_cluster && i < json_array_size(hosts); i++) {
+        const char *name = shard_text(json_array_get(hosts, i), "host");
+        if (row_of(reply, name) == NULL) {
+            printf("No node of %s has reported. If it is gone for good: lockstep host remove %s\n", name, name);
+        }
+    }
+    json_decref(cluster);
+}
+
 int host_list(const struct host_options *options)
 {
     struct shard_asker asker = asker_of(options);
@@ -100,6 +119,7 @@ int host_list(const struct host_options *options)
         return EXIT_OK;
     }
     print_hosts(json_object_get(reply, "hosts"));
+    print_absent(reply);
     for (size_t i = 0; i < json_array_size(moves); i++) {
         const json_t *move = json_array_get(moves, i);
         printf("A member of the shard %s moves from %s to %s.\n", shard_text(move, "shard"), shard_text(move, "from"),
@@ -211,9 +231,12 @@ static int take_out(const struct host_options *options, const char *name, const 
     if (!is_known && host == NULL) {
         return report_unknown(name);
     }
-    const int code = mark(&asker, name, true) ? await_empty(&asker, name, options->wait_s) : report_failure(&asker);
-    if (code != EXIT_OK) {
-        return code;
+    /* The cluster forgets a dead host when it has replaced its members. */
+    if (is_known && !mark(&asker, name, true)) {
+        return report_failure(&asker);
+    }
+    if (is_known && await_empty(&asker, name, options->wait_s) != EXIT_OK) {
+        return EXIT_FAILED;
     }
     const bool has_stopped = stop_nodes(host, true);
     if (!has_left_pool(&asker, name, has_stopped ? LEAVE_MS : 0)) {
@@ -224,7 +247,7 @@ static int take_out(const struct host_options *options, const char *name, const 
         fprintf(stderr, "lockstep host: if %s comes back, its nodes return to the pool unless you disable them\n",
                 name);
     }
-    return mark(&asker, name, false) ? EXIT_OK : report_failure(&asker);
+    return !is_known || mark(&asker, name, false) ? EXIT_OK : report_failure(&asker);
 }
 
 int host_remove(const struct host_options *options, const char *name)

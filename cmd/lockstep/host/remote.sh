@@ -161,8 +161,9 @@ action_restart() {
 # Argument: "drained" if the cluster has confirmed that.
 action_stop() {
     read -r state
-    [ "$state" = drained ] || [ -z "$(find $DATA -name state 2>/dev/null | head -n 1)$(serving)" ] ||
-        fail "it has members of a cluster"
+    for k in $(seq "$nodes"); do # a node that waits in the pool has the file `spare`
+        [ "$state" = drained ] || [ ! -e "$DATA/$k" ] || [ -e "$DATA/$k/spare" ] || fail "it has members of a cluster"
+    done
     # shellcheck disable=SC2046
     [ ! -e $UNIT ] || systemctl disable --now $(units)
     rm -f $DIGEST
