@@ -17,7 +17,13 @@ FILES = "find /etc/lockstep* /usr/local /var/lib/lockstep* 2>/dev/null | sort; g
 PIDS = "cat /var/log/lockstepd@*.pid"
 # Another build of the server, as far as its hash can tell.
 NEW_PROGRAM = "echo >>/usr/local/bin/lockstepd"
+NEW_HASH = "sha256sum </usr/local/bin/lockstepd"
 RUNNING = "for pid in $(cat /var/log/lockstepd@*.pid); do sha256sum </proc/$pid/exe; done | uniq"
+# A user, and a stand-in for sudo. Only this machine sees its /usr/local.
+SUDO = """useradd --password '*' --home-dir / admin
+install -m 4755 /usr/bin/setpriv /usr/local/bin
+printf '#!/bin/sh\\nshift; exec setpriv --reuid=0 --regid=0 --clear-groups "$@"\\n' >/usr/local/bin/sudo
+chmod +x /usr/local/bin/sudo"""
 WRITER = """
 (n=0; until [ -e stop ]; do
     n=$((n + 1)); [ "$(lockstep cli --timeout-ms 3000 SET key$n $n 2>&1)" != OK ] || echo $n >>acknowledged; done) &
@@ -137,8 +143,9 @@ def host_add_changes_nothing_if_one_host_fails_its_check():
 @test
 def host_add_can_be_repeated():
     """It finishes after a failure, restarts only what has changed, and a host can leave before there is a cluster."""
-    add = "lockstep host add root@10.0.0.1 root@10.0.0.2 --nodes 2"
+    add = "lockstep host add admin@10.0.0.1 root@10.0.0.2 --nodes 2"
     with ssh_hosts(2) as (operator, hosts):
+        succeed(hosts[0], SUDO)
         succeed(hosts[1], "printf '#!/bin/sh\\nexit 1\\n' >/usr/local/bin/useradd; chmod +x /usr/local/bin/useradd")
         expect_failure(operator, add, "run the command again")
         succeed(hosts[1], "rm /usr/local/bin/useradd")
@@ -170,9 +177,9 @@ def the_operators_directory_is_only_a_default():
 
 @test
 def guide_install_with_three_commands():
-    """The beginning of the installation guide."""
+    """The beginning of the installation guide. Its cluster can't do without a host, for a drain or for an upgrade."""
     page = Path(ROOT, "docs/guides/install.md").read_text(encoding="utf-8")
-    with ssh_hosts(3) as (operator, _):
+    with ssh_hosts(3) as (operator, hosts):
         counts = run_page(page, [operator], lambda block: block.section == "Three commands")
         expect_failure(operator, "LOCKSTEP_PASSWORD=wrong lockstep cli GET greeting", "refused")
         expect_failure(operator, "LOCKSTEP_TLS=no lockstep cli GET greeting")
@@ -181,6 +188,12 @@ def guide_install_with_three_commands():
         expect_failure(operator, "lockstep host drain 10.0.0.3 --wait 1", "not empty yet")
         expect("draining" in succeed(operator, "lockstep host list"), "the mark")
         expect("draining" not in succeed(operator, "lockstep host drain 10.0.0.3 --cancel; lockstep host list"), "the mark")
+        succeed(hosts[2], "systemctl stop lockstepd@1 lockstepd@2")
+        before = succeed(hosts[0], PIDS)
+        expect_failure(operator, NEW_PROGRAM + "; lockstep host add 10.0.0.1 --wait 1", "can't do without it")
+        expect_equal(succeed(hosts[0], PIDS), before, "the processes without a permit")
+        succeed(operator, "lockstep host add 10.0.0.3 10.0.0.1")
+        expect_equal(succeed(hosts[0], RUNNING), succeed(operator, NEW_HASH), "the programs after the repetition")
         return "%d blocks run, %d left out" % counts
 
 
@@ -230,7 +243,7 @@ def hosts_die_come_go_and_are_upgraded_under_writes():
 
         printed = run(NEW_PROGRAM + "; lockstep host add")
         for host in hosts[2:]:
-            expect_equal(succeed(host, RUNNING), run("sha256sum </usr/local/bin/lockstepd"), "the running programs")
+            expect_equal(succeed(host, RUNNING), run(NEW_HASH), "the running programs")
         await_writes()
         run("touch stop; wait")
         expect_equal(run(LOST), "", "lost writes")
