@@ -21,6 +21,7 @@
 #include "cmd/lockstepd/node/tier/tiering.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/wiring.h"
+#include "consensus/members/spares.h"
 #include "consensus/health/health.h"
 #include "consensus/health/stop.h"
 #include "consensus/members/founding.h"
@@ -524,6 +525,24 @@ const char replacement_no_spare[] = "no spare waits";
 enum replica_status replacement_begin(struct replica *replica, uint64_t id, const char *address, const char **why)
 {
     return replica_change(replica, REPLICA_REMOVE, id, address, why);
+}
+
+uint64_t replica_stored(const struct replica *replica)
+{
+    (void)replica;
+    return 0;
+}
+
+bool replica_spares_is_up(struct replica *replica, uint64_t id)
+{
+    (void)replica, (void)id;
+    return true;
+}
+
+struct member_health replica_spares_health(const struct replica *replica, uint64_t id)
+{
+    (void)replica;
+    return (struct member_health){.id = id};
 }
 
 uint64_t replacement_offer(struct replica *replica, const struct spare_offer *offer, const char **why)

@@ -3,6 +3,7 @@
 #include <check.h>
 
 #include "cmd/lockstepd/console/health_poll.h"
+#include "cmd/lockstepd/node/shards/places.h"
 #include "tests/unit/suite.h"
 
 static uv_loop_t loop;
@@ -72,6 +73,12 @@ unsigned shards_owner(const struct shards *shards, unsigned slot, uint64_t *epoc
         *epoch = 1;
     }
     return slot % STORE_SHARDS_MAX;
+}
+
+const struct place *shards_place(const struct shards *shards, struct shard_peer peer)
+{
+    (void)shards, (void)peer;
+    return NULL;
 }
 
 uint64_t shards_link_bytes(const struct shards *shards, struct shard_peer to)

@@ -155,25 +155,6 @@ json_t *shard_ask_current(struct shard_asker *asker)
     return status;
 }
 
-const char *shard_text(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-
-    return text != NULL ? text : "";
-}
-
-uint64_t shard_number(const json_t *object, const char *name)
-{
-    const json_int_t number = json_integer_value(json_object_get(object, name));
-
-    return number > 0 ? (uint64_t)number : 0;
-}
-
-bool shard_is(const json_t *object, const char *name, const char *text)
-{
-    return strcmp(shard_text(object, name), text) == 0;
-}
-
 json_t *shard_find(const json_t *status, const char *name)
 {
     const json_t *shards = json_object_get(status, "shards");

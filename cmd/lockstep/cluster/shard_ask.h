@@ -3,6 +3,7 @@
 #define LOCKSTEP_LOCKSTEP_CLUSTER_SHARD_ASK_H
 
 #include <jansson.h>
+#include <string.h>
 
 #include "cmd/lockstep/cluster/view/leader.h"
 
@@ -26,9 +27,25 @@ json_t *shard_ask_status(struct shard_asker *asker);
 json_t *shard_ask_current(struct shard_asker *asker);
 
 /* Members of a reply; "" and 0 if they are missing. */
-const char *shard_text(const json_t *object, const char *name);
-uint64_t shard_number(const json_t *object, const char *name);
-bool shard_is(const json_t *object, const char *name, const char *text);
+static inline const char *shard_text(const json_t *object, const char *name)
+{
+    const char *text = json_string_value(json_object_get(object, name));
+
+    return text != NULL ? text : "";
+}
+
+static inline uint64_t shard_number(const json_t *object, const char *name)
+{
+    const json_int_t number = json_integer_value(json_object_get(object, name));
+
+    return number > 0 ? (uint64_t)number : 0;
+}
+
+static inline bool shard_is(const json_t *object, const char *name, const char *text)
+{
+    return strcmp(shard_text(object, name), text) == 0;
+}
+
 /* Finds a shard in a reply to LOCKSTEP SHARD STATUS; borrowed. NULL: there is no such shard. */
 json_t *shard_find(const json_t *status, const char *name);
 /* Adds the nodes of a shard from shard_find to `seeds`, as many as fit. */

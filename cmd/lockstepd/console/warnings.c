@@ -151,7 +151,7 @@ static void check_leader(struct finder *f, const struct state_group *group)
     } else {
         explain(w, "%s reaches %u of %u voting nodes, which is enough, but they elect no leader. Their logs say why.",
                 this_node(f->facts).text, s.up, s.voters);
-        service_step(f, w, "Read the log of each node.", "each host", "journalctl -u lockstepd -n 50");
+        service_step(f, w, "Read the log of each node.", "each host", "journalctl -t lockstepd -n 50");
     }
 }
 
@@ -432,7 +432,7 @@ static void check_mismatches(struct finder *f, const struct state_node *node, ui
     struct warning *w = add(f, WARNING_CRITICAL, "effect-mismatch", node->id);
     title(w, "On node %s, a script or transaction gave other results than on its first run.", node->name.text);
     explain(w, "Some of its writes may have had no effect. This is a bug: report it, and check the keys.");
-    service_step(f, w, "Its log names the entry.", node->host, "journalctl -u lockstepd | grep 'mismatch in'");
+    service_step(f, w, "Its log names the entry.", node->host, "journalctl -t lockstepd | grep 'mismatch in'");
     step(w, "Then clear this warning.", NULL, "lockstep cli %s CONFIG RESETSTAT", flags_for(f->facts, node).text);
 }
 
@@ -486,7 +486,7 @@ static void check_certificate(struct finder *f, const struct state_node *node)
     }
     step(w, "Make a new one on the host that has the CA key, and copy it to the node.", NULL,
          "lockstep cert add ca %s %s", node->name.text, node->host);
-    service_step(f, w, "The node reads it without a restart.", node->host, "systemctl reload lockstepd");
+    service_step(f, w, "The node reads it without a restart.", node->host, "systemctl reload 'lockstepd*'");
 }
 
 static void check_snapshots(struct finder *f, const struct state_node *node, uint64_t troubles)
@@ -497,7 +497,7 @@ static void check_snapshots(struct finder *f, const struct state_node *node, uin
     struct warning *w = add(f, WARNING_NORMAL, "snapshots", node->id);
     title(w, "Node %s can't write snapshots.", node->name.text);
     explain(w, "Its log grows on the disk until a snapshot succeeds. The node tries again by itself.");
-    service_step(f, w, "Its log says why.", node->host, "journalctl -u lockstepd | grep 'no snapshot' | tail -n 3");
+    service_step(f, w, "Its log says why.", node->host, "journalctl -t lockstepd | grep 'no snapshot' | tail -n 3");
 }
 
 static void check_audit(struct finder *f, const struct state_node *node, uint64_t troubles)
@@ -508,7 +508,7 @@ static void check_audit(struct finder *f, const struct state_node *node, uint64_
     struct warning *w = add(f, WARNING_NORMAL, "audit-log", node->id);
     title(w, "Node %s can't write its audit log.", node->name.text);
     explain(w, "The lines wait in memory. When there are too many, or when the node stops, they are lost.");
-    service_step(f, w, "Its log says why.", node->host, "journalctl -u lockstepd | grep 'audit log' | tail -n 3");
+    service_step(f, w, "Its log says why.", node->host, "journalctl -t lockstepd | grep 'audit log' | tail -n 3");
 }
 
 static void check_reporting(struct finder *f, const struct state_node *node)

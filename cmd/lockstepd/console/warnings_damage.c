@@ -228,7 +228,7 @@ static void check_disk(struct finder *f, const struct state_node *node)
     struct warning *w = add(f, WARNING_NORMAL, "disk-failing", node->id);
     title(w, "The disk of node %s damages files again and again: replace the disk.", node->name.text);
     explain(w, "The node has begun %" PRIu64 " repairs in a row, each within a day of the one before.", repairs);
-    service_step(f, w, "Its log names the files.", node->host, "journalctl -u lockstepd | grep DAMAGE");
+    service_step(f, w, "Its log names the files.", node->host, "journalctl -t lockstepd | grep DAMAGE");
     finder_replace_node(f, node, w, "When all other nodes are healthy, replace the node.");
 }
 

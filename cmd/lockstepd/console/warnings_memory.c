@@ -116,7 +116,7 @@ void finder_check_indexes(struct finder *f, const struct state_node *node, uint6
     title(w, "A search index does not fit into the memory of node %s.", node->name.text);
     explain(w, "Its queries get -OOM there. The node builds it again when there is room.");
     service_step(f, w, "Its log names the index.", node->host,
-                 "journalctl -u lockstepd | grep 'the index' | tail -n 3");
+                 "journalctl -t lockstepd | grep 'the index' | tail -n 3");
     step(w, "Delete keys, or drop an index.", NULL, NULL);
     finder_raise_maxmemory(f, w);
 }
