@@ -104,7 +104,8 @@ def shards_follow_their_members(cluster):
     wait_for(is_stored, what="the first shard to store the new members")
     new.kill()
     asked.restart()
-    wait_for(lambda: owners(asked)[SLOTS // 2, SLOTS - 1] == [new.port + REDIRECT_DISTANCE], what="the stored members")
+    wait_for(lambda: owners(asked).get((SLOTS // 2, SLOTS - 1)) == [new.port + REDIRECT_DISTANCE],
+             what="the stored members")
     release_ports(ports + [new.port + REDIRECT_DISTANCE])
 
 
