@@ -439,6 +439,7 @@ static int run_on_loop(struct program *program)
         return EXIT_SYSTEM;
     }
     int code = run(program);
+    pool_release_stop(&program->release);
     uv_walk(&program->loop, close_cb, NULL);
     (void)uv_run(&program->loop, UV_RUN_DEFAULT);
     (void)uv_loop_close(&program->loop);

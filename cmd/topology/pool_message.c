@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <stdio.h>
 
-static_assert(sizeof(struct pool_notice) == 536, "wire format");
-static_assert(sizeof(struct pool_order) == 1016, "wire format");
+static_assert(sizeof(struct pool_notice) == 560, "wire format");
+static_assert(sizeof(struct pool_order) == 1024, "wire format");
 
 #define IS_TEXT(array) (memchr(array, 0, sizeof(array)) != NULL)
 
@@ -24,7 +24,7 @@ bool pool_order_decode(const void *bytes, size_t len, struct pool_order *order)
         return false;
     }
     memcpy(order, bytes, sizeof *order);
-    return order->kind <= POOL_FOUND && IS_TEXT(order->text) && IS_TEXT(order->members);
+    return order->kind <= POOL_LEAVE && IS_TEXT(order->text) && IS_TEXT(order->members);
 }
 
 bool pool_members_add(char members[POOL_MEMBERS_BYTES], const struct pool_address *a)

@@ -33,19 +33,24 @@ struct pool_notice {
     struct pool_address address;
     struct place place;
     char problem[POOL_TEXT_BYTES]; /* why a shard has lately refused it; "": none has */
+    /* Of a member that has no leader; else zeros: */
+    uint64_t id;
+    uint8_t uuid[16];
 };
 
 enum pool_order_kind {
     POOL_REFER, /* `members` are those of the first shard, if the sender knows them */
     POOL_WAIT,  /* the same from that shard's leader. `text` says why the node is not used, or is "" */
     POOL_JOIN,  /* be a spare of the shard with these members */
-    POOL_FOUND  /* be member `id` of a new shard. `text` is its shard-of, or "" for a new cluster */
+    POOL_FOUND, /* be member `id` of a new shard. `text` is its shard-of, or "" for a new cluster */
+    POOL_LEAVE  /* for a member: its shard's leader has no member with its id any more */
 };
 
 struct pool_order {
     char magic[8];
     uint64_t process; /* of the node; it obeys no POOL_FOUND for another one */
     uint32_t kind, id;
+    uint64_t salt; /* for the uuid of the new shard */
     char text[POOL_TEXT_BYTES];
     char members[POOL_MEMBERS_BYTES]; /* lines HOST:PORT:PEERPORT [REGION]: by id, or the leader first */
 };

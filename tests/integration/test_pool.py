@@ -28,6 +28,7 @@ def a_pool_founds_shards_only_on_command_and_only_once():
         pool.run("init", "--shards", 2)
         expect_equal(shard_slots(pool), {"first": 8192, "shard-2": 8192}, "the slots")
         pool.expect_members({1: 2, 2: 2, 3: 2})
+        expect("have failed" not in pool.run("status"), "the polls of init count as failed requests")
         pool.call("SET", "k", "v")
         expect("exists already" in pool.run("init", "--shards", 3, code=3), "a cluster in use is changed")
         pool.run("shard", "add", "blue")
@@ -170,3 +171,55 @@ def a_backup_is_restored_into_a_pool():
             pool.start(host)
         wait_for(lambda: sorted(pool.counts("members").values()) == [1, 1, 2, 2], what="even hosts")
         expect_equal(pool.call("MGET", "a", "b"), [b"1", b"2"], "the keys")
+
+
+@test
+def two_inits_found_one_cluster():
+    with Pool(7, 1) as pool:
+        pool.run("init", "--shards", 9, code=1)  # waits for all nodes
+        inits = [subprocess.Popen([lockstep_path(), "init", "--shards", "1", "--addr",
+                                   ",".join(f"{pool.address(host)}:{pool.ports[0]}" for host in hosts)],
+                                  stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+                 for hosts in ((1, 2, 3, 4, 5, 6, 7), (7, 6, 5, 4, 3, 2, 1))]
+        expect(0 in [init.wait() for init in inits], "neither has founded the cluster")
+        founders = [host for (host, _), node in pool.running.items() if "pool founds a shard" in node.log_text()]
+        expect_equal(founders, [1, 2, 3], "the founders")
+
+
+@test
+def an_init_stops_beside_one_with_other_hosts():
+    with Pool(4, 1) as pool:
+        pool.run("init", "--shards", 9, code=1)
+        others = ",".join(f"{pool.address(host)}:{pool.ports[0]}" for host in (2, 3, 4))
+        run("init", "--shards", 1, "--addr", others, "--wait", 0, code=1)  # gives its orders, and no permission
+        expect("another `lockstep init`" in pool.run("init", "--shards", 1, code=1), "the other one is not seen")
+
+
+@test
+def a_member_returns_to_the_pool_when_its_peers_have_moved():
+    with Pool(5, 1) as pool:
+        pool.run("init", "--shards", 1)
+        for host, rest in (1, (2, 3, 4)), (2, (3, 4, 5)):
+            pool.kill(host)
+            pool.expect_members(dict.fromkeys(rest, 1))
+        pool.start(1)
+        wait_for(lambda: pool.counts("free") == {1: 1}, timeout=120, what="the node to be free")
+
+
+@test
+def a_node_that_missed_the_removal_of_its_shard_is_named():
+    """Its peers found a shard again, which has another uuid."""
+    with Pool(3, 2) as pool:
+        pool.run("init", "--shards", 2)
+        before = (pool.dir / "3/2/group-1/state").read_bytes()[24:40]
+        pool.kill(3, only=2)
+        pool.run("shard", "remove", "shard-2")
+        wait_for(lambda: pool.counts("free") == {1: 1, 2: 1}, timeout=120, what="free nodes")
+        pool.start(3, only=2)
+        wait_for(lambda: "empty its directory" in pool.counts("problem").get(3, ""), what="the advice")
+        pool.kill(3, only=2)
+        shutil.rmtree(pool.dir / "3/2")
+        pool.start(3, only=2)
+        wait_for(lambda: len(pool.counts("free")) == 3, what="a third free node")
+        pool.run("shard", "add", "again", "--yes")
+        expect(before != (pool.dir / "3/2/group-1/state").read_bytes()[24:40], "the uuid is used again")

@@ -92,6 +92,19 @@ static bool list_nodes(const struct pool_init *init, struct pool_nodes *c, char 
     return true;
 }
 
+static bool await_nodes(const struct pool_init *init, struct pool_nodes *c, char why[WHY_BYTES])
+{
+    const uint64_t until_ms = now_ms() + (uint64_t)init->wait_s * 1000;
+
+    while (!list_nodes(init, c, why)) {
+        if (now_ms() >= until_ms) {
+            return false;
+        }
+        pause_ms(POLL_MS);
+    }
+    return true;
+}
+
 static struct address address_of(const struct pool_notice *notice, unsigned port)
 {
     struct address address = {.port = port};
@@ -122,6 +135,17 @@ static void add_node(struct fleet *p, const struct pool_notice *notice)
     if (node.host < FLEET_HOSTS_MAX) {
         p->nodes[p->n_nodes++] = node;
     }
+}
+
+/* Commands that name the same hosts in another order choose the same nodes. */
+static int compare_notices(const void *one, const void *other, void *first_region)
+{
+    const struct pool_address *a = &((const struct pool_notice *)one)->address;
+    const struct pool_address *b = &((const struct pool_notice *)other)->address;
+    const int by_region = (strcmp(a->region, first_region) != 0) - (strcmp(b->region, first_region) != 0);
+    const int by_host = strverscmp(a->host, b->host);
+
+    return by_region != 0 ? by_region : by_host != 0 ? by_host : a->port - b->port;
 }
 
 /* Each region gets up to three members, and the first host's region is the first one. */
@@ -157,7 +181,9 @@ static void choose_regions(const struct fleet *p, struct fleet_shard *shape)
 static bool plan(const struct pool_init *init, struct pool_nodes *c, char why[WHY_BYTES])
 {
     struct fleet_shard shape = {0};
+    struct pool_address first = c->notices[0].address;
 
+    qsort_r(c->notices, c->n, sizeof *c->notices, compare_notices, first.region);
     for (unsigned i = 0; i < c->n; i++) {
         if ((c->notices[i].address.region[0] == '\0') != (c->notices[0].address.region[0] == '\0')) {
             return error_format(why, WHY_BYTES, "give all hosts a region in their option pool, or none");
@@ -201,6 +227,27 @@ static bool give_orders(struct pool_init *init, const struct pool_nodes *c, stru
     return true;
 }
 
+/* Each command gives its orders first and looks afterwards, so of two that share a host, one sees the other. */
+static bool is_only_init(const struct pool_init *init, struct pool_nodes *c, char why[WHY_BYTES])
+{
+    if (!await_nodes(init, c, why)) {
+        return false;
+    }
+    for (const struct pool_notice *node = c->notices; node < c->notices + c->n; node++) {
+        bool is_chosen = false;
+        for (const struct address *a = init->members.at; a < init->members.at + init->members.n; a++) {
+            is_chosen = is_chosen || (a->port == node->address.port && strcmp(a->host, node->address.host) == 0);
+        }
+        if (!is_chosen && node->state != POOL_WAITS) {
+            return error_format(why, WHY_BYTES,
+                                "another `lockstep init` has chosen %s:%u. If that one has failed, too, its nodes "
+                                "return to the pool after ten minutes",
+                                node->address.host, node->address.port);
+        }
+    }
+    return true;
+}
+
 static int found(struct pool_init *init, struct pool_nodes *c)
 {
     struct exchange x = {.order.kind = POOL_REFER};
@@ -210,7 +257,7 @@ static int found(struct pool_init *init, struct pool_nodes *c)
         fprintf(stderr, "lockstep init: %s\nNothing was changed.\n", why);
         return EXIT_FAILED;
     }
-    if (!give_orders(init, c, &x.order, why)) {
+    if (!give_orders(init, c, &x.order, why) || !is_only_init(init, c, why)) {
         fprintf(stderr, "lockstep init: %s\nRun the same command again.\n", why);
         return EXIT_FAILED;
     }
@@ -262,28 +309,14 @@ static int take_shards(struct pool_init *init, bool existed)
                : shard_submit_goal(&asker, (const char *[]){"REBALANCE"}, 1, false, NULL);
 }
 
-static bool await_nodes(const struct pool_init *init, struct pool_nodes *c)
-{
-    const uint64_t until_ms = now_ms() + (uint64_t)init->wait_s * 1000;
-    char why[WHY_BYTES];
-
-    while (!list_nodes(init, c, why)) {
-        if (now_ms() >= until_ms) {
-            fprintf(stderr, "lockstep init: %s\nNothing was changed.\n", why);
-            return false;
-        }
-        pause_ms(POLL_MS);
-    }
-    return true;
-}
-
 int pool_init_run(struct pool_init *init)
 {
     struct pool_nodes *c = calloc(1, sizeof *c);
     bool exists = false;
+    char why[WHY_BYTES] = "out of memory";
 
-    if (c == NULL || !await_nodes(init, c)) {
-        fputs(c == NULL ? "lockstep init: out of memory\n" : "", stderr);
+    if (c == NULL || !await_nodes(init, c, why)) {
+        fprintf(stderr, "lockstep init: %s\nNothing was changed.\n", why);
         free(c);
         return EXIT_FAILED;
     }

@@ -60,7 +60,9 @@ int shard_report_retired(const char *name, const json_t *before, const json_t *a
                                                 : wait_s > WAIT_S_MAX ? WAIT_S_MAX
                                                                       : wait_s)) {
     case EMPTY:
-        printf("Shard %s is retired: stop its nodes, and delete their data.\n", name);
+        printf("Shard %s is retired: stop its nodes, and delete their data.\n"
+               "Nodes of a pool need nothing: they return to it.\n",
+               name);
         return EXIT_OK;
     case IN_USE:
         fprintf(stderr,

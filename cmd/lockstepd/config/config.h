@@ -101,6 +101,7 @@ struct config {
     char *join;                                         /* HOST:PORT of a member of the cluster to join; NULL: none */
     struct config_group joined[CONFIG_GROUPS_MAX];      /* set by join/join.c: the groups of that cluster */
     unsigned n_joined;                                  /* 0: the node did not join */
+    uint64_t shard_salt;                                /* set by spare/pool_node.c: identity_config.salt */
     unsigned char shard_cluster[CONFIG_GROUPS_MAX][16]; /* set by join/join.c: the uuid of each group at shard_of */
     bool bootstraps_shard;                              /* the folder is new, and begins a shard of that cluster */
     char *spare;                        /* the address at which this node can replace a member; NULL: it is no spare */

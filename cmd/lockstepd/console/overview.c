@@ -38,7 +38,7 @@ static uint64_t count_failures(const struct error_counts *errors)
             n += strcmp(errors->rows[i].code, failures[k]) == 0 ? errors->rows[i].count : 0;
         }
     }
-    return n;
+    return n > errors->polls ? n - errors->polls : 0;
 }
 
 /* Returns the failed requests since the last call. CONFIG RESETSTAT restarts the count. A shard that waits to be added

@@ -14,6 +14,7 @@ enum refusal_bit { REFUSED_MAXMEMORY = 1u << 16, REFUSED_IDMP = 1u << 17, REFUSE
 
 struct error_counts {
     uint64_t total;
+    uint64_t polls;    /* -TRYAGAIN for an operator's tool that waits for a change */
     unsigned refusals; /* enum refusal_bit, since the reader has cleared them */
     unsigned n;
     struct {

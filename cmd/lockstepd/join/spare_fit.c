@@ -26,7 +26,8 @@ static void check_in(struct node *node, struct group *group, const struct place 
     if (votes) {
         const unsigned on_host = domains_count(others, n, spare, DOMAIN_HOST);
         fit->crowding += on_host * REPLICA_SERVERS_MAX + domains_count(others, n, spare, DOMAIN_ZONE);
-        fit->takes_majority = fit->takes_majority || (!was_there && on_host > 0 && n - on_host <= (n + 1) / 2);
+        /* Without the spare's host, a bare majority is left today. */
+        fit->takes_majority = fit->takes_majority || (!was_there && on_host > 0 && n - on_host == (n + 1) / 2);
     }
 }
 

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/control/balancer/balancer.h"
@@ -78,6 +79,11 @@ uint32_t forming_id_of(struct group *first, const struct config_member *address)
     return id;
 }
 
+uint64_t forming_salt(const struct forming *f)
+{
+    return XXH3_64bits_withSeed(f->name, strlen(f->name), f->since_ms);
+}
+
 /* --- Listing ------------------------------------------------------------------------------------------------------ */
 
 /* True if the node runs as that member, and is admitted. */
@@ -98,14 +104,24 @@ static bool has_begun(struct gate *gate, const struct config_member *member)
     return false;
 }
 
-static void added_cb(void *is_adding, struct reply_reader *reply)
+/* The list shows the outcome. */
+static void added_cb(void *ctx, struct reply_reader *reply)
 {
-    (void)reply; /* the list shows the outcome */
-    *(bool *)is_adding = false;
+    struct forming_request *request = ctx;
+    struct reply_element element = {.kind = REPLY_NULL};
+
+    if (reply != NULL) {
+        reply_next(reply, &element);
+    }
+    if (element.kind == REPLY_ERROR) {
+        (void)snprintf(request->error, sizeof request->error, "%.*s", (int)element.text.iov_len,
+                       (const char *)element.text.iov_base);
+    }
+    request->is_open = false;
 }
 
 /* Makes the request that an operator would, with what the shard would reply to SELF. */
-static bool add(const struct forming *f, struct gate *gate, struct balancer *balancer, bool *is_adding)
+static bool add(const struct forming *f, struct gate *gate, struct balancer *balancer, struct forming_request *request)
 {
     struct config_member members[REPLICA_SERVERS_MAX];
     const unsigned n = members_of(f, members);
@@ -121,7 +137,7 @@ static bool add(const struct forming *f, struct gate *gate, struct balancer *bal
     if (!is_ready) {
         return false;
     }
-    identity_of_shard(group_uuid(gate->first_group), members, n, uuid);
+    identity_of_shard(group_uuid(gate->first_group), members, n, forming_salt(f), uuid);
     uuid_format(uuid, text);
     argv[argc++] = arg_of(text);
     for (unsigned i = 0; i < n; i++) {
@@ -134,7 +150,7 @@ static bool add(const struct forming *f, struct gate *gate, struct balancer *bal
         argv[argc++] = arg_of(numbers[i][2]);
     }
     argv[argc] = arg_of(f->layout);
-    return balancer_call(balancer, argv, argc + (f->layout[0] != '\0'), added_cb, is_adding);
+    return balancer_call(balancer, argv, argc + (f->layout[0] != '\0'), added_cb, request);
 }
 
 static bool is_listed(const struct shards *shards, const char *name)
@@ -147,23 +163,25 @@ static bool is_listed(const struct shards *shards, const char *name)
     return is;
 }
 
-void forming_tick(struct gate *gate, struct balancer *balancer, bool *is_adding)
+void forming_tick(struct gate *gate, struct balancer *balancer, struct forming_request *request)
 {
     const uint64_t now_ms = wall_clock_us() / 1000;
     char text[STORE_SETTING_VALUE_MAX];
     struct forming f;
 
-    if (*is_adding || !forming_read(gate->first_group, &f)) {
+    if (request->is_open || !forming_read(gate->first_group, &f)) {
         return;
     }
     const bool is_done = is_listed(node_shards(gate->node), f.name);
     if (!is_done && now_ms < f.since_ms + GIVE_UP_MS && f.since_ms < now_ms + GIVE_UP_MS) {
-        *is_adding = add(&f, gate, balancer, is_adding);
+        request->is_open = add(&f, gate, balancer, request);
         return;
     }
     if (!is_done) {
-        node_log(gate->node, LOG_LEVEL_WARNING, "the new shard %s is given up: see the logs of its nodes", f.name);
+        node_log(gate->node, LOG_LEVEL_WARNING, "the new shard %s is given up: %s", f.name,
+                 request->error[0] != '\0' ? request->error : "its nodes have not started, or are not admitted");
     }
+    request->error[0] = '\0';
     format(&f, text);
     records_remove(gate->first_group, SETTING, text);
 }

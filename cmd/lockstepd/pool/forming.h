@@ -25,7 +25,14 @@ bool forming_read(struct group *first, struct forming *forming);
 void forming_store(struct group *first, const struct forming *forming);
 /* The id that the node at this address gets in the shard that is being founded; 0: none. */
 uint32_t forming_id_of(struct group *first, const struct config_member *address);
-/* `*is_adding` starts as false, and is true while the balancer has a request. */
-void forming_tick(struct gate *gate, struct balancer *balancer, bool *is_adding);
+/* The same nodes may found several shards, one after the other. This makes their uuids differ. */
+uint64_t forming_salt(const struct forming *forming);
+
+/* Starts as zeros. */
+struct forming_request {
+    bool is_open; /* at the balancer */
+    char error[200];
+};
+void forming_tick(struct gate *gate, struct balancer *balancer, struct forming_request *request);
 
 #endif

@@ -60,6 +60,25 @@ static bool is_listed(const struct pool_overview *o, const struct config_member 
     return is;
 }
 
+/* Ids are never used again, and an outdated leader has a lower next id. */
+enum pool_membership pool_overview_membership(const struct pool_overview *o, const struct pool_notice *notice)
+{
+    struct config_member address = {.peer_port = notice->address.peer_port};
+
+    for (const struct pool_poll_shard *s = o->poll.shards; s < o->poll.shards + STORE_SHARDS_MAX; s++) {
+        bool is_removed = s->is_fresh && notice->id < s->report.next_id;
+        for (unsigned k = 0; k < s->report.n; k++) {
+            is_removed = is_removed && s->report.members[k].id != notice->id;
+        }
+        if (s->report.n > 0 && memcmp(s->report.uuid, notice->uuid, sizeof notice->uuid) == 0) {
+            return is_removed ? POOL_IS_REMOVED : POOL_MAY_BE_MEMBER;
+        }
+    }
+    memcpy(address.host, notice->address.host, sizeof notice->address.host);
+    return is_listed(o, &address) || forming_id_of(o->gate->first_group, &address) != 0 ? POOL_MAY_BE_MEMBER
+                                                                                        : POOL_SHARD_IS_UNKNOWN;
+}
+
 /* --- The planner's input ------------------------------------------------------------------------------------------ */
 
 static bool set_node(struct fleet *p, struct fleet_node *node, const struct pool_address *address,

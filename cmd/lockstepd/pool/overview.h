@@ -20,6 +20,13 @@ struct pool_overview {
 /* The shard whose configuration has, or is about to have, a node at this address. NULL: there is none. */
 const struct pool_poll_report *pool_overview_claimant(const struct pool_overview *o,
                                                       const struct config_member *address);
+/* What has become of a member that has no leader. */
+enum pool_membership {
+    POOL_MAY_BE_MEMBER,
+    POOL_IS_REMOVED,       /* its shard's leader has just said so */
+    POOL_SHARD_IS_UNKNOWN /* no shard of the cluster has its address */
+};
+enum pool_membership pool_overview_membership(const struct pool_overview *o, const struct pool_notice *notice);
 /* Keeps the nodes in the roster that are copying a shard: they are silent, and have not recorded their places. */
 void pool_overview_keep_arriving(struct pool_overview *o);
 /* Gives the input (free). The owner of a node that waits is its struct roster_node, until the roster changes. NULL: out

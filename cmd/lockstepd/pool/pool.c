@@ -37,7 +37,8 @@ struct pool {
     uint64_t term; /* in which this node runs the pool; 0: it does not */
     uint64_t led_ms, asked_ms, begun_ms, ended_ms;
     uint64_t took_ms; /* when it submitted a new shard */
-    bool is_polling, is_adding, is_stopped;
+    bool is_polling, is_stopped;
+    struct forming_request adding;
 };
 
 static uint64_t now_ms(const struct pool *pool)
@@ -78,9 +79,27 @@ static void give_order(struct pool *pool, const struct roster_node *node, struct
     } else if ((order->id = forming_id_of(first, &node->address)) != 0 && forming_read(first, &forming) &&
                member_find(pool->sessions->node, pool->sessions->config->id, &self)) {
         order->kind = POOL_FOUND;
+        order->salt = forming_salt(&forming);
         memcpy(order->members, forming.members, sizeof order->members);
         (void)snprintf(order->text, sizeof order->text, strchr(self.host, ':') != NULL ? "[%s]:%u" : "%s:%u", self.host,
                        self.port);
+    }
+}
+
+/* A shard that is not listed may also be the only copy of a cluster that was lost, so an operator decides about it. */
+static void answer_member(struct pool *pool, struct pool_notice *notice, struct pool_order *order)
+{
+    const enum pool_membership membership =
+        has_poll(pool) ? pool_overview_membership(&pool->known, notice) : POOL_MAY_BE_MEMBER;
+
+    pool->asked_ms = now_ms(pool);
+    order->kind = membership == POOL_IS_REMOVED ? POOL_LEAVE : POOL_WAIT;
+    if (membership == POOL_SHARD_IS_UNKNOWN) {
+        (void)snprintf(notice->problem, sizeof notice->problem,
+                       "the node at port %u has a shard that the cluster does not list. If you have removed that, "
+                       "stop the node, empty its directory, and start it",
+                       notice->address.port);
+        (void)roster_note(&pool->known.roster, pool->known.gate, notice);
     }
 }
 
@@ -106,13 +125,13 @@ size_t pool_query(struct pool *pool, const void *frame, size_t len, const struct
     if (replica_feature_level(group_replica(node_first_group(node))) < POOL_LEVEL && spare_has_data(node)) {
         (void)snprintf(order.text, sizeof order.text, "the pool needs feature level 12: run `lockstep upgrade`");
     }
-    const struct roster_node *waiting = pool->term != 0 && (tls == NULL || tls_peer_is(tls, notice.address.host))
-                                            ? roster_note(&pool->known.roster, pool->known.gate, &notice)
-                                            : NULL;
-    if (waiting != NULL) {
-        give_order(pool, waiting, &order);
-    } else if (pool->term != 0) {
+    const struct roster_node *waiting;
+    if (pool->term != 0 && tls != NULL && !tls_peer_is(tls, notice.address.host)) {
         (void)snprintf(order.text, sizeof order.text, "its certificate must name the host in its option pool");
+    } else if (pool->term != 0 && notice.id != 0) {
+        answer_member(pool, &notice, &order);
+    } else if (pool->term != 0 && (waiting = roster_note(&pool->known.roster, pool->known.gate, &notice)) != NULL) {
+        give_order(pool, waiting, &order);
     }
     memcpy(answer, &order, sizeof order);
     return sizeof order;
@@ -354,7 +373,8 @@ static void take_steps(struct pool *pool, struct fleet *p)
     if (shard != NULL) {
         (void)snprintf(o->waits, sizeof o->waits,
                        "node %" PRIu64 ".%s on %s can't move: no host without a member of that shard%s%s has a free "
-                       "node with memory for %" PRIu64 " MB. Add a host",
+                       "node that is admitted, does not drain, and holds %" PRIu64 " MB. Add a host, or see the "
+                       "hosts' problems",
                        step.member->id, shard, p->hosts[step.member->host].place.host,
                        step.member->region[0] != '\0' ? " in " : "", step.member->region,
                        (p->shards[step.shard].data_bytes >> 20) + 1);
@@ -425,7 +445,7 @@ static void tick_cb(void *ctx)
         return;
     }
     roster_tick(&o->roster, o->gate);
-    forming_tick(o->gate, pool->sessions->services->control->balancer, &pool->is_adding);
+    forming_tick(o->gate, pool->sessions->services->control->balancer, &pool->adding);
     const bool is_due = now_ms(pool) - pool->begun_ms >= ROUND_MS;
     if (!pool->is_polling && is_due && (o->roster.n > 0 || now_ms(pool) - pool->asked_ms < INTEREST_MS)) {
         pool->begun_ms = now_ms(pool);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "cmd/files/shard_uuid.h"
+#include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/members.h"
 #include "cmd/lockstepd/node/shards/confirmation.h"
 #include "cmd/lockstepd/node/shards/shards.h"
@@ -12,6 +13,8 @@
 
 /* Much longer than the cluster waits for a new shard (forming.c). */
 #define UNUSED_MS 600000u
+#define LEADERLESS_MS 5000u
+#define ASK_MS 2000u
 
 static const char is_unused[] = "no shard has taken this node in";
 
@@ -66,13 +69,61 @@ static bool may_have_slots(struct group *group)
     return replica_is_loading(group_replica(group)) || store_is_recovering(store);
 }
 
-static const char *find_reason(struct node *node)
+static void ask(void *ctx)
+{
+    struct pool_release *r = ctx;
+
+    r->answer = pool_node_ask(&r->asker, "").kind;
+    r->is_answered = true;
+}
+
+void pool_release_stop(struct pool_release *r)
+{
+    if (r->is_asking) {
+        r->asker.is_cancelled = true;
+        (void)uv_thread_join(&r->thread);
+        pool_node_fini(&r->asker);
+    }
+    certificates_free(r->certificates);
+    r->certificates = NULL;
+    r->is_asking = r->is_answered = false;
+}
+
+/* A member learns of its removal from a majority of its peers, but the pool may have given those other work. */
+static void ask_cluster(struct pool_release *r, struct node *node, uint64_t now_ms)
+{
+    const struct config *config = node_config(node);
+    struct group *first = node_first_group(node);
+    char error[CONFIG_ERROR_MAX];
+
+    if (r->is_answered) {
+        pool_release_stop(r);
+        r->is_told_to_leave = r->answer == POOL_LEAVE;
+    }
+    if (r->ask_at_ms == 0 || replica_leader(group_replica(first)) != 0) {
+        r->ask_at_ms = now_ms + LEADERLESS_MS;
+        r->is_told_to_leave = false;
+    } else if (!r->is_asking && now_ms >= r->ask_at_ms) {
+        r->ask_at_ms = now_ms + ASK_MS;
+        if (config->certificates == NULL || (r->certificates = certificates_new(config, error)) != NULL) {
+            pool_node_init(&r->asker, config);
+            pool_node_set_member(&r->asker, group_uuid(first), r->first_shard, r->certificates);
+            r->is_asking = uv_thread_create(&r->thread, ask, r) == 0;
+        }
+        if (!r->is_asking) {
+            pool_release_stop(r);
+        }
+    }
+}
+
+/* A reason counts only if it lasts: a leader may name a removal that is not committed. */
+static const char *find_reason(const struct pool_release *r, struct node *node)
 {
     struct group *first = node_first_group(node);
     const struct shards *shards = node_shards(node);
     const bool is_further = shard_uuid_is_further(group_uuid(first));
 
-    if (replica_is_removed(group_replica(first))) {
+    if (replica_is_removed(group_replica(first)) || r->is_told_to_leave) {
         return "this node was removed from its shard";
     }
     if (is_further && store_is_sharded(group_store(first)) && shards_is_surely_outside(shards) &&
@@ -87,14 +138,18 @@ static const char *find_reason(struct node *node)
 const char *pool_release_tick(struct pool_release *r, struct node *node, uint64_t now_ms)
 {
     const struct config *config = node_config(node);
-    const char *why = find_reason(node);
 
+    ask_cluster(r, node, now_ms);
+    const char *why = find_reason(r, node);
     if (!r->has_caught_up && node_count_groups(node, is_behind) == 0) {
         r->has_caught_up =
             !pool_founding_exists(config->dir) || (spare_store_id(config) && pool_founding_end(config->dir));
     }
     if (why == NULL || r->first_shard[0] == '\0') { /* a shard that has been removed forgets the others */
         pool_list_first_shard(node, r->first_shard);
+    }
+    if (why == is_unused && !shards_is_further(node_shards(node))) { /* there may be no cluster */
+        r->first_shard[0] = '\0';
     }
     r->since_ms = why == r->why ? r->since_ms : now_ms;
     r->why = why;

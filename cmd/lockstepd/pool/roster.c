@@ -9,7 +9,7 @@
 #include "cmd/topology/planners/fleet.h"
 
 #define FORGET_MS 4000u
-#define RECHECK_MS 60000u
+#define RECHECK_MS 10000u
 #define RECHECK_REFUSED_MS 2000u
 /* The gate keeps few results, and spares need some of them. */
 #define PROBES_MAX (JOIN_PROBES_MAX / 3)

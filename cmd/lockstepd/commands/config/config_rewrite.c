@@ -136,6 +136,10 @@ void run_config_rewrite(struct call *call)
         call_error(call, "ERR The server is running without a config file");
         return;
     }
+    if (config->pool != NULL) {
+        call_error(call, "ERR all nodes of this host share their config file: edit it, or the operator's options.conf");
+        return;
+    }
     r = calloc(1, sizeof *r);
     if (r == NULL) {
         call_error(call, ERROR_NO_MEMORY);

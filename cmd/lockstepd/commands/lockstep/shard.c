@@ -234,9 +234,17 @@ static bool is_for_pool(const struct services *services, const struct iovec *arg
     return services->pool != NULL && pool_has_action(argv[2]);
 }
 
+static void count_poll(struct call *call, size_t begin)
+{
+    const struct iovec reply = {call->out->data + begin, call->out->len - begin};
+
+    call->session->owner->errors.polls += !call->out->failed && arg_begins_with(reply, arg_of("-TRYAGAIN"));
+}
+
 /* `reply` NULL: the balancer has given none. */
 static void answer(struct call *call, bool asks_status, struct reply_reader *reply)
 {
+    const size_t begin = call->out->len;
     struct render render;
 
     render_init(&render, call->out, call->proto);
@@ -247,6 +255,7 @@ static void answer(struct call *call, bool asks_status, struct reply_reader *rep
     } else {
         call_error(call, ERROR_CHANGE_LATER, "the first shard has no leader that answers: the command may be repeated");
     }
+    count_poll(call, begin);
 }
 
 /* Freed when both the wait and the call have ended. */
@@ -425,9 +434,11 @@ void run_lockstep_shard(struct call *call)
     } else if (!are_on && !replica_is_leader(group_replica(owner->first_group))) {
         reply_change(call, owner->first_group, REPLICA_NOT_LEADER, "");
     } else if (!are_on && is_for_pool(owner->services, call->argv)) {
+        const size_t begin = call->out->len;
         struct render render;
         render_init(&render, call->out, call->proto);
         pool_serve(owner->services->pool, call->argv + 2, call->argc - 2, &render.reply);
+        count_poll(call, begin);
     } else {
         ask_balancer(call);
     }

@@ -62,9 +62,10 @@ static uint64_t distinction(const struct config_member *members, unsigned n)
     return XXH3_64bits(text, len);
 }
 
-void identity_of_shard(const uint8_t cluster[16], const struct config_member *members, unsigned n, uint8_t uuid[16])
+void identity_of_shard(const uint8_t cluster[16], const struct config_member *members, unsigned n, uint64_t salt,
+                       uint8_t uuid[16])
 {
-    shard_uuid_make(cluster, (uint32_t)distinction(members, n), uuid);
+    shard_uuid_make(cluster, (uint32_t)(distinction(members, n) ^ salt), uuid);
 }
 
 /* Only a secondary shard is bootstrapped with merge groups. */
@@ -120,7 +121,7 @@ bool identity_find(struct env *env, const struct identity_config *c, struct iden
         memcpy(identity->cluster, &named, IDENTITY_NAMED_BYTES);
         return adopt(c, &state, named, identity, error);
     }
-    const uint64_t drawn = n > 1 ? distinction(members, n) : env->ops->random(env);
+    const uint64_t drawn = n > 1 ? distinction(members, n) ^ c->salt : env->ops->random(env);
     if (c->shard_of != NULL && is_merge_group(c)) {
         /* The nodes may have asked different shards, so overwrite the part of the uuid that identifies the shard. */
         memcpy(identity->cluster, c->shard_of, sizeof identity->cluster);

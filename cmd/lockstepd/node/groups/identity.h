@@ -24,6 +24,7 @@ struct identity_config {
     const char *group;                   /* NULL for the first group: its uuid is that of a cluster without regions */
     const uint8_t *joined;               /* 16 bytes: the uuid received from a member; NULL: this node did not join */
     const uint8_t *shard_of;             /* a uuid of the cluster of which a new folder begins a shard; NULL: none */
+    uint64_t salt;                       /* tells that shard from others that the same addresses have founded */
 };
 
 struct identity {
@@ -37,7 +38,8 @@ unsigned identity_members(const struct identity_config *config, struct config_me
  * or node, is no error here: replica_open refuses it. */
 bool identity_find(struct env *env, const struct identity_config *config, struct identity *identity, char *error);
 /* The uuid that a new shard of `cluster` gets from these members: several, sorted by id. */
-void identity_of_shard(const uint8_t cluster[16], const struct config_member *members, unsigned n, uint8_t uuid[16]);
+void identity_of_shard(const uint8_t cluster[16], const struct config_member *members, unsigned n, uint64_t salt,
+                       uint8_t uuid[16]);
 /* Find a new group's home region: the one that it is named after. A new shard also starts with the groups that were
  * added to its cluster. If the name of such a group matches no region, its home is the first region. */
 void identity_first_home(const struct identity_config *config, const struct identity *identity, const char *name,

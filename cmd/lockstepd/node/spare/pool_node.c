@@ -1,5 +1,6 @@
 #include "cmd/lockstepd/node/spare/pool_node.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -13,7 +14,7 @@
 
 /* The cluster chooses other nodes for so long after a shard has refused this one. */
 #define PROBLEM_MS 600000u
-#define FOUNDING_BYTES (POOL_TEXT_BYTES + POOL_MEMBERS_BYTES + 16)
+#define FOUNDING_BYTES (POOL_TEXT_BYTES + POOL_MEMBERS_BYTES + 40)
 
 static const char members_file[] = "pool", founding_file[] = "pool-founding";
 
@@ -52,13 +53,23 @@ bool pool_node_remember(const char *dir, const char *first_shard)
 
 void pool_node_init(struct pool_node *n, const struct config *config)
 {
-    *n = (struct pool_node){.config = config, .notice = pool_node_describe(config, POOL_WAITS)};
+    *n = (struct pool_node){.config = config, .certificates = config->certificates, .notice = pool_node_describe(config, POOL_WAITS)};
     if (uv_mutex_init(&n->lock) != 0) {
         abort();
     }
     if (small_file_read(config->dir, members_file, n->stored, sizeof n->stored)) {
         memcpy(n->first_shard, n->stored, sizeof n->stored);
     }
+}
+
+void pool_node_set_member(struct pool_node *n, const uint8_t uuid[16], const char *first_shard,
+                          const struct certificates *certificates)
+{
+    n->notice.state = POOL_SERVES;
+    n->notice.id = n->config->id;
+    memcpy(n->notice.uuid, uuid, sizeof n->notice.uuid);
+    n->certificates = certificates;
+    (void)snprintf(n->first_shard, sizeof n->first_shard, "%s", first_shard);
 }
 
 void pool_node_fini(struct pool_node *n)
@@ -119,14 +130,14 @@ static bool ask(struct round *r, const struct config_member *to)
     char reply[FRAME_HEADER_BYTES + sizeof(struct pool_order) + 1], address[160], error[CONFIG_ERROR_MAX];
     const struct sync_request q = {.option = "pool",
                                    .address = address,
-                                   .keys = certificates_for_nodes(config->certificates),
+                                   .keys = certificates_for_nodes(r->node->certificates),
                                    .plain_too = config->peer_auth == TLS_AUTH_OPTIONAL,
                                    .request = {frame, sizeof frame},
                                    .is_complete = is_complete};
     struct pool_order order, bytes;
     struct iovec payload = {&bytes, sizeof bytes};
 
-    if (config_members_clash(to, &config->spare_address)) {
+    if (r->node->is_cancelled || config_members_clash(to, &config->spare_address)) {
         return false;
     }
     (void)snprintf(address, sizeof address, strchr(to->host, ':') != NULL ? "[%s]:%u" : "%s:%u", to->host,
@@ -197,7 +208,7 @@ struct pool_order pool_node_ask(struct pool_node *n, const char *problem)
     if (r.order.kind == POOL_REFER) {
         ask_seeds(&r);
     }
-    if (r.order.kind != POOL_REFER && strcmp(r.referral, n->stored) != 0) {
+    if (n->notice.id == 0 && r.order.kind != POOL_REFER && strcmp(r.referral, n->stored) != 0) {
         uv_mutex_lock(&n->lock);
         memcpy(n->first_shard, r.referral, sizeof r.referral);
         uv_mutex_unlock(&n->lock);
@@ -214,7 +225,7 @@ bool pool_founding_store(const char *dir, const struct pool_order *order)
 {
     char text[FOUNDING_BYTES];
 
-    (void)snprintf(text, sizeof text, "%u\n%s\n%s", order->id, order->text, order->members);
+    (void)snprintf(text, sizeof text, "%u %" PRIu64 "\n%s\n%s", order->id, order->salt, order->text, order->members);
     return small_file_write(dir, founding_file, text);
 }
 
@@ -240,7 +251,8 @@ bool pool_founding_apply(struct config *config)
     for (; member < config->members + REPLICA_SERVERS_MAX && pool_members_next(&lines, member); member++) {
         member->id = ++config->n_members;
     }
-    config->id = strtoull(id, NULL, 10);
+    config->id = strtoull(id, &rest, 10);
+    config->shard_salt = strtoull(rest, NULL, 10);
     config->shard_of = shard_of != NULL && shard_of[0] != '\0' ? strdup(shard_of) : NULL;
     return lines[0] == '\0' && config->id >= 1 && config->id <= config->n_members &&
            (shard_of[0] == '\0' || config->shard_of != NULL) &&

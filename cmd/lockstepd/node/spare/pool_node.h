@@ -4,6 +4,7 @@
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_SPARE_POOL_NODE_H
 #define LOCKSTEP_LOCKSTEPD_NODE_SPARE_POOL_NODE_H
 
+#include <stdatomic.h>
 #include <uv.h>
 
 #include "cmd/lockstepd/config/config.h"
@@ -11,8 +12,10 @@
 #include "net/tls/tls.h"
 
 struct pool_node {
+    atomic_bool is_cancelled; /* pool_node_ask asks no further node */
     /* private */
     const struct config *config;
+    const struct certificates *certificates;
     struct pool_notice notice;
     uint64_t problem_ms;
     char stored[POOL_MEMBERS_BYTES];
@@ -23,6 +26,9 @@ struct pool_node {
 
 /* `config` is borrowed. */
 void pool_node_init(struct pool_node *node, const struct config *config);
+/* For a running member: pool_node_ask then writes no file, and may run on another thread, with these `certificates`. */
+void pool_node_set_member(struct pool_node *node, const uint8_t uuid[16], const char *first_shard,
+                          const struct certificates *certificates);
 void pool_node_fini(struct pool_node *node);
 /* Asks for an order. `problem` is why a shard refuses the node, or "". POOL_REFER: no leader has answered, and `text`
  * says why. */
