@@ -193,7 +193,7 @@ static bool directory_take(const struct option_rule *rules, const bool *given)
         }
         addr = strcmp(rules[i].name, "addr") == 0 ? &rules[i] : addr;
     }
-    if (addr == NULL) {
+    if (addr == NULL || (addresses_taken[0] == '\0' && directory_is_shadowed())) {
         return true;
     }
     if (addresses_taken[0] == '\0' && (!directory_addresses(copy, sizeof copy, addr->address != NULL) ||

@@ -87,7 +87,8 @@ def host_add_refuses_bad_names_and_changes():
         write_files(directory, "127.0.0.1", "--nodes", "2")
         known = Path(directory, "operator/hosts.json").read_text()
         for words, message in ((["a b"], "bad host"), (["--", "-oX=y"], "bad host"), (["a;b@c"], "bad user"),
-                               (["../a"], "bad host"), (["a", "--zone", "z\nport 1"], "bad zone"),
+                               (["../a"], "bad host"), (["010.0.0.1"], "bad host"),
+                               (["a", "--zone", "z\nport 1"], "bad zone"),
                                (["a", "--region", "$(b)"], "bad region"), (["a", "root@a"], "twice"),
                                (["--nodes", "1"], "remove the host first"), (["--port", "7800"], "remove the host first"),
                                (["--region", "us"], "remove the host first"), (["--cancel"], "only for `drain`")):
@@ -167,11 +168,12 @@ def the_operators_directory_is_only_a_default():
         succeed(operator, "lockstep dev --nodes 1 --dir data >log 2>&1 &\nuntil grep -q ready log; do sleep 0.05; done")
         expect_equal(succeed(operator, "lockstep cli PING; [ ! -e .lockstep ]"), "PONG\n", "without it")
         succeed(operator, "lockstep host add 10.0.0.1 --output out")
-        expect_failure(operator, "lockstep cli PING", "10.0.0.1:7379")
+        expect("PONG" in succeed(operator, "lockstep cli PING"), "a local node is passed over")
         for command in ("lockstep cli -p 7379", "lockstep cli -h 127.0.0.1", "lockstep cli --addr 127.0.0.1",
                         "lockstep cli -u redis://127.0.0.1", "LOCKSTEP_ADDR=127.0.0.1 lockstep cli",
                         "LOCKSTEP_OPERATOR_DIR=none lockstep cli"):
             expect_equal(succeed(operator, command + " PING"), "PONG\n", command)
+        expect_failure(operator, "kill $!; wait; lockstep cli PING", "10.0.0.1:7379")
         expect_failure(operator, "echo { >.lockstep/hosts.json; lockstep status", "hosts.json can't be read")
 
 
@@ -249,3 +251,20 @@ def hosts_die_come_go_and_are_upgraded_under_writes():
         expect_equal(run(LOST), "", "lost writes")
         run("lockstep status")
         return "%d writes, %d rounds of restarts" % (acknowledged.read_text().count("\n"), printed.count("restarting"))
+
+
+@test
+def hosts_with_members_refuse_what_would_stop_them():
+    """The operator's directory is outdated or edited, or the cluster that answers is another one."""
+    with ssh_hosts(3) as (operator, hosts):
+        succeed(operator, "lockstep host add 10.0.0.{1,2,3} --nodes 2 && lockstep init --shards 1 && cp -a .lockstep good")
+        before = [succeed(host, PIDS + " /etc/lockstep/pool*.conf") for host in hosts]
+        for change, message in (("""sed -i 's/"nodes": 2/"nodes": 1/' .lockstep/hosts.json""", "it has 2 nodes"),
+                                ("sed -i s/7379/7500/ .lockstep/hosts.json", "it was added as 10.0.0.1:7379"),
+                                ("echo other >.lockstep/password", "refuses the password"),
+                                ("printf '\\357\\273\\277DIR /other\\r\\n' >.lockstep/options.conf", "sets DIR itself")):
+            expect_failure(operator, change + "; lockstep host add", message)
+            succeed(operator, "rm -r .lockstep; cp -a good .lockstep")
+        succeed(operator, "lockstep dev --nodes 1 --dir data >log 2>&1 &\nuntil grep -q ready log; do sleep 0.05; done")
+        expect_failure(operator, "lockstep host remove 10.0.0.2 --addr 127.0.0.1", "still run as members")
+        expect_equal([succeed(host, PIDS + " /etc/lockstep/pool*.conf") for host in hosts], before, "processes and files")

@@ -223,3 +223,16 @@ def a_node_that_missed_the_removal_of_its_shard_is_named():
         wait_for(lambda: len(pool.counts("free")) == 3, what="a third free node")
         pool.run("shard", "add", "again", "--yes")
         expect(before != (pool.dir / "3/2/group-1/state").read_bytes()[24:40], "the uuid is used again")
+
+
+@test
+def a_host_is_not_empty_while_a_shard_is_silent():
+    with Pool(7, 1) as pool:
+        pool.run("init", "--shards", 2)
+        wait_for(lambda: len(pool.counts("members")) == 6, what="all members")
+        second = [host for host in pool.counts("members") if host > 3]
+        (free,) = pool.counts("free")
+        for host in second:
+            pool.kill(host)
+        wait_for(lambda: "shard-2 has no leader" in pool.run("host", "list"), what="the silent shard")
+        expect("are not known" in pool.run("host", "drain", pool.address(free), "--wait", 1, code=1), "it is called empty")

@@ -13,6 +13,7 @@
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/host/bundle.h"
 #include "cmd/lockstep/host/directory.h"
+#include "cmd/lockstep/host/guards.h"
 #include "cmd/lockstep/host/host.h"
 #include "cmd/lockstep/server_program.h"
 #include "cmd/lockstep/table.h"
@@ -117,6 +118,10 @@ static bool choose(struct add *add, char *target)
         name = target;
     }
     if (!check_word("user", user, LABEL_MAX_LEN) || !(is_address(name) || check_word("host", name, NAME_MAX_LEN))) {
+        return false;
+    }
+    if (!is_address(name) && name[strspn(name, "0123456789.")] == '\0') { /* ssh reads 010 as 8 */
+        fprintf(stderr, "lockstep host: bad host \"%s\": write four numbers without leading zeros\n", name);
         return false;
     }
     if (directory_find(add->cluster, name) < 0) {
@@ -283,6 +288,10 @@ static json_t *check(const struct add *add, const json_t *host)
         add_programs(add, &files.bundle);
         facts = bundle_run(&files.bundle, host, "check", arguments);
     }
+    if (facts != NULL && !guards_check_members(host, facts)) {
+        json_decref(facts);
+        return NULL;
+    }
     if (facts != NULL) {
         (void)json_object_set_new(facts, "copies", json_boolean(copies));
         (void)json_object_set_new(facts, "is_current", json_boolean(shard_is(facts, "digest", files.digest)));
@@ -368,6 +377,9 @@ static int run(struct add *add)
 {
     const struct host_options *o = add->options;
 
+    if (!guards_check_options()) {
+        return EXIT_FAILED;
+    }
     if (o->output == NULL) {
         const bool is_good = load_programs(add) && check_all(add);
         if (is_good) {

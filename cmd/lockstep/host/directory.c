@@ -223,6 +223,22 @@ static unsigned first_that_listens(const struct seeds *seeds)
     return 0;
 }
 
+bool directory_is_shadowed(void)
+{
+    const struct address local = {.host = "127.0.0.1", .port = ADDRESS_PORT_DEFAULT};
+    char error[CONNECTION_ERROR_MAX];
+    struct connection *connection = has("hosts", ".json") && access("/etc/lockstep/pool.conf", F_OK) != 0
+                                        ? connection_open_foreign(&local, NULL, CONNECT_MS, error)
+                                        : NULL;
+
+    if (connection != NULL) {
+        connection_close(connection);
+        fprintf(stderr, "lockstep: a node runs on this machine, so this uses it, and not the hosts in %s\n",
+                directory_path("", "").text);
+    }
+    return connection != NULL;
+}
+
 bool directory_addresses(char *text, size_t size, bool only_one)
 {
     json_t *cluster = directory_load();

@@ -37,6 +37,8 @@ bool directory_password(char password[DIRECTORY_PASSWORD_BYTES]);
 /* The first node of each host, and the nodes of --join, as many as fit. */
 void directory_seeds(const json_t *cluster, struct seeds *seeds);
 
+/* True if a node at the usual default address, such as one of `lockstep dev`, takes precedence. Says so. */
+bool directory_is_shadowed(void);
 /* Writes the default of --addr, which is "" if no hosts are listed. With `only_one`, it is the first seed that accepts
  * a connection. */
 bool directory_addresses(char *text, size_t size, bool only_one);

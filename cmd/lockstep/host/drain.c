@@ -17,6 +17,9 @@
 #define POLL_MS 250u
 /* The cluster has noticed by then that stopped nodes have left the pool. */
 #define LEAVE_MS 30000u
+/* Removed members have returned to the pool by then. */
+#define RELEASE_MS 90000u
+#define STOP_POLL_MS 2000u
 
 static struct shard_asker asker_of(const struct host_options *o)
 {
@@ -59,6 +62,14 @@ static const json_t *row_of(const json_t *reply, const char *name)
     return NULL;
 }
 
+/* The name of a shard whose members may be others than the reply says. NULL: there is none. */
+static const char *unknown_shard(const json_t *reply)
+{
+    const json_t *silent = json_array_get(json_object_get(reply, "silent"), 0);
+
+    return json_string_value(silent != NULL ? silent : json_array_get(json_object_get(reply, "forming"), 0));
+}
+
 static void print_hosts(const json_t *hosts)
 {
     static const char *const headings[] = {"host", "zone", "region", "state", "members", "down", "leaders", "free"};
@@ -96,7 +107,7 @@ static void print_absent(const json_t *reply)
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         is_its_cluster = is_its_cluster || row_of(reply, shard_text(json_array_get(hosts, i), "host")) != NULL;
     }
-    for (size_t i = 0; is_its_cluster && i < json_array_size(hosts); i++) {
+    for (size_t i = 0; is_its_cluster && unknown_shard(reply) == NULL && i < json_array_size(hosts); i++) {
         const char *name = shard_text(json_array_get(hosts, i), "host");
         if (row_of(reply, name) == NULL) {
             printf("No node of %s has reported. If it is gone for good: lockstep host remove %s\n", name, name);
@@ -110,6 +121,7 @@ int host_list(const struct host_options *options)
     struct shard_asker asker = asker_of(options);
     json_t *reply = ask_hosts(&asker);
     const json_t *moves = json_object_get(reply, "moves"), *forming = json_object_get(reply, "forming");
+    const json_t *silent = json_object_get(reply, "silent");
 
     if (reply == NULL) {
         return report_failure(&asker);
@@ -127,6 +139,10 @@ int host_list(const struct host_options *options)
     }
     for (size_t i = 0; i < json_array_size(forming); i++) {
         printf("The shard %s is being formed.\n", json_string_value(json_array_get(forming, i)));
+    }
+    for (size_t i = 0; i < json_array_size(silent); i++) {
+        printf("The shard %s has no leader that answers, so its members may be missing above, or down.\n",
+               json_string_value(json_array_get(silent, i)));
     }
     if (!shard_is(reply, "waits", "")) {
         printf("Waiting: %s\n", shard_text(reply, "waits"));
@@ -148,8 +164,12 @@ static int await_empty(struct shard_asker *asker, const char *name, uint32_t wai
             progress_ms = now_ms();
         }
         (void)snprintf(why, sizeof why, "%s", reply != NULL ? shard_text(reply, "waits") : leader_reason(asker->error));
+        const bool is_sure = reply != NULL && unknown_shard(reply) == NULL;
+        if (unknown_shard(reply) != NULL) {
+            (void)snprintf(why, sizeof why, "the members of the shard %s are not known", unknown_shard(reply));
+        }
         json_decref(reply);
-        if (left == 0) {
+        if (left == 0 && is_sure) {
             printf("%s is empty.\n", name);
             return EXIT_OK;
         }
@@ -195,13 +215,29 @@ int host_drain(const struct host_options *options, const char *name)
     return await_empty(&asker, name, options->wait_s);
 }
 
-static bool stop_nodes(const json_t *host, bool is_drained)
-{
-    json_t *facts = host != NULL ? bundle_run(&(struct bundle){0}, host, "stop", is_drained ? "drained" : "") : NULL;
-    const bool ok = facts != NULL;
+enum stop { STOP_DONE, STOP_UNREACHED, STOP_REFUSED };
 
-    json_decref(facts);
-    return ok;
+/* The host has the last word, since the cluster that was asked may be another one, or know it by another name. */
+static enum stop stop_nodes(const json_t *host, unsigned wait_ms)
+{
+    for (const uint64_t until_ms = now_ms() + wait_ms;; pause_ms(STOP_POLL_MS)) {
+        json_t *facts = host != NULL ? bundle_run(&(struct bundle){0}, host, "stop", "") : NULL;
+        const enum stop result = facts == NULL                    ? STOP_UNREACHED
+                                 : shard_is(facts, "serving", "") ? STOP_DONE
+                                                                  : STOP_REFUSED;
+        const bool gives_up = result == STOP_REFUSED && now_ms() >= until_ms;
+        if (gives_up) {
+            fprintf(stderr,
+                    "lockstep host: %s: the nodes %sstill run as members, so none was stopped. See their logs, and "
+                    "`lockstep host list`\n",
+                    shard_text(host, "host"), shard_text(facts, "serving"));
+        }
+        json_decref(facts);
+        if (result != STOP_REFUSED || gives_up) {
+            return result;
+        }
+        progress_wait("host", "its nodes are returning to the pool");
+    }
 }
 
 /* Without the mark, the cluster would fill those nodes of the host that it still takes to be in the pool. */
@@ -226,7 +262,7 @@ static int take_out(const struct host_options *options, const char *name, const 
 
     json_decref(reply);
     if (!has_answered) { /* before `init`, there is nothing to drain */
-        return asker.error[0] == '!' && stop_nodes(host, false) ? EXIT_OK : report_failure(&asker);
+        return asker.error[0] == '!' && stop_nodes(host, 0) == STOP_DONE ? EXIT_OK : report_failure(&asker);
     }
     if (!is_known && host == NULL) {
         return report_unknown(name);
@@ -235,10 +271,14 @@ static int take_out(const struct host_options *options, const char *name, const 
     if (is_known && !mark(&asker, name, true)) {
         return report_failure(&asker);
     }
-    if (is_known && await_empty(&asker, name, options->wait_s) != EXIT_OK) {
+    if (await_empty(&asker, name, options->wait_s) != EXIT_OK) {
         return EXIT_FAILED;
     }
-    const bool has_stopped = stop_nodes(host, true);
+    const enum stop stop = stop_nodes(host, is_known ? RELEASE_MS : 0);
+    const bool has_stopped = stop == STOP_DONE;
+    if (stop == STOP_REFUSED) {
+        return EXIT_FAILED;
+    }
     if (!has_left_pool(&asker, name, has_stopped ? LEAVE_MS : 0)) {
         fprintf(stderr, "lockstep host: %s still has nodes in the pool: stop them, and run the command again\n", name);
         return EXIT_FAILED;

@@ -40,11 +40,18 @@ is_listening() { # PORT
     grep -qs "^ *[0-9]*: [0-9A-F]*:$(printf %04X "$1") [0-9A-F:]* 0A " /proc/net/tcp /proc/net/tcp6
 }
 
-# The nodes that are members of a shard: the others have their client ports closed.
+# The running nodes that are members of a shard, whatever the request says of their number and ports.
 serving() {
-    for k in $(seq "$nodes"); do
-        if is_listening $((port + k - 1)); then printf '%s ' "$k"; fi
+    for dir in "$DATA"/*; do
+        if [ -n "$(find "$dir" -maxdepth 1 -name 'group-*' 2>/dev/null)" ] &&
+            [ ! -e "$dir/spare" ] && is_running "${dir##*/}"; then
+            printf '%s ' "${dir##*/}"
+        fi
     done
+}
+
+value_of() { # OPTION FILE
+    sed -n "s/^$1 //p" "$2"
 }
 
 refuse_foreign_file() { # PATH [HASH THAT IS ACCEPTED]
@@ -68,6 +75,16 @@ check_owner() {
     refuse_foreign_file $UNIT "$(hash_of .$UNIT)"
     refuse_foreign_file $BIN/lockstepd "$server_hash"
     refuse_foreign_file $BIN/lockstep "$client_hash"
+}
+
+# Members have their addresses for good. The operator's directory may be outdated, or may name this host twice.
+check_identity() {
+    [ -e $DIGEST ] && [ -e $ETC/pool.conf ] || return 0
+    had=$(value_of pool $ETC/pool.conf)
+    [ "$had" = "$(value_of pool .$ETC/pool.conf)" ] || fail "it was added as $had: use that, or remove the host first"
+    had=$(value_of pool-nodes $ETC/pool.conf)
+    [ "$had" -le "$nodes" ] || fail "it has $had nodes: give --nodes $had, or remove the host first"
+    report nodes "$had"
 }
 
 check_ports() {
@@ -102,7 +119,9 @@ action_check() {
     systemctl show-environment >/dev/null || fail "it does not run systemd"
     for dir in /etc /usr/local /var/lib; do [ -w $dir ] || fail "$dir is read-only"; done
     check_owner
+    check_identity
     check_ports
+    report serving "$(serving)"
     if [ ! -e .$BIN ] && [ "$(hash_of $BIN/lockstepd) $(hash_of $BIN/lockstep)" != "$server_hash $client_hash" ]; then
         report needs programs
         return
@@ -150,20 +169,24 @@ action_install() {
     systemctl enable --now $(units) || fail "its nodes don't start: see journalctl -u 'lockstepd@*' there"
 }
 
-# Arguments: the indexes of the nodes, and the digest if they are the last ones.
+# Argument: the indexes of the nodes.
 action_restart() {
-    read -r indexes && read -r digest
+    read -r indexes
     # shellcheck disable=SC2046,SC2086
     systemctl restart $(units $indexes) || fail "its nodes don't start: see journalctl -u 'lockstepd@*' there"
-    [ -z "$digest" ] || echo "$digest" >$DIGEST
 }
 
-# Argument: "drained" if the cluster has confirmed that.
+# Argument: the digest, with which all nodes have started and caught up.
+action_confirm() {
+    read -r digest
+    echo "$digest" >$DIGEST
+}
+
+# Stops nothing while a member runs here, whatever a cluster has said.
 action_stop() {
-    read -r state
-    for k in $(seq "$nodes"); do # a node that waits in the pool has the file `spare`
-        [ "$state" = drained ] || [ ! -e "$DATA/$k" ] || [ -e "$DATA/$k/spare" ] || fail "it has members of a cluster"
-    done
+    members=$(serving)
+    report serving "$members"
+    [ -z "$members" ] || return 0
     # shellcheck disable=SC2046
     [ ! -e $UNIT ] || systemctl disable --now $(units)
     rm -f $DIGEST

@@ -87,9 +87,18 @@ static void advance_all(struct restart *r, enum stage stage)
     }
 }
 
-static bool restart_round(struct restart *r, const char *digest)
+static bool run_action(const json_t *host, const char *action, const char *arguments)
 {
-    char arguments[4 * HOST_NODES_MAX + BUNDLE_HASH_BYTES + 1];
+    json_t *facts = bundle_run(&(struct bundle){0}, host, action, arguments);
+    const bool ok = facts != NULL;
+
+    json_decref(facts);
+    return ok;
+}
+
+static bool restart_round(struct restart *r)
+{
+    char arguments[4 * HOST_NODES_MAX + 1];
     size_t len = 0;
 
     printf("%s: restarting %u of %u nodes\n", shard_text(r->host, "host"),
@@ -100,11 +109,7 @@ static bool restart_round(struct restart *r, const char *digest)
             r->stages[i] = r->stages[i] == STAGE_FREE ? STAGE_DONE : STAGE_RESTARTED;
         }
     }
-    (void)snprintf(arguments + len, sizeof arguments - len, "\n%s", count(r, STAGE_MEMBER) == 0 ? digest : "");
-    json_t *facts = bundle_run(&(struct bundle){0}, r->host, "restart", arguments);
-    const bool ok = facts != NULL;
-    json_decref(facts);
-    return ok;
+    return run_action(r->host, "restart", arguments);
 }
 
 bool host_restart(const json_t *host, const char *serving, const char *digest, uint32_t wait_s)
@@ -123,19 +128,22 @@ bool host_restart(const json_t *host, const char *serving, const char *digest, u
     for (unsigned done = 0; done < r.n; done = count(&r, STAGE_DONE)) {
         advance_all(&r, count(&r, STAGE_RESTARTED) > 0 ? STAGE_RESTARTED : STAGE_MEMBER);
         if (count(&r, STAGE_PERMITTED) > 0 || count(&r, STAGE_FREE) == r.n) {
-            if (!restart_round(&r, digest)) {
+            if (!restart_round(&r)) {
                 return false;
             }
             progress_ms = now_ms();
         } else if (count(&r, STAGE_DONE) > done) {
             progress_ms = now_ms();
         } else if (now_ms() >= progress_ms + (uint64_t)wait_s * 1000) {
-            fprintf(stderr, "lockstep host: %s: see `lockstep status`\n", r.why);
+            fprintf(stderr,
+                    "lockstep host: %s: see `lockstep status`.\nIf wrong options have cut this host off, and you have "
+                    "corrected them, run there: systemctl restart 'lockstepd@*'\n",
+                    r.why);
             return false;
         } else {
             progress_wait("host", r.why);
             pause_ms(POLL_MS);
         }
     }
-    return true;
+    return run_action(host, "confirm", digest);
 }

@@ -23,7 +23,7 @@ const struct pool_poll_report *pool_overview_claimant(const struct pool_overview
 /* What has become of a member that has no leader. */
 enum pool_membership {
     POOL_MAY_BE_MEMBER,
-    POOL_IS_REMOVED,       /* its shard's leader has just said so */
+    POOL_IS_REMOVED,      /* its shard's leader has just said so */
     POOL_SHARD_IS_UNKNOWN /* no shard of the cluster has its address */
 };
 enum pool_membership pool_overview_membership(const struct pool_overview *o, const struct pool_notice *notice);

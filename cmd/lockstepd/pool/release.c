@@ -98,11 +98,11 @@ static void ask_cluster(struct pool_release *r, struct node *node, uint64_t now_
 
     if (r->is_answered) {
         pool_release_stop(r);
-        r->is_told_to_leave = r->answer == POOL_LEAVE;
+        r->must_leave = r->answer == POOL_LEAVE;
     }
     if (r->ask_at_ms == 0 || replica_leader(group_replica(first)) != 0) {
         r->ask_at_ms = now_ms + LEADERLESS_MS;
-        r->is_told_to_leave = false;
+        r->must_leave = false;
     } else if (!r->is_asking && now_ms >= r->ask_at_ms) {
         r->ask_at_ms = now_ms + ASK_MS;
         if (config->certificates == NULL || (r->certificates = certificates_new(config, error)) != NULL) {
@@ -123,7 +123,7 @@ static const char *find_reason(const struct pool_release *r, struct node *node)
     const struct shards *shards = node_shards(node);
     const bool is_further = shard_uuid_is_further(group_uuid(first));
 
-    if (replica_is_removed(group_replica(first)) || r->is_told_to_leave) {
+    if (replica_is_removed(group_replica(first)) || r->must_leave) {
         return "this node was removed from its shard";
     }
     if (is_further && store_is_sharded(group_store(first)) && shards_is_surely_outside(shards) &&

@@ -18,7 +18,7 @@ struct pool_release {
     uv_thread_t thread;
     uint64_t ask_at_ms;
     atomic_bool is_answered;
-    bool is_asking, is_told_to_leave;
+    bool is_asking, must_leave;
     enum pool_order_kind answer;
 };
 

@@ -53,7 +53,8 @@ bool pool_node_remember(const char *dir, const char *first_shard)
 
 void pool_node_init(struct pool_node *n, const struct config *config)
 {
-    *n = (struct pool_node){.config = config, .certificates = config->certificates, .notice = pool_node_describe(config, POOL_WAITS)};
+    *n = (struct pool_node){
+        .config = config, .certificates = config->certificates, .notice = pool_node_describe(config, POOL_WAITS)};
     if (uv_mutex_init(&n->lock) != 0) {
         abort();
     }
