@@ -11,6 +11,7 @@ from cluster import HOST, PATIENCE, ROOT, Cluster, Process, lockstep_path, locks
 from faults import BUILD
 from harness import Load, Skip, expect, expect_equal, test
 from merge import Merged
+from pool import Pool
 from shards import ShardedCluster
 from test_cli import lockstep
 from test_hung_disk import restarted
@@ -337,3 +338,12 @@ def the_hooks_of_a_pod_end_although_its_node_hangs():
             text = text.replace("/data/", cluster.dir + "/").replace("none_stays;", "false;")  # the other pods stay
             subprocess.run([shell, "-c", text], env=env, timeout=PATIENCE, check=True)
         hung.resume()
+
+
+@test
+def the_free_nodes_of_a_pool_are_reported_as_left_out():
+    with Pool(3, 2, [], election_timeout_ms=300) as pool:
+        pool.run("init", "--shards", 1)
+        wait_for(lambda: pool.counts("free") == {1: 1, 2: 1, 3: 1}, what="the free nodes")
+        shown = pool.run("restart", "--dry-run")
+        expect("free nodes are left out (3)" in shown, "the output is %r", shown)

@@ -1,18 +1,22 @@
 /* `lockstep restart`: submits the job of a rolling restart (cmd/topology/planners/rolling.c), and follows it. */
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "cmd/lockstep/cluster/jobs/job_client.h"
+#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/status/health.h"
 #include "cmd/lockstep/cluster/view/locate.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/topology/planners/rolling.h"
+#include "cmd/topology/pool_message.h"
 
 static const char usage[] =
     "Usage: lockstep restart [OPTION]...\n"
     "Restart all nodes of all shards and regions, one after the other. If shards\n"
     "share hosts, it goes host by host, and restarts one node of each shard at once.\n"
-    "Spares are only listed: restart them on their hosts.\n"
+    "Spares are only listed: restart them on their hosts. The free nodes of a pool\n"
+    "are only counted: see lockstep host add.\n"
     "\n"
     "Each node starts the program that is now installed at its path, and reads its\n"
     "configuration again. Before the first one restarts, all check that this program\n"
@@ -80,8 +84,26 @@ static void list_spares(const struct cluster_status *cluster_status, json_t *add
     }
 }
 
+/* Call before the restarts: a new leader has not heard from the free nodes. 0 if the cluster does not answer. */
+static uint64_t count_free_nodes(const struct job_client *p, const struct cluster_status *cluster_status)
+{
+    struct shard_asker asker = {.seeds = p->seeds, .timeout_ms = (uint32_t)p->job.timeout_ms};
+    uint64_t n = 0;
+
+    if (health_levels(cluster_status).used < POOL_LEVEL) {
+        return 0;
+    }
+    json_t *reply = shard_ask(&asker, (const char *[]){"HOSTS"}, 1);
+    const json_t *hosts = json_object_get(reply, "hosts");
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        n += shard_number(json_array_get(hosts, i), "free");
+    }
+    json_decref(reply);
+    return n;
+}
+
 static void print_result(const struct job_client *p, const struct cluster_status *cluster_status, const json_t *rows,
-                         const json_t *spares)
+                         const json_t *spares, uint64_t n_free)
 {
     const struct levels levels = health_levels(cluster_status);
 
@@ -95,6 +117,10 @@ static void print_result(const struct job_client *p, const struct cluster_status
     for (size_t i = 0; i < json_array_size(spares); i++) {
         printf("The spare %s is left out. Unless you have restarted it, run on its host: systemctl restart lockstepd\n",
                json_string_value(json_array_get(spares, i)));
+    }
+    if (n_free > 0) {
+        printf("The pool's free nodes are left out (%" PRIu64 "). `lockstep host add` upgrades and restarts them.\n",
+               n_free);
     }
     if (!p->is_dry && levels.used != 0 && levels.used < levels.known_by_all) {
         puts("To switch on the new features, run: lockstep upgrade");
@@ -122,9 +148,11 @@ static int run(struct job_client *p, bool json)
 {
     struct cluster_status cluster_status = {0};
     json_t *rows = json_array(), *spares = json_array();
+    uint64_t n_free = 0;
 
     if (cluster_status_get(&cluster_status, &p->seeds, (unsigned)p->job.timeout_ms)) {
         list_spares(&cluster_status, spares);
+        n_free = count_free_nodes(p, &cluster_status);
         p->job.sweep.is_on = should_sweep(&cluster_status);
     }
     cluster_status_free(&cluster_status);
@@ -140,7 +168,7 @@ static int run(struct job_client *p, bool json)
         json_print(
             json_pack("{s:b, s:b, s:O, s:O}", "done", is_done, "dry_run", p->is_dry, "nodes", rows, "spares", spares));
     } else if (is_done) {
-        print_result(p, &cluster_status, rows, spares);
+        print_result(p, &cluster_status, rows, spares, n_free);
     }
     json_decref(rows);
     json_decref(spares);
