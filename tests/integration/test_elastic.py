@@ -78,6 +78,20 @@ def elastic_relieves_a_shard_that_is_busy_with_few_costly_requests():
 
 
 @test
+def elastic_divides_the_load_of_a_single_shard_when_it_gets_a_second():
+    with ShardedCluster([1], flags=[*QUICK, "--shard-balance", "elastic"]) as cluster:
+        node = cluster.first.nodes[0]
+        costly = store_sets(node, range(8192, 16384), 8)
+        with repeating(node, costly):
+            added = cluster.add_shard()
+            wait_for(lambda: cluster.slots_of(added), 2 * PATIENCE, "slots for the new shard", interval=0.2)
+            cluster.wait_idle()
+        slots = cluster.slots_of(added)
+        moved = sum(key_slot(command[2]) in slots for command in costly)
+        expect(2 <= moved <= 6, "the new shard has got %d of 8 busy slots", moved)
+
+
+@test
 def elastic_gives_a_new_shard_its_share_although_slots_have_just_moved():
     with ShardedCluster(flags=[*QUICK, "--shard-balance", "elastic"], divide=False) as cluster:
         def are_even():

@@ -308,7 +308,7 @@ static int elastic_step(void)
     enum goal_aim aim;
 
     for (unsigned i = 0; i < GOAL_AIMS; i++) {
-        input.leaves_space = i == AIM_LOAD;
+        input.is_auto_load = i == AIM_LOAD;
         ck_assert(plan_balance(&input, i == AIM_LOAD ? PLAN_BY_LOAD : PLAN_BY_MEMORY, &plans[i]));
     }
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
@@ -356,6 +356,30 @@ START_TEST(elastic_relieves_a_full_shard_first_and_fills_none_for_load)
     while (elastic_step() == AIM_LOAD) {
     }
     ck_assert_uint_le(planned(1, input.bytes), 16 * MIB / 3 * 2);
+    ck_assert_int_eq(elastic_step(), -1);
+}
+END_TEST
+
+START_TEST(elastic_leaves_idle_slots_where_they_are_when_it_evens_out_load)
+{
+    make(2, 2, 1024);
+    for (unsigned i = 0; i < 9; i++) {
+        heat(100 + 900 * i, 1, ELASTIC_LITTLE_LOAD);
+    }
+    ck_assert_int_eq(elastic_step(), AIM_LOAD);
+    assert_near(planned(0, input.load), planned(1, input.load), 25);
+    assert_near(planned(0, NULL), KEY_SLOTS / 2, 1);
+}
+END_TEST
+
+START_TEST(elastic_gives_slots_to_a_new_shard_although_one_slot_has_all_data)
+{
+    const unsigned n = (unsigned[]){2, 3, 8}[_i];
+
+    make(n, n - 1, 0);
+    input.bytes[77] = 14 * MIB;
+    ck_assert_int_eq(elastic_step(), AIM_SPACE);
+    ck_assert_uint_ge(planned(n - 1, NULL), KEY_SLOTS / n);
     ck_assert_int_eq(elastic_step(), -1);
 }
 END_TEST
@@ -408,6 +432,17 @@ START_TEST(a_shard_is_wanted_only_if_moves_would_not_help)
     ck_assert(are_crowded(0, none, both));
     ck_assert(!are_crowded(100, one, one));
     ck_assert(!are_crowded(0, both, none));
+}
+END_TEST
+
+START_TEST(a_cache_that_evicts_wants_a_shard_only_if_it_is_busy)
+{
+    struct shard_report report = {.numbers = {[REPORT_MEMORY] = 100, [REPORT_MAXMEMORY] = 100, [REPORT_EVICTS] = 1}};
+    struct elastic_usage usage = {0};
+
+    report.numbers[REPORT_BUSY_PERCENT] = _i == 0 ? 10 : 90;
+    elastic_add_usage(&usage, &report);
+    ck_assert(elastic_is_crowded(&usage) == (_i == 1));
 }
 END_TEST
 
@@ -491,8 +526,11 @@ int main(void)
     tcase_add_test(tcase, auto_acts_after_five_minutes_of_imbalance);
     tcase_add_test(tcase, elastic_prefers_even_load_to_even_memory_while_the_load_lasts);
     tcase_add_test(tcase, elastic_relieves_a_full_shard_first_and_fills_none_for_load);
+    tcase_add_test(tcase, elastic_leaves_idle_slots_where_they_are_when_it_evens_out_load);
+    tcase_add_loop_test(tcase, elastic_gives_slots_to_a_new_shard_although_one_slot_has_all_data, 0, 3);
     tcase_add_loop_test(tcase, elastic_moves_end_under_a_steady_load, 0, 40);
     tcase_add_test(tcase, a_shard_is_wanted_only_if_moves_would_not_help);
+    tcase_add_loop_test(tcase, a_cache_that_evicts_wants_a_shard_only_if_it_is_busy, 0, 2);
     tcase_add_test(tcase, a_report_is_read_as_it_was_written_and_never_beyond_its_end);
     tcase_add_test(tcase, goals_keep_their_texts);
     suite_add_tcase(suite, tcase);

@@ -19,6 +19,11 @@ static void sum_by_shard(const uint8_t owner[KEY_SLOTS], const uint64_t of_slot[
     }
 }
 
+static bool has_slots(const uint8_t owner[KEY_SLOTS], unsigned shard)
+{
+    return memchr(owner, (int)shard, KEY_SLOTS) != NULL;
+}
+
 /* True if `to` gives some shard that has at least `least` under `from` this many percent less. */
 static bool relieves(const struct balance_input *input, const uint8_t *from, const uint8_t *to, uint64_t least,
                      unsigned percent)
@@ -44,8 +49,9 @@ void elastic_examine(struct elastic_findings *f, const struct balance_input *inp
     for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
         f->has_full_shard |= is_nearly_full(memory[shard], input->shards[shard].maxmemory) &&
                              after[shard] * 100 < before[shard] * (100 - PLAN_AUTO_PERCENT);
+        f->fills_empty_shard |= !has_slots(input->owner, shard) && has_slots(plans[AIM_SPACE].owner, shard);
     }
-    f->has_empty_shard |= plan_has_empty_shard(input) && plans[AIM_SPACE].imbalance_percent >= PLAN_AUTO_PERCENT;
+    f->has_empty_shard |= plan_has_empty_shard(input);
     f->is_uneven |= plans[AIM_MEMORY].imbalance_percent >= PLAN_AUTO_PERCENT;
     f->has_busy_shard |= relieves(input, input->owner, plans[AIM_LOAD].owner, ELASTIC_LITTLE_LOAD, RELIEF_PERCENT);
     f->load_forbids |=
@@ -54,11 +60,11 @@ void elastic_examine(struct elastic_findings *f, const struct balance_input *inp
 
 bool elastic_choose(const struct elastic_findings *f, enum goal_aim *aim)
 {
-    if (!f->has_full_shard && f->has_busy_shard && !f->load_is_unsettled) {
+    if (!f->has_full_shard && f->has_busy_shard) {
         *aim = AIM_LOAD;
-        return true;
+        return !f->load_is_unsettled;
     }
-    if (f->has_full_shard || f->has_empty_shard) {
+    if (f->has_full_shard || f->fills_empty_shard) {
         *aim = AIM_SPACE;
         return true;
     }
@@ -70,13 +76,13 @@ void elastic_add_usage(struct elastic_usage *usage, const struct shard_report *r
 {
     usage->memory += report->numbers[REPORT_MEMORY];
     usage->maxmemory += report->numbers[REPORT_MAXMEMORY];
-    usage->is_unlimited |= report->numbers[REPORT_MAXMEMORY] == 0;
+    usage->never_fills |= report->numbers[REPORT_MAXMEMORY] == 0 || report->numbers[REPORT_EVICTS] != 0;
     usage->busy_percent += report->numbers[REPORT_BUSY_PERCENT];
     usage->n_shards++;
 }
 
 bool elastic_is_crowded(const struct elastic_usage *usage)
 {
-    return (!usage->is_unlimited && is_nearly_full(usage->memory, usage->maxmemory)) ||
+    return (!usage->never_fills && is_nearly_full(usage->memory, usage->maxmemory)) ||
            (usage->n_shards > 0 && usage->busy_percent >= (uint64_t)usage->n_shards * BUSY_PERCENT);
 }

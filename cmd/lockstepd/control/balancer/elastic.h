@@ -20,6 +20,7 @@ struct elastic_findings {
     bool has_full_shard;    /* and a plan by memory would relieve it */
     bool has_busy_shard;    /* a plan by load would relieve one */
     bool has_empty_shard;   /* it has no slots */
+    bool fills_empty_shard; /* a plan by memory would give slots to one that has none */
     bool is_uneven;         /* by memory */
     bool load_forbids;      /* a plan by memory would make a shard busy */
     bool load_is_unsettled; /* slots have moved so lately that their load is too low */
@@ -35,7 +36,7 @@ bool elastic_choose(const struct elastic_findings *findings, enum goal_aim *aim)
 struct elastic_usage {
     uint64_t memory, maxmemory, busy_percent;
     unsigned n_shards;
-    bool is_unlimited; /* a shard has no maxmemory */
+    bool never_fills; /* a shard has no maxmemory, or it evicts */
 };
 void elastic_add_usage(struct elastic_usage *usage, const struct shard_report *report);
 /* True if the shards are on average nearly full or nearly busy, so that moves among them can't help. */

@@ -95,7 +95,7 @@ static void pin(const struct job *job, const struct goal *goal, struct balance_i
     uint64_t epoch;
 
     input->pinned = (struct slot_set){0};
-    input->leaves_space = goal->kind == GOAL_AUTO && goal->aim == AIM_LOAD;
+    input->is_auto_load = goal->kind == GOAL_AUTO && goal->aim == AIM_LOAD;
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
         (void)shards_owner(job->shards, slot, &epoch);
         if (goal->kind == GOAL_REMOVE || (spares_moved && plan_slot_rests(epoch, time_ms))) {

@@ -13,6 +13,7 @@
 
 #define NO_SHARD STORE_SHARDS_MAX
 #define HEAVY_SHARE 8u /* a slot is heavy above this fraction of the mean of the shards */
+#define IDLE_BLOCK_SLOTS 64u
 #define TOLERANCE_PERCENT 2u
 #define MOVES_PER_SOURCE 16u
 #define REST_MS ((uint64_t)60 * 60 * 1000)
@@ -70,7 +71,7 @@ static bool slot_fits(const struct planner *p, unsigned shard, unsigned slot)
     const struct plan_shard *to = &p->input->shards[shard];
     const uint64_t bytes = p->peak_bytes[shard] + p->input->bytes[slot];
     const bool has_space =
-        p->input->leaves_space && to->maxmemory != 0 ? bytes <= to->maxmemory / 3 * 2 : fits(to, bytes);
+        p->input->is_auto_load && to->maxmemory != 0 ? bytes <= to->maxmemory / 3 * 2 : fits(to, bytes);
 
     return p->input->bytes[slot] == 0 || has_space || (to->evicts && !stays(p, p->input->owner[slot]));
 }
@@ -176,6 +177,24 @@ static bool place_all_heavy(struct planner *p)
     return true;
 }
 
+/* Moving idle slots would copy their data and relieve no shard. Slots are judged in blocks, so that scattered load does
+ * not cut a shard into thousands of ranges. A block is idle if the mean load of its light slots is below weight_min. */
+static void place_idle(struct planner *p)
+{
+    for (unsigned first = 0; first < KEY_SLOTS; first += IDLE_BLOCK_SLOTS) {
+        uint64_t weight = 0;
+        for (unsigned slot = first; slot < first + IDLE_BLOCK_SLOTS; slot++) {
+            weight += slot_set_has(&p->placed, slot) ? 0 : weight_of(p, slot) - p->weight_min;
+        }
+        for (unsigned slot = first; slot < first + IDLE_BLOCK_SLOTS; slot++) {
+            if (weight < IDLE_BLOCK_SLOTS * p->weight_min && !slot_set_has(&p->placed, slot) &&
+                stays(p, p->plan->owner[slot])) {
+                assign_slot(p, slot, p->plan->owner[slot]);
+            }
+        }
+    }
+}
+
 /* The lowest weight up to which the shards that stay must be filled, so that they hold everything. */
 static uint64_t find_level(const struct planner *p)
 {
@@ -266,6 +285,9 @@ static bool spread(struct planner *p)
     if (!place_all_heavy(p)) {
         return false;
     }
+    if (p->input->is_auto_load && p->plan->measure == PLAN_BY_LOAD) {
+        place_idle(p);
+    }
     const uint64_t level = find_level(p);
     for (unsigned from = STORE_SHARDS_MAX; from-- > 0;) {
         for (unsigned to = STORE_SHARDS_MAX; to-- > 0;) {
@@ -287,7 +309,7 @@ bool plan_balance(const struct balance_input *input, enum plan_measure measure, 
     memcpy(before, p.weight, sizeof before);
     for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
         n_staying += stays(&p, shard);
-        must_move |= !stays(&p, shard) && p.weight[shard] > 0;
+        must_move |= stays(&p, shard) ? p.weight[shard] == 0 : p.weight[shard] > 0;
     }
     if (n_staying == 0) {
         return false;

@@ -26,7 +26,7 @@ struct balance_input {
     uint8_t owner[KEY_SLOTS];
     uint64_t bytes[KEY_SLOTS], load[KEY_SLOTS];
     struct slot_set pinned; /* these slots stay where they are, unless their shard is draining */
-    bool leaves_space;      /* plan_balance fills only two thirds of a shard's maxmemory */
+    bool is_auto_load;      /* plan_balance moves no idle slots, and fills only two thirds of a shard's maxmemory */
 };
 
 /* True if a shard that is present has no slots. */
@@ -39,8 +39,8 @@ struct plan {
     uint64_t move_bytes[STORE_SHARDS_MAX]; /* for each source: the size of one move */
 };
 
-/* Balances the shards by `measure`, moving few slots and creating few ranges. Ignores differences below 2 %. False: the
- * slots of the draining shards don't fit into the other shards. */
+/* Balances the shards by `measure`, moving few slots and creating few ranges. Ignores differences below 2 %, unless a
+ * shard has no slots. False: the slots of the draining shards don't fit into the other shards. */
 bool plan_balance(const struct balance_input *input, enum plan_measure measure, struct plan *plan);
 /* Plans to move only these slots to `target`. False: they don't fit there. */
 bool plan_give(const struct balance_input *input, const struct slot_set *slots, unsigned target, struct plan *plan);

@@ -171,11 +171,11 @@ void reporter_usage(struct node *node, struct group *group, struct busy_gauge *g
     report->numbers[REPORT_BUSY_PERCENT] = gauge->percent;
     report->numbers[REPORT_MEMORY] = store_charged_memory(group_store(group));
     report->numbers[REPORT_MAXMEMORY] = node_config(node)->maxmemory_of_group[node_number_of(node, group)];
+    report->numbers[REPORT_EVICTS] = node_config(node)->maxmemory_policy != STORE_NOEVICTION;
 }
 
 static void describe(struct reporter *r, const struct store *store, struct shard_report *report)
 {
-    const struct config *config = node_config(r->node);
     const struct store_move *move = store_move(store);
     const struct move_stats *stats = mover_stats(r->mover);
     uint64_t *numbers = report->numbers;
@@ -185,7 +185,6 @@ static void describe(struct reporter *r, const struct store *store, struct shard
                                 store_slots_are_counted(store) && !store_is_recovering(store) &&
                                 !early_snapshot_is_awaited(r->shards);
     reporter_usage(r->node, shards_group(r->shards), &r->gauge, report);
-    numbers[REPORT_EVICTS] = config->maxmemory_policy != STORE_NOEVICTION;
     numbers[REPORT_LEFTOVER_KEYS] = store_leftover_keys(store);
     (void)store_setting_number(store, STORE_SHARED_VERSION_SETTING, &numbers[REPORT_SHARED_VERSION]);
     numbers[REPORT_MOVE_STAGE] = move->stage;

@@ -14,7 +14,8 @@ bool reporter_attach(struct shards *shards, const struct mover *mover);
 struct busy_gauge {
     uint64_t at_us, cpu_us, percent;
 };
-/* Fills in the group's memory and maxmemory, and how busy the node has been since an earlier call with this gauge. */
+/* Fills in the group's memory and maxmemory, whether it evicts, and how busy the node has been since an earlier call
+ * with this gauge. */
 void reporter_usage(struct node *node, struct group *group, struct busy_gauge *gauge, struct shard_report *report);
 
 #endif

@@ -8,8 +8,9 @@
 /* In election timeouts, and never longer than with `auto` */
 #define ELASTIC_INTERVAL_TIMEOUTS 10u
 #define ELASTIC_WAIT_TIMEOUTS 100u
+#define MEASURING_MS ((uint64_t)REPORT_LOAD_SECONDS * 1000)
 /* A slot's load starts from 0 at its new owner, and is within 5 % of the truth after this time. */
-#define SETTLING_MS ((uint64_t)3 * REPORT_LOAD_SECONDS * 1000)
+#define SETTLING_MS (3 * MEASURING_MS)
 
 static struct replica *replica_of(const struct job *first)
 {
@@ -123,10 +124,12 @@ bool balance_watch_check(struct balance_watch *watch, const struct job *first, u
     needs_shard = needs_shard && is_known && !findings.has_empty_shard;
     watch->wants_shard = plan_has_lasted(needs_shard, now_ms, wait_ms, &watch->crowded_ms);
 
-    /* A new shard gets its slots at once, unless that has just failed, or the operator has stopped it. */
-    const bool is_urgent = findings.has_empty_shard && goal->kind != GOAL_FAILED && goal->kind != GOAL_STOPPED;
+    /* A new shard gets its slots at once, unless that has just failed, or the operator has stopped it. But a cluster of
+     * one shard does not count the load of its slots, so the plan for the second shard waits for a measurement. */
+    const uint64_t urgent_ms = watch->n_shards == 2 && !findings.has_full_shard ? MEASURING_MS : 0;
+    const bool is_urgent = findings.fills_empty_shard && goal->kind != GOAL_FAILED && goal->kind != GOAL_STOPPED;
     const bool needs_moves = is_known && elastic_choose(&findings, &aim);
-    if (!plan_has_lasted(needs_moves, now_ms, is_urgent ? 0 : wait_ms, &watch->uneven_ms)) {
+    if (!plan_has_lasted(needs_moves, now_ms, is_urgent ? urgent_ms : wait_ms, &watch->uneven_ms)) {
         return false;
     }
     watch->uneven_ms = 0;
