@@ -14,9 +14,9 @@
 
 static bool is_generated(const char *name)
 {
-    static const char *const patterns[] = {"dir",       "pool*",       "port",         "peer-port",         "tls-port",
-                                           "host-name", "requirepass*", "tls-cert-file", "availability-zone", "tls-key-file",
-                                           "tls-ca-cert-file"};
+    static const char *const patterns[] = {
+        "dir",          "pool*",         "port",         "peer-port",        "tls-port",         "host-name",
+        "requirepass*", "tls-cert-file", "tls-key-file", "tls-ca-cert-file", "availability-zone"};
     bool is = false;
 
     for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++) {
@@ -64,8 +64,9 @@ static bool check_member(const struct address *address, uint64_t nodes_before, u
                          shard_number(info, "mem_logical") * nodes > shard_number(info, "mem_safe") * nodes_before;
     json_decref(info);
     if (is_refused) {
-        fprintf(stderr, "lockstep host: %s refuses the password in %s. To change it, first run CONFIG SET requirepass\n",
-                name, directory_path("password", "").text);
+        fprintf(stderr,
+                "lockstep host: %s refuses the password in %s. To change it, first run CONFIG SET requirepass\n", name,
+                directory_path("password", "").text);
     } else if (is_newer) {
         fprintf(stderr, "lockstep host: %s has a feature level that this version can't run: use a newer one\n", name);
     } else if (is_full) {
