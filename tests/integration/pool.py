@@ -8,7 +8,7 @@ import tempfile
 import threading
 from pathlib import Path
 
-from cluster import Client, Process, RespError, free_ports_in_a_row, lockstepd_path, release_ports, wait_for
+from cluster import Client, Process, RespError, Timeout, free_ports_in_a_row, lockstepd_path, release_ports, wait_for
 from harness import expect_equal
 from test_backup import run
 
@@ -32,9 +32,10 @@ class Pool:
 
     def __exit__(self, error, *_):
         for name, process in self.running.items():
-            process.kill()
             if error is not None:
-                print(name, process.log_text()[-1500:])
+                print(name, *[line for line in process.log_text().splitlines() if " link " not in line][-12:], sep="\n")
+        for process in self.running.values():
+            process.kill()
         self.folder.cleanup()
         release_ports(self.ports)
 
@@ -80,8 +81,12 @@ class Pool:
 
     def expect_members(self, wanted):
         """Waits until the hosts have so many members, and all of those are up."""
-        wait_for(lambda: self.counts("members") == wanted and not self.counts("down") and not self.overview()["moves"],
-                 what=f"the members {wanted}")
+        try:
+            wait_for(lambda: self.counts("members") == wanted and not self.counts("down") and not self.overview()["moves"],
+                     what=f"the members {wanted}")
+        except Timeout:
+            print(self.overview())
+            raise
 
     @contextlib.contextmanager
     def writing(self):

@@ -27,7 +27,6 @@ LEFT_OUT = [  # the page, how the block begins, and why test_docs.py does not ru
     ("README.md", "./dev test", "it runs these tests"),
     ("docs/guides/balance.md", "livenessProbe:", "no command; these are the probes of the chart"),
     ("docs/guides/feed.md", 'position = "$"', "needs redis-py; example_in_python() runs it"),
-    ("docs/guides/hosts.md", "pool 10.0.0.1", "no command; the pool's tests start from such files"),
     ("docs/guides/install.md", "docker compose", "needs a container engine; ./dev machine runs it without --build"),
     ("docs/guides/install.md", "docker load", "needs a container engine; only its options are tried"),
     ("docs/guides/install.md", "cmake -B", "takes minutes; ./dev bare demo builds with the same option"),

@@ -7,6 +7,7 @@ from glide_sync import GlideClusterClient, GlideClusterClientConfiguration, Logg
 Logger.set_logger_config(None, "glide.log")  # by default it logs to the output
 zone = sys.argv[1]
 nodes = [NodeAddress(host, int(port)) for host, port in (address.split(":") for address in sys.argv[2:])]
+# Cluster mode
 client = GlideClusterClient.create(GlideClusterClientConfiguration(
     nodes, request_timeout=2000, read_from=ReadFrom.AZ_AFFINITY_REPLICAS_AND_PRIMARY, client_az=zone))
 
