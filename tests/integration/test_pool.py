@@ -4,6 +4,7 @@ import json
 import re
 import shutil
 import signal
+import socket
 import subprocess
 
 from cluster import Client, lockstep_path, wait_for
@@ -236,3 +237,16 @@ def a_host_is_not_empty_while_a_shard_is_silent():
             pool.kill(host)
         wait_for(lambda: "shard-2 has no leader" in pool.run("host", "list"), what="the silent shard")
         expect("are not known" in pool.run("host", "drain", pool.address(free), "--wait", 1, code=1), "it is called empty")
+
+
+@test
+def a_move_to_a_host_that_dies_is_cancelled():
+    """The new node ends when it finds its client port taken."""
+    with Pool(4, 1) as pool:
+        pool.run("init", "--shards", 1)
+        wait_for(lambda: pool.counts("free") == {4: 1}, what="the free node")
+        with socket.create_server((pool.address(4), pool.ports[0])):
+            pool.call("LOCKSTEP", "SHARD", "DRAIN", pool.address(3))
+            wait_for(lambda: not pool.running[4, 1].alive(), what="the new node's end")
+        wait_for(lambda: pool.overview()["moves"], what="the move")
+        pool.expect_members({1: 1, 2: 1, 3: 1})

@@ -76,7 +76,8 @@ static void replace(struct node *node, uint64_t id, const char *address)
 {
     const char *why = "";
 
-    if (replacement_begin(group_replica(node_first_group(node)), id, address, &why) != REPLICA_OK) {
+    if (replacement_begin(group_replica(node_first_group(node)), id, address[0] != '\0' ? address : NULL, &why) !=
+        REPLICA_OK) {
         node_log(node, LOG_LEVEL_DEBUG, "the pool can't replace node %" PRIu64 " now: %s", id, why);
     }
 }
@@ -87,7 +88,7 @@ static void replace_cb(void *node, struct shard_answer *answer, const struct iov
     uint64_t id;
 
     if (argc == 3 && arg_digits(argv[1], &id) && arg_text(argv[2], address, sizeof address) &&
-        address_parse(address, &(struct config_member){0})) {
+        (address[0] == '\0' || address_parse(address, &(struct config_member){0}))) {
         replace(node, id, address);
     }
     shard_answer_end(answer);
@@ -203,9 +204,11 @@ bool pool_poll_has_all_shards(const struct pool_poll *s)
 
 void pool_poll_replace(struct pool_poll *s, unsigned shard, uint64_t id, const struct config_member *by)
 {
-    char digits[24], address[REPLICA_ADDRESS_MAX + 1];
+    char digits[24], address[REPLICA_ADDRESS_MAX + 1] = "";
 
-    address_format(by, address);
+    if (by != NULL) {
+        address_format(by, address);
+    }
     (void)snprintf(digits, sizeof digits, "%" PRIu64, id);
     if (shard == 0) {
         replace(s->node, id, address);

@@ -49,7 +49,7 @@ bool pool_poll_is_complete(const struct pool_poll *poll);
 void pool_poll_end(struct pool_poll *poll);
 /* After a round: true if it was one of today's shards. */
 bool pool_poll_has_all_shards(const struct pool_poll *poll);
-/* A later round shows whether the replacement has begun. */
+/* A later round shows whether the replacement has begun. `by` NULL: `id` is its new node, and it is cancelled. */
 void pool_poll_replace(struct pool_poll *poll, unsigned shard, uint64_t id, const struct config_member *by);
 /* "first" also without shards. NULL: there is no such shard. */
 const char *pool_poll_shard_name(const struct pool_poll *poll, unsigned shard);

@@ -363,10 +363,12 @@ static void take_steps(struct pool *pool, struct fleet *p)
     struct pool_overview *o = &pool->known;
     struct fleet_step step;
 
-    while ((step = fleet_next(p)).node != NULL) {
-        const struct roster_node *node = step.node->owner;
-        o->roster.nodes[node - o->roster.nodes].reserved_until_ms = now_ms(pool) + RESERVED_MS;
-        pool_poll_replace(&o->poll, step.shard, step.member->id, &node->address);
+    while ((step = fleet_next(p)).node != NULL || step.cancels) {
+        const struct roster_node *node = step.node != NULL ? step.node->owner : NULL;
+        if (node != NULL) {
+            o->roster.nodes[node - o->roster.nodes].reserved_until_ms = now_ms(pool) + RESERVED_MS;
+        }
+        pool_poll_replace(&o->poll, step.shard, step.member->id, node != NULL ? &node->address : NULL);
     }
     const char *shard = step.member != NULL ? pool_poll_shard_name(&o->poll, step.shard) : NULL;
     o->waits[0] = '\0';

@@ -237,13 +237,32 @@ static void begin(struct fleet *p, const struct fleet_step *step)
     s->members[s->n++].is_pooled = true;
 }
 
+/* The new node of a replacement, if it is dead and the old one is still a member. It keeps the shard from other steps.
+ */
+static const struct fleet_node *find_failed(const struct fleet_shard *s)
+{
+    const struct fleet_node *failed = NULL;
+    bool has_old = false;
+
+    for (const struct fleet_node *m = s->members; s->is_replacing && !s->is_stale && m < s->members + s->n; m++) {
+        failed = m->id == s->arriving && m->state == FLEET_DEAD ? m : failed;
+        has_old = has_old || is_leaving(s, m);
+    }
+    return has_old ? failed : NULL;
+}
+
 struct fleet_step fleet_next(struct fleet *p)
 {
     struct search search = {0};
     bool are_all_whole = true;
 
     count(p);
-    for (const struct fleet_shard *s = p->shards; s < p->shards + STORE_SHARDS_MAX; s++) {
+    for (struct fleet_shard *s = p->shards; s < p->shards + STORE_SHARDS_MAX; s++) {
+        const struct fleet_node *failed = find_failed(s);
+        if (failed != NULL) {
+            s->is_stale = true;
+            return (struct fleet_step){.shard = (unsigned)(s - p->shards), .member = failed, .cancels = true};
+        }
         are_all_whole = are_all_whole && (s->is_replacing || is_whole(s));
     }
     /* Hosts are evened out last of all, since every other move changes their shares. */
@@ -251,7 +270,7 @@ struct fleet_step fleet_next(struct fleet *p)
     for (enum reason reason = IS_DEAD; reason <= last && search.step.member == NULL; reason++) {
         for (unsigned i = 0; i < STORE_SHARDS_MAX && (reason < IS_UNEVEN || !search.is_held_up); i++) {
             for (const struct fleet_node *m = p->shards[i].members; m < p->shards[i].members + p->shards[i].n; m++) {
-                consider(p, (struct fleet_step){i, m, NULL}, reason, &search);
+                consider(p, (struct fleet_step){.shard = i, .member = m}, reason, &search);
             }
         }
     }

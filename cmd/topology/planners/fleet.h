@@ -66,6 +66,7 @@ struct fleet_step {
     unsigned shard;
     const struct fleet_node *member; /* NULL: there is no step */
     struct fleet_node *node;         /* NULL: the member must move, but no node can take its place */
+    bool cancels;                    /* instead: the member is the new node of a replacement, which is to end */
 };
 /* Returns the next step, and changes `fleet` as if it had begun. */
 struct fleet_step fleet_next(struct fleet *fleet);
