@@ -265,6 +265,23 @@ def hosts_with_members_refuse_what_would_stop_them():
                                 ("printf '\\357\\273\\277DIR /other\\r\\n' >.lockstep/options.conf", "sets DIR itself")):
             expect_failure(operator, change + "; lockstep host add", message)
             succeed(operator, "rm -r .lockstep; cp -a good .lockstep")
+        expect_failure(operator, "echo other >.lockstep/password; LOCKSTEP_PASSWORD=$(cat good/password) lockstep host add",
+                       "refuses the password")
+        succeed(operator, "cp good/password .lockstep")
         succeed(operator, "lockstep dev --nodes 1 --dir data >log 2>&1 &\nuntil grep -q ready log; do sleep 0.05; done")
         expect_failure(operator, "lockstep host remove 10.0.0.2 --addr 127.0.0.1", "still run as members")
         expect_equal([succeed(host, PIDS + " /etc/lockstep/pool*.conf") for host in hosts], before, "processes and files")
+
+
+@test
+def an_option_that_ends_nodes_stays_on_one_host():
+    """Then a member leaves its shard while the hosts are restarted."""
+    with ssh_hosts(4) as (operator, hosts):
+        succeed(operator, "lockstep host add 10.0.0.{1,2,3,4} && lockstep init --shards 1")
+        succeed(operator, "echo logfile /proc/none/log >.lockstep/options.conf")
+        for _ in range(2):
+            expect_failure(operator, "lockstep host add --wait 1", "10.0.0.1")
+        expect_equal(succeed(hosts[1], "cat /etc/lockstep/pool-options.conf"), "", "the second host's options")
+        succeed(operator, "rm .lockstep/options.conf; lockstep host add; lockstep host drain 10.0.0.1")
+        printed, status = operator.run("echo maxclients 500 >.lockstep/options.conf; lockstep host add\n", timeout=200)
+        expect_equal(status, 0, printed)

@@ -245,7 +245,8 @@ def a_move_to_a_host_that_dies_is_cancelled():
     with Pool(4, 1) as pool:
         pool.run("init", "--shards", 1)
         wait_for(lambda: pool.counts("free") == {4: 1}, what="the free node")
-        with socket.create_server((pool.address(4), pool.ports[0])):
+        with socket.socket() as holder:
+            holder.bind((pool.address(4), pool.ports[0]))
             pool.call("LOCKSTEP", "SHARD", "DRAIN", pool.address(3))
             wait_for(lambda: not pool.running[4, 1].alive(), what="the new node's end")
         wait_for(lambda: pool.overview()["moves"], what="the move")

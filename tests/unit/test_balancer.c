@@ -443,6 +443,10 @@ START_TEST(a_cache_that_evicts_wants_a_shard_only_if_it_is_busy)
     report.numbers[REPORT_BUSY_PERCENT] = _i == 0 ? 10 : 90;
     elastic_add_usage(&usage, &report);
     ck_assert(elastic_is_crowded(&usage) == (_i == 1));
+    report.numbers[REPORT_EVICTS] = 2; /* keys without a TTL can fill it */
+    usage = (struct elastic_usage){0};
+    elastic_add_usage(&usage, &report);
+    ck_assert(elastic_is_crowded(&usage));
 }
 END_TEST
 

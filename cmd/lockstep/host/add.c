@@ -4,10 +4,12 @@
  * one is restarted. */
 #include <arpa/inet.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "cmd/lockstep/client/connection.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
@@ -368,7 +370,7 @@ static bool install(const struct add *add, const json_t *host, const json_t *che
     json_t *facts = bundle_run(&files.bundle, host, "install", files.digest);
     const bool ok =
         facts != NULL && (shard_is(facts, "digest", files.digest) ||
-                          host_restart(host, shard_text(facts, "serving"), files.digest, add->options->wait_s));
+                          host_restart(host, shard_text(facts, "members"), files.digest, add->options->wait_s));
     json_decref(facts);
     return ok;
 }
@@ -415,6 +417,10 @@ int host_add(const struct host_options *options, char **targets, unsigned n)
 
     if (add.cluster == NULL) {
         return EXIT_FAILED;
+    }
+    if (strcmp(connection_user(), "default") ==
+        0) { /* the hosts get the directory's password, so that is to be tried */
+        (void)unsetenv(CONNECTION_PASSWORD_VARIABLE);
     }
     add.is_first = json_array_size(json_object_get(add.cluster, "hosts")) == 0;
     add.chosen = json_array();

@@ -23,6 +23,7 @@
 #define OPERATOR_NAME "node-1000"
 #define PASSWORD_RANDOM_BYTES 24u
 #define CONNECT_MS 1000u
+#define DEV_PORTS 3u
 
 static bool has_supplied_password;
 
@@ -223,14 +224,20 @@ static unsigned first_that_listens(const struct seeds *seeds)
     return 0;
 }
 
+/* Some nodes of `lockstep dev` may be stopped. On a host of the pool, a local node is one of the listed ones. */
 bool directory_is_shadowed(void)
 {
-    const struct address local = {.host = "127.0.0.1", .port = ADDRESS_PORT_DEFAULT};
+    struct connection *connection = NULL;
     char error[CONNECTION_ERROR_MAX];
-    struct connection *connection = has("hosts", ".json") && access("/etc/lockstep/pool.conf", F_OK) != 0
-                                        ? connection_open_foreign(&local, NULL, CONNECT_MS, error)
-                                        : NULL;
 
+    if (variable(DIRECTORY_VARIABLE) != NULL || !has("hosts", ".json") ||
+        access("/etc/lockstep/pool.conf", F_OK) == 0) {
+        return false;
+    }
+    for (unsigned i = 0; i < DEV_PORTS && connection == NULL; i++) {
+        const struct address local = {.host = "127.0.0.1", .port = ADDRESS_PORT_DEFAULT + i};
+        connection = connection_open_foreign(&local, NULL, CONNECT_MS, error);
+    }
     if (connection != NULL) {
         connection_close(connection);
         fprintf(stderr, "lockstep: a node runs on this machine, so this uses it, and not the hosts in %s\n",

@@ -65,8 +65,9 @@ static bool check_member(const struct address *address, uint64_t nodes_before, u
     json_decref(info);
     if (is_refused) {
         fprintf(stderr,
-                "lockstep host: %s refuses the password in %s. To change it, first run CONFIG SET requirepass\n", name,
-                directory_path("password", "").text);
+                "lockstep host: %s refuses the password in %s. To change it, first run CONFIG SET requirepass. If you "
+                "have, and this node has just left its shard, try again in a minute\n",
+                name, directory_path("password", "").text);
     } else if (is_newer) {
         fprintf(stderr, "lockstep host: %s has a feature level that this version can't run: use a newer one\n", name);
     } else if (is_full) {

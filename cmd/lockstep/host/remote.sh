@@ -40,13 +40,18 @@ is_listening() { # PORT
     grep -qs "^ *[0-9]*: [0-9A-F]*:$(printf %04X "$1") [0-9A-F:]* 0A " /proc/net/tcp /proc/net/tcp6
 }
 
-# The running nodes that are members of a shard, whatever the request says of their number and ports.
-serving() {
+# The nodes that have the files of a member, whatever the request says of their number and ports.
+members() {
     for dir in "$DATA"/*; do
-        if [ -n "$(find "$dir" -maxdepth 1 -name 'group-*' 2>/dev/null)" ] &&
-            [ ! -e "$dir/spare" ] && is_running "${dir##*/}"; then
+        if [ -n "$(find "$dir" -maxdepth 1 -name 'group-*' 2>/dev/null)" ] && [ ! -e "$dir/spare" ]; then
             printf '%s ' "${dir##*/}"
         fi
+    done
+}
+
+serving() {
+    for k in $(members); do
+        if is_running "$k"; then printf '%s ' "$k"; fi
     done
 }
 
@@ -146,6 +151,10 @@ put() { # PATH MODE GROUP
     mv "$1.new" "$1"
 }
 
+action_members() {
+    report members "$(members)"
+}
+
 # Installs the files, and starts the nodes that don't run. Argument: the digest.
 action_install() {
     read -r digest
@@ -161,8 +170,8 @@ action_install() {
     for k in $(seq "$nodes"); do
         if is_running "$k"; then running=yes; fi
     done
-    [ -n "$running" ] || echo "$digest" >$DIGEST
-    report serving "$(serving)"
+    [ -n "$running$(members)" ] || echo "$digest" >$DIGEST
+    action_members
     report digest "$(cat $DIGEST)"
     systemctl daemon-reload
     # shellcheck disable=SC2046
@@ -184,9 +193,9 @@ action_confirm() {
 
 # Stops nothing while a member runs here, whatever a cluster has said.
 action_stop() {
-    members=$(serving)
-    report serving "$members"
-    [ -z "$members" ] || return 0
+    running=$(serving)
+    report serving "$running"
+    [ -z "$running" ] || return 0
     # shellcheck disable=SC2046
     [ ! -e $UNIT ] || systemctl disable --now $(units)
     rm -f $DIGEST

@@ -17,6 +17,7 @@
 
 #define TIMEOUT_MS 2000u
 #define POLL_MS 200u
+#define RELIST_MS 3000u
 /* The first permit of a round must still hold when its node stops. */
 #define GATHER_MS (STOP_FLAG_MS / 3)
 #define WHY_BYTES (CONNECTION_ERROR_MAX + ADDRESS_TEXT_MAX + 100)
@@ -28,6 +29,7 @@ struct restart {
     unsigned n;
     enum stage stages[HOST_NODES_MAX];
     char why[WHY_BYTES]; /* what the command waits for */
+    bool is_silent;      /* that node does not answer */
 };
 
 static unsigned count(const struct restart *r, enum stage stage)
@@ -58,8 +60,8 @@ static void advance(struct restart *r, unsigned index)
     struct node_status status;
 
     address_format(address, &seeds.at[0]);
-    if (!node_status_fetch(&seeds.at[0], TIMEOUT_MS, &status, error) ||
-        !cluster_view_get(&view, &seeds, TIMEOUT_MS, error)) {
+    r->is_silent = !node_status_fetch(&seeds.at[0], TIMEOUT_MS, &status, error);
+    if (r->is_silent || !cluster_view_get(&view, &seeds, TIMEOUT_MS, error)) {
         (void)snprintf(r->why, sizeof r->why, "%s does not answer: %s", address, error);
         return;
     }
@@ -112,34 +114,72 @@ static bool restart_round(struct restart *r)
     return run_action(r->host, "restart", arguments);
 }
 
-bool host_restart(const json_t *host, const char *serving, const char *digest, uint32_t wait_s)
+/* Members return to the pool, and free nodes become members, at any time. */
+static void take_members(struct restart *r, const char *members)
+{
+    bool is_member[HOST_NODES_MAX] = {false};
+    char *end = NULL;
+
+    for (unsigned long k = strtoul(members, &end, 10); k >= 1; k = strtoul(end, &end, 10)) {
+        is_member[(k - 1) % HOST_NODES_MAX] |= k <= r->n;
+    }
+    for (unsigned i = 0; i < r->n; i++) {
+        if (r->stages[i] <= STAGE_MEMBER) {
+            r->stages[i] = is_member[i] ? STAGE_MEMBER : STAGE_FREE;
+        } else if (r->stages[i] == STAGE_RESTARTED && !is_member[i]) {
+            r->stages[i] = STAGE_DONE;
+        }
+    }
+}
+
+static void relist(struct restart *r)
+{
+    json_t *facts = bundle_run(&(struct bundle){0}, r->host, "members", "");
+
+    if (facts != NULL) {
+        take_members(r, shard_text(facts, "members"));
+    }
+    json_decref(facts);
+}
+
+static bool give_up(const struct restart *r)
+{
+    fprintf(stderr, "lockstep host: %s: see `lockstep status`\n", r->why);
+    if (r->is_silent) {
+        fprintf(
+            stderr,
+            "If wrong options have cut %s off, correct them, and run the command again. If it then fails alike, run "
+            "there: systemctl restart 'lockstepd@*'\n",
+            shard_text(r->host, "host"));
+    }
+    return false;
+}
+
+bool host_restart(const json_t *host, const char *members, const char *digest, uint32_t wait_s)
 {
     struct restart r = {.host = host, .n = (unsigned)shard_number(host, "nodes")};
     const struct address first = address_of(&r, 0);
-    char address[ADDRESS_TEXT_MAX], *end = NULL;
-    uint64_t progress_ms = now_ms();
+    char address[ADDRESS_TEXT_MAX];
+    uint64_t progress_ms = now_ms(), listed_ms = progress_ms;
 
     r.n = r.n < HOST_NODES_MAX ? r.n : HOST_NODES_MAX;
-    for (unsigned long k = strtoul(serving, &end, 10); k >= 1 && k <= r.n; k = strtoul(end, &end, 10)) {
-        r.stages[k - 1] = STAGE_MEMBER;
-    }
+    take_members(&r, members);
     address_format(address, &first);
     directory_log_in(address);
     for (unsigned done = 0; done < r.n; done = count(&r, STAGE_DONE)) {
         advance_all(&r, count(&r, STAGE_RESTARTED) > 0 ? STAGE_RESTARTED : STAGE_MEMBER);
-        if (count(&r, STAGE_PERMITTED) > 0 || count(&r, STAGE_FREE) == r.n) {
+        if (count(&r, STAGE_PERMITTED) > 0 || (count(&r, STAGE_FREE) > 0 && count(&r, STAGE_MEMBER) == 0)) {
             if (!restart_round(&r)) {
                 return false;
             }
-            progress_ms = now_ms();
+            progress_ms = listed_ms = now_ms();
         } else if (count(&r, STAGE_DONE) > done) {
             progress_ms = now_ms();
         } else if (now_ms() >= progress_ms + (uint64_t)wait_s * 1000) {
-            fprintf(stderr,
-                    "lockstep host: %s: see `lockstep status`.\nIf wrong options have cut this host off, and you have "
-                    "corrected them, run there: systemctl restart 'lockstepd@*'\n",
-                    r.why);
-            return false;
+            return give_up(&r);
+        } else if (now_ms() >= listed_ms + RELIST_MS) {
+            relist(&r);
+            listed_ms = now_ms();
         } else {
             progress_wait("host", r.why);
             pause_ms(POLL_MS);

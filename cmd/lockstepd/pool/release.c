@@ -86,7 +86,8 @@ void pool_release_stop(struct pool_release *r)
     }
     certificates_free(r->certificates);
     r->certificates = NULL;
-    r->is_asking = r->is_answered = false;
+    r->is_asking = false;
+    r->is_answered = false;
 }
 
 /* A member learns of its removal from a majority of its peers, but the pool may have given those other work. */

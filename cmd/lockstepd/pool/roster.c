@@ -28,7 +28,7 @@ static struct roster_node *add(struct roster *roster)
         roster->capacity = nodes != NULL ? capacity : roster->capacity;
         roster->nodes = nodes != NULL ? nodes : roster->nodes;
     }
-    if (roster->n == roster->capacity) {
+    if (roster->nodes == NULL || roster->n == roster->capacity) {
         return NULL;
     }
     roster->nodes[roster->n] = (struct roster_node){0};

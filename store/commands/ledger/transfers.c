@@ -33,10 +33,11 @@ const char *ledger_error_format(enum ledger_outcome outcome, unsigned leg, char 
         [LEDGER_OTHER_LEGS] = "ERR AMOUNTS needs one amount for each leg of the hold",
         [LEDGER_NOT_PAID] = "NOTPAID the id after REVERSES has moved no money, or is older than the ledger's retention",
         [LEDGER_TRIMMED] = "TRIMMED the payment is past KEEP: find it in the archive, and refund it without REVERSES",
-        [LEDGER_OVER_PAYMENT] = "OVERPAYMENT the reversals would exceed what the payment has moved between these "
-                                "accounts: nothing was transferred",
-        [LEDGER_AWAITS_REPLAY] = "NOLEDGER the ledger is suspended until its archive is replayed: nothing was changed. "
-                                 "Try again later, with the same id",
+        [LEDGER_OVER_PAYMENT] = ("OVERPAYMENT the reversals would exceed what the payment has moved between these "
+                                 "accounts: nothing was transferred"),
+        [LEDGER_AWAITS_REPLAY] =
+            ("NOLEDGER the ledger is suspended until its archive is replayed: nothing was changed. "
+             "Try again later, with the same id"),
         [LEDGER_MISSING] = "NOLEDGER there is no such ledger: nothing was transferred, and the id can be used again",
     };
     if (outcome > LEDGER_FINAL_MAX) {

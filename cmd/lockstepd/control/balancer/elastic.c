@@ -76,7 +76,7 @@ void elastic_add_usage(struct elastic_usage *usage, const struct shard_report *r
 {
     usage->memory += report->numbers[REPORT_MEMORY];
     usage->maxmemory += report->numbers[REPORT_MAXMEMORY];
-    usage->never_fills |= report->numbers[REPORT_MAXMEMORY] == 0 || report->numbers[REPORT_EVICTS] != 0;
+    usage->never_fills |= report->numbers[REPORT_MAXMEMORY] == 0 || report->numbers[REPORT_EVICTS] == 1;
     usage->busy_percent += report->numbers[REPORT_BUSY_PERCENT];
     usage->n_shards++;
 }

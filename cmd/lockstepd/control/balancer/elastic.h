@@ -36,7 +36,7 @@ bool elastic_choose(const struct elastic_findings *findings, enum goal_aim *aim)
 struct elastic_usage {
     uint64_t memory, maxmemory, busy_percent;
     unsigned n_shards;
-    bool never_fills; /* a shard has no maxmemory, or it evicts */
+    bool never_fills; /* a shard has no maxmemory, or may evict any key */
 };
 void elastic_add_usage(struct elastic_usage *usage, const struct shard_report *report);
 /* True if the shards are on average nearly full or nearly busy, so that moves among them can't help. */

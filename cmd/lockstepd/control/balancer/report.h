@@ -16,8 +16,8 @@ enum report_number {
     REPORT_IS_JOINED, /* the store has a table of slots, and has counted its keys */
     REPORT_MEMORY,
     REPORT_MAXMEMORY,
-    REPORT_EVICTS,
-    REPORT_KEYS, /* in the slots that it owns */
+    REPORT_EVICTS, /* 0: no; 2: only keys with a TTL; else 1 */
+    REPORT_KEYS,   /* in the slots that it owns */
     REPORT_LEFTOVER_KEYS,
     REPORT_SHARED_VERSION,
     REPORT_MOVE_STAGE,

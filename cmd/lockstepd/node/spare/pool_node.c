@@ -255,7 +255,7 @@ bool pool_founding_apply(struct config *config)
     config->id = strtoull(id, &rest, 10);
     config->shard_salt = strtoull(rest, NULL, 10);
     config->shard_of = shard_of != NULL && shard_of[0] != '\0' ? strdup(shard_of) : NULL;
-    return lines[0] == '\0' && config->id >= 1 && config->id <= config->n_members &&
+    return lines[0] == '\0' && config->id >= 1 && config->id <= config->n_members && shard_of != NULL &&
            (shard_of[0] == '\0' || config->shard_of != NULL) &&
            config_members_clash(&config->members[config->id - 1], &config->spare_address);
 }
