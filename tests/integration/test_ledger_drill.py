@@ -347,8 +347,9 @@ def a_refund_between_ledgers_is_not_torn_by_trimming(cluster):
         expect_equal((replies[1].code, ledgers.balances()), ("TRIMMED", [0, 400]), f"the refund of {payment}")
 
 
-def suspend_with_overdue_holds(cluster):
-    """All funds of ann in `east` are reserved by 100 holds."""
+@cluster_test(1)
+def a_payment_between_ledgers_is_whole_right_after_a_resumption(cluster):
+    """It needs the funds of holds that have become overdue meanwhile."""
     ledgers = Ledgers(cluster, ["east", "west"]).open()
     east = ledgers.first
     east.pay(10)
@@ -356,22 +357,6 @@ def suspend_with_overdue_holds(cluster):
     east.pipeline([("MULTI",), *holds, ("LEDGER.CONFIG", "east", "SUSPEND"), ("EXEC",)])
     ledgers.all[1].call("TRANSFER", "clock", "bank", "bob", 1, "PENDING", 1)
     wait_timeout(ledgers.all[1], "clock")
-    return ledgers
-
-
-@cluster_test(1)
-def a_payment_between_ledgers_is_whole_right_after_a_resumption(cluster):
-    """It needs the funds of holds that have become overdue meanwhile."""
-    ledgers = suspend_with_overdue_holds(cluster)
-    ledgers.first.pipeline([("MULTI",), ("LEDGER.CONFIG", "east", "RESUME"),
-                            ("LEDGER.SEND", "east", "west", "s", "ann", "ann", 100), ("EXEC",)])
+    east.pipeline([("MULTI",), ("LEDGER.CONFIG", "east", "RESUME"), ("LEDGER.SEND", "east", "west", "s", "ann", "ann", 100),
+                   ("EXEC",)])
     expect_equal(ledgers.balances(), [0, 100], "the balances")
-
-
-@cluster_test(1)
-def a_payment_between_ledgers_leaves_overdue_holds_whose_funds_it_does_not_need(cluster):
-    ledgers = suspend_with_overdue_holds(cluster)
-    before, _, _, after = ledgers.first.pipeline([
-        ("MULTI",), ("XLEN", "east"), ("LEDGER.CONFIG", "east", "RESUME"),
-        ("LEDGER.SEND", "east", "west", "s", "bank", "ann", 1), ("XLEN", "east"), ("EXEC",)])[-1]
-    expect(0 < after - before < 100, "the transaction has written %d entries", after - before)

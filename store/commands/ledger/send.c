@@ -109,8 +109,8 @@ static int64_t unit_hash(struct iovec unit)
     return (int64_t)(XXH3_64bits(unit.iov_base, unit.iov_len) >> (SEND_UNIT_SHIFT + 1));
 }
 
-/* False: the error has been replied. `lacks_reserved` is set if the payer lacks funds while it has holds. */
-static bool try_half(struct store_call *call, int64_t *verdict, bool *lacks_reserved)
+/* False: the error has been replied. */
+static bool try_half(struct store_call *call, int64_t *verdict)
 {
     struct ledger_result result = {.outcome = LEDGER_MISSING};
     struct ledger_transfer transfer;
@@ -129,9 +129,6 @@ static bool try_half(struct store_call *call, int64_t *verdict, bool *lacks_rese
         ledger_reply_result(call, NULL, &result, LEDGER_PLAIN);
         return false;
     }
-    struct ledger_account payer;
-    *lacks_reserved = !is_known && result.outcome == LEDGER_NO_FUNDS &&
-                      ledger_account_read(&ledger.value, transfer.legs.at[0].from, &payer) && payer.reserved > 0;
     if (result.outcome == LEDGER_DONE) {
         *verdict = is_known ? SEND_PAID : SEND_PAYS;
     } else if (is_known || result.outcome != LEDGER_NO_ACCOUNT) {
@@ -150,8 +147,7 @@ static bool try_half(struct store_call *call, int64_t *verdict, bool *lacks_rese
 void send_try_half(struct store_call *call)
 {
     int64_t verdict;
-    bool lacks_reserved;
-    if (try_half(call, &verdict, &lacks_reserved)) {
+    if (try_half(call, &verdict)) {
         reply_integer(call, verdict);
     }
 }
@@ -236,20 +232,16 @@ static struct store_call call_of(const struct store_call *outer, const struct se
     return call;
 }
 
-/* Opening a ledger forgets expired ids, and a transfer releases overdue holds if it needs their funds. The dry run
- * does both as well, or the transfer could have another outcome. */
-static bool open_and_try_half(struct store_call *call, int64_t *verdict)
+/* Opening a ledger forgets expired ids, and a transfer releases overdue holds if it needs their funds. Both must come
+ * before the dry run, or the transfer could have another outcome. */
+static bool open_half(struct store_call *call)
 {
     struct value_change ledger;
-    bool lacks_reserved;
-    if (!ledger_open_change(call, call->argv[1], &ledger) || !try_half(call, verdict, &lacks_reserved)) {
-        return false;
+    const bool is_open = ledger_open_change(call, call->argv[1], &ledger);
+    if (is_open && call->level >= STORE_LEVEL_TERMS) {
+        ledger_release_overdue(call, &ledger);
     }
-    if (!lacks_reserved || call->level < STORE_LEVEL_TERMS) {
-        return true;
-    }
-    ledger_release_overdue(call, &ledger);
-    return try_half(call, verdict, &lacks_reserved);
+    return is_open;
 }
 
 static bool try_halves_cb(void *ctx, const struct send *send, int64_t verdicts[SEND_SIDES])
@@ -257,7 +249,7 @@ static bool try_halves_cb(void *ctx, const struct send *send, int64_t verdicts[S
     struct store_call *outer = ctx;
     for (unsigned i = 0; i < SEND_SIDES; i++) {
         struct store_call call = call_of(outer, &send->halves[i]);
-        if (!open_and_try_half(&call, &verdicts[i])) {
+        if (!open_half(&call) || !try_half(&call, &verdicts[i])) {
             outer->has_failed = true;
             return false;
         }
