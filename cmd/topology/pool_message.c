@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stdio.h>
 
-static_assert(sizeof(struct pool_notice) == 560, "wire format");
+static_assert(sizeof(struct pool_notice) == 568, "wire format");
 static_assert(sizeof(struct pool_order) == 1024, "wire format");
 
 #define IS_TEXT(array) (memchr(array, 0, sizeof(array)) != NULL)

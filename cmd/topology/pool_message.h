@@ -34,7 +34,7 @@ struct pool_notice {
     struct place place;
     char problem[POOL_TEXT_BYTES]; /* why a shard has lately refused it; "": none has */
     /* Of a member that has no leader; else zeros: */
-    uint64_t id;
+    uint64_t id, history;
     uint8_t uuid[16];
 };
 

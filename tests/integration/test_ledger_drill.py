@@ -360,3 +360,24 @@ def a_payment_between_ledgers_is_whole_right_after_a_resumption(cluster):
     east.pipeline([("MULTI",), ("LEDGER.CONFIG", "east", "RESUME"), ("LEDGER.SEND", "east", "west", "s", "ann", "ann", 100),
                    ("EXEC",)])
     expect_equal(ledgers.balances(), [0, 100], "the balances")
+
+
+@cluster_test(1)
+def a_payment_between_ledgers_is_whole_when_its_refusal_lapses_meanwhile(cluster):
+    """The refusal is behind more overdue holds than one change releases."""
+    ledgers = Ledgers(cluster, ["east", "west", "other"]).open()
+    east, _, other = ledgers.all
+    ledgers.send(east, ledgers.all[1], 1)
+    with cluster.nodes[0].client() as client:
+        client.pipeline([("LEDGER.TRANSFER", "other", "s", "bank", "clearing:west", 5)])  # no such account
+    page = as_map(other.call("REFUSALS", 0))
+    refusal = page["refusals"][0]
+    refusal[2] = int(page["time"]) + 1500
+    holds = [("LEDGER.TRANSFER", "east", n, "bank", "bob", 1, "PENDING", 1) for n in range(20)]
+    east.pipeline([("MULTI",), *holds, ("LEDGER.REFUSE", "east", 0, *refusal), ("LEDGER.CONFIG", "east", "SUSPEND"),
+                   ("EXEC",)])
+    other.call("TRANSFER", "clock", "bank", "bob", 1, "PENDING", 2)
+    wait_timeout(other, "clock")
+    east.pipeline([("MULTI",), ("LEDGER.CONFIG", "east", "RESUME"), ("LEDGER.SEND", "east", "west", "s", "bank", "ann", 5),
+                   ("EXEC",)])
+    expect_equal(ledgers.balances()[:2], [0, 6], "the balances")

@@ -251,3 +251,26 @@ def a_move_to_a_host_that_dies_is_cancelled():
             wait_for(lambda: not pool.running[4, 1].alive(), what="the new node's end")
         wait_for(lambda: pool.overview()["moves"], what="the move")
         pool.expect_members({1: 1, 2: 1, 3: 1})
+
+
+@test
+def a_cluster_that_is_founded_anew_leaves_old_members_their_data():
+    """Both clusters have the same uuid, and have had a node 4."""
+    def move(source, members):
+        pool.call("LOCKSTEP", "SHARD", "DRAIN", pool.address(source))
+        pool.expect_members(dict.fromkeys(members, 1))
+
+    with Pool(4, 1) as pool:
+        pool.run("init", "--shards", 1)
+        move(1, (2, 3, 4))
+        for host in 1, 2, 3, 4:
+            pool.kill(host)
+        for host in 1, 2, 3:
+            shutil.rmtree(pool.dir / str(host))
+            pool.start(host)
+        pool.run("init", "--shards", 1)
+        for source, members in (1, (2, 3, 5)), (5, (2, 3, 6)):
+            pool.start(members[-1])
+            move(source, members)
+        pool.start(4)
+        wait_for(lambda: "does not list" in pool.counts("problem").get(4, ""), what="the advice")

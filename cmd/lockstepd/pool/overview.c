@@ -60,7 +60,8 @@ static bool is_listed(const struct pool_overview *o, const struct config_member 
     return is;
 }
 
-/* Ids are never used again, and an outdated leader has a lower next id. */
+/* Ids are never used again, and an outdated leader has a lower next id. A cluster that is founded anew at the same
+ * addresses has the same uuid, but another history. */
 enum pool_membership pool_overview_membership(const struct pool_overview *o, const struct pool_notice *notice)
 {
     struct config_member address = {.peer_port = notice->address.peer_port};
@@ -70,13 +71,16 @@ enum pool_membership pool_overview_membership(const struct pool_overview *o, con
         for (unsigned k = 0; k < s->report.n; k++) {
             is_removed = is_removed && s->report.members[k].id != notice->id;
         }
-        if (s->report.n > 0 && memcmp(s->report.uuid, notice->uuid, sizeof notice->uuid) == 0) {
+        if (s->report.n > 0 && s->report.history == notice->history &&
+            memcmp(s->report.uuid, notice->uuid, sizeof notice->uuid) == 0) {
             return is_removed ? POOL_IS_REMOVED : POOL_MAY_BE_MEMBER;
         }
     }
     memcpy(address.host, notice->address.host, sizeof notice->address.host);
-    return is_listed(o, &address) || forming_id_of(o->gate->first_group, &address) != 0 ? POOL_MAY_BE_MEMBER
-                                                                                        : POOL_SHARD_IS_UNKNOWN;
+    return pool_overview_claimant(o, &address) != NULL || is_listed(o, &address) ||
+                   forming_id_of(o->gate->first_group, &address) != 0
+               ? POOL_MAY_BE_MEMBER
+               : POOL_SHARD_IS_UNKNOWN;
 }
 
 /* --- The planner's input ------------------------------------------------------------------------------------------ */

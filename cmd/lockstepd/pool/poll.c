@@ -16,7 +16,7 @@
 #define REPLACE_SERVICE "pool.replace"
 #define HEAD_BYTES offsetof(struct pool_poll_report, members)
 
-static_assert(HEAD_BYTES == 216, "wire format");
+static_assert(HEAD_BYTES == 224, "wire format");
 static_assert(sizeof(struct pool_poll_member) == 360, "wire format");
 
 /* --- At each shard's leader --------------------------------------------------------------------------------------- */
@@ -42,6 +42,7 @@ static void describe(struct node *node, struct pool_poll_report *report)
     *report = (struct pool_poll_report){
         .data_bytes = needs.data_bytes, .limit_bytes = needs.limit_bytes, .leader = info.leader, .n = info.n_servers};
     report->next_id = info.next_id;
+    report->history = group_history_id(first)->id;
     memcpy(report->uuid, group_uuid(first), sizeof report->uuid);
     if (last->stage == REPLACEMENT_RUNNING) {
         report->leaving = last->old_id;

@@ -16,7 +16,7 @@ struct pool_poll_member {
 struct pool_poll_report {
     uint64_t data_bytes, limit_bytes, leader;
     uint64_t leaving, arriving; /* the ids of a replacement that is under way; 0: none, or not yet */
-    uint64_t n, next_id;
+    uint64_t n, next_id, history;
     uint8_t uuid[16];
     struct pool_address arriving_address; /* no host: there is no replacement */
     struct pool_poll_member members[REPLICA_SERVERS_MAX];

@@ -108,7 +108,8 @@ static void ask_cluster(struct pool_release *r, struct node *node, uint64_t now_
         r->ask_at_ms = now_ms + ASK_MS;
         if (config->certificates == NULL || (r->certificates = certificates_new(config, error)) != NULL) {
             pool_node_init(&r->asker, config);
-            pool_node_set_member(&r->asker, group_uuid(first), r->first_shard, r->certificates);
+            pool_node_set_member(&r->asker, group_uuid(first), group_history_id(first)->id, r->first_shard,
+                                 r->certificates);
             r->is_asking = uv_thread_create(&r->thread, ask, r) == 0;
         }
         if (!r->is_asking) {

@@ -63,11 +63,12 @@ void pool_node_init(struct pool_node *n, const struct config *config)
     }
 }
 
-void pool_node_set_member(struct pool_node *n, const uint8_t uuid[16], const char *first_shard,
+void pool_node_set_member(struct pool_node *n, const uint8_t uuid[16], uint64_t history, const char *first_shard,
                           const struct certificates *certificates)
 {
     n->notice.state = POOL_SERVES;
     n->notice.id = n->config->id;
+    n->notice.history = history;
     memcpy(n->notice.uuid, uuid, sizeof n->notice.uuid);
     n->certificates = certificates;
     (void)snprintf(n->first_shard, sizeof n->first_shard, "%s", first_shard);

@@ -27,7 +27,7 @@ struct pool_node {
 /* `config` is borrowed. */
 void pool_node_init(struct pool_node *node, const struct config *config);
 /* For a running member: pool_node_ask then writes no file, and may run on another thread, with these `certificates`. */
-void pool_node_set_member(struct pool_node *node, const uint8_t uuid[16], const char *first_shard,
+void pool_node_set_member(struct pool_node *node, const uint8_t uuid[16], uint64_t history, const char *first_shard,
                           const struct certificates *certificates);
 void pool_node_fini(struct pool_node *node);
 /* Asks for an order. `problem` is why a shard refuses the node, or "". POOL_REFER: no leader has answered, and `text`
