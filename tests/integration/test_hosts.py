@@ -275,13 +275,16 @@ def hosts_with_members_refuse_what_would_stop_them():
 
 @test
 def an_option_that_ends_nodes_stays_on_one_host():
-    """Then a member leaves its shard while the hosts are restarted."""
+    """Then all hosts start with other options. At last, a member leaves its shard while the hosts are restarted."""
     with ssh_hosts(4) as (operator, hosts):
         succeed(operator, "lockstep host add 10.0.0.{1,2,3,4} && lockstep init --shards 1")
         succeed(operator, "echo logfile /proc/none/log >.lockstep/options.conf")
         for _ in range(2):
             expect_failure(operator, "lockstep host add --wait 1", "10.0.0.1")
         expect_equal(succeed(hosts[1], "cat /etc/lockstep/pool-options.conf"), "", "the second host's options")
-        succeed(operator, "rm .lockstep/options.conf; lockstep host add; lockstep host drain 10.0.0.1")
+        for host in hosts:
+            succeed(host, "systemctl stop lockstepd@1")
+        succeed(operator, "rm .lockstep/options.conf; echo maxclients 600 >.lockstep/options.conf")
+        succeed(operator, "lockstep host add; lockstep host drain 10.0.0.1")
         printed, status = operator.run("echo maxclients 500 >.lockstep/options.conf; lockstep host add\n", timeout=200)
         expect_equal(status, 0, printed)

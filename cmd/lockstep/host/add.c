@@ -368,9 +368,8 @@ static bool install(const struct add *add, const json_t *host, const json_t *che
     }
     printf("%s: installing\n", name);
     json_t *facts = bundle_run(&files.bundle, host, "install", files.digest);
-    const bool ok =
-        facts != NULL && (shard_is(facts, "digest", files.digest) ||
-                          host_restart(host, shard_text(facts, "members"), files.digest, add->options->wait_s));
+    const bool ok = facts != NULL && (shard_is(facts, "digest", files.digest) ||
+                                      host_restart(host, facts, files.digest, add->options->wait_s));
     json_decref(facts);
     return ok;
 }

@@ -25,8 +25,8 @@ int host_list(const struct host_options *options);
 int host_drain(const struct host_options *options, const char *name);
 int host_remove(const struct host_options *options, const char *name);
 
-/* Restarts the nodes of a host of hosts.json, and waits until its members have caught up. `members` has the indexes of
- * the members, separated by blanks. remote.sh then records `digest`. False: a message says why not. */
-bool host_restart(const json_t *host, const char *members, const char *digest, uint32_t wait_s);
+/* Restarts the nodes of a host of hosts.json, and waits until its members have caught up. `installed` is what remote.sh
+ * has reported of the installation. It then records `digest`. False: a message says why not. */
+bool host_restart(const json_t *host, const json_t *installed, const char *digest, uint32_t wait_s);
 
 #endif

@@ -172,6 +172,7 @@ action_install() {
     done
     [ -n "$running$(members)" ] || echo "$digest" >$DIGEST
     action_members
+    report running "$running"
     report digest "$(cat $DIGEST)"
     systemctl daemon-reload
     # shellcheck disable=SC2046

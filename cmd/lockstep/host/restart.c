@@ -155,7 +155,7 @@ static bool give_up(const struct restart *r)
     return false;
 }
 
-bool host_restart(const json_t *host, const char *members, const char *digest, uint32_t wait_s)
+bool host_restart(const json_t *host, const json_t *installed, const char *digest, uint32_t wait_s)
 {
     struct restart r = {.host = host, .n = (unsigned)shard_number(host, "nodes")};
     const struct address first = address_of(&r, 0);
@@ -163,7 +163,10 @@ bool host_restart(const json_t *host, const char *members, const char *digest, u
     uint64_t progress_ms = now_ms(), listed_ms = progress_ms;
 
     r.n = r.n < HOST_NODES_MAX ? r.n : HOST_NODES_MAX;
-    take_members(&r, members);
+    take_members(&r, shard_text(installed, "members"));
+    for (unsigned i = 0; i < r.n && shard_is(installed, "running", ""); i++) { /* all have just got the new files */
+        r.stages[i] = r.stages[i] == STAGE_MEMBER ? STAGE_RESTARTED : STAGE_DONE;
+    }
     address_format(address, &first);
     directory_log_in(address);
     for (unsigned done = 0; done < r.n; done = count(&r, STAGE_DONE)) {
