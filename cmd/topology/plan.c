@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "cmd/topology/planners/restart.h"
+#include "cmd/topology/planners/rolling.h"
 
 #define PHASES_MAX 6u
 /* A transfer of leadership, a change of a prefix, or the check of a program, is answered when it has ended. */
@@ -190,7 +191,7 @@ static void advance(struct plan *p, const struct phase *phase)
 
 static enum plan_result run(struct plan *p, const struct phase *phase)
 {
-    if (!restart_is_over(p)) {
+    if (!restart_is_over(p) && !rolling_may_go_on(p)) {
         return WAITS;
     }
     if (cluster_view_best_node(p->view) == NULL) {

@@ -296,27 +296,25 @@ static void resume(struct job *job)
 }
 
 /* A restart that pauses writes is awaited at once: a bad program must not stop more than one shard. */
-static bool may_go_on(const struct plan *p)
+bool rolling_may_go_on(const struct plan *p)
 {
-    return !p->job.sweep.awaits &&
-           quorum_without(&(struct quorum_question){.view = p->view, .id = p->job.visit.asked}).result == QUORUM_KEPT;
+    struct quorum_question question = {.view = p->view, .id = p->job.visit.asked};
+
+    node_set_add(&question.hidden, question.id); /* it counts as a voter, even if it has stopped already */
+    return p->job.sweep.is_on && !p->job.sweep.awaits && quorum_without(&question).result == QUORUM_KEPT;
 }
 
 /* DONE: the pass goes on to the next shard. */
 static enum plan_result sweep_shard(struct plan *p)
 {
-    bool is_accepted = false;
-
     resume(&p->job);
     if (p->job.restarting != 0) {
         (void)plan_wait(p, JOB_AWAITS_RESTART, "node %s restarts, with the others of host %s",
                         NAMED(p, p->job.restarting), p->job.sweep.host);
     }
-    if (!restart_is_over(p)) {
-        return WAITS;
-    }
-    const enum plan_result result = restart_next(p, &is_accepted);
-    if (result != DONE && !(is_accepted && may_go_on(p))) {
+    bool is_accepted = !restart_is_over(p); /* the answer may have been lost, or have gone to an earlier runner */
+    const enum plan_result result = is_accepted ? WAITS : restart_next(p, &is_accepted);
+    if (result != DONE && !(is_accepted && rolling_may_go_on(p))) {
         return result;
     }
     if (!park(&p->job)) {
@@ -332,6 +330,7 @@ static enum plan_result sweep(struct plan *p)
     const bool is_removed = p->job.shard != 0 && p->view->shard[0] == '\0'; /* the view is of the first shard then */
     const enum plan_result result = is_removed ? DONE : sweep_shard(p);
 
+    p->job.restarting = is_removed ? 0 : p->job.restarting;
     if (result != DONE || p->input.next_shard != 0 || s->host[0] == '\0') {
         return result;
     }

@@ -2,7 +2,7 @@
 #ifndef LOCKSTEP_TOPOLOGY_PLANNERS_ROLLING_H
 #define LOCKSTEP_TOPOLOGY_PLANNERS_ROLLING_H
 
-#include "cmd/topology/job.h"
+#include "cmd/topology/plan.h"
 
 /* True if a job for these shards should go host by host (job_sweep.is_on): there are several hosts, shards share one,
  * the feature level suffices, and the job's record has room for all nodes. */
@@ -12,5 +12,7 @@ bool rolling_should_sweep(const struct cluster_view *const *views, unsigned n);
 const struct cluster_node *rolling_next(const struct job *job, const struct cluster_view *view);
 /* In a sweep without a host, it becomes the turn of this node's host. */
 void rolling_choose_host(struct job *job, const struct cluster_node *next);
+/* True if a sweep need not wait in this shard for the node that it has asked to restart. */
+bool rolling_may_go_on(const struct plan *plan);
 
 #endif

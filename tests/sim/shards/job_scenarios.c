@@ -15,7 +15,7 @@ struct sweep_watch {
     bool has_crashed[NODES]; /* of the first shard */
     bool is_down[SHARDS * NODES], has_restarted[SHARDS * NODES];
     uint64_t until_us[SHARDS * NODES];
-    unsigned n_down_max;
+    unsigned n_down_max[NODES]; /* by host */
 };
 
 /* The node that applies a version first is its runner. It crashes only while its shard can spare it. */
@@ -58,7 +58,9 @@ static void follow_restarts(struct sharded *s, struct sweep_watch *w)
         hosts |= (unsigned)(w->is_down[i] || (p->is_up && sessions_restarts(p->sessions))) << p->position;
     }
     shard_step_require(s, (hosts & (hosts - 1)) == 0, "the nodes that restart are on one host");
-    w->n_down_max = n_down > w->n_down_max ? n_down : w->n_down_max;
+    for (unsigned host = 0; host < NODES; host++) {
+        w->n_down_max[host] = hosts == 1u << host && n_down > w->n_down_max[host] ? n_down : w->n_down_max[host];
+    }
 }
 
 static void job_hosts(struct sim_cluster *first)
@@ -83,7 +85,9 @@ static void job_hosts(struct sim_cluster *first)
         follow_job(s, &w);
     }
     shard_step_require(s, w.job.state == JOB_DONE, "the job is done");
-    shard_step_require(s, w.n_down_max > 1, "nodes of several shards have restarted together");
+    for (unsigned host = 0; host < NODES; host++) {
+        shard_step_require(s, w.n_down_max[host] + w.has_crashed[host] >= SHARDS, "a host's nodes restart together");
+    }
     for (unsigned i = 0; i < SHARDS * NODES; i++) {
         const unsigned n = s->processes[i].n_restarts;
         shard_step_require(s, n == 1 || (n == 0 && i < NODES && w.has_crashed[i]), "each node has restarted once");
