@@ -56,6 +56,7 @@ static const struct row {
     {"-ERR ", "this node has data", "", ANSWER_HAS_DATA},
     {"-ERR ", "this shard was removed", "", ANSWER_SHARD_REMOVED},
     {"-ERR ", "this shard is not part", "still holds slots", ANSWER_SHARD_HOLDS_SLOTS},
+    {"-ERR ", "this cluster has no pool", "", ANSWER_NO_POOL},
     {"-ERR ", "this node keeps no changes", "", ANSWER_FEED_OFF},
     {"-ERR ", "each shard has a change feed", "", ANSWER_FEED_PER_SHARD},
     {"-ERR ", "Library not found", "", ANSWER_NO_LIBRARY},

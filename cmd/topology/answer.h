@@ -47,6 +47,7 @@ enum answer_kind {
     ANSWER_HAS_DATA,
     ANSWER_SHARD_REMOVED,
     ANSWER_SHARD_HOLDS_SLOTS, /* a shard has slots, but is not part of its cluster */
+    ANSWER_NO_POOL,
     ANSWER_CLOCKS_APART,
     ANSWER_MOVED,
     ANSWER_SEVERAL_SLOTS,

@@ -236,7 +236,8 @@ static int add_shard(struct shard_options *o, const struct seeds *newcomer, cons
     }
     const char *const from_pool[] = {"TAKE", o->operands[0], together};
     if ((reply = shard_ask(&o->asker, newcomer != NULL ? words : from_pool, newcomer != NULL ? n : 3)) == NULL) {
-        return shard_fail(&o->asker);
+        const int code = shard_fail(&o->asker);
+        return answer_of(o->asker.error).kind == ANSWER_NO_POOL ? EXIT_USAGE : code;
     }
     json_decref(reply);
     return await_shard(&o->asker, o->operands[0]);

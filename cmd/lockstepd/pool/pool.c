@@ -183,6 +183,18 @@ static void copy_regions(const struct pool *pool, const struct fleet_shard *firs
     }
 }
 
+static bool has_pool(const struct fleet *p)
+{
+    bool has = p->n_nodes > 0;
+
+    for (const struct fleet_shard *s = p->shards; s < p->shards + STORE_SHARDS_MAX; s++) {
+        for (unsigned i = 0; i < s->n; i++) {
+            has = has || s->members[i].is_pooled;
+        }
+    }
+    return has;
+}
+
 /* False: `why` is the error. */
 static bool take_shard(struct pool *pool, struct fleet *p, struct forming *forming, char why[WHY_BYTES])
 {
@@ -193,6 +205,11 @@ static bool take_shard(struct pool *pool, struct fleet *p, struct forming *formi
     }
     if (shard == p->shards + STORE_SHARDS_MAX) {
         return error_format(why, WHY_BYTES, "ERR a cluster has at most %u shards", STORE_SHARDS_MAX);
+    }
+    if (!has_pool(p)) {
+        return error_format(why, WHY_BYTES,
+                            "ERR this cluster has no pool: give the HOST:PORT of a node of the new shard, or first "
+                            "run `lockstep host add`");
     }
     copy_regions(pool, &p->shards[0], shard);
     const struct fleet_node *lacking = fleet_form(p, shard);
