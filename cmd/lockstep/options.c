@@ -329,6 +329,7 @@ static const struct {
     {"lockstep shard", "join"},
     {"lockstep init", "timeout-ms"},
     {"lockstep restore", "suspend-ledgers"},
+    {"lockstep dev", "hosts"},
 };
 
 /* The lowest rank gets an abbreviation. */
