@@ -111,7 +111,8 @@ def a_recovering_shard_serves_no_slots():
 def a_lost_region_of_another_shard():
     with ShardedCluster([3, 3], regions=("eu", "us", "ap")) as cluster:
         watcher = cluster.first.nodes[0]
-        wait_health(watcher, "ok")
+        wait_for(lambda: [each["code"] for each in overview(watcher)["warnings"]] == ["one-voter"] * 6,
+                 what="no warning but that each group has one voter")
         cluster.shards[1].nodes[1].kill()
         wait_warning(watcher, "shard-down", "Shard s1 has had no leader of the group us")
         wait_warning(watcher, "no-leader", "node 2.s1")

@@ -220,7 +220,8 @@ def a_setting_outlives_the_demotion_of_a_voter():
         for n in 1, 2, 3:
             h.start(n, {"timeout": 900} if n < 3 else {})
         h.expect(3, "timeout", "900")
-        h.add(4, {})
+        wait_for(lambda: b"~timeout" in h.call(1, "LOCKSTEP", "JOIN", "SHARD"), what="the cluster's value")
+        h.add(4, {})  # two of four voters are no majority
         for n in 1, 2:
             h.start(n, {})
             h.serve()

@@ -171,9 +171,8 @@ void reporter_usage(struct node *node, struct group *group, struct busy_gauge *g
     report->numbers[REPORT_BUSY_PERCENT] = gauge->percent;
     report->numbers[REPORT_MEMORY] = store_charged_memory(group_store(group));
     report->numbers[REPORT_MAXMEMORY] = node_config(node)->maxmemory_of_group[node_number_of(node, group)];
-    report->numbers[REPORT_EVICTS] = store_policy_is_volatile(node_config(node)->maxmemory_policy)
-                                         ? 2
-                                         : node_config(node)->maxmemory_policy != STORE_NOEVICTION;
+    const enum store_policy policy = (enum store_policy)node_config(node)->maxmemory_policy;
+    report->numbers[REPORT_EVICTS] = store_policy_is_volatile(policy) ? 2 : policy != STORE_NOEVICTION;
 }
 
 static void describe(struct reporter *r, const struct store *store, struct shard_report *report)
