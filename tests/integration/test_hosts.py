@@ -285,6 +285,10 @@ def an_option_that_ends_nodes_stays_on_one_host():
         for host in hosts:
             succeed(host, "systemctl stop lockstepd@1")
         succeed(operator, "rm .lockstep/options.conf; echo maxclients 600 >.lockstep/options.conf")
-        succeed(operator, "lockstep host add; lockstep host drain 10.0.0.1")
+        succeed(operator, "lockstep host add")
+        for host in hosts[1:]:  # as after an interruption: the first host runs, and is not known to be current
+            succeed(host, "systemctl stop lockstepd@1")
+        succeed(hosts[0], "echo mixed >/etc/lockstep/pool.digest")
+        succeed(operator, "lockstep host add --wait 20 && lockstep host drain 10.0.0.1")
         printed, status = operator.run("echo maxclients 500 >.lockstep/options.conf; lockstep host add\n", timeout=200)
         expect_equal(status, 0, printed)

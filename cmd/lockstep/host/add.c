@@ -324,14 +324,16 @@ static void print_plan(const struct add *add)
         table_add(&table, "%s", shard_text(host, "region"));
         table_add(&table, "%u", nodes);
         table_add(&table, "%u-%u", port, port + nodes - 1);
+        const char *password = shard_is(facts, "password", "other") ? " with another password" : "";
         if (shard_is(facts, "digest", "")) {
             table_add(&table, "install " LOCKSTEP_VERSION ", and start");
         } else if (json_is_true(json_object_get(facts, "is_current"))) {
             table_add(&table, "keep running");
         } else if (json_is_true(json_object_get(facts, "copies"))) {
-            table_add(&table, "replace %s by " LOCKSTEP_VERSION ", and restart", shard_text(facts, "version"));
+            table_add(&table, "replace %s by " LOCKSTEP_VERSION ", and restart%s", shard_text(facts, "version"),
+                      password);
         } else {
-            table_add(&table, "restart");
+            table_add(&table, "restart%s", password);
         }
     }
     table_print(&table);
@@ -374,6 +376,21 @@ static bool install(const struct add *add, const json_t *host, const json_t *che
     return ok;
 }
 
+/* Hosts without a running member go first: the members of the others may need them for a permit to restart. */
+static bool install_all(const struct add *add)
+{
+    bool ok = true;
+
+    for (int serves = 0; serves <= 1; serves++) {
+        for (size_t i = 0; ok && i < json_array_size(add->chosen); i++) {
+            const json_t *checked = json_array_get(add->checks, i);
+            ok = (shard_text(checked, "serving")[0] != '\0') != serves ||
+                 install(add, json_array_get(add->chosen, i), checked);
+        }
+    }
+    return ok;
+}
+
 static int run(struct add *add)
 {
     const struct host_options *o = add->options;
@@ -394,11 +411,9 @@ static int run(struct add *add)
     if (!directory_save(add->cluster)) {
         return EXIT_FAILED;
     }
-    for (size_t i = 0; i < json_array_size(add->chosen); i++) {
-        if (!install(add, json_array_get(add->chosen, i), json_array_get(add->checks, i))) {
-            fputs("Not all hosts are done. Mend this, and run the command again.\n", stderr);
-            return EXIT_FAILED;
-        }
+    if (!install_all(add)) {
+        fputs("Not all hosts are done. Mend this, and run the command again.\n", stderr);
+        return EXIT_FAILED;
     }
     if (o->output == NULL) {
         puts("The nodes are running.");

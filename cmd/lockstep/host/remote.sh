@@ -90,6 +90,7 @@ check_identity() {
     had=$(value_of pool-nodes $ETC/pool.conf)
     [ "$had" -le "$nodes" ] || fail "it has $had nodes: give --nodes $had, or remove the host first"
     report nodes "$had"
+    [ "$(value_of requirepass $ETC/pool.conf)" = "$(value_of requirepass .$ETC/pool.conf)" ] || report password other
 }
 
 check_ports() {
