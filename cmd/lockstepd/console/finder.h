@@ -148,7 +148,7 @@ static inline void service_step(const struct finder *f, struct warning *w, const
 static inline void start_step(const struct finder *f, struct warning *w, const char *text,
                               const struct state_node *node)
 {
-    char own[sizeof w->steps->text];
+    char own[sizeof w->steps->text], command[64] = "systemctl start lockstepd";
 
     if (f->facts->launcher == LAUNCHER_DEV) {
         (void)snprintf(own, sizeof own, "To start node %s, type %" PRIu64 " and Enter where the demo runs.",
@@ -159,7 +159,11 @@ static inline void start_step(const struct finder *f, struct warning *w, const c
                        node->host);
         text = own;
     }
-    service_step(f, w, text, node->host, "systemctl start lockstepd");
+    if (node->place.pool_nodes != 0) {
+        (void)snprintf(command, sizeof command, "systemctl start $(seq -f lockstepd@%%g %" PRIu32 ")",
+                       node->place.pool_nodes);
+    }
+    service_step(f, w, text, node->host, command);
 }
 
 /* " of the group eu", " of shard blue", both, or "" if the cluster has one group. `group` NULL: the whole shard. */

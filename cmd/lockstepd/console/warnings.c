@@ -318,6 +318,10 @@ void finder_replace_node(struct finder *f, const struct state_node *node, struct
              "lockstep member %s replace %s", f->addresses, node->name.text);
     } else if (f->facts->launcher == LAUNCHER_KUBERNETES) {
         step(w, "If its volume is lost, replace the node, as docs/guides/kubernetes.md says.", NULL, NULL);
+    } else if (node->place.pool_nodes != 0) {
+        step(w,
+             "A free node of the pool replaces a member that stays down. If no other host has one, add a host:", NULL,
+             "lockstep host add HOST");
     } else if (f->facts->groups[0].level >= REPLACEMENT_FEATURE_LEVEL) {
         const char *blank = node->region[0] != '\0' ? " " : "";
         char flags[48], lines[48];
