@@ -32,6 +32,7 @@ def a_pool_founds_shards_only_on_command_and_only_once():
         expect("have failed" not in pool.run("status"), "the polls of init count as failed requests")
         pool.call("SET", "k", "v")
         expect("exists already" in pool.run("init", "--shards", 3, code=3), "a cluster in use is changed")
+        expect("has this name" in pool.run("shard", "add", "first", code=1), "the first shard is added")
         pool.run("shard", "add", "blue")
         expect("too few free nodes" in pool.run("shard", "add", "red", code=1), "a shard without nodes")
         for host in 1, 2, 3:

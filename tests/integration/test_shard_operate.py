@@ -61,6 +61,8 @@ def shards_are_added_balanced_and_removed_from_the_command_line(cluster):
     shard(node, 0, "status", saying="has one shard")
     shard(node, 1, "rebalance", saying="only one shard")
     shard(node, 1, "add", "b", new, stdin="n\n", saying="No node has counted")
+    for name in "b", "first":
+        shard(node, 2, "add", name, saying="has no pool")
     shard(node, 1, "add", "B!", new, "--yes", saying="lower-case letters")
     shard(node, 1, "add", "first", new, "--yes", saying="another shard has this name")
     shard(node, 1, "add", "b", address(node), "--yes", saying="--shard-of")

@@ -236,8 +236,7 @@ static int add_shard(struct shard_options *o, const struct seeds *newcomer, cons
     }
     const char *const from_pool[] = {"TAKE", o->operands[0], together};
     if ((reply = shard_ask(&o->asker, newcomer != NULL ? words : from_pool, newcomer != NULL ? n : 3)) == NULL) {
-        const int code = shard_fail(&o->asker);
-        return answer_of(o->asker.error).kind == ANSWER_NO_POOL ? EXIT_USAGE : code;
+        return shard_fail(&o->asker);
     }
     json_decref(reply);
     return await_shard(&o->asker, o->operands[0]);
@@ -288,10 +287,21 @@ static bool waits_for_init(const struct address *node, const char *text)
     return true;
 }
 
+/* Without a pool, the address is a required operand. No pool gives a shard of this name, so nothing changes. */
+static bool lacks_pool(struct shard_asker *asker)
+{
+    json_decref(shard_ask(asker, (const char *[]){"TAKE", SHARD_FIRST_NAME}, 2));
+    return answer_of(asker->error).kind == ANSWER_NO_POOL;
+}
+
 static int run_add(struct shard_options *o)
 {
     struct shard_asker newcomer = {.seeds.n = 1, .wait_s = o->asker.wait_s};
 
+    if (o->n_operands == 1 && lacks_pool(&o->asker)) {
+        (void)shard_fail(&o->asker);
+        return EXIT_USAGE;
+    }
     if (o->n_operands == 1) {
         return add_shard(o, NULL, NULL);
     }

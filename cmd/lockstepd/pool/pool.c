@@ -206,11 +206,6 @@ static bool take_shard(struct pool *pool, struct fleet *p, struct forming *formi
     if (shard == p->shards + STORE_SHARDS_MAX) {
         return error_format(why, WHY_BYTES, "ERR a cluster has at most %u shards", STORE_SHARDS_MAX);
     }
-    if (!has_pool(p)) {
-        return error_format(why, WHY_BYTES,
-                            "ERR this cluster has no pool: give the HOST:PORT of a node of the new shard, or first "
-                            "run `lockstep host add`");
-    }
     copy_regions(pool, &p->shards[0], shard);
     const struct fleet_node *lacking = fleet_form(p, shard);
     for (unsigned i = 0; lacking == NULL && i < shard->n; i++) {
@@ -299,6 +294,7 @@ static void serve_take(const struct request *r)
     struct together together = {0};
     const char *problem = r->argc > 2 ? together_parse(&together, r->argv[2]) : NULL;
     char why[WHY_BYTES];
+    const bool is_first = arg_equal(r->argv[1], arg_of(SHARD_FIRST_NAME));
 
     (void)together_format(&together, forming.together);
     if (!arg_text(r->argv[1], forming.name, sizeof forming.name) || !shard_name_is_valid(forming.name)) {
@@ -307,7 +303,12 @@ static void serve_take(const struct request *r)
         refuse(r->reply, "ERR %s", problem);
     } else if (together.n > 0 && list != NULL && !together_equal(&together, &list->together)) {
         refuse(r->reply, SHARD_TOGETHER_IS_FIXED);
-    } else if (has_shard(r->pool, forming.name)) {
+    } else if (may_take_shard(r->pool) && !has_pool(r->fleet)) {
+        refuse(r->reply, "ERR this cluster has no pool, or its nodes don't run: give the HOST:PORT of a node of the "
+                         "new shard, or first run `lockstep host add`");
+    } else if (is_first && has_pool(r->fleet)) {
+        refuse(r->reply, "ERR another shard has this name");
+    } else if (!is_first && has_shard(r->pool, forming.name)) {
         r->reply->ops->status(r->reply, "OK");
     } else if (may_take_shard(r->pool) && !take_shard(r->pool, r->fleet, &forming, why)) {
         refuse(r->reply, "%s", why);
