@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Searches the models of leases and grants, of slot moves, of recovery and of repair, and breaks their rules one by one.
+"""Searches the models of leases, slot moves, recovery, coordinators and repair, and breaks their rules one by one.
 
 usage: run.py [--deep] [--trace] [--jobs N] [--list] [NAME...]
 
@@ -122,6 +122,16 @@ CASES += [dataclasses.replace(case, model="recovery.pml") for case in (
     Case(BROKEN, "recovery: half a slot is opened", "KEEP_PART"),
     Case(BROKEN, "recovery: an aborted move wins", "CURRENT ABORT_UNSEEN"),
     Case(POSSIBLE, "recovery: a source takes a slot back", "REACH_TAKE_BACK"),
+)]
+CASES += [dataclasses.replace(case, model="coordinators.pml") for case in (
+    Case(HOLDS, "coordinators: three crashes and a move", "CRASHES=3"),
+    Case(BROKEN, "coordinators: claims in any order", "CLAIMS_UNORDERED"),
+    Case(BROKEN, "coordinators: locks are ignored", "CRASHES=1 NO_LOCKS"),
+    Case(BROKEN, "coordinators: one horizon for all", "CRASHES=1 HORIZON_SHARED"),
+    Case(BROKEN, "coordinators: an early horizon", "HORIZON_EARLY"),
+    Case(BROKEN, "coordinators: a locked slot moves", "MOVE_IGNORES_LOCK"),
+    Case(BROKEN, "coordinators: a cut without marks", "CUT_IGNORES_MARKS"),
+    Case(POSSIBLE, "coordinators: both commit", "CRASHES=1 REACH_END"),
 )]
 CASES += [dataclasses.replace(case, model="repair.pml") for case in (
     Case(HOLDS, "repair: two damages", "DAMAGES=2"),
