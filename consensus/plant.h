@@ -135,6 +135,17 @@ enum plant {
     PLANT_HORIZON_IGNORED,          /* a shard finishes a batch that the coordinator has not reported as decided */
     PLANT_HORIZON_EARLY,            /* the coordinator reports a batch as decided before its commit is applied */
     PLANT_HORIZON_BEFORE_BARRIER,   /* a new coordinator reports batches as decided before it has applied its log */
+    PLANT_HORIZON_SHARED,           /* a participant applies the horizon of one coordinator to the batches of others */
+    PLANT_CLAIMS_UNORDERED,         /* a coordinator claims the slots of its own shard first */
+    PLANT_CLAIMS_OVERTAKE,          /* a claim passes earlier ones that wait */
+    PLANT_CLAIMS_PASS_REQUESTS,     /* a claim passes parked requests */
+    PLANT_FRAMES_WAIT,              /* frames that were sent at once wait for locks */
+    PLANT_FIRST_COORDINATES,        /* the first shard coordinates all requests */
+    PLANT_CUT_WITHOUT_MARKS,        /* a backup's cut omits the one-shot batches that a shard has committed */
+    PLANT_RETIRES_COORDINATOR,      /* a shard is retired while others hold its batches */
+    PLANT_ONE_LANE,                 /* requests for slow shards share a batch with all others */
+    PLANT_LANE_PASSES_BARRIER,      /* a one-shot batch commits a write that a barrier has overtaken */
+    PLANT_LANE_KEEPS_RULES,         /* a one-shot batch commits although users have changed */
     PLANT_OUTCOME_ONCE,             /* a prepared shard never asks the coordinator for the outcome */
     PLANT_FRAME_UNCHECKED,          /* a shard runs the coordinator's frames although one of them is missing */
     PLANT_TRIALS_MIXED,             /* the coordinator mixes replies from different speculative runs of a batch */

@@ -3,12 +3,11 @@
  * The coordinator's speculation runs the requests. It collects operations on the keys of other shards in one *frame*
  * per shard, and has its host exchange the frames only when it needs a reply, or at the end. A participant runs the
  * frames in a speculation of its own. Nothing is ever undone: after a failure the hosts drop the speculations of all
- * shards.
+ * shards. A coordinator that must not wait uses a transcript instead (store/transcript.h).
  *
- *   coordinator   store_speculation_begin, store_speculation_coordinate, store_speculation_reach and
- * store_speculation_run for each request, store_speculation_finish, store_speculation_end participant
- * store_speculation_begin, store_speculation_serve for each frame, store_speculation_locks, store_speculation_end,
- *                 store_speculation_verify
+ * Between store_speculation_begin and store_speculation_end, a coordinator calls store_speculation_coordinate, then
+ * store_speculation_reach and store_speculation_run for each request, and then store_speculation_finish. A participant
+ * calls store_speculation_serve for each frame.
  *
  * Knows nothing of Raft, sockets and the commit protocol. Loop thread only. */
 #ifndef LOCKSTEP_STORE_CROSS_H
@@ -80,6 +79,8 @@ struct store_frame {
     struct iovec reply;   /* set by the exchange; borrowed until the next call of the host */
 };
 
+struct store_transcript;
+
 struct store_cross_host {
     /* Returns the owner of a slot that is not open here; this shard or STORE_SHARDS_MAX if the owner is unknown. */
     unsigned (*owner)(void *ctx, unsigned slot);
@@ -89,7 +90,8 @@ struct store_cross_host {
      * every shard that got a frame before. False: the speculation fails with STORE_FAILURE_BROKEN. */
     bool (*exchange)(void *ctx, struct store_frame *frames, unsigned n, bool is_last);
     void *ctx;
-    size_t copy_bytes_max; /* the size limit for a value that is copied between shards */
+    struct store_transcript *transcript; /* unless NULL, it stands in for `exchange` */
+    size_t copy_bytes_max;               /* the size limit for a value that is copied between shards */
     const char *no_memory,
         *no_space; /* errors for a participant whose store_speculation.no_memory is -OOM, or another one */
 };
@@ -109,14 +111,18 @@ bool store_speculation_finish(struct store_scripts *scripts, struct reply_record
 
 /* Runs a frame, whose bytes need not be valid, and fills the empty record `reply` for the coordinator, within its
  * `max`. `effects` is the same batch for all frames, and gets one record for each request that has changed something;
- * it is complete after the last frame. False: send the reply, which says why, and drop the speculation. */
+ * it is complete after the last frame. False: send the reply, which says why and has the replies to the operations
+ * before the failure, and drop the speculation. */
 bool store_speculation_serve(struct store_scripts *scripts, struct iovec frame, bool is_last,
                              struct store_batch *effects, struct reply_record *reply);
 /* The slots that the frames have read or written. Borrowed until the next speculation begins. */
 const struct slot_set *store_speculation_locks(const struct store_scripts *scripts);
-/* Call before the participant votes, once `prepare` is applied and before another speculation begins. Runs the prepared
- * effects on an overlay, as `finish` will on the store. False: the replies differ from the speculation's. May pause. */
-bool store_speculation_verify(struct store_scripts *scripts);
+/* A checksum of the replies to the effects. Valid until the next speculation begins. */
+uint32_t store_speculation_served_checksum(const struct store_scripts *scripts);
+/* Call before the participant votes, once `prepare` is applied and while no speculation is open. Runs the prepared
+ * effects on an overlay, as `finish` will on the store. False: their replies have another checksum. May pause. */
+struct store_prepared;
+bool store_speculation_verify(struct store_scripts *scripts, const struct store_prepared *batch, uint32_t checksum);
 
 /* --- Splitting a command; needs no store -------------------------------------------------------------------------- */
 

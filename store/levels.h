@@ -42,5 +42,7 @@
 #define STORE_LEVEL_ITEMS 11u
 /* The level that brought the terms of a ledger's entries (ledger_journal.h), reversals, and suspended ledgers. */
 #define STORE_LEVEL_TERMS 12u
+/* Any shard coordinates one-shot batches (store/prepared.h). */
+#define STORE_LEVEL_ONE_SHOT 12u
 
 #endif

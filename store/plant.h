@@ -95,6 +95,7 @@ enum store_plant {
     STORE_PLANT_RESTORE_IGNORES_LOCK,       /* a restore discards a batch that was committed */
     STORE_PLANT_EXPIRY_IGNORES_LOCK,        /* locked keys expire */
     STORE_PLANT_BATCH_ID_REUSED,            /* a batch is prepared again after its `finish` */
+    STORE_PLANT_GUESS_UNCHECKED,            /* a pass commits although a guessed reply was wrong */
     STORE_PLANT_RECOVERY_KEEPS_ERA,         /* a recovered coordinator reuses batch ids */
     STORE_PLANT_PREPARE_UNSEEN,             /* local reads don't wait for the keys of a pending `prepare` */
     STORE_PLANT_READ_SLOTS_UNLOCKED,        /* slots that a batch has only read are not locked */

@@ -7,9 +7,9 @@
  *   lockstep.slots settle BALLOT EPOCH REVISION TOKEN MOVE SLOTS
  *                                          at all others. Raises the three counters. Unless MOVE is 0, it ends that
  *                                          given or ready move, and the shard owns SLOTS of it at EPOCH
- *   lockstep.slots resume BALLOT EPOCH REVISION TOKEN OWNERS [COMMITTED]
- *                                          replaces the table, and opens the shard's slots. The first shard gets the
- * ids of committed batches, and EPOCH as its era (store/prepared.h)
+ *   lockstep.slots resume BALLOT EPOCH REVISION TOKEN OWNERS [COMMITTED [MARKS]]
+ *                                          replaces the table, and opens the shard's slots. A coordinator gets the ids
+ *                                          of committed batches, and EPOCH as its era (store/prepared.h)
  *
  * The last two are refused after a fence with another ballot. */
 #ifndef LOCKSTEP_STORE_RECOVERY_H
@@ -54,7 +54,7 @@ struct store_recovery_summary {
 /* Call once, after all reports have been added. */
 struct store_recovery_summary store_recovery_plan_decide(struct store_recovery_plan *verdict);
 
-#define STORE_RECOVERY_PLAN_ARGS 8u
+#define STORE_RECOVERY_PLAN_ARGS 9u
 /* Build `settle` for another shard, `resume` for the own one. argv is borrowed until the next call. Returns argc. */
 unsigned store_recovery_plan_command(struct store_recovery_plan *verdict, unsigned shard,
                                      struct iovec argv[STORE_RECOVERY_PLAN_ARGS]);

@@ -104,7 +104,7 @@ struct store_speculation {
     uint64_t time_ms; /* the entry's time; `level` is its feature level */
     unsigned level;
     bool is_early;      /* pipelined. Not with STORE_REACH_CLUSTER, nor in a merge group's store */
-    uint64_t origin_ms; /* of a participant: the time from which TTLs count; 0: `time_ms` */
+    uint64_t origin_ms; /* across shards: the time from which TTLs count; 0: `time_ms` */
     /* Bytes that the requests may add to store_memory; UINT64_MAX: no limit. A command that would pass `memory_left` is
      * refused, unless its request has written already. A request that passes `memory_max` ends, and leaves nothing
      * behind. */

@@ -30,6 +30,19 @@ static inline void slot_set_remove(struct slot_set *set, unsigned slot)
     set->words[slot / 64] &= ~((uint64_t)1 << (slot % 64));
 }
 
+static inline void slot_set_add_all(struct slot_set *restrict set, const struct slot_set *restrict more)
+{
+    for (unsigned i = 0; i < KEY_SLOTS / 64; i++) {
+        set->words[i] |= more->words[i];
+    }
+}
+
+/* The first slot that is in both sets, or KEY_SLOTS. */
+unsigned slot_set_first_common(const struct slot_set *a, const struct slot_set *b);
+/* The binary form is a list of 16-bit slots, or the bitmap if that is not longer. Returns the length. */
+size_t slot_set_encode(const struct slot_set *set, uint8_t to[sizeof(struct slot_set)]);
+/* `set` must be empty. False: the bytes are malformed. */
+bool slot_set_decode(struct slot_set *set, struct iovec bytes) __attribute__((warn_unused_result));
 /* Add or remove the slots from `first` to below `end`. True: the set has changed. */
 bool slot_set_put(struct slot_set *set, unsigned first, unsigned end, bool is_member);
 /* The first member that is at least `from`, or KEY_SLOTS. */

@@ -5,6 +5,7 @@
 #include "store/guards/guard.h"
 #include "store/keyspace/state.h"
 #include "store/scan_position.h"
+#include "store/prepared.h"
 #include "store/script/engine.h"
 
 /* Consecutive tickets, one for each shard. */
@@ -64,6 +65,9 @@ uint64_t cross_lock_all(struct store_scripts *s)
     const struct store_cross_host *host = &s->cross.exchange.host;
     if (s->cross.all_shards == 0 && s->ended == NULL) {
         leave_mixed_batch(s);
+    }
+    if (s->ended == NULL && store_prepared(s->store) != NULL) {
+        speculation_fail(s, STORE_FAILURE_BUSY);
     }
     if (s->cross.all_shards == 0 && s->ended == NULL) {
         const struct iovec name = arg_of("dbsize");

@@ -13,6 +13,9 @@
 void store_speculation_coordinate(struct store_scripts *s, const struct store_cross_host *host)
 {
     s->cross.exchange.host = *host;
+    if (host->transcript != NULL) {
+        transcript_begin(s);
+    }
 }
 
 void store_scripts_set_admission(struct store_scripts *s, const struct store_cross_admission *admission)
@@ -23,7 +26,7 @@ void store_scripts_set_admission(struct store_scripts *s, const struct store_cro
 void cross_request_begin(struct store_scripts *s)
 {
     struct cross *c = &s->cross;
-    assert(c->exchange.host.exchange != NULL);
+    assert(c->exchange.host.owner != NULL);
     c->first_gap = c->exchange.n_gaps;
     c->uses_tokens = false;
     c->uses_reserve = c->admission != NULL && c->admission->is_for_reserve(s->host.ctx, s->caller.request);

@@ -7,6 +7,7 @@
  *   all_keys     commands about all keys
  *   transfers    refused requests that may be retries of ledger transfers
  *   exchange     frames and replies
+ *   transcript   replies without waiting (store/transcript.h)
  *   operation    what each shard executes */
 #ifndef LOCKSTEP_STORE_CROSS_COORDINATOR_H
 #define LOCKSTEP_STORE_CROSS_COORDINATOR_H

@@ -9,6 +9,7 @@
 #include "store/guards/guard.h"
 #include "store/parts.h"
 #include "store/script/engine.h"
+#include "store/transcript.h"
 
 #define REPLY_BYTES_MAX SCRIPT_MEMORY_MAX
 
@@ -77,6 +78,19 @@ static bool may_write(const struct operation *operation)
            (operation->kind == OPERATION_RUN && !guard_changes_nothing(r->command, r->argv, r->argc));
 }
 
+static void answer_from_transcript(struct store_scripts *s, unsigned shard, const struct operation *operation,
+                                   struct iovec bytes)
+{
+    struct exchange *x = &s->cross.exchange;
+    struct reply_record reply;
+    reply_record_init(&reply);
+    const bool is_true = transcript_reply(s, shard, operation, bytes, &reply);
+    if ((operation->flags & OPERATION_QUIET) == 0) {
+        x->tickets[x->n_tickets - 1].is_guess = !is_true;
+        answer(s, &x->tickets[x->n_tickets - 1], (struct iovec){reply.data, reply.len});
+    }
+}
+
 static void add_to_frame(struct store_scripts *s, unsigned shard, const struct operation *operation)
 {
     struct exchange *x = &s->cross.exchange;
@@ -96,8 +110,11 @@ static void add_to_frame(struct store_scripts *s, unsigned shard, const struct o
     uint8_t *at = x->frames[shard].data + x->frames[shard].len;
     at = entry_store32(at, operation->kind | operation->flags << 8 | operation->operand << 16);
     store_request_write(entry_store32(at, s->request), &operation->request, bytes);
+    const struct iovec added = {x->frames[shard].data + x->frames[shard].len, len - x->frames[shard].len};
     x->frames[shard].len = len;
-    if (len > store_budgets()->frame_bytes) {
+    if (x->host.transcript != NULL) {
+        answer_from_transcript(s, shard, operation, added);
+    } else if (len > store_budgets()->frame_bytes) {
         (void)exchange_flush(s, false);
     }
 }
@@ -122,13 +139,6 @@ void exchange_send(struct store_scripts *s, unsigned shard, const struct operati
 
 /* --- Receiving ---------------------------------------------------------------------------------------------------- */
 
-/* A participant's reply to a frame. */
-struct report {
-    struct reply_reader replies;
-    size_t n;
-    unsigned kind, request, detail;
-};
-
 static bool read_number(struct reply_reader *reader, unsigned max, unsigned *number)
 {
     struct reply_element element;
@@ -137,7 +147,7 @@ static bool read_number(struct reply_reader *reader, unsigned max, unsigned *num
     return element.kind == REPLY_INTEGER && element.integer >= 0 && element.integer <= max;
 }
 
-static bool read_report(struct iovec bytes, struct report *report)
+bool exchange_read_report(struct iovec bytes, struct exchange_report *report)
 {
     struct reply_reader reader;
     struct reply_element element;
@@ -159,7 +169,7 @@ static bool read_report(struct iovec bytes, struct report *report)
 }
 
 /* Stores a shard's replies in its tickets. False: there is not exactly one for each open ticket. */
-static bool take_replies(struct store_scripts *s, unsigned shard, struct report *report)
+static bool take_replies(struct store_scripts *s, unsigned shard, struct exchange_report *report)
 {
     struct exchange *x = &s->cross.exchange;
     for (size_t i = x->n_answered; i < x->n_tickets; i++) {
@@ -178,18 +188,9 @@ static bool take_replies(struct store_scripts *s, unsigned shard, struct report 
     return report->n == 0;
 }
 
-static void take_report(struct store_scripts *s, const struct store_frame *frame)
+static void fail_as_reported(struct store_scripts *s, unsigned shard, struct exchange_report r)
 {
-    struct exchange *x = &s->cross.exchange;
-    struct report r;
-    if (!read_report(frame->reply, &r) || r.request > s->request ||
-        (r.kind == STORE_FAILURE_NONE && !take_replies(s, frame->shard, &r))) {
-        r = (struct report){.kind = STORE_FAILURE_BROKEN, .request = s->request};
-    }
-    if (r.kind == STORE_FAILURE_NONE) {
-        x->has_effects = x->has_effects || (r.request == s->request && r.detail != 0);
-        return;
-    }
+    const struct exchange *x = &s->cross.exchange;
     const unsigned full = r.detail - REPORT_FULL_DATABASE;
     const char *error = full < STORE_DATABASES ? store_full_database_error(full, false)
                         : r.detail != 0        ? x->host.no_memory
@@ -197,8 +198,34 @@ static void take_report(struct store_scripts *s, const struct store_frame *frame
     speculation_fail_with(s, &(struct store_failure){.kind = (enum store_failure_kind)r.kind,
                                                      .request = r.request,
                                                      .slot = r.kind == STORE_FAILURE_BUSY ? r.detail : STORE_NO_SLOT,
-                                                     .shard = frame->shard,
+                                                     .shard = shard,
                                                      .error = r.kind == STORE_FAILURE_REFUSED ? error : NULL});
+}
+
+static void take_report(struct store_scripts *s, const struct store_frame *frame)
+{
+    struct exchange *x = &s->cross.exchange;
+    struct exchange_report r;
+    if (!exchange_read_report(frame->reply, &r) || r.request > s->request ||
+        (r.kind == STORE_FAILURE_NONE && !take_replies(s, frame->shard, &r))) {
+        r = (struct exchange_report){.kind = STORE_FAILURE_BROKEN, .request = s->request};
+    }
+    if (r.kind == STORE_FAILURE_NONE) {
+        x->has_effects = x->has_effects || (r.request == s->request && r.detail != 0);
+    } else {
+        fail_as_reported(s, frame->shard, r);
+    }
+}
+
+void exchange_take_failure(struct store_scripts *s, unsigned shard, struct iovec report)
+{
+    struct exchange_report r;
+    if (!exchange_read_report(report, &r) || r.request > s->request) {
+        r = (struct exchange_report){.kind = STORE_FAILURE_BROKEN, .request = s->request};
+    }
+    if (r.kind != STORE_FAILURE_NONE) {
+        fail_as_reported(s, shard, r);
+    }
 }
 
 /* Empty frames are sent only if `to_all`. */
@@ -234,7 +261,7 @@ static bool send_frames(struct store_scripts *s, bool to_all, bool is_last)
 
 bool exchange_flush(struct store_scripts *s, bool is_last)
 {
-    return send_frames(s, is_last, is_last);
+    return s->cross.exchange.host.transcript != NULL ? exchange_wait(s) : send_frames(s, is_last, is_last);
 }
 
 bool store_speculation_invite(struct store_scripts *s, uint64_t shards)
@@ -248,9 +275,11 @@ bool exchange_wait(struct store_scripts *s)
 {
     struct exchange *x = &s->cross.exchange;
     while (x->n_answered < x->n_tickets && x->tickets[x->n_answered].reply.iov_base != NULL) {
-        x->n_answered++;
+        if (x->tickets[x->n_answered++].is_guess) {
+            x->host.transcript->has_guessed = true;
+        }
     }
-    return x->n_answered < x->n_tickets ? exchange_flush(s, false) : s->ended == NULL;
+    return x->n_answered < x->n_tickets ? send_frames(s, false, false) : s->ended == NULL;
 }
 
 struct reply_reader exchange_reply(const struct store_scripts *s, size_t ticket)
@@ -330,10 +359,15 @@ static void fill_gap(struct store_scripts *s, const struct exchange_gap *gap, st
         speculation_fail(s, STORE_FAILURE_LATER);
         return;
     }
+    bool has_guess = false;
     for (unsigned i = 0; i < gap->split->n_parts; i++) {
         replies[i] = exchange_reply(s, gap->ticket + i);
+        has_guess = has_guess || s->cross.exchange.tickets[gap->ticket + i].is_guess;
     }
-    if (!store_split_merge(gap->split, replies, to)) {
+    const bool fits = store_split_merge(gap->split, replies, to);
+    if (!fits && has_guess) {
+        to->ops->null(to);
+    } else if (!fits) {
         speculation_fail(s, STORE_FAILURE_BROKEN);
     }
     free(replies);

@@ -10,6 +10,7 @@
 
 struct exchange_ticket {
     unsigned shard;
+    bool is_guess;      /* see store/transcript.h */
     struct iovec reply; /* malloc'd; NULL: the reply has not arrived */
 };
 
@@ -58,10 +59,29 @@ void exchange_release(struct store_scripts *s, size_t first);
  * check failed; the reply of the first such check is then written to `to`. */
 bool exchange_checks_pass(struct store_scripts *s, size_t first, struct store_reply *to);
 
+/* A participant's reply to a frame. */
+struct exchange_report {
+    struct reply_reader replies;
+    size_t n;
+    unsigned kind, request, detail;
+};
+/* False: it is malformed. */
+bool exchange_read_report(struct iovec bytes, struct exchange_report *report);
+/* Fails the speculation if the shard's report says so, or is malformed. */
+void exchange_take_failure(struct store_scripts *s, unsigned shard, struct iovec report);
+
 /* Leaves a gap at the end of `replies`. Takes `split` in any case. */
 void exchange_defer(struct store_scripts *s, const struct reply_record *replies, size_t ticket,
                     struct store_split *split);
 /* Waits, fills the gaps from the one numbered `first` on, and releases their tickets. */
 void exchange_fill(struct store_scripts *s, size_t first, struct reply_record *replies);
+
+/* --- transcript.c ------------------------------------------------------------------------------------------------- */
+
+void transcript_begin(struct store_scripts *s);
+/* Call with each operation for another shard, and its bytes in the frame. Unless the operation is quiet, writes its
+ * reply to `to`, or fails the speculation as the participant has failed. False: the reply is a guess. */
+bool transcript_reply(struct store_scripts *s, unsigned shard, const struct operation *operation, struct iovec bytes,
+                      struct reply_record *to);
 
 #endif

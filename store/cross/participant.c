@@ -6,6 +6,7 @@
 #include "store/keyspace/keyspace.h"
 #include "store/plant.h"
 #include "store/prefixes.h"
+#include "store/prepared.h"
 #include "store/speculation/speculation.h"
 
 static void lock_slot(struct store_scripts *s, unsigned slot)
@@ -35,6 +36,9 @@ static void lock(struct store_scripts *s, const struct operation *operation)
         lock_slot(s, operation->operand);
     } else if (operation->kind == OPERATION_TEXTS || (request->command->flags & COMMAND_ALL_KEYS) != 0) {
         memset(&s->locks, 0xff, sizeof s->locks);
+        if (store_prepared(s->store) != NULL) {
+            speculation_fail(s, STORE_FAILURE_BUSY);
+        }
     } else if (operation->kind != OPERATION_CHECK_MEMORY) {
         (void)store_command_keys(request->command, request->argv, request->argc, lock_key_cb, s);
     }
@@ -75,7 +79,6 @@ static bool take(struct iovec *rest, struct store_request_reader *reader, struct
 static unsigned run_operation(struct store_scripts *s, const struct operation *operation, struct reply_record *reply)
 {
     const size_t begin = reply->len;
-    const bool is_quiet = (operation->flags & OPERATION_QUIET) != 0;
     lock(s, operation);
     if (s->ended == NULL) {
         operation_execute(s, operation, reply);
@@ -83,6 +86,7 @@ static unsigned run_operation(struct store_scripts *s, const struct operation *o
     if (reply->failed) {
         speculation_fail(s, STORE_FAILURE_LATER);
     }
+    const bool is_quiet = (operation->flags & OPERATION_QUIET) != 0 || s->ended != NULL;
     reply->len = is_quiet ? begin : reply->len;
     s->overlay.reads = false; /* no read is running that the pause below could cancel */
     (void)keyspace_should_continue(s->overlay.store, KEYSPACE_WORK_KEY);
@@ -119,16 +123,20 @@ static void write_outcome(struct store_reply *to, enum store_failure_kind kind, 
     to->ops->integer(to, detail);
 }
 
-static void write_failure(struct store_scripts *s, struct reply_record *reply)
+/* `end` is where the replies end. They are dropped if the record has overflowed. */
+static void write_failure(struct store_scripts *s, struct reply_record *reply, size_t end)
 {
     const char *error = s->ended;
     const unsigned full = error != NULL ? store_full_database_of(arg_of(error)) : STORE_DATABASES;
     speculation_fail(s, error == s->speculation.no_memory || full < STORE_DATABASES ? STORE_FAILURE_REFUSED
                         : error == speculation_reads_too_much                       ? STORE_FAILURE_LATER
                                                                                     : STORE_FAILURE_BROKEN);
-    reply_record_clear(reply);
-    reply->reply.ops->aggregate(&reply->reply, STORE_ARRAY, 4);
-    reply->reply.ops->aggregate(&reply->reply, STORE_ARRAY, 0);
+    reply->len = end;
+    if (reply->failed) {
+        reply_record_clear(reply);
+        reply->reply.ops->aggregate(&reply->reply, STORE_ARRAY, 4);
+        reply->reply.ops->aggregate(&reply->reply, STORE_ARRAY, 0);
+    }
     write_outcome(&reply->reply, s->failure.kind, s->failure.request,
                   s->failure.kind != STORE_FAILURE_REFUSED ? s->failure.slot
                   : full < STORE_DATABASES                 ? REPORT_FULL_DATABASE + full
@@ -151,6 +159,7 @@ bool store_speculation_serve(struct store_scripts *s, struct iovec frame, bool i
     to->ops->open(to);
     const size_t n = run_frame(s, frame, effects, reply);
     to->ops->close(to, STORE_ARRAY, n);
+    const size_t end = reply->len;
     write_outcome(to, STORE_FAILURE_NONE, s->request, s->effects.count > s->n_incidental);
     if (reply->failed) {
         speculation_fail(s, STORE_FAILURE_LATER);
@@ -159,7 +168,7 @@ bool store_speculation_serve(struct store_scripts *s, struct iovec frame, bool i
         end_request(s, effects);
     }
     if (s->ended != NULL) {
-        write_failure(s, reply);
+        write_failure(s, reply, end);
     }
     return s->ended == NULL;
 }

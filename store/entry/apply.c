@@ -374,6 +374,7 @@ static void note_level(struct store *store, const struct entry_header *entry)
 {
     store->level = entry->level;
     store->has_mismatch = false;
+    store->origin_ms = 0;
     if (entry->level >= WATCH_LEVEL_REMOVALS && store->removals.buckets == NULL) {
         removals_begin(&store->removals, store->revision);
     }
@@ -405,6 +406,7 @@ static void apply_whole(struct store *store, const void *data, size_t len, const
         at += record_header_load(at).bytes;
     }
     end_expansion(store, NULL);
+    store->origin_ms = 0;
     if (store->merge != NULL) {
         merge_entry_end(store);
     }

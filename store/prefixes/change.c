@@ -82,10 +82,9 @@ static void search_effect(void *ctx, struct iovec key, unsigned use)
 }
 
 /* A prepared batch may create the keys that its effects name, and idempotency records. */
-static void search_prepared(struct store *store, struct search *search)
+static void search_prepared(struct store *store, struct iovec effects, struct search *search)
 {
     enum { IDMP_RECORD_SUBJECT = 5 };
-    const struct iovec effects = store_prepared(store)->effects;
     struct store_entry_reader reader;
     const struct store_request *one = &reader.request;
     store_entry_reader_init(&reader, effects.iov_base, effects.iov_len);
@@ -111,8 +110,8 @@ static bool has_keys(struct store *store, struct iovec prefix)
     if (STORE_PLANT(STORE_PLANT_GIVE_UNSCANNED)) {
         return false;
     }
-    if (store_prepared(store) != NULL) {
-        search_prepared(store, &search);
+    for (unsigned i = 0; store_prepared_at(store, i) != NULL; i++) {
+        search_prepared(store, store_prepared_at(store, i)->effects, &search);
     }
     for (unsigned i = 0; i < STORE_DATABASES && i < store->n_databases && !search.found; i++) {
         database_select(store, i);

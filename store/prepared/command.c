@@ -18,14 +18,14 @@ static const char *prepare(const struct store_call *call)
     struct store *store = call->store;
     struct store_prepared batch;
 
-    if (!prepared_read(&batch, call->argv, call->argc)) {
+    if (!prepared_read(&batch, call->argv, call->argc) ||
+        (store_batch_source(batch.id) != 0 && call->level < STORE_LEVEL_ONE_SHOT)) {
         return SYNTAX;
     }
-    if (!store_may_prepare(store, batch.id)) {
+    if (!store_may_prepare(store, batch.id) || slot_set_first_common(&batch.locks, store_locks(store)) < KEY_SLOTS) {
         return "ERR the shard has prepared another batch, or is being recovered";
     }
-    prepared_set_batch(store, &batch);
-    store_entry_set_time(store_prepared(store)->effects.iov_base, store->time_ms); /* store time never goes back */
+    prepared_add_copy(store, &batch, store->time_ms); /* store time never goes back */
     return changed(store);
 }
 
@@ -38,12 +38,16 @@ static const char *commit(struct store *store, struct iovec words)
     }
     memcpy(&id, words.iov_base, sizeof id);
     const uint64_t participants = entry_load64((const uint8_t *)words.iov_base + sizeof id);
-    for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
-        if ((participants >> shard & 1) != 0) {
+    const bool is_interactive = store_batch_source(id) == 0;
+    for (uint64_t left = participants; left != 0; left &= left - 1) {
+        const unsigned shard = (unsigned)__builtin_ctzll(left);
+        if (is_interactive) {
             store->slots->prepared.ids.committed[shard] = id;
+        } else {
+            (void)prepared_mark(store, &(struct store_batch_mark){id, shard, store->has_mismatch});
         }
     }
-    if (store->has_mismatch) {
+    if (store->has_mismatch && is_interactive) {
         store->slots->prepared.ids.committed[0] = id;
     }
     return changed(store);
@@ -51,7 +55,6 @@ static const char *commit(struct store *store, struct iovec words)
 
 static const char *finish(struct store *store, struct iovec words, bool is_doubted)
 {
-    const struct store_prepared *batch = store_prepared(store);
     struct {
         struct store_batch_id horizon, committed;
     } outcome;
@@ -60,13 +63,15 @@ static const char *finish(struct store *store, struct iovec words, bool is_doubt
         return SYNTAX;
     }
     memcpy(&outcome, words.iov_base, sizeof outcome);
+    const unsigned source = store_batch_source(outcome.horizon);
+    const struct store_prepared *batch = store_prepared_of(store, source);
     if (batch == NULL || store->slots->is_recovering || store_batch_id_compare(batch->id, outcome.horizon) >= 0) {
         return NULL;
     }
     const bool had_mismatch = store->has_mismatch; /* save the flag: the batch is from another speculation */
     store->has_mismatch = is_doubted;
     mutation_raise(store, store->revision + 1);
-    prepared_end(store, store_batch_id_compare(batch->id, outcome.committed) == 0);
+    prepared_end(store, source, store_batch_id_compare(batch->id, outcome.committed) == 0);
     store->has_mismatch = had_mismatch;
     return NULL;
 }
@@ -104,7 +109,8 @@ void cmd_origin(struct store_call *call)
 {
     struct store *store = call->store;
     const struct iovec time = call->argv[1];
-    const bool is_in_batch = store->is_speculative || (store->slots != NULL && store->slots->prepared.is_finishing);
+    const bool is_in_batch = store->is_speculative || call->level >= STORE_LEVEL_ONE_SHOT ||
+                             (store->slots != NULL && store->slots->prepared.is_finishing);
 
     if (!is_in_batch || time.iov_len != sizeof store->origin_ms || entry_load64(time.iov_base) > INT64_MAX) {
         reply_syntax_error(call);

@@ -11,9 +11,10 @@
 #include "store/snapshot/format.h"
 
 /* Sums of reserved bytes must not overflow. */
-#define GROWTH_MAX (UINT64_C(1) << 56)
+#define GROWTH_MAX (UINT64_C(1) << 54)
 
 static_assert(sizeof(struct batch_ids) == 8 + 24 * (1 + STORE_SHARDS_MAX), "no padding");
+static_assert(sizeof(struct store_batch_mark) == 32, "no padding");
 
 /* --- The command -------------------------------------------------------------------------------------------------- */
 
@@ -30,42 +31,12 @@ static void op_init(struct store_batch_op *step, const char *verb, struct store_
         .command = store_command_find(STORE_BATCH_COMMAND, strlen(STORE_BATCH_COMMAND)), .argv = step->argv, .argc = 3};
 }
 
-/* A list of slots if that is shorter than the bitmap. Returns the length. */
-static size_t locks_encode(uint8_t to[sizeof(struct slot_set)], const struct slot_set *locks)
-{
-    size_t len = 0;
-
-    for (unsigned i = 0; i < KEY_SLOTS / 64; i++) {
-        for (uint64_t word = locks->words[i]; word != 0 && len < sizeof *locks; word &= word - 1) {
-            const uint16_t slot = (uint16_t)(64 * i + (unsigned)__builtin_ctzll(word));
-            memcpy(to + len, &slot, sizeof slot);
-            len += sizeof slot;
-        }
-    }
-    if (len == sizeof *locks) {
-        memcpy(to, locks, len);
-    }
-    return len;
-}
-
-static bool locks_decode(struct slot_set *locks, const uint8_t *from, size_t len)
-{
-    if (len == sizeof *locks) {
-        memcpy(locks, from, len);
-        return true;
-    }
-    for (; len >= 2 && len < sizeof *locks && entry_load16(from) < KEY_SLOTS; from += 2, len -= 2) {
-        slot_set_add(locks, entry_load16(from));
-    }
-    return len == 0;
-}
-
 void store_batch_op_prepare(struct store_batch_op *step, const struct store_prepared *batch)
 {
     uint64_t growth = STORE_PLANT(STORE_PLANT_PREPARE_UNRESERVED) ? 0 : batch->growth;
 
     op_init(step, "prepare", batch->id, (struct iovec){&growth, sizeof growth});
-    step->argv[PREPARE_LOCKS] = (struct iovec){step->locks, locks_encode(step->locks, &batch->locks)};
+    step->argv[PREPARE_LOCKS] = (struct iovec){step->locks, slot_set_encode(&batch->locks, step->locks)};
     step->argv[PREPARE_EFFECTS] = batch->effects;
     step->request.argc = PREPARE_ARGC;
 }
@@ -105,13 +76,12 @@ bool prepared_read(struct store_prepared *batch, const struct iovec *argv, unsig
     *batch =
         (struct store_prepared){.growth = entry_load64(words + sizeof batch->id), .effects = argv[PREPARE_EFFECTS]};
     memcpy(&batch->id, words, sizeof batch->id);
-    return locks_decode(&batch->locks, argv[PREPARE_LOCKS].iov_base, argv[PREPARE_LOCKS].iov_len) &&
-           batch_is_valid(batch);
+    return slot_set_decode(&batch->locks, argv[PREPARE_LOCKS]) && batch_is_valid(batch);
 }
 
 /* --- In snapshots ------------------------------------------------------------------------------------------------- */
 
-/* The first snapshot record of the state. The following records hold the effects. */
+/* The first record of the state, with the batch of source 0. The effects of a batch follow its head. */
 struct head {
     struct batch_ids ids;
     uint64_t effects_len, growth;
@@ -119,20 +89,33 @@ struct head {
 };
 static_assert(sizeof(struct head) <= SNAPSHOT_WHOLE_MAX, "one record");
 
-size_t prepared_snapshot_bytes(const struct prepared *prepared)
-{
-    const size_t len = prepared->batch.effects.iov_len;
-    const size_t n_records = 1 + (len + SNAPSHOT_WHOLE_MAX - 1) / SNAPSHOT_WHOLE_MAX;
+struct one_shot_head {
+    struct store_batch_id id;
+    uint64_t effects_len, growth;
+    struct slot_set locks;
+};
+static_assert(SNAPSHOT_WHOLE_MAX % sizeof(struct store_batch_mark) == 0, "no mark spans two records");
 
-    return prepared->digest != 0 ? sizeof(struct head) + len + n_records * snapshot_record_bytes(false) : 0;
+static size_t records_bytes(size_t len)
+{
+    return len + (len + SNAPSHOT_WHOLE_MAX - 1) / SNAPSHOT_WHOLE_MAX * snapshot_record_bytes(false);
 }
 
-static uint8_t *records_encode(uint8_t *to, const void *from, size_t len)
+size_t prepared_snapshot_bytes(const struct prepared *prepared)
+{
+    size_t bytes = records_bytes(sizeof(struct head)) + records_bytes(prepared->n_marks * sizeof *prepared->marks);
+
+    for (unsigned i = 0; i < prepared->n_held; i++) {
+        bytes += records_bytes(sizeof(struct one_shot_head)) + records_bytes(prepared->held[i]->batch.effects.iov_len);
+    }
+    return prepared->digest != 0 ? bytes : 0;
+}
+
+static uint8_t *records_encode(uint8_t *to, uint8_t type, const void *from, size_t len)
 {
     for (size_t at = 0; at < len; at += SNAPSHOT_WHOLE_MAX) {
         const size_t piece = len - at < SNAPSHOT_WHOLE_MAX ? len - at : SNAPSHOT_WHOLE_MAX;
-        const struct snapshot_record record = {
-            .kind = SNAPSHOT_TOKENS, .type = SNAPSHOT_PREPARED, .value_len = (uint32_t)piece};
+        const struct snapshot_record record = {.kind = SNAPSHOT_TOKENS, .type = type, .value_len = (uint32_t)piece};
         to = snapshot_record_encode(to, &record);
         memcpy(to, (const uint8_t *)from + at, piece);
         to += piece;
@@ -140,61 +123,123 @@ static uint8_t *records_encode(uint8_t *to, const void *from, size_t len)
     return to;
 }
 
-uint8_t *prepared_snapshot_encode(uint8_t *to, const struct prepared *prepared)
+uint8_t *prepared_snapshot_encode(uint8_t *to, const struct store *store)
 {
-    const struct store_prepared *batch = &prepared->batch;
+    static const struct store_prepared none;
+    const struct prepared *prepared = &store->slots->prepared;
+    const struct store_prepared *batch = store_prepared_of(store, 0) != NULL ? store_prepared_of(store, 0) : &none;
     const struct head head = {prepared->ids, batch->effects.iov_len, batch->growth, batch->locks};
 
     if (prepared->digest == 0) {
         return to;
     }
-    return records_encode(records_encode(to, &head, sizeof head), batch->effects.iov_base, batch->effects.iov_len);
+    to = records_encode(to, SNAPSHOT_PREPARED, &head, sizeof head);
+    to = records_encode(to, SNAPSHOT_PREPARED, batch->effects.iov_base, batch->effects.iov_len);
+    for (unsigned i = 0; (batch = store_prepared_at(store, i)) != NULL; i++) {
+        if (store_batch_source(batch->id) != 0) {
+            const struct one_shot_head own = {batch->id, batch->effects.iov_len, batch->growth, batch->locks};
+            to = records_encode(to, SNAPSHOT_ONE_SHOT, &own, sizeof own);
+            to = records_encode(to, SNAPSHOT_PREPARED, batch->effects.iov_base, batch->effects.iov_len);
+        }
+    }
+    return records_encode(to, SNAPSHOT_MARKS, prepared->marks, prepared->n_marks * sizeof *prepared->marks);
 }
 
-static bool head_decode(struct prepared *prepared, const uint8_t *payload)
+static bool begin_batch(const struct store *store, const struct one_shot_head *head, struct prepared_loader *loader)
 {
-    struct head head;
-
-    memcpy(&head, payload, sizeof head);
-    prepared->ids = head.ids;
-    if (head.effects_len == 0 || head.effects_len > STORE_PREPARED_BYTES_MAX) {
-        return head.effects_len == 0 && head.growth == 0 && slot_set_count(&head.locks) == 0;
+    if (head->effects_len == 0 || head->effects_len > STORE_PREPARED_BYTES_MAX ||
+        store_prepared_of(store, store_batch_source(head->id)) != NULL ||
+        slot_set_first_common(&head->locks, store_locks(store)) < KEY_SLOTS) {
+        return false;
     }
-    prepared->batch = (struct store_prepared){.id = head.ids.last,
-                                              .locks = head.locks,
-                                              .growth = head.growth,
-                                              .effects = {must_malloc(head.effects_len), head.effects_len}};
+    *loader = (struct prepared_loader){.batch = {.id = head->id,
+                                                 .locks = head->locks,
+                                                 .growth = head->growth,
+                                                 .effects = {must_malloc(head->effects_len), head->effects_len}}};
     return true;
 }
 
-bool prepared_snapshot_decode(struct store *store, const struct snapshot_record *record, const uint8_t *payload,
-                              size_t *loaded)
+static bool head_decode(struct store *store, struct iovec payload, struct prepared_loader *loader)
 {
-    const struct store_prepared *batch = store_prepared(store);
+    struct head head;
+
+    if (payload.iov_len != sizeof head || prepared_has_batch(&store->slots->prepared)) {
+        return false;
+    }
+    memcpy(&head, payload.iov_base, sizeof head);
+    store->slots->prepared.ids = head.ids;
+    if (head.effects_len == 0) {
+        return head.growth == 0 && slot_set_count(&head.locks) == 0;
+    }
+    return store_batch_source(head.ids.last) == 0 &&
+           begin_batch(store, &(struct one_shot_head){head.ids.last, head.effects_len, head.growth, head.locks},
+                       loader);
+}
+
+static bool one_shot_decode(const struct store *store, struct iovec payload, struct prepared_loader *loader)
+{
+    struct one_shot_head head;
+
+    if (payload.iov_len != sizeof head) {
+        return false;
+    }
+    memcpy(&head, payload.iov_base, sizeof head);
+    return store_batch_source(head.id) != 0 && store_batch_coordinator(head.id) != store->slots->shard &&
+           begin_batch(store, &head, loader);
+}
+
+static bool effects_decode(struct store *store, struct iovec payload, struct prepared_loader *loader)
+{
+    struct store_prepared *batch = &loader->batch;
+
+    if (payload.iov_len == 0 || payload.iov_len > batch->effects.iov_len - loader->loaded) {
+        return false;
+    }
+    memcpy((uint8_t *)batch->effects.iov_base + loader->loaded, payload.iov_base, payload.iov_len);
+    loader->loaded += payload.iov_len;
+    if (loader->loaded < batch->effects.iov_len) {
+        return true;
+    }
+    if (!batch_is_valid(batch)) {
+        return false;
+    }
+    prepared_add(store, batch);
+    batch->effects = (struct iovec){0};
+    return true;
+}
+
+static bool marks_decode(struct store *store, struct iovec payload)
+{
+    struct store_batch_mark mark;
+    bool ok = payload.iov_len % sizeof mark == 0;
+
+    for (size_t at = 0; ok && at < payload.iov_len; at += sizeof mark) {
+        memcpy(&mark, (const uint8_t *)payload.iov_base + at, sizeof mark);
+        ok = prepared_mark(store, &mark);
+    }
+    return ok;
+}
+
+bool prepared_snapshot_decode(struct store *store, const struct snapshot_record *record, const uint8_t *bytes,
+                              struct prepared_loader *loader)
+{
+    const struct iovec payload = {(void *)(uintptr_t)bytes, record->value_len};
 
     if (store->slots == NULL || record->revision != 0 || record->name_len != 0 || record->has_deadline) {
         return false;
     }
-    if (batch == NULL) {
-        return record->value_len == sizeof(struct head) && head_decode(&store->slots->prepared, payload);
+    if (loader->batch.effects.iov_base != NULL) {
+        return record->type == SNAPSHOT_PREPARED && effects_decode(store, payload, loader);
     }
-    if (record->value_len == 0 || record->value_len > batch->effects.iov_len - *loaded) {
-        return false;
-    }
-    memcpy((uint8_t *)batch->effects.iov_base + *loaded, payload, record->value_len);
-    *loaded += record->value_len;
-    return true;
+    return record->type == SNAPSHOT_PREPARED ? head_decode(store, payload, loader)
+           : record->type == SNAPSHOT_MARKS  ? marks_decode(store, payload)
+                                             : one_shot_decode(store, payload, loader);
 }
 
-bool prepared_snapshot_end(struct store *store, size_t loaded)
+bool prepared_snapshot_end(struct store *store, const struct prepared_loader *loader)
 {
-    const struct store_prepared *batch = store_prepared(store);
-
-    if (batch != NULL && (loaded != batch->effects.iov_len || !batch_is_valid(batch))) {
-        return false;
-    }
     if (store->slots != NULL) {
         prepared_refresh(store);
     }
-    return true;
+    return loader->batch.effects.iov_base == NULL;
 }

@@ -13,29 +13,44 @@
 bool store_slot_is_locked(const struct store *store, unsigned slot)
 {
     assert(slot < KEY_SLOTS);
-    return store->slots != NULL && slot_set_has(&store->slots->prepared.batch.locks, slot);
+    return store->slots != NULL && slot_set_has(&store->slots->prepared.locks, slot);
+}
+
+const struct slot_set *store_locks(const struct store *store)
+{
+    return &store->slots->prepared.locks;
+}
+
+struct held_batch *prepared_holder(const struct prepared *prepared, unsigned slot)
+{
+    for (unsigned i = 0; i < prepared->n_held; i++) {
+        if (slot_set_has(&prepared->held[i]->batch.locks, slot)) {
+            return prepared->held[i];
+        }
+    }
+    return NULL;
+}
+
+const struct store_prepared *store_prepared_with(const struct store *store, unsigned slot)
+{
+    return store_slot_is_locked(store, slot) ? &prepared_holder(&store->slots->prepared, slot)->batch : NULL;
 }
 
 unsigned store_locked_slots(const struct store *store)
 {
-    const struct store_prepared *batch = store_prepared(store);
     unsigned n = 0;
 
-    for (unsigned slot = 0; batch != NULL && slot < KEY_SLOTS; slot++) {
-        n += slot_set_has(&batch->locks, slot) && !slots_state_hides(store->slots->states[slot]);
+    for (unsigned slot = 0; store_prepared(store) != NULL && slot < KEY_SLOTS; slot++) {
+        n += store_slot_is_locked(store, slot) && !slots_state_hides(store->slots->states[slot]);
     }
     return n;
 }
 
 bool store_move_meets_lock(const struct store *store)
 {
-    const struct store_prepared *batch = store_prepared(store);
-    uint64_t both = 0;
-
-    for (unsigned i = 0; batch != NULL && i < KEY_SLOTS / 64; i++) {
-        both |= batch->locks.words[i] & store->slots->move.slots.words[i];
-    }
-    return both != 0 && !STORE_PLANT(STORE_PLANT_MOVE_IGNORES_LOCK);
+    return store_prepared(store) != NULL &&
+           slot_set_first_common(store_locks(store), &store->slots->move.slots) < KEY_SLOTS &&
+           !STORE_PLANT(STORE_PLANT_MOVE_IGNORES_LOCK);
 }
 
 /* --- Requests ----------------------------------------------------------------------------------------------------- */
@@ -63,6 +78,16 @@ static bool is_about_all_keys(struct store_request one)
             (command->categories & CATEGORY_SEARCH) != 0);
 }
 
+bool store_request_meets_any_lock(const struct store_request *request)
+{
+    bool meets = false;
+
+    for (unsigned i = 0; i < store_request_count(request) && !meets; i++) {
+        meets = is_about_all_keys(store_request_at(request, i));
+    }
+    return meets;
+}
+
 static bool is_read(const struct store_request *request)
 {
     return request->command != NULL && (request->command->flags & COMMAND_READ) != 0;
@@ -70,13 +95,11 @@ static bool is_read(const struct store_request *request)
 
 bool store_request_meets_lock(const struct store *store, const struct store_request *request)
 {
-    const struct store_prepared *batch = store_prepared(store);
-
-    if (batch == NULL || (STORE_PLANT(STORE_PLANT_READ_IGNORES_LOCK) && is_read(request)) ||
+    if (store_prepared(store) == NULL || (STORE_PLANT(STORE_PLANT_READ_IGNORES_LOCK) && is_read(request)) ||
         (STORE_PLANT(STORE_PLANT_WRITE_IGNORES_LOCK) && !is_read(request))) {
         return false;
     }
-    return store_request_meets_slots(store, request, &batch->locks);
+    return store_request_meets_slots(store, request, store_locks(store));
 }
 
 bool store_request_meets_slots(const struct store *store, const struct store_request *request,
@@ -84,10 +107,7 @@ bool store_request_meets_slots(const struct store *store, const struct store_req
 {
     struct search search = {.locks = locks};
     store_request_each_slot(store, request, search_cb, &search);
-    for (unsigned i = 0; i < store_request_count(request) && !search.found; i++) {
-        search.found = is_about_all_keys(store_request_at(request, i));
-    }
-    return search.found;
+    return search.found || store_request_meets_any_lock(request);
 }
 
 /* --- Parked keys -------------------------------------------------------------------------------------------------- */
@@ -103,24 +123,23 @@ struct parked_key {
 void prepared_park(struct store *store, const struct key *key)
 {
     const struct iovec name = key_name(key);
-    struct prepared *prepared = &store->slots->prepared;
+    struct held_batch *held = prepared_holder(&store->slots->prepared, slots_key_slot(store->slots, name));
     struct parked_key *parked = malloc(sizeof *parked + name.iov_len);
 
-    assert(prepared_has_batch(prepared));
+    assert(held != NULL);
     if (parked == NULL) {
         memory_exhausted(sizeof *parked + name.iov_len);
     }
-    *parked = (struct parked_key){.next = prepared->parked, .database = store->selected, .len = name.iov_len};
+    *parked = (struct parked_key){.next = held->parked, .database = store->selected, .len = name.iov_len};
     memcpy(parked->name, name.iov_base, name.iov_len);
-    prepared->parked = parked;
+    held->parked = parked;
 }
 
-void prepared_unpark(struct store *store)
+void prepared_unpark(struct store *store, struct held_batch *held)
 {
-    struct prepared *prepared = &store->slots->prepared;
     const unsigned selected = store->selected;
 
-    for (struct parked_key *parked = prepared->parked; parked != NULL; parked = parked->next) {
+    for (struct parked_key *parked = held->parked; parked != NULL; parked = parked->next) {
         database_select(store, parked->database);
         struct key *key = keyspace_find_any(store, (struct iovec){parked->name, parked->len});
         if (key != NULL && key_has_deadline(key)) {
@@ -129,14 +148,14 @@ void prepared_unpark(struct store *store)
         (void)pause_after(store, KEYSPACE_WORK_KEY);
     }
     database_select(store, selected);
-    prepared_forget_parked(prepared);
+    prepared_forget_parked(held);
 }
 
-void prepared_forget_parked(struct prepared *prepared)
+void prepared_forget_parked(struct held_batch *held)
 {
-    while (prepared->parked != NULL) {
-        struct parked_key *first = prepared->parked;
-        prepared->parked = first->next;
+    while (held->parked != NULL) {
+        struct parked_key *first = held->parked;
+        held->parked = first->next;
         free(first);
     }
 }

@@ -4,7 +4,7 @@
 
 #include "store/prepared.h"
 
-/* Snapshots and reports hold these bytes as they are. */
+/* The era, and the ids of source 0. Snapshots and reports hold these bytes as they are. */
 struct batch_ids {
     uint64_t era;
     struct store_batch_id last; /* the last batch that this shard has prepared */
@@ -13,40 +13,60 @@ struct batch_ids {
     struct store_batch_id committed[STORE_SHARDS_MAX];
 };
 
+struct held_batch {
+    struct store_prepared batch; /* owns its effects */
+    uint64_t digest;
+    bool flushes;              /* one of the effects is a flush */
+    struct parked_key *parked; /* locked keys that have become due */
+};
+
 /* Starts as zeros. */
 struct prepared {
     /* Replicated state */
     struct batch_ids ids;
-    struct store_prepared batch; /* owns its effects. All zeros: there is none */
+    struct held_batch *held[STORE_BATCH_SOURCES]; /* ordered by time, and then by source */
+    unsigned n_held;
+    struct store_batch_mark marks[STORE_BATCH_MARKS_MAX]; /* in the order in which source and shard first had one */
+    unsigned n_marks;
     /* Derived */
+    struct slot_set locks;
+    uint64_t growth;
     uint64_t digest; /* 0: there never was a batch */
-    bool flushes;    /* one of the effects is a flush */
+    bool flushes;    /* an effect of some batch is a flush */
     bool is_finishing;
-    struct parked_key *parked; /* locked keys that have become due */
 };
 
 static inline bool prepared_has_batch(const struct prepared *prepared)
 {
-    return prepared->batch.effects.iov_base != NULL;
+    return prepared->n_held > 0;
 }
+
+/* True if there is state that only STORE_LEVEL_ONE_SHOT has. */
+bool prepared_has_one_shots(const struct prepared *prepared);
 
 /* --- state.c: for a store with a table ---------------------------------------------------------------------------- */
 
 void prepared_fini(struct prepared *prepared);
 /* Recompute the derived fields after the replicated state has changed. */
 void prepared_refresh(struct store *store);
-/* Store a copy of a batch whose effects are valid. The store must not hold a batch yet. */
-void prepared_set_batch(struct store *store, const struct store_prepared *batch);
-/* Applies or discards the batch, and unlocks its slots. Pauses. */
-void prepared_end(struct store *store, bool commits);
+/* Stores a batch, and takes its valid effects. The store must hold no batch of that source. */
+void prepared_add(struct store *store, const struct store_prepared *batch);
+/* The same with a copy of the effects. */
+void prepared_add_copy(struct store *store, const struct store_prepared *batch, uint64_t time_ms);
+/* Applies or discards the source's batch, which must exist, and unlocks its slots. Pauses. */
+void prepared_end(struct store *store, unsigned source, bool commits);
+/* Replaces the mark of that source and shard. False: it is neither from nor for this shard, or not of a one-shot. */
+bool prepared_mark(struct store *store, const struct store_batch_mark *mark);
 
 /* --- locks.c ------------------------------------------------------------------------------------------------------ */
 
+/* NULL: the slot is not locked. */
+struct held_batch *prepared_holder(const struct prepared *prepared, unsigned slot);
 /* Notes a key of the selected database that slots_park parks because of its lock. */
 void prepared_park(struct store *store, const struct key *key);
 /* Make the keys that prepared_park has noted due again. Pauses. */
-void prepared_unpark(struct store *store);
-void prepared_forget_parked(struct prepared *prepared);
+void prepared_unpark(struct store *store, struct held_batch *held);
+void prepared_forget_parked(struct held_batch *held);
 
 /* --- format.c: docs/internals/FORMATS.md, section Prepared batches ------------------------------------------------ */
 
@@ -57,11 +77,17 @@ bool prepared_read(struct store_prepared *batch, const struct iovec *argv, unsig
 
 struct snapshot_record;
 size_t prepared_snapshot_bytes(const struct prepared *prepared);
-uint8_t *prepared_snapshot_encode(uint8_t *to, const struct prepared *prepared);
-/* One record. `*loaded` is 0 at first, and counts the bytes of effects. False: it is not valid. */
+uint8_t *prepared_snapshot_encode(uint8_t *to, const struct store *store);
+
+/* The batch whose effects are being loaded. Starts as zeros; free the effects if the load fails. */
+struct prepared_loader {
+    struct store_prepared batch;
+    size_t loaded;
+};
+/* One record. False: it is not valid. */
 bool prepared_snapshot_decode(struct store *store, const struct snapshot_record *record, const uint8_t *payload,
-                              size_t *loaded);
-/* After the last record of any snapshot. False: the effects are incomplete, or not valid. */
-bool prepared_snapshot_end(struct store *store, size_t loaded);
+                              struct prepared_loader *loader);
+/* After the last record of any snapshot. False: some effects are incomplete. */
+bool prepared_snapshot_end(struct store *store, const struct prepared_loader *loader);
 
 #endif

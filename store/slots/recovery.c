@@ -16,7 +16,7 @@
 #define GOAL_SETTING "balance-goal"
 
 enum { BALLOT, EPOCH, REVISION, TOKEN, MOVE };
-enum { ARG_OWNERS = 6, ARG_COMMITTED }; /* argument positions of the subcommand `resume` */
+enum { ARG_OWNERS = 6, ARG_COMMITTED, ARG_MARKS }; /* argument positions of the subcommand `resume` */
 
 bool store_is_recovering(const struct store *store)
 {
@@ -104,23 +104,52 @@ void store_recovery_widen(struct store *store, const struct store *of, const str
     }
     slots->prepared.ids = of->slots->prepared.ids;
     attach(store, slots);
-    if (store_prepared(of) != NULL && !of->slots->prepared.flushes) { /* a flush would remove the added keys */
-        prepared_set_batch(store, store_prepared(of));
+    for (unsigned i = 0; i < of->slots->prepared.n_marks; i++) {
+        (void)prepared_mark(store, &of->slots->prepared.marks[i]);
+    }
+    for (unsigned i = 0; i < of->slots->prepared.n_held; i++) {
+        const struct held_batch *held = of->slots->prepared.held[i];
+        if (!held->flushes) { /* a flush would remove the added keys */
+            prepared_add_copy(store, &held->batch, store_prepared_time_ms(&held->batch));
+        }
     }
     prepared_refresh(store);
 }
 
 /* --- The commands ------------------------------------------------------------------------------------------------- */
 
+/* The part of a report that only a store with one-shot batches has. Returns its end. */
+static uint8_t *report_one_shots(uint8_t *to, const struct prepared *p)
+{
+    uint8_t *at = to + SLOTS_REPORT_ONE_SHOTS_HEAD_BYTES;
+    uint32_t n_held = 0;
+
+    if (!prepared_has_one_shots(p)) {
+        return to;
+    }
+    for (unsigned i = 0; i < p->n_held; i++) {
+        if (store_batch_source(p->held[i]->batch.id) != 0) {
+            memcpy(at, &p->held[i]->batch.id, sizeof(struct store_batch_id));
+            at += sizeof(struct store_batch_id);
+            n_held++;
+        }
+    }
+    (void)entry_store32(entry_store32(entry_store64(to, SLOTS_REPORT_ONE_SHOTS), n_held), p->n_marks);
+    memcpy(at, p->marks, p->n_marks * sizeof *p->marks);
+    return at + p->n_marks * sizeof *p->marks;
+}
+
 static void reply_report(struct change *c)
 {
     const struct store *store = c->store;
-    uint8_t *report = must_malloc(SLOTS_REPORT_HEAD_BYTES + SLOTS_BYTES_MAX);
+    const struct prepared *p = &c->slots->prepared;
+    uint8_t *report = must_malloc(SLOTS_REPORT_ONE_SHOTS_HEAD_BYTES + p->n_held * sizeof(struct store_batch_id) +
+                                  sizeof p->marks + SLOTS_REPORT_HEAD_BYTES + SLOTS_BYTES_MAX);
+    uint8_t *head = report_one_shots(report, p), *table = head + SLOTS_REPORT_HEAD_BYTES;
 
-    uint8_t *at = entry_store64(entry_store64(report, store->revision), store->tokens.last);
-    memcpy(entry_store64(at, store->time_ms), &c->slots->prepared.ids, sizeof c->slots->prepared.ids);
-    at = report + SLOTS_REPORT_HEAD_BYTES;
-    reply_bulk(c->call, (struct iovec){report, SLOTS_REPORT_HEAD_BYTES + slots_encode(at, c->slots)});
+    uint8_t *at = entry_store64(entry_store64(head, store->revision), store->tokens.last);
+    memcpy(entry_store64(at, store->time_ms), &p->ids, sizeof p->ids);
+    reply_bulk(c->call, (struct iovec){report, (size_t)(table - report) + slots_encode(table, c->slots)});
     c->has_replied = true;
     free(report);
 }
@@ -195,10 +224,10 @@ const char *slots_resolve_after_loss(struct change *c)
     return end_round(c, slot_set_count(&taken) > 0);
 }
 
-static bool loses_locked_slot(const struct slots *slots, const struct slots *table)
+static bool loses_locked_slot(const struct slots *slots, const struct store_prepared *batch, const struct slots *table)
 {
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
-        if (slot_set_has(&slots->prepared.batch.locks, slot) && slots->owners[slot] == slots->shard &&
+        if (slot_set_has(&batch->locks, slot) && slots->owners[slot] == slots->shard &&
             table->owners[slot] != slots->shard) {
             return true;
         }
@@ -211,21 +240,56 @@ static bool loses_locked_slot(const struct slots *slots, const struct slots *tab
 static void resume_batches(struct change *c, const struct slots *table)
 {
     struct batch_ids *ids = &c->slots->prepared.ids;
+    const struct store_prepared *batch;
 
-    if (c->call->argc > ARG_COMMITTED) {
+    if (c->call->argc > ARG_COMMITTED && c->call->argv[ARG_COMMITTED].iov_len > 0) {
         memcpy(ids->committed, c->call->argv[ARG_COMMITTED].iov_base, sizeof ids->committed);
+    }
+    if (c->call->argc > ARG_COMMITTED) {
         ids->era = STORE_PLANT(STORE_PLANT_RECOVERY_KEEPS_ERA) ? ids->era : c->numbers[EPOCH];
         prepared_refresh(c->store);
-    } else if (loses_locked_slot(c->slots, table) && !c->slots->prepared.is_finishing) {
-        prepared_end(c->store, false);
+    }
+    for (unsigned i = 0; (batch = store_prepared_at(c->store, i)) != NULL;) {
+        if (loses_locked_slot(c->slots, batch, table)) {
+            prepared_end(c->store, store_batch_source(batch->id), false);
+        } else {
+            i++;
+        }
+    }
+}
+
+/* Takes the marks that the copy may lack, and ends its own one-shot batches: their coordinators may be gone by now. */
+static void resume_one_shots(struct change *c)
+{
+    const struct iovec marks = c->call->argc > ARG_MARKS ? c->call->argv[ARG_MARKS] : (struct iovec){0};
+    struct store_sources commits = {{false}};
+    struct store_batch_mark mark;
+
+    for (size_t at = 0; at < marks.iov_len; at += sizeof mark) {
+        memcpy(&mark, (const uint8_t *)marks.iov_base + at, sizeof mark);
+        if (mark.shard == c->slots->shard) {
+            commits.has[store_batch_source(mark.id)] = true;
+        } else if (prepared_mark(c->store, &mark)) {
+            prepared_refresh(c->store);
+        }
+    }
+    for (unsigned source = 1; source < STORE_BATCH_SOURCES; source++) {
+        if (store_prepared_of(c->store, source) != NULL) {
+            prepared_end(c->store, source, commits.has[source]);
+        }
     }
 }
 
 static bool has_valid_ids(const struct change *c)
 {
-    return c->call->argc == ARG_COMMITTED ||
-           (c->call->argc == ARG_COMMITTED + 1 &&
-            c->call->argv[ARG_COMMITTED].iov_len == sizeof c->slots->prepared.ids.committed);
+    const unsigned argc = c->call->argc;
+    const size_t len = argc > ARG_COMMITTED ? c->call->argv[ARG_COMMITTED].iov_len : 0;
+
+    if (argc == ARG_MARKS + 1) {
+        return (len == 0 || len == sizeof c->slots->prepared.ids.committed) &&
+               c->call->argv[ARG_MARKS].iov_len % sizeof(struct store_batch_mark) == 0;
+    }
+    return argc == ARG_COMMITTED || (argc == ARG_COMMITTED + 1 && len == sizeof c->slots->prepared.ids.committed);
 }
 
 static const char *take_empty_slots(struct change *c, const struct slots *table)
@@ -252,7 +316,8 @@ const char *slots_resume(struct change *c)
     if (slots->leftover_keys > 0) {
         return "TRYAGAIN keys of incomplete slots are still being dropped";
     }
-    struct slots *table = has_valid_ids(c) ? slots_decode(owners.iov_base, owners.iov_len) : NULL;
+    struct slots *table =
+        has_valid_ids(c) && !slots->prepared.is_finishing ? slots_decode(owners.iov_base, owners.iov_len) : NULL;
     error = table != NULL ? take_empty_slots(c, table) : SYNTAX;
     if (error != NULL) {
         slots_free(table);
@@ -264,5 +329,7 @@ const char *slots_resume(struct change *c)
     slots_free(table);
     slots->move = (struct store_move){.stage = STORE_MOVE_NONE};
     slots->is_recovering = false;
-    return end_round(c, true);
+    (void)end_round(c, true);
+    resume_one_shots(c);
+    return NULL;
 }

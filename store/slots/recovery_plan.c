@@ -31,6 +31,11 @@ struct store_recovery_plan {
     /* For a coordinator that resumes. By shard: the batch that it has prepared last, the one that it has applied last,
      * and the one that the coordinator has committed for it. */
     struct store_batch_id prepared[STORE_SHARDS_MAX], applied[STORE_SHARDS_MAX], committed[STORE_SHARDS_MAX];
+    /* One-shot batches: the prepared ones that the resuming shard holds or coordinates, and all that are committed. */
+    bool has_one_shots;
+    struct store_batch_mark held[STORE_BATCH_MARKS_MAX];
+    struct store_batch_id marked[STORE_SHARDS_MAX * STORE_BATCH_MARKS_MAX];
+    unsigned n_held, n_marked;
     char numbers[5][24];
     char operand[SLOTS_BYTES_MAX];
 };
@@ -134,10 +139,52 @@ static void decide_batches(struct store_recovery_plan *v)
             }
         }
     }
+    unsigned n = 0;
+    for (unsigned i = 0; i < v->n_held; i++) {
+        bool is_marked = false;
+        for (unsigned k = 0; k < v->n_marked && !is_marked; k++) {
+            is_marked = store_batch_id_compare(v->held[i].id, v->marked[k]) == 0;
+        }
+        v->held[n] = v->held[i];
+        n += is_marked;
+    }
+    v->n_held = n;
+}
+
+/* Takes the one-shot batches off the front of a report, if it has any. False: they are malformed. */
+static bool hear_one_shots(struct store_recovery_plan *v, unsigned shard, struct iovec *report)
+{
+    const uint8_t *bytes = report->iov_base, *at = bytes + SLOTS_REPORT_ONE_SHOTS_HEAD_BYTES;
+    struct store_batch_id id;
+
+    if (report->iov_len < SLOTS_REPORT_ONE_SHOTS_HEAD_BYTES || entry_load64(bytes) != SLOTS_REPORT_ONE_SHOTS) {
+        return true;
+    }
+    const size_t n_held = entry_load32(bytes + 8), n_marks = entry_load32(bytes + 12);
+    const size_t len = (size_t)(at - bytes) + n_held * sizeof id + n_marks * sizeof(struct store_batch_mark);
+    if (len > report->iov_len || n_marks > sizeof v->marked / sizeof *v->marked - v->n_marked) {
+        return false;
+    }
+    for (size_t i = 0; i < n_held + n_marks; at += i++ < n_held ? sizeof id : sizeof(struct store_batch_mark)) {
+        memcpy(&id, at, sizeof id);
+        v->epoch = max_u64(v->epoch, id.era);
+        if (i >= n_held) {
+            v->marked[v->n_marked++] = id;
+        } else if ((shard == v->round.shard || store_batch_coordinator(id) == v->round.shard) &&
+                   v->n_held < STORE_BATCH_MARKS_MAX) {
+            v->held[v->n_held++] = (struct store_batch_mark){.id = id, .shard = shard};
+        }
+    }
+    v->has_one_shots = true;
+    *report = (struct iovec){(uint8_t *)report->iov_base + len, report->iov_len - len};
+    return true;
 }
 
 bool store_recovery_plan_add_report(struct store_recovery_plan *v, unsigned shard, struct iovec report)
 {
+    if (!hear_one_shots(v, shard, &report)) {
+        return false;
+    }
     const uint8_t *bytes = report.iov_base;
     struct slots *from = report.iov_len > SLOTS_REPORT_HEAD_BYTES
                              ? slots_decode(bytes + SLOTS_REPORT_HEAD_BYTES, report.iov_len - SLOTS_REPORT_HEAD_BYTES)
@@ -216,8 +263,11 @@ unsigned store_recovery_plan_command(struct store_recovery_plan *v, unsigned sha
     }
     const size_t len = resumes ? slots_encode((uint8_t *)v->operand, &v->table) : format_taken(v, shard);
     argv[argc++] = (struct iovec){v->operand, len};
-    if (resumes && shard == 0) {
-        argv[argc++] = (struct iovec){v->committed, sizeof v->committed};
+    if (resumes && (shard == 0 || v->has_one_shots)) {
+        argv[argc++] = (struct iovec){v->committed, shard == 0 ? sizeof v->committed : 0};
+    }
+    if (resumes && v->has_one_shots) {
+        argv[argc++] = (struct iovec){v->held, v->n_held * sizeof *v->held};
     }
     return argc;
 }

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <stdio.h>
+#include <string.h>
 
 bool slot_set_put(struct slot_set *set, unsigned first, unsigned end, bool is_member)
 {
@@ -118,4 +119,48 @@ bool slot_set_parse(struct slot_set *set, struct iovec text)
         (void)slot_set_put(set, first, last + 1, true);
     } while (take_sign(text, &at, ','));
     return at == text.iov_len;
+}
+
+unsigned slot_set_first_common(const struct slot_set *a, const struct slot_set *b)
+{
+    for (unsigned i = 0; i < KEY_SLOTS / 64; i++) {
+        const uint64_t both = a->words[i] & b->words[i];
+        if (both != 0) {
+            return 64 * i + (unsigned)__builtin_ctzll(both);
+        }
+    }
+    return KEY_SLOTS;
+}
+
+size_t slot_set_encode(const struct slot_set *set, uint8_t to[sizeof(struct slot_set)])
+{
+    size_t len = 0;
+
+    for (unsigned i = 0; i < KEY_SLOTS / 64; i++) {
+        for (uint64_t word = set->words[i]; word != 0 && len < sizeof *set; word &= word - 1) {
+            const uint16_t slot = (uint16_t)(64 * i + (unsigned)__builtin_ctzll(word));
+            memcpy(to + len, &slot, sizeof slot);
+            len += sizeof slot;
+        }
+    }
+    if (len == sizeof *set) {
+        memcpy(to, set, len);
+    }
+    return len;
+}
+
+bool slot_set_decode(struct slot_set *set, struct iovec bytes)
+{
+    if (bytes.iov_len == sizeof *set) {
+        memcpy(set, bytes.iov_base, sizeof *set);
+        return true;
+    }
+    bool ok = bytes.iov_len < sizeof *set && bytes.iov_len % 2 == 0;
+    for (size_t at = 0; ok && at < bytes.iov_len; at += 2) {
+        uint16_t slot;
+        memcpy(&slot, (const uint8_t *)bytes.iov_base + at, sizeof slot);
+        ok = slot < KEY_SLOTS;
+        slot_set_add(set, slot % KEY_SLOTS);
+    }
+    return ok;
 }

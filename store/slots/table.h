@@ -89,7 +89,7 @@ static inline enum store_slot_state slots_state_of(const struct slots *slots, st
 /* True if requests, expiry and eviction may change the keys of the slot. */
 static inline bool slots_is_usable(const struct slots *slots, unsigned slot)
 {
-    return slots->states[slot] == STORE_SLOT_OPEN && !slot_set_has(&slots->prepared.batch.locks, slot);
+    return slots->states[slot] == STORE_SLOT_OPEN && !slot_set_has(&slots->prepared.locks, slot);
 }
 
 /* The other shard of the move. */
@@ -117,6 +117,10 @@ static inline bool slots_has_all_keys(const struct slots *slots, unsigned slot)
 /* The reply to `fence` has the store's revision, token and time, and the ids of batches, before the table. */
 #define SLOTS_REPORT_IDS_AT 24u
 #define SLOTS_REPORT_HEAD_BYTES (SLOTS_REPORT_IDS_AT + sizeof(struct batch_ids))
+/* A store with one-shot batches puts this in front, which no revision equals; the numbers of its prepared ones and of
+ * its marks; and then their ids and the marks. */
+#define SLOTS_REPORT_ONE_SHOTS UINT64_MAX
+#define SLOTS_REPORT_ONE_SHOTS_HEAD_BYTES 16u
 /* Encodes the table into `to`, which has space for SLOTS_BYTES_MAX. Returns the length. */
 size_t slots_encode(uint8_t *to, const struct slots *slots);
 /* Decodes the replicated fields only. NULL: the bytes are not valid. */

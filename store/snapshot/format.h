@@ -15,7 +15,7 @@
 #include "store/settings.h"
 
 #define SNAPSHOT_MAGIC "LSTPKEYS"
-#define SNAPSHOT_VERSION 7u
+#define SNAPSHOT_VERSION 8u
 /* Version 6 holds nothing of transactions across shards. Version 5 holds neither slots nor cells. Version 4 holds
  * neither request ids nor parts. Version 3 holds no chunked strings. Version 2 holds no prefixes. Version 1 begins like
  * the files that hold such streams. It has no number of the digest's formula, which is 1, and holds neither settings
@@ -54,6 +54,8 @@ enum snapshot_record_kind {
  * shorter last one. */
 #define SNAPSHOT_SLOTS 20u
 #define SNAPSHOT_PREPARED 21u /* after that table (store/prepared/state.h) */
+#define SNAPSHOT_ONE_SHOT 22u /* the head of a further prepared batch */
+#define SNAPSHOT_MARKS 23u
 
 /* In the type of a script's record: further chunks of the text follow at once. */
 #define SNAPSHOT_MORE 4u

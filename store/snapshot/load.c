@@ -75,7 +75,7 @@ struct store_loader {
     uint8_t *script;
     size_t script_len;
     struct slots_reader slots;
-    size_t prepared_len; /* for prepared_snapshot_decode */
+    struct prepared_loader prepared;
     /* A unit of which only the beginning has come. */
     size_t held;
     uint8_t hold[UNIT_MAX];
@@ -107,6 +107,7 @@ void store_loader_free(struct store_loader *loader)
         XXH3_freeState(loader->open_hash);
         free(loader->script);
         free(loader->slots.bytes);
+        free(loader->prepared.batch.effects.iov_base);
         collection_reader_fini(&loader->collection);
         free(loader);
     }
@@ -534,8 +535,8 @@ static bool tokens_read(struct store_loader *loader, const struct snapshot_recor
         return (!loader->reserved && snapshot_slots_decode(&loader->slots, record, payload, loader->store)) ||
                refuse(loader, "the table of slots is not valid");
     }
-    if (record->type == SNAPSHOT_PREPARED && record->database == 0) {
-        return prepared_snapshot_decode(loader->store, record, payload, &loader->prepared_len) ||
+    if (record->type >= SNAPSHOT_PREPARED && record->type <= SNAPSHOT_MARKS && record->database == 0) {
+        return prepared_snapshot_decode(loader->store, record, payload, &loader->prepared) ||
                refuse(loader, "the prepared batch is not valid");
     }
     if (record->type > SNAPSHOT_FILL || record->database != 0) {
@@ -802,7 +803,7 @@ static bool dataset_check(struct store_loader *loader)
 {
     const struct store *store = loader->store;
     const struct snapshot_header *header = &loader->header;
-    if (!prepared_snapshot_end(loader->store, loader->prepared_len)) {
+    if (!prepared_snapshot_end(loader->store, &loader->prepared)) {
         return refuse(loader, "the effects of the prepared batch are not valid");
     }
     if (STORE_PLANT(STORE_PLANT_INCONSISTENT_VIEW)) {

@@ -128,7 +128,7 @@ static bool tables_copy(struct store_snapshot *snapshot, const struct store *sto
     to = databases_encode(to, store);
     assert((size_t)(to - snapshot->tables) == bytes - slots_bytes_max(store));
     if (store->slots != NULL) {
-        to = prepared_snapshot_encode(snapshot_slots_encode(to, store->slots), &store->slots->prepared);
+        to = prepared_snapshot_encode(snapshot_slots_encode(to, store->slots), store);
     }
     snapshot->tables_end = (size_t)(to - snapshot->tables);
     snapshot->tables_digests = tables_digests(store);
@@ -139,7 +139,7 @@ static bool tables_copy(struct store_snapshot *snapshot, const struct store *sto
 static uint32_t version_of(const struct store *store)
 {
     if (store->slots != NULL && store->slots->prepared.digest != 0) {
-        return 7;
+        return prepared_has_one_shots(&store->slots->prepared) ? 8 : 7;
     }
     if (store->slots != NULL || store->merge != NULL) {
         return 6;

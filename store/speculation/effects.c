@@ -38,18 +38,19 @@ static uint64_t hash_of_ok(void)
     return hash.value;
 }
 
-/* Logs the coordinator's time, from which TTLs count. It is a participant's first effect if their times differ. */
+/* Logs the coordinator's time, from which TTLs count. It is the first effect if the speculation's time differs. */
 static void add_origin(struct store_scripts *s)
 {
     const struct iovec argv[] = {arg_of("lockstep.origin"), {&s->overlay.store->origin_ms, sizeof(uint64_t)}};
     const struct store_command *command = store_command_find(argv[0].iov_base, argv[0].iov_len);
     add(s, &(struct store_request){.command = command, .argv = argv, .argc = 2}, hash_of_ok());
     s->n_incidental++;
+    s->has_logged_origin = true;
 }
 
 void effects_log(struct store_scripts *s, const struct store_request *command, uint64_t reply_hash)
 {
-    if (s->overlay.store->origin_ms != 0 && s->served_checksum == 0) {
+    if (s->overlay.store->origin_ms != 0 && !s->has_logged_origin) {
         add_origin(s);
     }
     add(s, command, reply_hash);
@@ -140,21 +141,26 @@ static uint32_t replay(struct overlay *o, struct store_entry_reader *reader)
     return checksum;
 }
 
-bool store_speculation_verify(struct store_scripts *s)
+uint32_t store_speculation_served_checksum(const struct store_scripts *s)
 {
-    const struct iovec effects = store_prepared(s->store)->effects;
+    assert(s->serves);
+    return s->served_checksum;
+}
+
+bool store_speculation_verify(struct store_scripts *s, const struct store_prepared *batch, uint32_t checksum)
+{
+    const struct iovec effects = batch->effects;
     const struct entry_header header = entry_header_load(effects.iov_base);
     struct overlay *o = &s->overlay;
     const struct store_pause pause = o->store->pause;
     struct store_entry_reader reader;
-    assert(s->serves);
-    if (s->served_checksum == 0) {
+    if (checksum == 0) {
         return true;
     }
     store_set_pause(o->store, &s->store->pause);
     store_entry_reader_init(&reader, effects.iov_base, effects.iov_len);
     overlay_begin(o, header.time_ms, header.level);
-    const bool agrees = replay(o, &reader) == s->served_checksum;
+    const bool agrees = replay(o, &reader) == checksum;
     overlay_end(o);
     store_set_pause(o->store, &pause);
     s->store->stats.mismatches += !agrees && !reader.no_memory;

@@ -457,7 +457,7 @@ bool speculation_execute(struct store_scripts *s, const struct store_request *re
     run_request(s, request, replies);
     replies->max = 0;
     check_early(s);
-    if (s->cross.exchange.host.exchange != NULL && !s->writes) {
+    if (s->cross.exchange.host.owner != NULL && !s->writes) {
         s->writes = !is_without_effect(s);
     }
     return true;
@@ -520,7 +520,7 @@ void store_speculation_begin(struct store_scripts *s, const struct store_specula
     s->reach = STORE_REACH_SLOT;
     s->request = s->n_requests = 0;
     s->failure.kind = STORE_FAILURE_NONE;
-    s->serves = s->writes = s->has_used_variables = false;
+    s->serves = s->writes = s->has_used_variables = s->has_logged_origin = false;
     s->cross.all_shards = 0;
     s->spoiled = false;
     s->texts_flushed = false;
@@ -570,7 +570,7 @@ void store_speculation_end(struct store_scripts *s)
     reply_record_clear(&s->reply);
     effects_clear(s);
     overlay_end(&s->overlay);
-    if (s->cross.exchange.host.exchange != NULL) {
+    if (s->cross.exchange.host.owner != NULL) {
         exchange_fini(&s->cross.exchange);
     }
 }

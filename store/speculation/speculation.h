@@ -87,6 +87,7 @@ struct store_scripts {
     unsigned request, n_requests; /* the running request's number, and how many have begun */
     struct store_failure failure;
     bool writes;              /* a request of the speculation has effects, or may get some in another shard */
+    bool has_logged_origin;   /* the effects have lockstep.origin */
     struct cross cross;       /* at the coordinator */
     bool serves;              /* the speculation runs frames for a coordinator */
     struct slot_set locks;    /* the slots that a participant's speculation has used */

@@ -99,26 +99,50 @@ enum store_tier_state store_tier_prefetch(struct store *store, const struct stor
     return p.state;
 }
 
-/* Returns the effects that a step of a two-phase commit in the entry prepares or applies, or nothing. */
-static struct iovec prefetch_writes(struct tier_prefetch *p, struct iovec entry)
+static void prefetch_effects(struct tier_prefetch *p, struct iovec effects)
 {
     struct store_entry_reader reader;
-    struct store_prepared batch = {0};
 
-    store_entry_reader_init(&reader, entry.iov_base, entry.iov_len);
+    store_entry_reader_init(&reader, effects.iov_base, effects.iov_len);
+    while (!p->is_repeated && store_entry_next_command(&reader)) {
+        if (reader.request.command != NULL && (reader.request.command->flags & COMMAND_WRITE) != 0) {
+            prefetch_command(p, &reader.request);
+        }
+    }
+    store_entry_reader_fini(&reader);
+}
+
+/* A step of a two-phase commit needs the keys of the effects that it prepares or applies. */
+static void prefetch_step(struct tier_prefetch *p, const struct store_request *step)
+{
+    struct store_prepared batch;
+    struct store_batch_id id;
+
+    if (prepared_read(&batch, step->argv, step->argc)) {
+        prefetch_effects(p, batch.effects);
+    } else if (step->argv[PREPARE_NUMBERS].iov_len >= sizeof id) {
+        memcpy(&id, step->argv[PREPARE_NUMBERS].iov_base, sizeof id);
+        const struct store_prepared *held = store_prepared_of(p->tier->store, store_batch_source(id));
+        if (held != NULL) {
+            prefetch_effects(p, held->effects);
+        }
+    }
+}
+
+static void prefetch_writes(struct tier_prefetch *p, const void *data, size_t len)
+{
+    struct store_entry_reader reader;
+
+    store_entry_reader_init(&reader, data, len);
     while (!p->is_repeated && store_entry_next_command(&reader)) {
         const struct store_request *one = &reader.request;
         if (one->command != NULL && one->command->id == COMMAND_ID_BATCH) {
-            const struct store_prepared *held = store_prepared(p->tier->store);
-            if (!prepared_read(&batch, one->argv, one->argc) || reader.is_compressed) {
-                batch.effects = held != NULL ? held->effects : (struct iovec){0};
-            }
+            prefetch_step(p, one);
         } else if (one->command != NULL && (one->command->flags & COMMAND_WRITE) != 0) {
             prefetch_command(p, one);
         }
     }
     store_entry_reader_fini(&reader);
-    return batch.effects;
 }
 
 enum store_tier_state store_tier_prefetch_entry(struct store *store, const void *data, size_t len,
@@ -130,10 +154,7 @@ enum store_tier_state store_tier_prefetch_entry(struct store *store, const void 
         store_entry_check(data, len) != STORE_OK || store_entry_is_part(data)) {
         return STORE_TIER_READY;
     }
-    const struct iovec effects = prefetch_writes(&p, (struct iovec){(void *)(uintptr_t)data, len});
-    if (effects.iov_len > 0) {
-        (void)prefetch_writes(&p, effects);
-    }
+    prefetch_writes(&p, data, len);
     tier_fetches_start(p.tier, STORE_TIER_READ);
     return p.state;
 }

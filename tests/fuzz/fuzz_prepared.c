@@ -50,8 +50,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     (void)store_entry_keys(one, data, size, key_cb, NULL);
     store_apply(one, data, size, NULL);
     copy(two, one);
-    store_prepared_resolve(one, true);
-    store_prepared_resolve(two, true);
+    store_prepared_resolve(one, 0, true);
+    store_prepared_resolve(two, 0, true);
     check(store_digest(one) == store_digest(two));
     store_free(one);
     store_free(two);

@@ -91,6 +91,8 @@ struct sim_knobs sim_knobs_draw(uint64_t seed)
     knobs.compresses = sim_random_chance(&random, 500000);
     knobs.server.window_us = vary(&random, knobs.server.window_us, 1, 20);
     knobs.server.shared_window_us = vary(&random, knobs.server.shared_window_us, 1, 20);
+    knobs.server.one_shot_bytes =
+        sim_random_chance(&random, 200000) ? vary(&random, 1, 1, 200) : knobs.server.one_shot_bytes;
     return knobs;
 }
 
@@ -130,7 +132,8 @@ void sim_knobs_print(const struct sim_knobs *knobs)
            b->entry_keys, b->record_keys, b->tick_keys, b->step_fields, b->step_legs, b->backlog_steps);
     printf("frame_bytes %u, entries_in_flight %u, round_trips %u, victims %u, forward_bytes %zu, move_bytes %zu, ",
            b->frame_bytes, l->entries_in_flight, l->round_trips, l->victims, l->forward_bytes, l->move_bytes);
-    printf("window_us %u, shared_window_us %u, ", l->window_us, l->shared_window_us);
+    printf("one_shot_bytes %zu, window_us %u, shared_window_us %u, ", l->one_shot_bytes, l->window_us,
+           l->shared_window_us);
     printf("slow_commit_us %u, batch_bytes %u, level %u, compresses %d\n", l->slow_commit_us, knobs->batch_bytes,
            knobs->level, knobs->compresses);
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "tests/sim/sim_knobs.h"
 #include "tests/sim/sites/scenarios.h"
 
 extern const struct sim_scenario sim_scenarios_crashes[], sim_scenarios_links[], sim_scenarios_leases[],
@@ -68,6 +69,9 @@ void sim_scenario_set_options(const struct sim_scenario *scenario, struct sim_cl
     static const struct sim_scenario_options *const all[] = {sim_scenario_options_timeouts, sim_scenario_options_expiry,
                                                              sim_scenario_options_tiering};
 
+    if (strstr(scenario->name, SIM_INTERACTIVE) != NULL) {
+        sim_knobs.server.one_shot_bytes = 1;
+    }
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         for (const struct sim_scenario_options *o = all[i]; o->name != NULL; o++) {
             if (strcmp(o->name, scenario->name) == 0) {

@@ -15,6 +15,15 @@ struct sim_scenario {
     void (*run)(struct sim_cluster *cluster);
 };
 
+/* A scenario whose name ends like this has no one-shot batches: the first shard coordinates all transactions. */
+#define SIM_INTERACTIVE "-interactive"
+/* Two rows of a table: a scenario, and its twin with interactive batches. */
+#define SIM_BOTH_BATCHES(name, doc, ...)                                                                               \
+    {name, doc, __VA_ARGS__},                                                                                          \
+    {                                                                                                                  \
+        name SIM_INTERACTIVE, doc, __VA_ARGS__                                                                         \
+    }
+
 /* Of the few scenarios whose nodes have other options than usual: called before the first start. */
 struct sim_scenario_options {
     const char *name; /* of the scenario; NULL ends a table */

@@ -156,7 +156,9 @@ static void shard_end(struct shard *shard, bool commits, bool is_participant)
     if (commits && is_participant) {
         store_batch_op_prepare(&step, &batch);
         shard_apply(shard, &step.request, NULL);
-        (void)store_speculation_verify(shard->scripts); /* store_mismatches counts a failure */
+        (void)store_speculation_verify(
+            shard->scripts, store_prepared(shard->store),
+            store_speculation_served_checksum(shard->scripts)); /* store_mismatches counts a failure */
         store_batch_op_finish(&step, (struct store_batch_id){.term = 2}, batch.id);
         shard_apply(shard, &step.request, NULL);
     } else if (commits) {

@@ -83,6 +83,12 @@ bool transactions_open(struct executor *executor, const struct transaction_links
     (void)executor, (void)links;
     return true;
 }
+uint64_t transactions_oldest_ms(const struct executor *executor)
+{
+    (void)executor;
+    return 0;
+}
+
 void transactions_stop(struct executor *executor)
 {
     (void)executor;

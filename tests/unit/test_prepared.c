@@ -237,7 +237,7 @@ START_TEST(large_effects_pass_through_parts_and_snapshots)
         store_apply(p->store, part.data, part.len, NULL);
         reload(p);
     }
-    store_prepared_resolve(p->store, true);
+    store_prepared_resolve(p->store, 0, true);
     EXPECT(p, "strlen a", ":100000");
     bytes_fini(&whole);
     bytes_fini(&effects);
@@ -295,7 +295,7 @@ START_TEST(a_recovered_coordinator_commits_what_any_shard_knows_as_committed)
     }
     recover(0);
     const struct store_batch_id first = {.era = store_batch_era(shards[0].store), .term = 1, .number = 1};
-    finish(p, first, store_committed(shards[0].store, 1));
+    finish(p, first, store_committed(shards[0].store, 0, 1).id);
     ck_assert(store_may_prepare(p->store, first));
     EXPECT(p, "get a", _i == COPY_KNOWS || _i == PARTICIPANT_KNOWS ? "$1" : "_");
 }

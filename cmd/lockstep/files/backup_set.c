@@ -88,13 +88,22 @@ static bool fail(const char *path, char error[S3_ERROR_MAX])
 static bool shard_parse(FILE *list, struct backup_shard *shard)
 {
     static char slots[1 + 70000];
-    static_assert(SLOT_SET_TEXT_MAX <= sizeof slots, "the width below is enough");
+    static_assert(SLOT_SET_TEXT_MAX + 5 * STORE_BATCH_SOURCES <= sizeof slots, "the width below is enough");
 
     if (fscanf(list, "%20" SCNu64 " %20" SCNu64 " %70000s ", &shard->index, &shard->term, slots) != 3) {
         return false;
     }
-    shard->commits = slots[0] == COMMITS[0];
-    char *text = slots + shard->commits;
+    char *text = slots;
+    shard->commits = (struct store_sources){{false}};
+    while (text[0] == COMMITS[0]) { /* "+SOURCE:", or only "+" for source 0 */
+        char *end = NULL;
+        const unsigned long source = strtoul(++text, &end, 10);
+        if (end[0] == ':' && source >= STORE_BATCH_SOURCES) {
+            return false;
+        }
+        shard->commits.has[end[0] == ':' ? source : 0] = true;
+        text = end[0] == ':' ? end + 1 : text;
+    }
     return strcmp(text, NO_SLOTS) == 0 || slot_set_parse(&shard->slots, (struct iovec){text, strlen(text)});
 }
 
@@ -222,7 +231,13 @@ static void shard_write(FILE *list, const struct backup_shard *shard)
 {
     char slots[SLOT_SET_TEXT_MAX];
 
-    (void)fprintf(list, " %" PRIu64 " %" PRIu64 " %s%s", shard->index, shard->term, shard->commits ? COMMITS : "",
+    (void)fprintf(list, " %" PRIu64 " %" PRIu64 " ", shard->index, shard->term);
+    for (unsigned source = 1; source < STORE_BATCH_SOURCES; source++) {
+        if (shard->commits.has[source]) {
+            (void)fprintf(list, COMMITS "%u:", source);
+        }
+    }
+    (void)fprintf(list, "%s%s", shard->commits.has[0] ? COMMITS : "",
                   slot_set_format(&shard->slots, slots) > 0 ? slots : NO_SLOTS);
 }
 

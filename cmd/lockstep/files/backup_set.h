@@ -18,8 +18,8 @@
 /* What the list says of the file of a shard. */
 struct backup_shard {
     uint64_t index, term;
-    struct slot_set slots; /* the slots whose keys are taken from this file; each slot is in one file */
-    bool commits;          /* it holds a prepared batch that was committed: for store_prepared_resolve */
+    struct slot_set slots;        /* the slots whose keys are taken from this file; each slot is in one file */
+    struct store_sources commits; /* of its prepared batches that were committed */
 };
 
 struct backup_set {

@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "cmd/files/commits.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 
@@ -30,7 +31,7 @@ struct attempt {
     struct backup_set *set;
     struct shard_snapshot *cuts;
     struct leader leaders[STORE_SHARDS_MAX];
-    struct store_batch_id committed[STORE_SHARDS_MAX]; /* by the first shard, in any order; else zeros */
+    struct commits commits;
     bool has_cut, is_busy, is_hopeless;
 };
 
@@ -193,26 +194,22 @@ static bool pause_all(struct attempt *a)
     return ok;
 }
 
-/* The last element of a reply to CUT, if there is one. The first shard's reply is read first. */
+/* The last element of a reply to CUT, if there is one: a list of ids, or an array of three. */
 static bool batches_read(struct attempt *a, unsigned i, struct reply_cursor *cursor)
 {
-    struct backup_shard *shard = &a->set->shards[i];
+    struct iovec lists[3] = {{0}};
     struct reply_item item;
+    bool ok = true;
 
-    shard->commits = false;
     if (!reply_read(cursor, &item)) {
         return true;
     }
-    if (item.type != '$' || item.is_null || item.len < sizeof a->committed[0] || item.len > sizeof a->committed) {
-        return false;
+    const bool is_array = item.type == '*' && item.integer == 3;
+    for (unsigned k = 0; ok && k < (is_array ? 3u : 1u); k++) {
+        ok = (!is_array || reply_read(cursor, &item)) && item.type == '$' && !item.is_null;
+        lists[k] = (struct iovec){(void *)(uintptr_t)item.text, item.len};
     }
-    if (i == 0) {
-        memcpy(a->committed, item.text, item.len);
-    }
-    for (unsigned k = 0; i > 0 && k < STORE_SHARDS_MAX && !shard->commits; k++) {
-        shard->commits = memcmp(&a->committed[k], item.text, sizeof a->committed[k]) == 0;
-    }
-    return true;
+    return ok && commits_add_cut(&a->commits, a->leaders[i].number, lists);
 }
 
 static bool snapshot_all(struct attempt *a)
@@ -232,6 +229,9 @@ static bool snapshot_all(struct attempt *a)
                slots_read(&cursor, &a->set->shards[i].slots) && slots_read(&cursor, &leader->given) &&
                slots_read(&cursor, &leader->ready) && batches_read(a, i, &cursor)) ||
               fail(a, i, "the reply of its leader is malformed"));
+    }
+    for (unsigned i = 0; ok && i < a->set->n; i++) {
+        (void)commits_of(&a->commits, a->leaders[i].number, &a->set->shards[i].commits);
     }
     return ok;
 }
@@ -295,7 +295,10 @@ bool backup_shards_snapshot(struct fetch *fetch, const struct seeds *seeds, stru
         return false;
     }
     for (unsigned pause = PAUSE_MS_MIN;; pause = 2 * pause < PAUSE_MS_MAX ? 2 * pause : PAUSE_MS_MAX) {
-        a = (struct attempt){.fetch = fetch, .set = set, .cuts = cuts};
+        memset(&a, 0, sizeof a);
+        a.fetch = fetch;
+        a.set = set;
+        a.cuts = cuts;
         const bool is_led = find_leaders(&a, seeds),
                    ok = is_led && pause_all(&a) && snapshot_all(&a) && assign_slots(&a);
         attempt_end(&a, ok);

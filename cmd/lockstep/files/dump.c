@@ -345,7 +345,7 @@ static void snapshot_print(struct dump *d, struct env *env, const char *name, co
             origins_print(d, dataset.store);
         }
         if (d->keys && d->shard != NULL) {
-            store_prepared_resolve(dataset.store, d->shard->commits);
+            store_prepared_resolve_all(dataset.store, &d->shard->commits);
             store_division_show(dataset.store, &d->shard->slots);
         }
         if (d->keys && !dump_keys(dataset.store, d->json)) {

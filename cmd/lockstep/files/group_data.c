@@ -98,7 +98,7 @@ static bool choose_keys(struct group_data *d, unsigned i, const char *path, stru
     if (!store_division_has(dataset->store, &set->shards[i].slots)) {
         return refuse(d, path, "it lacks slots that the list of the backup gives it");
     }
-    store_prepared_resolve(dataset->store, set->shards[i].commits);
+    store_prepared_resolve_all(dataset->store, &set->shards[i].commits);
     store_division_show(dataset->store, &set->shards[i].slots);
     return true;
 }

@@ -1,12 +1,13 @@
 /* A point is one instant, so a slot is open or frozen in one shard, or else its source has given it and its target has
- * it ready. Only one old shard is in memory at a time: such a target is loaded again when all owners are known. */
+ * it ready. Only one old shard is in memory at a time: such a target is loaded again when all owners are known.
+ * So is a shard with a prepared batch whose coordinator comes later. */
 #include "cmd/lockstep/files/restore_point.h"
 
 #include <string.h>
 #include <xxhash.h>
 
+#include "cmd/files/commits.h"
 #include "cmd/lockstep/repository/audit.h"
-#include "store/prepared.h"
 
 #define PIN_ATTEMPTS 5u
 #define PROBE_FILES 128u /* of entries, in all logs together */
@@ -20,9 +21,10 @@ struct gathering {
     struct old_shard {
         size_t log;
         struct store_move move;
+        bool is_deferred;
     } old[STORE_SHARDS_MAX];
     unsigned n_old;
-    struct store_batch_id committed[STORE_SHARDS_MAX]; /* by the first shard */
+    struct commits *commits;
 };
 
 /* Finds and pins a restore point. Retries if the point was pruned before the pin took effect. */
@@ -153,34 +155,24 @@ static bool take(struct gathering *g, struct dataset *source, const struct slot_
            storage_fail(&g->point->repository, "%s", error);
 }
 
-/* A prepared batch counts if the first shard, which is loaded first, had committed it at the point. */
-static void resolve_batch(struct gathering *g, struct store *store)
-{
-    const struct store_prepared *batch = store_prepared(store);
-
-    for (unsigned shard = 0; store_shard(store) == 0 && shard < STORE_SHARDS_MAX; shard++) {
-        g->committed[shard] = store_committed(store, shard);
-    }
-    if (batch != NULL) {
-        store_prepared_resolve(store, store_batch_id_compare(batch->id, g->committed[store_shard(store)]) == 0);
-    }
-}
-
 /* Without a table of slots, the first shard has all of them, and a further one has not joined yet. */
 static bool take_owned(struct gathering *g, struct old_shard *old)
 {
     const enum store_slot_state without_table = old == g->old ? STORE_SLOT_OPEN : STORE_SLOT_AWAY;
     struct slot_set slots = {0};
+    struct store_sources commits;
     struct dataset source;
     struct log_name name;
 
     if (!load_log(g->point, old->log, &source)) {
         return false;
     }
-    (void)points_log(g->point->batch, old->log, &name);
-    restore_fit_add(&g->point->fit, source.store, name.shard, name.group);
+    if (!old->is_deferred) {
+        (void)points_log(g->point->batch, old->log, &name);
+        restore_fit_add(&g->point->fit, source.store, name.shard, name.group);
+        g->digest = restore_point_digest(g->digest, (unsigned)(old - g->old), store_digest(source.store));
+    }
     const bool has_table = store_is_sharded(source.store);
-    g->digest = restore_point_digest(g->digest, (unsigned)(old - g->old), store_digest(source.store));
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
         const enum store_slot_state state = has_table ? store_slot_state(source.store, slot) : without_table;
         if (state == STORE_SLOT_OPEN || state == STORE_SLOT_FROZEN) {
@@ -188,8 +180,17 @@ static bool take_owned(struct gathering *g, struct old_shard *old)
         }
     }
     if (has_table) {
-        resolve_batch(g, source.store);
         old->move = *store_move(source.store);
+        commits_add_store(g->commits, source.store);
+    }
+    const bool is_decided = !has_table || commits_of(g->commits, store_shard(source.store), &commits);
+    old->is_deferred = !old->is_deferred && (!is_decided || g->old[0].is_deferred); /* the first one has the settings */
+    if (old->is_deferred) {
+        dataset_fini(&source);
+        return true;
+    }
+    if (has_table) {
+        store_prepared_resolve_all(source.store, &commits);
     }
     return take(g, &source, &slots);
 }
@@ -211,7 +212,8 @@ static bool take_given(struct gathering *g, const struct old_shard *target)
 bool restore_point_load(struct restore_point *p, const char *group, struct new_shards *shards, struct dataset *dataset,
                         struct point_end *end)
 {
-    struct gathering g = {.point = p, .shards = shards, .dataset = dataset};
+    static struct commits commits;
+    struct gathering g = {.point = p, .shards = shards, .dataset = dataset, .commits = &commits};
     struct log_name name;
     uint64_t numbers = 0;
     bool ok = true;
@@ -224,8 +226,12 @@ bool restore_point_load(struct restore_point *p, const char *group, struct new_s
         }
     }
     new_shards_keep_slots(shards, numbers);
+    memset(&commits, 0, sizeof commits);
     for (unsigned i = 0; ok && i < g.n_old; i++) {
         ok = take_owned(&g, &g.old[i]);
+    }
+    for (unsigned i = 0; ok && i < g.n_old; i++) {
+        ok = !g.old[i].is_deferred || take_owned(&g, &g.old[i]);
     }
     for (unsigned i = 0; ok && i < g.n_old; i++) {
         ok = take_given(&g, &g.old[i]);

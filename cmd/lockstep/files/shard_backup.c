@@ -64,8 +64,8 @@ static bool from_repository(const char *source, const struct shard_wanted *wante
     return ok;
 }
 
-/* Applies the file's prepared batch if the list beside the file knows it as committed. Otherwise the first shard
- * decides, after the recovery. */
+/* Applies the file's prepared batches that the list beside the file knows as committed. The recovery decides about the
+ * others. */
 static void apply_committed(const char *path, struct dataset *dataset)
 {
     static struct backup_set set; /* too large for the stack */
@@ -76,8 +76,11 @@ static void apply_committed(const char *path, struct dataset *dataset)
     const unsigned n = backup_set_read(&set, folder, why) ? set.n : 0;
     for (unsigned i = 0; i < n; i++) {
         backup_set_member(&set, i, member);
-        if (set.shards[i].commits && strcmp(member, path) == 0 && backup_set_names(&set, i, &dataset->meta, why)) {
-            store_prepared_resolve(dataset->store, true);
+        const bool is_named = strcmp(member, path) == 0 && backup_set_names(&set, i, &dataset->meta, why);
+        for (unsigned source = 0; is_named && source < STORE_BATCH_SOURCES; source++) {
+            if (set.shards[i].commits.has[source]) {
+                store_prepared_resolve(dataset->store, source, true);
+            }
         }
     }
 }

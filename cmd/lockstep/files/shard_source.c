@@ -124,7 +124,7 @@ bool shard_source_load(struct new_shards *shards, const struct backup_set *set, 
         } else {
             end->digest = XXH3_64bits_withSeed(&own.digest, sizeof own.digest, end->digest);
         }
-        store_prepared_resolve(shard.store, set->shards[i].commits);
+        store_prepared_resolve_all(shard.store, &set->shards[i].commits);
         if (!new_shards_take(shards, dataset, &shard, &set->shards[i].slots, error)) {
             return false;
         }

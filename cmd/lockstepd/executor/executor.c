@@ -63,7 +63,7 @@ void executor_iteration_end(struct executor *ex)
         if (!list_empty(&ex->reclaims.keys)) {
             reclaims_poll(ex);
         }
-        if (transactions_are_on(ex)) {
+        if (transactions_need_poll(ex)) {
             transactions_poll(ex);
         }
         writes_propose(ex);
@@ -133,7 +133,7 @@ void exec_dataset_changed(struct executor *ex)
         lock_age_update(ex);
     }
     if (transactions_are_on(ex)) {
-        participant_dataset_changed(ex);
+        transactions_dataset_changed(ex);
     }
     if (settings != ex->settings && ex->settings_changed != NULL) {
         ex->settings = settings;

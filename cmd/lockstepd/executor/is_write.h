@@ -21,7 +21,7 @@ static inline bool exec_may_change(const struct store_command *command)
 /* True if the submitted request goes through the log. At the coordinator, cross-shard reads do too. */
 static inline bool exec_is_logged(const struct exec_request *request)
 {
-    return exec_is_write(request->command) || request->reach == EXEC_REACH_CLUSTER;
+    return exec_is_write(request->command) || exec_reach_crosses(request->reach);
 }
 
 #endif

@@ -19,32 +19,33 @@ enum exec_outcome {
     EXEC_OTHER_GROUP,    /* the keys belong to another group */
     EXEC_TUNNEL_CLOSED,  /* a write from an abandoned tunnel (exec_request.tag). No client sees its error */
     EXEC_ONE_SHARD,      /* it concerns all keys, and arrived before this node knew of other shards */
-    EXEC_SEVERAL_SHARDS, /* a script needs keys of other shards: submit it with EXEC_REACH_CLUSTER */
+    EXEC_SEVERAL_SHARDS, /* it needs the first shard as its coordinator: submit it with EXEC_REACH_CLUSTER */
     EXEC_TOO_COLD,       /* its cold values don't fit into memory together */
     /* Not executed, for a transient reason: */
-    EXEC_BEHIND,           /* earlier requests of the session are parked, or take another route */
-    EXEC_QUEUED,           /* the write waits for its session's turn at the leader (fairness/scheduler.h) */
-    EXEC_AFTER_CLOSED,     /* a closed connection has an earlier write to one of its keys (fairness/closed.h) */
-    EXEC_OVER_BUDGET,      /* it is large, and its user has forwarded too much (fairness/budget.h) */
-    EXEC_AFTER_READS,      /* the reads before this write cost too much to be piggybacked (reads/read.h) */
-    EXEC_NOT_LEADER,       /* the node that had the request does not lead any more, or the link to it broke */
-    EXEC_NOT_SENT,         /* the link to the leader has too much to send, or is just closing */
-    EXEC_NO_LEADER,        /* no leader is known */
-    EXEC_NOT_READY,        /* this node leads, but has not applied earlier terms, a change of users, or evictions */
-    EXEC_INDEX_LAGS,       /* this node is building the query's index */
-    EXEC_QUERY_RUNS,       /* its long query is being computed between entries, ahead of the command */
-    EXEC_BACKLOG,          /* the leader is releasing overdue holds of a ledger (writes/reclaim.h) */
-    EXEC_COLD,             /* its cold values are being read (work/cold.h) */
-    EXEC_LEVEL_UNKNOWN,    /* the feature level may be high enough, in entries that this node has not applied */
-    EXEC_FROZEN,           /* the prefixes of this node's copy are changing */
-    EXEC_SLOT_MOVES,       /* the slot is being moved, or the states of slots are changing */
-    EXEC_SLOT_LOCKED,      /* the slot is locked by a prepared cross-shard transaction */
-    EXEC_SHARD_SILENT,     /* the coordinator does not reach the leader of a shard that the request needs */
-    EXEC_FOREIGN_KEY,      /* becomes EXEC_SEVERAL_SHARDS once no request of the session is in flight */
-    EXEC_HELD_BACK,        /* the leader has declined an earlier request of the session as EXEC_FOREIGN_KEY */
-    EXEC_OTHER_PREFIXES,   /* the leader has newer prefixes or slots than the node of the client */
-    EXEC_STALE_USER,       /* the leader has newer ACL rules for the user than the client's node */
-    EXEC_LEADER_LACKS_USER /* the leader's ACL rules for the user may be older */
+    EXEC_BEHIND,            /* earlier requests of the session are parked, or take another route */
+    EXEC_QUEUED,            /* the write waits for its session's turn at the leader (fairness/scheduler.h) */
+    EXEC_AFTER_CLOSED,      /* a closed connection has an earlier write to one of its keys (fairness/closed.h) */
+    EXEC_OVER_BUDGET,       /* it is large, and its user has forwarded too much (fairness/budget.h) */
+    EXEC_AFTER_READS,       /* the reads before this write cost too much to be piggybacked (reads/read.h) */
+    EXEC_NOT_LEADER,        /* the node that had the request does not lead any more, or the link to it broke */
+    EXEC_NOT_SENT,          /* the link to the leader has too much to send, or is just closing */
+    EXEC_NO_LEADER,         /* no leader is known */
+    EXEC_NOT_READY,         /* this node leads, but has not applied earlier terms, a change of users, or evictions */
+    EXEC_INDEX_LAGS,        /* this node is building the query's index */
+    EXEC_QUERY_RUNS,        /* its long query is being computed between entries, ahead of the command */
+    EXEC_BACKLOG,           /* the leader is releasing overdue holds of a ledger (writes/reclaim.h) */
+    EXEC_COLD,              /* its cold values are being read (work/cold.h) */
+    EXEC_LEVEL_UNKNOWN,     /* the feature level may be high enough, in entries that this node has not applied */
+    EXEC_FROZEN,            /* the prefixes of this node's copy are changing */
+    EXEC_SLOT_MOVES,        /* the slot is being moved, or the states of slots are changing */
+    EXEC_SLOT_LOCKED,       /* the slot is locked by a prepared cross-shard transaction */
+    EXEC_SHARD_SILENT,      /* the coordinator does not reach the leader of a shard that the request needs */
+    EXEC_FOREIGN_KEY,       /* becomes EXEC_SEVERAL_SHARDS once no request of the session is in flight */
+    EXEC_HELD_BACK,         /* the leader has declined an earlier request of the session as EXEC_FOREIGN_KEY */
+    EXEC_OTHER_PREFIXES,    /* the leader has newer prefixes or slots than the node of the client */
+    EXEC_STALE_USER,        /* the leader has newer ACL rules for the user than the client's node */
+    EXEC_LEADER_LACKS_USER, /* the leader's ACL rules for the user may be older */
+    EXEC_LANE_BUSY          /* the next one-shot batch is full, or an earlier one has requests of the session */
 };
 
 /* For how long a request may be parked. */

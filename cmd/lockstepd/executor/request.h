@@ -29,10 +29,16 @@ struct trace;
 
 /* Which keys a request may use in a cluster with several shards. Part of frames between nodes. */
 enum exec_reach {
-    EXEC_REACH_SLOT,   /* keys of one slot */
-    EXEC_REACH_SHARD,  /* keys of this shard. Outside the first shard, a script that needs more is declined */
-    EXEC_REACH_CLUSTER /* any keys. Only for the first shard, whose leader coordinates the request */
+    EXEC_REACH_SLOT,    /* keys of one slot */
+    EXEC_REACH_SHARD,   /* keys of this shard. Outside the first shard, a script that needs more is declined */
+    EXEC_REACH_CLUSTER, /* any keys. Only for the first shard, whose leader coordinates the request */
+    EXEC_REACH_ONE_SHOT /* the keys that it names, of any shards. The leader coordinates the request, or declines it */
 };
+
+static inline bool exec_reach_crosses(unsigned reach)
+{
+    return reach >= EXEC_REACH_CLUSTER;
+}
 
 /* Commands that empty or exchange databases. EXEC_NO_READS: the request is one script, which has called no read. */
 enum exec_clears { EXEC_FLUSHALL = 1u << 0, EXEC_FLUSHDB = 1u << 1, EXEC_SWAPDB = 1u << 2, EXEC_NO_READS = 1u << 6 };
@@ -126,6 +132,7 @@ struct exec_session {
     uint64_t kept_until;
     uint64_t queued_us; /* since when it waits */
     struct fair_flow flow;
+    uint64_t lane_batch; /* transactions/one_shot/lanes.c: the number of the last batch that it has joined there */
     /* fairness/budget.c */
     struct share *share;   /* where its requests count; NULL: none has */
     uint64_t budget_bytes; /* of its requests */
@@ -199,6 +206,7 @@ struct exec_history {
     bool asks_leader;     /* a read that timed out waiting for this node's replica */
     bool may_be_executed; /* an earlier attempt may have run, and this node's log can't tell */
     bool has_had_turn;    /* it has left its batch at the end of a coordinator's round, which sets its place */
+    bool is_metered;      /* a pass has counted it as a command (transactions/one_shot/attempt.h) */
     bool is_prefetched;   /* the reads of its cold values have been started (work/cold.h) */
     bool has_met_backlog; /* its last speculation met overdue expiry work (writes/reclaim.h) */
 };

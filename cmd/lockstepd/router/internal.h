@@ -21,11 +21,19 @@ struct node_health {
     bool has_advanced; /* `progress` has changed since the last probe */
 };
 
+#define ROUTER_RECENT_SLOTS 64u
+
+struct recent_slot {
+    uint16_t slot;
+    uint16_t credit; /* so many other slots must come to replace it; 0: the place is free */
+};
+
 /* Slot owners and node health for the groups of one name. */
 struct router_map {
-    uint8_t owners[KEY_SLOTS]; /* from shards_owner */
-    uint64_t used;             /* a bit for each shard that has slots */
-    uint64_t awaited, probed;  /* a bit for each shard that gets the next probe, and that got the last one */
+    uint8_t owners[KEY_SLOTS];                      /* from shards_owner */
+    uint64_t used;                                  /* a bit for each shard that has slots */
+    struct recent_slot recent[ROUTER_RECENT_SLOTS]; /* of the last coordinated requests, by their low bits */
+    uint64_t awaited, probed; /* a bit for each shard that gets the next probe, and that got the last one */
     struct node_health health[STORE_SHARDS_MAX][REPLICA_SERVERS_MAX]; /* in the order of the members */
 };
 
@@ -85,6 +93,8 @@ struct routed {
     struct resp_buffer reply;
     /* The command that argv[0] names, if a read-only variant runs instead (store_command_as_read); or NULL. */
     const struct store_command *named;
+    bool is_counted;             /* its slots are in router_map.recent */
+    bool is_widened;             /* a shard has declined it, so the first shard coordinates it */
     bool is_resolved_by_barrier; /* resolved by a barrier, so no remote session tracks its reads */
     struct exec_request local;   /* must be last: router_submit does not zero it */
 };
@@ -183,6 +193,11 @@ void router_wake(struct router_queue *q);
 const char *reach_resolve(struct routed *r);
 /* A script of the request needs keys of other shards. The request goes to the coordinator. */
 void reach_widen(struct routed *r);
+
+/* --- coordinators.c ----------------------------------------------------------------------------------------------- */
+
+/* Sets the reach of a request that needs a coordinator, and returns that shard. */
+unsigned coordinators_choose(struct routed *r);
 
 /* --- body.c ------------------------------------------------------------------------------------------------------- */
 

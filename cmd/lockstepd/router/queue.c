@@ -27,7 +27,7 @@ static void wake_at(struct router_queue *q, uint64_t at_ms)
 
 static bool is_coordinated(const struct routed *r)
 {
-    return r->input.head.reach == EXEC_REACH_CLUSTER;
+    return exec_reach_crosses(r->input.head.reach);
 }
 
 /* --- States ------------------------------------------------------------------------------------------------------- */
@@ -294,8 +294,9 @@ static bool might_overtake(const struct routed *r)
         return false;
     }
     return q->version != version_of(r) || r->input.to.group != q->last.group || !list_empty(&q->local.declined) ||
-           (q->is_coordinated != is_coordinated(r) && !PLANT(PLANT_COORDINATED_OVERTAKEN)) || changes_shard(r) ||
-           (q->may_cross && r->input.to.shard != q->last.shard);
+           ((exec_reach_crosses(q->reach) || is_coordinated(r)) && q->reach != r->input.head.reach &&
+            !PLANT(PLANT_COORDINATED_OVERTAKEN)) ||
+           changes_shard(r) || (q->may_cross && r->input.to.shard != q->last.shard);
 }
 
 /* Starts timing a wait for requests to another shard, if ROUTER_SLOT_ORDER would have avoided that wait. */
@@ -304,7 +305,7 @@ static void begin_order_wait(const struct routed *r)
     struct router_queue *q = r->queue;
 
     if (q->change_us == 0 && changes_shard(r) && q->version == version_of(r) && r->input.to.group == q->last.group &&
-        !q->is_coordinated && !is_coordinated(r)) {
+        !exec_reach_crosses(q->reach) && !is_coordinated(r)) {
         q->change_us = router_now_us(q->router);
     }
 }
@@ -379,7 +380,7 @@ static void try_to_send(struct routed *r)
         q->spans_shards = q->n_sent > 1 && (q->spans_shards || r->input.to.shard != q->last.shard);
         q->last = r->input.to;
         q->may_cross = r->script != 0 || (q->may_cross && q->n_sent > 1);
-        q->is_coordinated = is_coordinated(r);
+        q->reach = r->input.head.reach;
         q->version = version_of(r);
     }
 }

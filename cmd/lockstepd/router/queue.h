@@ -28,7 +28,7 @@ enum router_flags {
     ROUTER_NEEDS_SESSION = 1u << 2, /* it needs a session, so it takes a tunnel even to this node */
     ROUTER_BLOCKS = 1u << 3,        /* it may block. Use with ROUTER_NEEDS_SESSION; implies ROUTER_ONE_SHARD */
     ROUTER_ONE_SHARD = 1u << 4,     /* if its keys are in several shards, it ends with EXEC_SEVERAL_SLOTS */
-    ROUTER_COORDINATED = 1u << 5    /* it goes to the coordinator, wherever its keys are */
+    ROUTER_COORDINATED = 1u << 5    /* it goes to a coordinator, wherever its keys are */
 };
 
 /* A request with all its settings, so that it needs no connection. Borrowed until the call returns. */
@@ -78,6 +78,13 @@ struct router_lane {
 };
 
 /* Embedded by its owner. */
+/* The coordinator that a connection's pipelines and wide requests share (coordinators.c). */
+struct affinity {
+    uint8_t shard;
+    uint8_t credit; /* so many requests may follow without naming it */
+    bool pipelines; /* the last coordinated request has come while the connection had others */
+};
+
 struct router_queue {
     /* public */
     uint64_t id;      /* spreads the queues over equally good nodes */
@@ -104,11 +111,12 @@ struct router_queue {
     unsigned n_sent;         /* requests in flight */
     struct destination last; /* destination of the newest request in flight */
     bool spans_shards;       /* those in flight may be at several shards, as ROUTER_SLOT_ORDER allows */
-    bool is_coordinated;     /* the requests in flight are for the coordinator (all or none are) */
-    bool may_cross;          /* one in flight has a script that has used undeclared slots before */
-    uint64_t version;        /* router.version when they were sent; 0 with ROUTER_HERE */
-    uint64_t change_us;      /* since when the next request waits at a change of shard; 0: it does not */
-    unsigned n_abandoned;    /* tunnels that were given up as stalled since the last reply */
+    uint8_t reach;           /* of the last request sent. If it crosses shards, all in flight have it */
+    struct affinity affinity;
+    bool may_cross;       /* one in flight has a script that has used undeclared slots before */
+    uint64_t version;     /* router.version when they were sent; 0 with ROUTER_HERE */
+    uint64_t change_us;   /* since when the next request waits at a change of shard; 0: it does not */
+    unsigned n_abandoned; /* tunnels that were given up as stalled since the last reply */
     size_t reply_bytes;
     uint64_t poll_ms; /* interval of checks whether the client has read its replies; 0: no tunnel is stalled */
     struct crossings crossings;

@@ -1,4 +1,4 @@
-/* Chooses between one shard and the coordinator of transactions, which is the first shard's leader. */
+/* Chooses between one shard and a coordinator (docs/internals/TRANSACTIONS.md). */
 #include "cmd/lockstepd/router/internal.h"
 
 #include "cmd/lockstepd/util/name_hash.h"
@@ -108,6 +108,7 @@ void reach_widen(struct routed *r)
     struct iovec *words;
 
     r->input.flags |= ROUTER_COORDINATED;
+    r->is_widened = true;
     r->script = 0;
     const uint32_t script = routed_read(r, &in, &words) ? hash_scripts(&in) : 0;
     if (script != 0) {
@@ -165,8 +166,8 @@ const char *reach_resolve(struct routed *r)
         r->outcome = EXEC_SEVERAL_SLOTS;
         return ERROR_CROSS_SLOTS;
     }
-    shard = is_coordinated || shard == ROUTER_SEVERAL_SHARDS ? 0 : shard;
-    r->input.head.reach = is_coordinated ? EXEC_REACH_CLUSTER : spans ? EXEC_REACH_SHARD : EXEC_REACH_SLOT;
+    r->input.head.reach = spans ? EXEC_REACH_SHARD : EXEC_REACH_SLOT;
+    shard = is_coordinated ? coordinators_choose(r) : shard == ROUTER_SEVERAL_SHARDS ? 0 : shard;
     r->at_ms = shard == to->shard ? r->at_ms : 0;
     to->shard = shard;
     return NULL;

@@ -248,7 +248,7 @@ const char *upstream_send(struct upstream *u, struct routed *r)
     if (error != NULL || u->is_unfit) { /* the request waits for the next tunnel */
         return error;
     }
-    if (u->protocol == 0 && r->input.head.reach == EXEC_REACH_CLUSTER) {
+    if (u->protocol == 0 && exec_reach_crosses(r->input.head.reach)) {
         return ERROR_SLOTS_NOT_YET; /* that node would answer for its own shard */
     }
     if (r->may_change) {

@@ -47,7 +47,7 @@ void forward_args_write(uint8_t *to, const struct iovec *words, unsigned n)
 static bool has_valid_settings(const struct forward_head *head)
 {
     return (head->proto == 2 || head->proto == 3) && head->database < STORE_DATABASES &&
-           (head->protocol == 0 || head->reach <= EXEC_REACH_CLUSTER) &&
+           (head->protocol == 0 || head->reach <= EXEC_REACH_ONE_SHOT) &&
            (head->read_mode == EXEC_LINEARIZABLE || head->read_mode == EXEC_SESSION || head->read_mode == EXEC_STALE);
 }
 

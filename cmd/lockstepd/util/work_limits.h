@@ -12,6 +12,7 @@ struct work_limits {
     unsigned victims;        /* keys chosen for eviction in one loop iteration, or for one write; microseconds each */
     size_t forward_bytes;    /* above which a frame of forwarded requests, or of their replies, is sent early */
     size_t move_bytes;       /* of one batch of a slot move */
+    size_t one_shot_bytes;   /* above which a request joins an interactive batch, whose frames are sent in parts */
     unsigned slow_commit_us; /* from this commit time on, requests spend CPU time to avoid waiting for a commit */
     /* Estimated work in flight, beyond the time of a commit: while several sessions write, and several users. */
     unsigned window_us, shared_window_us;
@@ -20,7 +21,8 @@ struct work_limits {
 #define WORK_LIMITS_DEFAULT                                                                                            \
     {                                                                                                                  \
         .entries_in_flight = 8, .round_trips = 64, .victims = 1000, .forward_bytes = 1u << 20,                         \
-        .move_bytes = 64u << 10, .slow_commit_us = 700, .window_us = 4000, .shared_window_us = 500                     \
+        .move_bytes = 64u << 10, .one_shot_bytes = 8u << 20, .slow_commit_us = 700, .window_us = 4000,                 \
+        .shared_window_us = 500                                                                                        \
     }
 
 /* Returns the defaults, unless a test links its own definition. */

@@ -161,7 +161,8 @@ static bool lacks_only_clearing(const int64_t verdicts[SEND_SIDES], unsigned sid
  * need TIMEDIDS: else one would forget a refusal, and a retry of the id could then pay in the other. */
 static const char *find_mismatch(const struct send *send, const int64_t verdicts[SEND_SIDES])
 {
-    const char *error = ((verdicts[0] ^ verdicts[1]) & SEND_TIMED_IDS) != 0
+    const bool is_guessed = ((verdicts[0] | verdicts[1]) & SEND_GUESSED) != 0;
+    const char *error = ((verdicts[0] ^ verdicts[1]) & SEND_TIMED_IDS) != 0 && !is_guessed
                             ? "ERR only one of the ledgers has TIMEDIDS: set it in both"
                             : NULL;
     for (unsigned i = 0; i < SEND_SIDES; i++) {

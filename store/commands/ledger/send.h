@@ -35,6 +35,7 @@ enum send_result {
 /* A result's low bits are its enum send_result. The rest must match in both ledgers: TIMEDIDS, and the unit's hash. */
 #define SEND_RESULT_MASK 15
 #define SEND_TIMED_IDS 16
+#define SEND_GUESSED 32 /* the coordinator has guessed the result, and knows nothing of the rest */
 #define SEND_UNIT_SHIFT 8
 /* Dry run of a half's command: replies its enum send_result, or an error that the ledger would not remember. */
 void send_try_half(struct store_call *call);

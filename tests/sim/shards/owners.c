@@ -8,7 +8,6 @@
 #include "cmd/lockstepd/control/services.h"
 #include "tests/sim/shards/sharded.h"
 #include "store/prefixes.h"
-#include "store/prepared.h"
 
 static const char *const stage_names[] = {
     [STORE_MOVE_NONE] = "ended",  [STORE_MOVE_SENDING] = "sending", [STORE_MOVE_FROZEN] = "frozen",
@@ -29,8 +28,11 @@ static void changed_cb(void *ctx, const struct store_change *change)
         return;
     }
     const unsigned slot = store_key_slot(store, change->name);
-    const bool is_locked = shard->is_prepared && slot_set_has(&shard->locks, slot);
-    shard->must_finish = shard->must_finish || is_locked;
+    bool is_locked = false;
+    for (struct owners_batch *batch = shard->batches; batch != NULL; batch = batch->next) {
+        is_locked = is_locked || slot_set_has(&batch->copy.locks, slot);
+        batch->must_finish = batch->must_finish || slot_set_has(&batch->copy.locks, slot);
+    }
     if (store_is_sharded(store) && store_slot_state(store, slot) != STORE_SLOT_OPEN &&
         !(is_locked && store_slot_state(store, slot) == STORE_SLOT_FROZEN)) {
         sim_world_violation(&s->world, "one owner", "key %.*s: event \"%s\" in shard %u, where its slot is not open",
@@ -144,11 +146,11 @@ static void follow_move(struct owners_shard *shard, struct store *store)
 }
 
 /* The witness reports a prepared batch as one command. The checkers get its writes from here. */
-static void follow_effects(struct owners_shard *shard)
+static void follow_effects(struct owners_shard *shard, struct iovec effects)
 {
     struct store_entry_reader reader;
 
-    store_entry_reader_init(&reader, shard->effects.iov_base, shard->effects.iov_len);
+    store_entry_reader_init(&reader, effects.iov_base, effects.iov_len);
     while (store_entry_next_command(&reader)) {
         wrote_cb(shard, reader.request.argv, reader.request.argc);
     }
@@ -158,34 +160,82 @@ static void follow_effects(struct owners_shard *shard)
     }
 }
 
-static void follow_locks(struct owners_shard *shard)
+static void forget_batch(struct owners_batch **at)
 {
-    const struct store_prepared *batch = store_prepared(shard->store);
+    struct owners_batch *batch = *at;
+
+    *at = batch->next;
+    free(batch->copy.effects.iov_base);
+    free(batch);
+}
+
+static void forget_batches(struct owners_shard *shard)
+{
+    while (shard->batches != NULL) {
+        forget_batch(&shard->batches);
+    }
+}
+
+static void report_batch(const struct owners_shard *shard, const char *verb, struct store_batch_id id)
+{
     struct sharded *s = shard->sharded;
 
-    if (shard->must_finish && batch != NULL) {
-        sim_world_violation(&s->world, "locked slots", "shard %u changes a key of a locked slot", shard->number);
-    } else if (shard->must_finish) {
-        follow_effects(shard);
-    }
-    shard->must_finish = false;
-    if (shard->is_prepared == (batch != NULL)) {
-        return;
-    }
-    shard->is_prepared = batch != NULL;
-    if (batch != NULL) {
-        shard->locks = batch->locks;
-        free(shard->effects.iov_base);
-        shard->effects = (struct iovec){apps_alloc(batch->effects.iov_len), batch->effects.iov_len};
-        memcpy(shard->effects.iov_base, batch->effects.iov_base, batch->effects.iov_len);
-        s->owners.prepared++;
-        sim_world_log(&s->world, "shard %u prepares batch %" PRIu64 ".%" PRIu64, shard->number, batch->id.term,
-                      batch->id.number);
-    } else {
-        sim_world_log(&s->world, "shard %u finishes its batch", shard->number);
-    }
+    sim_world_log(&s->world, "shard %u %s batch %" PRIu64 ".%u of source %u", shard->number, verb, id.term,
+                  (unsigned)id.number, store_batch_source(id));
     if (s->owners.on_lock != NULL) {
         sim_world_after(&s->world, s->owners.on_lock, 0);
+    }
+}
+
+static void follow_finishes(struct owners_shard *shard)
+{
+    for (struct owners_batch **at = &shard->batches; *at != NULL;) {
+        struct owners_batch *batch = *at;
+        const struct store_prepared *now = store_prepared_of(shard->store, store_batch_source(batch->copy.id));
+        const bool is_held = now != NULL && store_batch_id_compare(now->id, batch->copy.id) == 0;
+        if (batch->must_finish && is_held) {
+            sim_world_violation(&shard->sharded->world, "locked slots", "shard %u changes a key of a locked slot",
+                                shard->number);
+        } else if (batch->must_finish) {
+            follow_effects(shard, batch->copy.effects);
+        }
+        batch->must_finish = false;
+        if (is_held) {
+            at = &batch->next;
+        } else {
+            report_batch(shard, "finishes", batch->copy.id);
+            forget_batch(at);
+        }
+    }
+}
+
+static void follow_prepare(struct owners_shard *shard, const struct store_prepared *prepared)
+{
+    struct owners_batch **at = &shard->batches;
+
+    for (; *at != NULL; at = &(*at)->next) {
+        if (store_batch_id_compare((*at)->copy.id, prepared->id) == 0) {
+            return;
+        }
+        if (slot_set_first_common(&(*at)->copy.locks, &prepared->locks) < KEY_SLOTS) {
+            sim_world_violation(&shard->sharded->world, "locked slots", "shard %u locks a slot twice", shard->number);
+        }
+    }
+    *at = apps_alloc(sizeof **at);
+    **at = (struct owners_batch){.copy = *prepared};
+    (*at)->copy.effects.iov_base =
+        memcpy(apps_alloc(prepared->effects.iov_len), prepared->effects.iov_base, prepared->effects.iov_len);
+    shard->sharded->owners.prepared++;
+    report_batch(shard, "prepares", prepared->id);
+}
+
+static void follow_locks(struct owners_shard *shard)
+{
+    const struct store_prepared *prepared;
+
+    follow_finishes(shard);
+    for (unsigned i = 0; (prepared = store_prepared_at(shard->store, i)) != NULL; i++) {
+        follow_prepare(shard, prepared);
     }
 }
 
@@ -221,7 +271,7 @@ void owners_unwatch(struct sharded *s, unsigned i)
 {
     store_unobserve(sharded_store(s, i), &s->owners.shards[i].observer);
     contents_fini(&s->owners.shards[i].leaving);
-    free(s->owners.shards[i].effects.iov_base);
+    forget_batches(&s->owners.shards[i]);
 }
 
 void owners_lose(struct sharded *s, unsigned i)
@@ -229,7 +279,7 @@ void owners_lose(struct sharded *s, unsigned i)
     uint8_t *owners = s->owners.of[i / s->n_shards];
 
     s->owners.shards[i].stage = STORE_MOVE_NONE;
-    s->owners.shards[i].is_prepared = false;
+    forget_batches(&s->owners.shards[i]);
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
         owners[slot] = owners[slot] == i % s->n_shards ? NO_OWNER : owners[slot];
     }

@@ -10,12 +10,19 @@
 #ifndef LOCKSTEP_TESTS_SIM_SHARDS_OWNERS_H
 #define LOCKSTEP_TESTS_SIM_SHARDS_OWNERS_H
 
+#include "store/prepared.h"
 #include "tests/sim/shards/contents.h"
 
 #define NO_OWNER STORE_SHARDS_MAX
 #define OWNERS_GROUPS_MAX 2u
 
 struct sharded;
+
+struct owners_batch {
+    struct owners_batch *next;
+    struct store_prepared copy; /* owns its effects */
+    bool must_finish;           /* the record that is being applied has changed one of its locked keys */
+};
 
 struct owners_shard {
     struct sharded *sharded;
@@ -26,11 +33,8 @@ struct owners_shard {
     enum store_move_stage stage;
     unsigned source; /* two sources may choose the same epoch */
     uint64_t epoch;
-    bool is_prepared;
-    struct slot_set locks;
-    struct iovec effects;    /* a copy */
-    bool must_finish;        /* the record that is being applied has changed a locked key */
-    struct contents leaving; /* of its last freeze */
+    struct owners_batch *batches; /* those that are prepared */
+    struct contents leaving;      /* of its last freeze */
 };
 
 struct owners {

@@ -62,7 +62,7 @@ bool sharded_is_settled(struct sharded *s, void *unused)
     for (unsigned i = 0; i < s->n_clusters; i++) {
         const bool cleans_up =
             s->owners.shards[i].stage != STORE_MOVE_NONE || store_leftover_keys(sharded_store(s, i)) > 0;
-        if (s->owners.shards[i].is_prepared || (cleans_up && !owners_is_retired(s, i))) {
+        if (s->owners.shards[i].batches != NULL || (cleans_up && !owners_is_retired(s, i))) {
             return false;
         }
     }

@@ -152,7 +152,7 @@ static void cross_one_time(struct sim_cluster *first)
     expect_with_late_frame(s, "MULTI ; INCR {a}n ; EXISTS {a}k {b}k ; EXEC", "1 0");
 
     cross_step_expect(s, SHARD_A, "MSET {b}k 1", "OK");
-    expect_with_late_frame(s, "MULTI ; PEXPIRE {b}k 20 ; PTTL {b}k ; GET {a}none ; EXEC", "1 20 nil");
+    expect_with_late_frame(s, "MULTI ; GET {a}none ; PEXPIRE {b}k 20 ; PTTL {b}k ; EXEC", "nil 1 20");
 
     /* A validated read, while one shard has not logged the expiry yet. */
     cross_step_expect(s, SHARD_A, "MSETEX 2 {b}k 1 {c}k 1 PX 200", "1");
@@ -195,12 +195,14 @@ static void cross_one_time_busy(struct sim_cluster *first)
 }
 
 const struct sim_scenario sim_scenarios_cross_batches[] = {
-    {"cross-cost", "entries and round trips of single transactions, and of 50 producers", 1, 2, cross_cost},
+    SIM_BOTH_BATCHES("cross-cost", "entries and round trips of single transactions, and of 50 producers", 1, 2,
+                     cross_cost),
     {"cross-declined-in-flight", "a script needs another shard while its pipeline still arrives", 3, 6,
      cross_declined_in_flight},
     {"cross-unnamed-shard-silent", "requests need a silent shard of which they name no key", 1, 2,
      cross_unnamed_shard_silent},
-    {"cross-one-time", "keys of two shards get one deadline, and no read finds only one of them", 1, 2, cross_one_time},
+    SIM_BOTH_BATCHES("cross-one-time", "keys of two shards get one deadline, and no read finds only one of them", 1, 2,
+                     cross_one_time),
     {"cross-one-time-busy", "a script reads keys of two shards that expire all the time", 1, 2, cross_one_time_busy},
     {0},
 };

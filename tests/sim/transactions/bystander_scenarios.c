@@ -240,12 +240,14 @@ static void cross_script_returns(struct sim_cluster *first)
 }
 
 const struct sim_scenario sim_scenarios_cross_bystanders[] = {
-    {"cross-behind-prepare", "writes arrive between proposing and applying `prepare`", 1, 2, cross_behind_prepare},
-    {"cross-reader-locks-nothing", "all keys are read beside writes, and the coordinator dies", 1, 2,
-     cross_reader_locks_nothing},
-    {"cross-reader-deposed", "a participant that only reads loses its leadership", 3, 6, cross_reader_deposed},
-    {"cross-reader-expiry", "a read-only batch finds a key expired at a time that is not logged", 1, 2,
-     cross_reader_expiry},
+    SIM_BOTH_BATCHES("cross-behind-prepare", "writes arrive between proposing and applying `prepare`", 1, 2,
+                     cross_behind_prepare),
+    SIM_BOTH_BATCHES("cross-reader-locks-nothing", "all keys are read beside writes, and the coordinator dies", 1, 2,
+                     cross_reader_locks_nothing),
+    SIM_BOTH_BATCHES("cross-reader-deposed", "a participant that only reads loses its leadership", 3, 6,
+                     cross_reader_deposed),
+    SIM_BOTH_BATCHES("cross-reader-expiry", "a read-only batch finds a key expired at a time that is not logged", 1, 2,
+                     cross_reader_expiry),
     {"cross-reader-variables", "a function with a variable runs once, also where that takes locks", 1, 2,
      cross_reader_variables},
     {"cross-rest-reasons", "which waiting work makes long scripts rest", 1, 2, cross_rest_reasons},

@@ -181,11 +181,13 @@ static void early_read(struct sim_cluster *first)
 const struct sim_scenario sim_scenarios_early[] = {
     {"early-keys", "scripts follow writes in flight, of other keys and of their own", 1, 2, early_keys},
     {"early-long-writes", "writes that can't be given up quickly don't begin early", 1, 2, early_long_writes},
-    {"early-barriers", "a script follows a flush, a prepare and an eviction in flight", 1, 2, early_barriers},
+    SIM_BOTH_BATCHES("early-barriers", "a script follows a flush, a prepare and an eviction in flight", 1, 2,
+                     early_barriers),
     {"early-move", "scripts follow the steps of a move in flight", 1, 2, early_move},
     {"early-shared-state", "a script follows the same IDMP id, a lock and a fill in flight", 1, 2, early_shared_state},
     {"early-holds", "a script follows the timeout of a hold in flight", 1, 2, early_holds},
-    {"early-participant", "a participant's trial follows `finish` and a write in flight", 1, 2, early_participant},
+    {"early-participant" SIM_INTERACTIVE, "a participant's trial follows `finish` and a write in flight", 1, 2,
+     early_participant},
     {"early-read", "a follower does not wait for a slow commit of the key that it reads", 3, 6, early_read},
     {0},
 };

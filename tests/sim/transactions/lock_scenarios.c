@@ -194,8 +194,9 @@ static void cross_locks_backup(struct sim_cluster *first)
     cross_step_hold_committed(s, &transaction, WRITE_BOTH);
     struct store *file = copy_of(s, SHARD_B);
     const struct store_prepared *batch = store_prepared(file);
-    const struct store_batch_id committed = store_committed(sharded_store(s, SHARD_A), SHARD_B);
-    store_prepared_resolve(file, batch != NULL && store_batch_id_compare(batch->id, committed) == 0);
+    const unsigned source = batch != NULL ? store_batch_source(batch->id) : 0;
+    const struct store_batch_id committed = store_committed(sharded_store(s, SHARD_A), source, SHARD_B).id;
+    store_prepared_resolve(file, source, batch != NULL && store_batch_id_compare(batch->id, committed) == 0);
     shard_step_require(s, store_key_revision(file, arg_of("{b}k")) != 0, "a restore has all of the transaction");
     release_after(s, 0, &transaction, "OK");
 }
@@ -260,7 +261,8 @@ static void cross_recover_participant(struct sim_cluster *first)
 }
 
 const struct sim_scenario sim_scenarios_cross_locks[] = {
-    {"cross-locks", "reads, writes and WATCH wait for a locked slot, and other slots don't", 1, 2, cross_locks},
+    SIM_BOTH_BATCHES("cross-locks", "reads, writes and WATCH wait for a locked slot, and other slots don't", 1, 2,
+                     cross_locks),
     {"cross-locks-search", "a query waits for a prepared batch", 1, 2, cross_locks_search},
     {"cross-locks-all-keys", "a scan and a flush meet a prepared batch", 1, 2, cross_locks_all_keys},
     {"cross-locks-move", "a locked slot moves", 1, 2, cross_locks_move},
@@ -269,9 +271,12 @@ const struct sim_scenario sim_scenarios_cross_locks[] = {
     {"cross-locks-caches", "clients cache a key whose slot stays locked", 1, 2, cross_locks_caches},
     {"cross-locks-time", "a locked key's deadline passes", 1, 2, cross_locks_time},
     {"cross-locks-memory", "a write wants the memory of a prepared batch", 1, 2, cross_locks_memory},
-    {"cross-locks-backup", "a backup is taken between commit and `finish`", 1, 2, cross_locks_backup},
-    {"cross-prepare-repeated", "a batch is logged again after its `finish`", 1, 2, cross_prepare_repeated},
-    {"cross-recover-coordinator", "the first shard is lost while a batch is prepared", 1, 2, cross_recover_coordinator},
-    {"cross-recover-participant", "a shard is lost with a prepared batch", 1, 2, cross_recover_participant},
+    SIM_BOTH_BATCHES("cross-locks-backup", "a backup is taken between commit and `finish`", 1, 2, cross_locks_backup),
+    SIM_BOTH_BATCHES("cross-prepare-repeated", "a batch is logged again after its `finish`", 1, 2,
+                     cross_prepare_repeated),
+    SIM_BOTH_BATCHES("cross-recover-coordinator", "the first shard is lost while a batch is prepared", 1, 2,
+                     cross_recover_coordinator),
+    SIM_BOTH_BATCHES("cross-recover-participant", "a shard is lost with a prepared batch", 1, 2,
+                     cross_recover_participant),
     {0},
 };

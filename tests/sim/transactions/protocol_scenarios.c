@@ -70,11 +70,11 @@ static void cross_read_then_overwritten(struct sim_cluster *first)
     struct trap vote = {.participant = SHARD_B, .kind = TXN_VOTE};
     struct pipeline both, other;
 
-    start_until(s, &both, "MULTI ; GET {b}x ; SET {a}y new ; EXEC", &vote);
+    start_until(s, &both, "MULTI ; SET {a}y new ; GET {b}x ; EXEC", &vote);
     start_at(s, &other, SHARD_B, "SET {b}x new ; GET {a}y");
     shard_step_run(s, 100 * MS);
     trap_deliver(s, &vote);
-    cross_step_finish(&both, "nil OK");
+    cross_step_finish(&both, "OK nil");
     cross_step_finish(&other, "new");
 }
 
@@ -332,7 +332,9 @@ static void cross_refused_in_batch(struct sim_cluster *first)
     knob_pin_maxmemory(full, 1, 1, STORE_NOEVICTION);
     fail_in_batch(s, "MSET {a}k 9 {b}k 9 {c}k 9", false);
     knob_pin_maxmemory(full, 0, 0, STORE_NOEVICTION);
-    fail_in_batch(s, "EVAL while`true`do`redis.call('incr','{a}k')redis.call('incr','{b}k')end 1 {a}k", true);
+    if (!cross_step_has_one_shots()) { /* otherwise the script has a batch of its own */
+        fail_in_batch(s, "EVAL while`true`do`redis.call('incr','{a}k')redis.call('incr','{b}k')end 1 {a}k", true);
+    }
 }
 
 /* The request in the middle needs SHARD_C, which is silent, or has frozen the slot. */
@@ -419,25 +421,33 @@ static void cross_link_returns(struct sim_cluster *first)
 }
 
 const struct sim_scenario sim_scenarios_cross_protocol[] = {
-    {"cross-write-before-trial", "a write is in a participant's log, and not applied", 1, 2, cross_write_before_trial},
+    SIM_BOTH_BATCHES("cross-write-before-trial", "a write is in a participant's log, and not applied", 1, 2,
+                     cross_write_before_trial),
     {"cross-write-in-trial", "a write arrives between two frames", 1, 2, cross_write_in_trial},
-    {"cross-read-overwritten", "a client writes what a prepared batch has only read", 1, 2,
-     cross_read_then_overwritten},
+    SIM_BOTH_BATCHES("cross-read-overwritten", "a client writes what a prepared batch has only read", 1, 2,
+                     cross_read_then_overwritten),
     {"cross-frame-repeated", "a frame arrives twice in its trial", 1, 2, cross_frame_repeated},
-    {"cross-batch-repeated", "a finished batch arrives again, also after a restart", 1, 2, cross_batch_repeated},
+    SIM_BOTH_BATCHES("cross-batch-repeated", "a finished batch arrives again, also after a restart", 1, 2,
+                     cross_batch_repeated),
     {"cross-trial-dropped", "the next frame arrives after its trial has timed out", 1, 2, cross_trial_dropped},
-    {"cross-prepare-lost", "a participant's leader can't replicate its prepare", 3, 6, cross_prepare_lost},
-    {"cross-vote-late", "participants ask for the outcome before all have voted", 1, 2, cross_vote_late},
-    {"cross-outcome-lost", "the outcome is lost for three election timeouts", 1, 2, cross_outcome_lost},
-    {"cross-commit-slow", "participants ask while the commit entry is being written", 1, 2, cross_commit_slow},
-    {"cross-commit-inherited", "a new coordinator inherits a commit entry", 3, 6, cross_commit_inherited},
-    {"cross-busy-slot", "a write and a move need a slot that each batch locks", 1, 2, cross_busy_slot},
+    SIM_BOTH_BATCHES("cross-prepare-lost", "a participant's leader can't replicate its prepare", 3, 6,
+                     cross_prepare_lost),
+    SIM_BOTH_BATCHES("cross-vote-late", "participants ask for the outcome before all have voted", 1, 2,
+                     cross_vote_late),
+    SIM_BOTH_BATCHES("cross-outcome-lost", "the outcome is lost for three election timeouts", 1, 2, cross_outcome_lost),
+    SIM_BOTH_BATCHES("cross-commit-slow", "participants ask while the commit entry is being written", 1, 2,
+                     cross_commit_slow),
+    SIM_BOTH_BATCHES("cross-commit-inherited", "a new coordinator inherits a commit entry", 3, 6,
+                     cross_commit_inherited),
+    SIM_BOTH_BATCHES("cross-busy-slot", "a write and a move need a slot that each batch locks", 1, 2, cross_busy_slot),
     {"cross-far-shards", "a slot moves while scripts wait for slow round trips", 1, 2, cross_far_shards},
-    {"cross-refused-in-batch", "one request of a batch meets -OOM or SCRIPT KILL", 1, 2, cross_refused_in_batch},
-    {"cross-declined-in-batch", "one request of a pipeline meets a silent shard or a move", 3, 6,
-     cross_declined_in_batch},
+    SIM_BOTH_BATCHES("cross-refused-in-batch", "one request of a batch meets -OOM or SCRIPT KILL", 1, 2,
+                     cross_refused_in_batch),
+    SIM_BOTH_BATCHES("cross-declined-in-batch", "one request of a pipeline meets a silent shard or a move", 3, 6,
+                     cross_declined_in_batch),
     {"cross-long-script", "writes wait for a trial of more than ten election timeouts", 3, 6, cross_long_script},
-    {"cross-long-outage", "forwarded writes wait for a shard, with repeat-writes", 3, 6, cross_long_outage},
+    SIM_BOTH_BATCHES("cross-long-outage", "forwarded writes wait for a shard, with repeat-writes", 3, 6,
+                     cross_long_outage),
     {"cross-link-returns", "requests over several slots wait for a link", 1, 2, cross_link_returns},
     {0},
 };

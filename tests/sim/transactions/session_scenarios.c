@@ -18,8 +18,8 @@ static void cross_validated(struct sim_cluster *first)
 {
     struct sharded *s = cross_step_begin(first);
 
-    straddle(s, "MGET {b}k {c}k", "MSET {b}k 1 {c}k 1", "1 1");
-    straddle(s, "MULTI ; GET {c}k ; GET {b}k ; EXEC", "MSET {b}k 2 {c}k 2", "2 2");
+    straddle(s, "MGET {b}k {c}k", "MSET {a}k 1 {b}k 1 {c}k 1", "1 1");
+    straddle(s, "MULTI ; GET {c}k ; GET {b}k ; EXEC", "MSET {a}k 2 {b}k 2 {c}k 2", "2 2");
     straddle(s, "EXISTS {b}k {c}k", "DEL {c}k ; DEL {b}k ; SET {a}k 1", "0");
     shard_step_run(s, 100 * MS);
     faults_cut(s, SHARD_C, SHARD_A, true); /* without a conflict, the coordinator is not needed */
@@ -123,10 +123,13 @@ static void cross_pipelined(struct sim_cluster *first)
 }
 
 const struct sim_scenario sim_scenarios_cross_session[] = {
-    {"cross-validated", "keys change between the parts of a read over two shards", 1, 2, cross_validated},
-    {"cross-tracking", "a client caches keys that it has read across shards", 1, 2, cross_tracking},
-    {"cross-order", "a pipeline alternates between shards and the coordinator, in each order", 1, 2, cross_order},
+    SIM_BOTH_BATCHES("cross-validated", "keys change between the parts of a read over two shards", 1, 2,
+                     cross_validated),
+    SIM_BOTH_BATCHES("cross-tracking", "a client caches keys that it has read across shards", 1, 2, cross_tracking),
+    SIM_BOTH_BATCHES("cross-order", "a pipeline alternates between shards and the coordinator, in each order", 1, 2,
+                     cross_order),
     {"cross-rerouted", "one slot of a request moves while it is under way, or watched", 1, 2, cross_rerouted},
-    {"cross-pipelined", "pipelines that change shard at each command take few round trips", 1, 2, cross_pipelined},
+    SIM_BOTH_BATCHES("cross-pipelined", "pipelines that change shard at each command take few round trips", 1, 2,
+                     cross_pipelined),
     {0},
 };

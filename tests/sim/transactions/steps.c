@@ -3,11 +3,18 @@
 #include <assert.h>
 #include <string.h>
 
+#include "tests/sim/sim_knobs.h"
+
 #define LINE_BYTES 512u
 
 static unsigned slot_of(const char *key)
 {
     return key_slot(key, strlen(key));
+}
+
+bool cross_step_has_one_shots(void)
+{
+    return sim_knobs.server.one_shot_bytes > 1;
 }
 
 void cross_step_begin_move(struct sharded *s, const char *key, unsigned target)

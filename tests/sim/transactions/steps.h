@@ -1,8 +1,8 @@
 /* Steps of scenarios with transactions across three shards (n_members 3, n_spare 6; or 1 and 2, which is cheaper).
  *
- * Keys with the hash tag {a} or {A} are in SHARD_A, whose leader coordinates. {b} and {B} are two slots of SHARD_B, and
- * {c} and {C} of SHARD_C. All clients are plain ones. In `lines`, " ; " separates commands, and a backtick stands for a
- * space within a word. What does not happen in time is a violation. */
+ * Keys with the hash tag {a} or {A} are in SHARD_A, whose leader coordinates the requests that name one. {b} and {B}
+ * are two slots of SHARD_B, and {c} and {C} of SHARD_C. All clients are plain ones. In `lines`, " ; " separates
+ * commands, and a backtick stands for a space within a word. What does not happen in time is a violation. */
 #ifndef LOCKSTEP_TESTS_SIM_TRANSACTIONS_STEPS_H
 #define LOCKSTEP_TESTS_SIM_TRANSACTIONS_STEPS_H
 
@@ -13,6 +13,8 @@ enum { SHARD_A, SHARD_B, SHARD_C };
 
 /* Distributes the slots. The random clients don't run. */
 struct sharded *cross_step_begin(struct sim_cluster *first);
+/* False in a scenario whose name ends with SIM_INTERACTIVE. */
+bool cross_step_has_one_shots(void);
 /* Asks for a move of the key's slot, and does not wait. */
 void cross_step_begin_move(struct sharded *s, const char *key, unsigned target);
 /* Waits until that shard owns the key's slot, and the move has ended. */

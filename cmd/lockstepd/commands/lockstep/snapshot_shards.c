@@ -217,6 +217,9 @@ struct cut_wait {
     /* The batch that it has prepared; or, of the first shard, those that it has committed last for the others. */
     struct store_batch_id batches[STORE_SHARDS_MAX];
     unsigned n_batches;
+    /* The one-shot batches that it has prepared, and those that it has committed last for the others. */
+    struct store_batch_id held[STORE_BATCH_SOURCES], committed[STORE_BATCH_MARKS_MAX];
+    unsigned n_held, n_committed;
     char text[SLOT_SET_TEXT_MAX];
 };
 
@@ -234,14 +237,22 @@ static void cut_end_if_done(struct cut_wait *w)
         return;
     }
     struct call call = wait_call(&w->wait);
-    resp_write_array(call.out, w->n_batches > 0 ? 5 : 4);
+    const bool has_one_shots = w->n_held + w->n_committed > 0;
+    resp_write_array(call.out, w->n_batches > 0 || has_one_shots ? 5 : 4);
     resp_write_integer(call.out, (int64_t)w->file_bytes);
     for (unsigned i = 0; i < 3; i++) {
         const size_t len = slot_set_format(&w->slots[i], w->text);
         resp_write_bulk(call.out, w->text, len);
     }
-    if (w->n_batches > 0) {
+    if (has_one_shots) { /* an older command line must fail, rather than ignore them */
+        resp_write_array(call.out, 3);
+    }
+    if (w->n_batches > 0 || has_one_shots) {
         resp_write_bulk(call.out, (const char *)w->batches, w->n_batches * sizeof w->batches[0]);
+    }
+    if (has_one_shots) {
+        resp_write_bulk(call.out, (const char *)w->held, w->n_held * sizeof w->held[0]);
+        resp_write_bulk(call.out, (const char *)w->committed, w->n_committed * sizeof w->committed[0]);
     }
     wait_end(&w->wait);
 }
@@ -311,12 +322,21 @@ static void note_slots(struct cut_wait *w, const struct store *store)
 
 static void note_batches(struct cut_wait *w, const struct store *store)
 {
-    if (store_prepared(store) != NULL) {
-        w->batches[w->n_batches++] = store_prepared(store)->id;
+    const struct store_prepared *batch;
+    unsigned n_marks;
+    const struct store_batch_mark *marks = store_batch_marks(store, &n_marks);
+
+    for (unsigned i = 0; (batch = store_prepared_at(store, i)) != NULL; i++) {
+        *(store_batch_source(batch->id) == 0 ? &w->batches[w->n_batches++] : &w->held[w->n_held++]) = batch->id;
     }
     for (unsigned shard = 1; store_shard(store) == 0 && shard < STORE_SHARDS_MAX; shard++) {
-        if (store_committed(store, shard).term != 0) {
-            w->batches[w->n_batches++] = store_committed(store, shard);
+        if (store_committed(store, 0, shard).id.term != 0) {
+            w->batches[w->n_batches++] = store_committed(store, 0, shard).id;
+        }
+    }
+    for (unsigned i = 0; i < n_marks && !PLANT(PLANT_CUT_WITHOUT_MARKS); i++) {
+        if (marks[i].shard != store_shard(store)) {
+            w->committed[w->n_committed++] = marks[i].id;
         }
     }
 }

@@ -6,6 +6,8 @@
 #include "cmd/lockstepd/node/shards/list_check.h"
 #include "cmd/lockstepd/util/wall_clock.h"
 #include "cmd/topology/answer.h"
+#include "consensus/plant.h"
+#include "store/levels.h"
 
 /* An empty shard stays for this many election timeouts, so that the requests that it has taken can end. */
 #define RETIRE_TIMEOUTS 4u
@@ -363,6 +365,25 @@ static uint64_t notice_ms(const struct job *first, unsigned number)
     return ms;
 }
 
+/* A shard without slots commits nothing. But until the others have finished the batches that it has coordinated, only
+ * it knows their outcomes. Returns NULL if each other shard has only batches that are younger than `age_ms`. */
+static const char *check_batches(const struct job *first, uint64_t leaving, uint64_t age_ms)
+{
+    for (const struct job *job = first; job != NULL && !PLANT(PLANT_RETIRES_COORDINATOR); job = job->next) {
+        for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
+            const struct shard *shard = shards_get(job->shards, number);
+            const struct polled_shard *polled = shard_poll_of(job->shard_poll, number);
+            if (shard == NULL || (leaving & bit(number)) != 0 || shard->level < STORE_LEVEL_ONE_SHOT) {
+                continue;
+            }
+            if (polled == NULL || polled->report.numbers[REPORT_OLDEST_BATCH_MS] >= age_ms) {
+                return "another shard may still need it to finish a transaction: see `lockstep status`";
+            }
+        }
+    }
+    return NULL;
+}
+
 /* Retires one shard at a time, so that it is known which one is the last. */
 enum job_state job_retire(struct job *job, const struct goal *goal, uint64_t now_ms)
 {
@@ -374,7 +395,10 @@ enum job_state job_retire(struct job *job, const struct goal *goal, uint64_t now
     const unsigned number = (unsigned)__builtin_ctzll(leaving);
 
     job->emptied_ms = job->emptied_ms != 0 && shards_get(job->shards, number)->is_draining ? job->emptied_ms : now_ms;
-    const char *error = now_ms - job->emptied_ms >= notice_ms(job, number) ? shards_retire(job->shards, number) : NULL;
+    const uint64_t empty_ms = now_ms - job->emptied_ms;
+    const bool is_due = empty_ms >= notice_ms(job, number);
+    const char *error = is_due ? check_batches(job, leaving, empty_ms / 2) : NULL;
+    error = is_due && error == NULL ? shards_retire(job->shards, number) : error;
     (void)snprintf(job->message, sizeof job->message, "shard %s is empty, and %s%s", name_of(job, number),
                    error != NULL ? "can't be retired yet: " : "is being retired", error != NULL ? error : "");
     return JOB_WORKING;

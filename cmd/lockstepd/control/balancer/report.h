@@ -26,8 +26,9 @@ enum report_number {
     REPORT_MOVE_BYTES,
     REPORT_MOVE_BYTES_SENT,
     REPORT_ABORTED_EPOCH,
-    REPORT_IS_RESYNCING, /* a merge group has yet to compare with other regions after a move */
-    REPORT_BUSY_PERCENT, /* the CPU time of the leader's event loop, lately */
+    REPORT_IS_RESYNCING,    /* a merge group has yet to compare with other regions after a move */
+    REPORT_BUSY_PERCENT,    /* the CPU time of the leader's event loop, lately */
+    REPORT_OLDEST_BATCH_MS, /* transactions_oldest_ms */
     REPORT_NUMBERS
 };
 

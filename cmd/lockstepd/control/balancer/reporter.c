@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "cmd/lockstepd/executor/transactions/transactions.h"
 #include "cmd/lockstepd/node/loop_watch.h"
 #include "cmd/lockstepd/node/shards/calls.h"
 #include "cmd/lockstepd/node/shards/early_snapshot.h"
@@ -196,6 +197,7 @@ static void describe(struct reporter *r, const struct store *store, struct shard
     numbers[REPORT_MOVE_BYTES] = stats->move_bytes;
     numbers[REPORT_MOVE_BYTES_SENT] = stats->move_bytes_sent;
     numbers[REPORT_IS_RESYNCING] = store_merge_has_slot_contexts(store);
+    numbers[REPORT_OLDEST_BATCH_MS] = transactions_oldest_ms(group_executor(shards_group(r->shards)));
     numbers[REPORT_ABORTED_EPOCH] = stats->aborted_epoch;
     memcpy(report->aborted_why, stats->aborted_why, sizeof report->aborted_why);
 }

@@ -4,7 +4,7 @@
 
 #include "cmd/lockstepd/node/shards/calls.h"
 
-#define MOVE_ARGS_MAX 8u
+#define MOVE_ARGS_MAX 9u
 
 /* A command under construction. Its text arguments are borrowed. */
 struct move_args {

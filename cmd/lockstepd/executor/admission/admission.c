@@ -27,9 +27,7 @@ static_assert(BATCH_COMMAND_BYTES >= STORE_GROWTH_PLAIN_MORE, "the bytes of a ba
 
 static uint64_t prepared_bytes(const struct executor *ex)
 {
-    const struct store_prepared *prepared = ex->ownership.is_sharded ? store_prepared(ex->config.store) : NULL;
-
-    return prepared != NULL ? prepared->growth : 0;
+    return ex->ownership.is_sharded ? store_prepared_growth(ex->config.store) : 0;
 }
 
 /* An upper bound on what all accepted writes, and any prepared batch, add to the dataset. */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "cmd/lockstepd/executor/internal.h"
+#include "cmd/lockstepd/executor/transactions/state.h"
 #include "store/arg.h"
 #include "store/merge_eviction.h"
 #include "store/prepared.h"
@@ -103,6 +104,9 @@ static enum eviction_result free_memory(struct executor *ex, unsigned databases,
         if (databases == STORE_ALL_DATABASES) {
             ex->eviction.is_exhausted = !is_found;
         }
+        if (!is_found && store_prepared(ex->config.store) != NULL && transactions_are_on(ex)) {
+            participant_leave_gaps(ex); /* the last victims may be locked */
+        }
         if (!is_found) {
             return EVICTION_NO_KEYS;
         }
@@ -172,7 +176,7 @@ void eviction_keep_headroom(struct executor *ex)
 
     if (missing == 0) {
         ex->eviction.is_exhausted = false;
-    } else if (store_prepared(ex->config.store) == NULL || admission_lags(ex)) { /* the best victims may be locked */
+    } else if (store_prepared_of(ex->config.store, 0) == NULL || admission_lags(ex)) { /* it may lock all victims */
         (void)free_memory(ex, STORE_ALL_DATABASES, missing, hurries ? CATCH_UP_FACTOR : 1);
     }
 }

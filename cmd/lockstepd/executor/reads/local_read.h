@@ -14,7 +14,7 @@
 
 struct local_reads {
     struct pending_keys pending;
-    struct lock_age lock_age;
+    struct lock_ages lock_ages;
     uint64_t received;            /* index of the newest entry received from a leader */
     unsigned waiters;             /* number of clients that wait for changes (executor_await_changes) */
     uint64_t asked;               /* the newest entry whose commit the leader was asked to report */

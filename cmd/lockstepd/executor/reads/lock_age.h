@@ -16,9 +16,14 @@ struct lock_age {
     struct store_batch_id id;
 };
 
+struct lock_ages {
+    uint64_t n; /* the highest `number` */
+    struct lock_age of_source[STORE_BATCH_SOURCES];
+};
+
 /* Call after an entry was applied or a snapshot installed. */
 void lock_age_update(struct executor *ex);
-/* NULL: no slot is locked. Borrowed until the next entry is applied. */
+/* The age of the oldest prepared batch. NULL: no slot is locked. Borrowed until the next entry is applied. */
 const struct lock_age *lock_age_get(const struct executor *ex);
 /* True if a `stale` read with this bound (0: none) meets a lock, and may miss a write that is older than the bound. */
 bool lock_age_exceeds(const struct executor *ex, const struct store_request *read, uint64_t max_us);

@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/executor/remote/level1.h"
 #include "cmd/lockstepd/executor/remote/wire.h"
 #include "cmd/lockstepd/executor/render.h"
+#include "cmd/lockstepd/executor/transactions/state.h"
 #include "consensus/plant.h"
 #include "store/reply_record.h"
 #include "store/script.h"
@@ -367,18 +368,25 @@ static enum exec_outcome check_ownership(struct executor *ex, struct proxy_reque
     return outcome;
 }
 
+bool proxy_is_given_up(const struct exec_request *request)
+{
+    const struct proxy_request *q = (const struct proxy_request *)request;
+    const struct reply_queue *out = ((const struct proxy *)request->session)->out;
+    const bool is_numbered = exec_is_logged(request) && request->number != 0 && !PLANT(PLANT_LATE_COPY);
+
+    return is_numbered && (q->route.node_session != out->node_session || request->number < out->floor) &&
+           !PLANT(PLANT_FLOOR_IGNORED);
+}
+
 enum exec_outcome proxy_check(struct executor *ex, struct exec_request *request, const struct store_request *in,
                               const struct exec_route *route)
 {
     struct proxy_request *q = (struct proxy_request *)request;
-    const struct reply_queue *out = ((const struct proxy *)request->session)->out;
 
     if (route->node != ex->config.id || route->term != q->route.term) {
         return EXEC_NOT_LEADER;
     }
-    const bool is_numbered = exec_is_logged(request) && request->number != 0 && !PLANT(PLANT_LATE_COPY);
-    if (is_numbered && (q->route.node_session != out->node_session || request->number < out->floor) &&
-        !PLANT(PLANT_FLOOR_IGNORED)) {
+    if (proxy_is_given_up(request)) {
         return EXEC_NOT_KNOWN; /* the client's node no longer waits for this outcome */
     }
     if (request->session->has_declined) {
@@ -553,14 +561,15 @@ void proxies_frame_arriving(struct executor *ex, uint64_t peer)
     }
 }
 
-/* While a script or a large command runs, or writes take turns, send WIRE_BUSY so that the nodes that wait for replies
- * don't time out. */
+/* While a script, a large command or a lane runs, or writes take turns, send WIRE_BUSY so that the nodes that wait for
+ * replies don't time out. */
 static void notify_busy(struct executor *ex)
 {
     struct proxies *proxies = &ex->proxies;
-    const bool is_busy =
-        executor_uses_store(ex) || (scheduler_has_backlog(&ex->scheduler) &&
-                                    scheduler_is_advancing(ex, ex->config.forward_timeout_ms * UINT64_C(500)));
+    const bool is_busy = executor_uses_store(ex) ||
+                         (transactions_need_poll(ex) && lanes_are_busy(&ex->transactions->lanes)) ||
+                         (scheduler_has_backlog(&ex->scheduler) &&
+                          scheduler_is_advancing(ex, ex->config.forward_timeout_ms * UINT64_C(500)));
 
     if (!is_busy || replica_feature_level(ex->replica) < BUSY_LEVEL) {
         proxies->busy_us = 0;

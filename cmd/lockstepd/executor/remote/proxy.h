@@ -43,6 +43,8 @@ void proxy_report(const struct exec_request *request, struct wire_call call, con
 /* Call when a request of this proxy is returned to its node. Later requests, which may be in flight, are returned too,
  * until that node reports that it has parked the session, or its link is reset. */
 void proxy_decline_later(struct exec_session *session);
+/* True if the client's node no longer waits for this write, and may send it again. It must not be logged. */
+bool proxy_is_given_up(const struct exec_request *request);
 void proxies_parked(struct executor *ex, uint64_t peer, uint64_t session);
 void proxies_hang_up(struct executor *ex, uint64_t peer, uint64_t session);
 /* Handle a STOP or GO for a session of `peer` (stops.h). */

@@ -312,7 +312,7 @@ bool wire_next_request(struct wire_reader *reader, struct wire_request *request)
     const unsigned reach = (item.proto & ~IMPATIENT) >> REACH_SHIFT;
     const bool is_impatient = (item.proto & IMPATIENT) != 0, is_timed = (item.proto & TIMED) != 0;
     item.proto &= TIMED - 1;
-    if ((item.proto != 2 && item.proto != 3) || reach > EXEC_REACH_CLUSTER ||
+    if ((item.proto != 2 && item.proto != 3) || reach > EXEC_REACH_ONE_SHOT ||
         (reader->route.node_session != 0 && item.number == UINT64_MAX) || item.form > WIRE_TAGGED_RECORD ||
         item.len < front_len || (has_tag && reader->route.node_session == 0)) {
         reader->malformed = true;

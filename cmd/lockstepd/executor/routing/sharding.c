@@ -7,6 +7,7 @@
 #include "base/number.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/routing/seal.h"
+#include "cmd/lockstepd/executor/transactions/state.h"
 #include "consensus/plant.h"
 #include "store/arg.h"
 #include "store/libraries.h"
@@ -253,10 +254,13 @@ bool sharding_allow_read(const struct executor *ex, const struct store_request *
 }
 
 /* Check for locked slots. A write also waits for its session's reads: it would overtake one that meets a lock. */
-static enum exec_outcome check_locks(const struct executor *ex, const struct exec_request *request,
+static enum exec_outcome check_locks(struct executor *ex, const struct exec_request *request,
                                      const struct store_request *in)
 {
     if (sharding_is_locked(ex, request->session, in, (enum exec_read_mode)request->mode)) {
+        if (transactions_are_on(ex)) {
+            claims_want(ex, in);
+        }
         return EXEC_SLOT_LOCKED;
     }
     return exec_is_write(in->command) && !list_empty(&request->session->reads) ? EXEC_BEHIND : EXEC_UNDECIDED;
@@ -278,7 +282,7 @@ static enum exec_outcome check_keys(const struct executor *ex, struct exec_reque
 
 enum exec_outcome sharding_check(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
-    if (request->reach == EXEC_REACH_CLUSTER) {
+    if (exec_reach_crosses(request->reach)) {
         return EXEC_UNDECIDED; /* its speculation checks the slots */
     }
     const unsigned slot = sharding_slot_of(ex, request, in);

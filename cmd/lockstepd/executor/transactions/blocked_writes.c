@@ -19,44 +19,52 @@ bool blocked_writes_is_throttled(const struct executor *ex)
     return ex->transactions->blocked_writes.rests_until_us != 0;
 }
 
-static enum exec_outcome check_slot(const struct executor *ex, unsigned slot)
+static enum exec_outcome check_slot(const struct executor *ex, const struct exec_request *request, unsigned slot)
 {
-    const struct transactions *t = ex->transactions;
+    const struct blocked_writes *o = &ex->transactions->blocked_writes;
     const struct store *store = ex->config.store;
 
     if (slot == STORE_NO_SLOT) {
-        return t->blocked_writes.closed_until_us != 0 ? EXEC_SLOT_MOVES : EXEC_UNDECIDED;
+        return o->closed_until_us != 0 ? EXEC_SLOT_MOVES : EXEC_UNDECIDED;
     }
     const enum store_slot_state state = store_slot_state(store, slot);
-    if (state == STORE_SLOT_FROZEN || state == STORE_SLOT_READY || slot_set_has(&t->blocked_writes.closed, slot)) {
+    const bool is_one_shot = request->reach == EXEC_REACH_ONE_SHOT;
+    if (state == STORE_SLOT_FROZEN || state == STORE_SLOT_READY || slot_set_has(&o->closed, slot)) {
         return EXEC_SLOT_MOVES;
     }
-    if (state == STORE_SLOT_OPEN || store_shard(store) != 0) {
-        return store_slot_is_locked(store, slot) ? EXEC_SLOT_LOCKED : EXEC_UNDECIDED;
+    if (slot_set_has(&o->stuck, slot)) {
+        return EXEC_SLOT_LOCKED;
     }
-    const unsigned owner = t->links.owner(t->links.ctx, slot);
-    return owner == 0 ? EXEC_SLOT_MOVES : blocked_writes_is_unreachable(ex, owner) ? EXEC_SHARD_SILENT : EXEC_UNDECIDED;
+    if (state == STORE_SLOT_OPEN || (store_shard(store) != 0 && !is_one_shot)) {
+        return store_slot_is_locked(store, slot) && !is_one_shot ? EXEC_SLOT_LOCKED : EXEC_UNDECIDED; /* it claims */
+    }
+    const unsigned owner = lanes_owner(ex, slot);
+    return owner == store_shard(store)                ? EXEC_SLOT_MOVES
+           : blocked_writes_is_unreachable(ex, owner) ? EXEC_SHARD_SILENT
+                                                      : EXEC_UNDECIDED;
 }
 
-static enum exec_outcome check_awaited(const struct executor *ex, unsigned awaited)
+static enum exec_outcome check_awaited(const struct executor *ex, const struct exec_request *request)
 {
     const struct transaction_links *links = &ex->transactions->links;
+    const unsigned awaited = request->history.awaited;
 
     if (awaited < AWAITS_SHARD) {
-        return check_slot(ex, awaited - AWAITS_SLOT);
+        return awaited != 0 ? check_slot(ex, request, awaited - AWAITS_SLOT) : EXEC_UNDECIDED;
     }
     const unsigned shard = awaited - AWAITS_SHARD;
-    if (shard == 0) {
+    if (shard == store_shard(ex->config.store)) {
         return blocked_writes_is_throttled(ex) ? EXEC_SLOT_LOCKED : EXEC_UNDECIDED;
     }
     if ((links->shards(links->ctx) & txn_bit(shard)) == 0) {
-        return check_slot(ex, STORE_NO_SLOT);
+        return check_slot(ex, request, STORE_NO_SLOT);
     }
     return blocked_writes_is_unreachable(ex, shard) ? EXEC_SHARD_SILENT : EXEC_UNDECIDED;
 }
 
 struct slot_check {
     const struct executor *executor;
+    const struct exec_request *request;
     enum exec_outcome outcome;
 };
 
@@ -65,25 +73,36 @@ static void check_slot_cb(void *ctx, unsigned slot)
     struct slot_check *v = ctx;
 
     if (v->outcome == EXEC_UNDECIDED) {
-        v->outcome = check_slot(v->executor, slot);
+        v->outcome = check_slot(v->executor, v->request, slot);
     }
 }
 
-enum exec_outcome blocked_writes_check(const struct executor *ex, const struct exec_request *request,
+/* True if the write would meet a lock of this shard. */
+static bool meets_lock(const struct executor *ex, const struct exec_request *request, const struct store_request *in)
+{
+    const bool has_reads = !list_empty(&request->session->reads); /* they would be piggybacked */
+
+    return participant_blocks_write(ex, request, in) || claims_block_write(ex, in) ||
+           (has_reads && ex->transactions->claims.has_closed) ||
+           (request->reach == EXEC_REACH_CLUSTER && store_request_meets_lock(ex->config.store, in));
+}
+
+enum exec_outcome blocked_writes_check(struct executor *ex, const struct exec_request *request,
                                        const struct store_request *in)
 {
     /* Commands of nodes, such as SCRIPT LOAD for all shards, can't be parked. They queue behind the speculation. */
     const bool is_of_node = exec_is_of_node(request);
 
-    if (!is_of_node && participant_blocks_write(ex, request, in)) {
+    if (!is_of_node && request->reach != EXEC_REACH_ONE_SHOT && meets_lock(ex, request, in)) {
+        claims_want(ex, in);
         return EXEC_SLOT_LOCKED;
     }
-    struct slot_check v = {ex, request->history.awaited != 0 ? check_awaited(ex, request->history.awaited)
-                                                             : EXEC_UNDECIDED};
-    if (request->reach != EXEC_REACH_CLUSTER) {
+    struct slot_check v = {ex, request, check_awaited(ex, request)};
+    if (!exec_reach_crosses(request->reach)) {
         return v.outcome;
     }
-    if (store_shard(ex->config.store) != 0 || replica_feature_level(ex->replica) < STORE_LEVEL_PREPARED) {
+    if (request->reach == EXEC_REACH_CLUSTER &&
+        (store_shard(ex->config.store) != 0 || replica_feature_level(ex->replica) < STORE_LEVEL_PREPARED)) {
         return EXEC_SEVERAL_SLOTS;
     }
     if (blocked_writes_is_throttled(ex) && !is_of_node && store_request_has_script(in)) {
@@ -108,22 +127,27 @@ enum exec_outcome blocked_writes_await_slot(struct executor *ex, struct exec_req
 {
     assert(slot <= STORE_NO_SLOT);
     request->history.awaited = (uint16_t)(AWAITS_SLOT + slot);
-    if (check_slot(ex, slot) == EXEC_UNDECIDED) {
+    if (request->reach != EXEC_REACH_ONE_SHOT) {
+        claims_reserve(ex, slot);
+    }
+    if (check_slot(ex, request, slot) == EXEC_UNDECIDED) {
         back_off(ex);
         if (slot != STORE_NO_SLOT) {
             slot_set_add(&ex->transactions->blocked_writes.closed, slot);
         }
     }
-    return check_slot(ex, slot);
+    return check_slot(ex, request, slot);
 }
 
 enum exec_outcome blocked_writes_await_shard(struct executor *ex, struct exec_request *request, unsigned shard)
 {
-    if (shard == 0 && blocked_writes_is_throttled(ex)) {
-        request->history.awaited = AWAITS_SHARD;
+    const bool is_own = shard == store_shard(ex->config.store);
+
+    if (is_own && blocked_writes_is_throttled(ex)) {
+        request->history.awaited = (uint16_t)(AWAITS_SHARD + shard);
         return EXEC_SLOT_LOCKED;
     }
-    if (shard == 0 || shard >= STORE_SHARDS_MAX) {
+    if (is_own || shard >= STORE_SHARDS_MAX) {
         return blocked_writes_await_slot(ex, request, STORE_NO_SLOT);
     }
     request->history.awaited = (uint16_t)(AWAITS_SHARD + shard);
@@ -137,6 +161,12 @@ void blocked_writes_add_unreachable(struct executor *ex, uint64_t shards)
     ex->transactions->blocked_writes.silent |= shards;
 }
 
+void blocked_writes_add_stuck(struct executor *ex, unsigned slot)
+{
+    back_off(ex);
+    slot_set_add(&ex->transactions->blocked_writes.stuck, slot);
+}
+
 void blocked_writes_throttle(struct executor *ex, uint64_t duration_us)
 {
     struct transactions *t = ex->transactions;
@@ -148,11 +178,11 @@ void blocked_writes_throttle(struct executor *ex, uint64_t duration_us)
 
 /* --- Unblocking writes -------------------------------------------------------------------------------------------- */
 
-static void end_backoff(struct executor *ex)
+void blocked_writes_end_backoff(struct executor *ex)
 {
     struct blocked_writes *o = &ex->transactions->blocked_writes;
 
-    o->closed = (struct slot_set){{0}};
+    o->closed = o->stuck = (struct slot_set){{0}};
     o->closed_until_us = 0;
     queues_wake(&ex->queues);
 }
@@ -169,7 +199,7 @@ void blocked_writes_directory_changed(struct executor *ex)
 
     t->blocked_writes.silent &= t->links.shards(t->links.ctx);
     t->blocked_writes.probe_us = 0;
-    end_backoff(ex);
+    blocked_writes_end_backoff(ex);
 }
 
 void blocked_writes_poll(struct executor *ex)
@@ -177,7 +207,7 @@ void blocked_writes_poll(struct executor *ex)
     struct blocked_writes *o = &ex->transactions->blocked_writes;
 
     if (o->closed_until_us != 0 && exec_now_us(ex) >= o->closed_until_us) {
-        end_backoff(ex);
+        blocked_writes_end_backoff(ex);
     } else if (o->closed_until_us != 0) {
         executor_schedule_at(ex, o->closed_until_us);
     }
@@ -189,7 +219,7 @@ void blocked_writes_poll(struct executor *ex)
     }
     if (o->silent != 0 && replica_is_leader(ex->replica) && txn_repeat_is_due(ex, &o->probe_us)) {
         for (uint64_t left = o->silent; left != 0; left &= left - 1) {
-            coordinator_probe(ex, txn_first(left));
+            (store_shard(ex->config.store) == 0 ? coordinator_probe : attempt_probe)(ex, txn_first(left));
         }
     }
 }

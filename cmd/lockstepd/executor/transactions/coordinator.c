@@ -27,9 +27,10 @@ static bool find_horizon(const struct executor *ex, struct store_batch_id *horiz
 /* Every frame tells the receiving shard which of its batches was committed last. */
 static struct txn_head head_for(const struct executor *ex, unsigned shard, enum txn_kind kind)
 {
-    return (struct txn_head){.kind = (uint8_t)kind,
-                             .flags = store_commit_is_doubted(ex->config.store, shard) ? TXN_DOUBTED : 0,
-                             .committed = store_committed(ex->config.store, shard)};
+    const struct store_batch_mark mark = store_committed(ex->config.store, 0, shard);
+
+    return (struct txn_head){
+        .kind = (uint8_t)kind, .flags = mark.is_doubted != 0 ? TXN_DOUBTED : 0, .committed = mark.id};
 }
 
 static void notify(struct executor *ex, unsigned shard, uint64_t node, enum txn_kind kind)
@@ -221,6 +222,17 @@ static uint64_t shards_cb(void *ctx)
     return links->shards(links->ctx);
 }
 
+struct store_cross_host coordinator_host(struct executor *ex)
+{
+    return (struct store_cross_host){.owner = owner_cb,
+                                     .shards = shards_cb,
+                                     .exchange = exchange_cb,
+                                     .ctx = ex,
+                                     .copy_bytes_max = ex->config.entry_bytes_max,
+                                     .no_memory = ERROR_OOM,
+                                     .no_space = ERROR_NOSPACE};
+}
+
 bool coordinator_begin(struct executor *ex)
 {
     if (!transactions_are_on(ex) || store_shard(ex->config.store) != 0 || ex->scripts.level < STORE_LEVEL_PREPARED) {
@@ -231,14 +243,8 @@ bool coordinator_begin(struct executor *ex)
     assert(c->participants == 0);
     c->voted = c->failed = c->writers = c->holding_up = 0;
     c->round_trips = c->requests = 0;
-    store_speculation_coordinate(ex->scripts.engine,
-                                 &(struct store_cross_host){.owner = owner_cb,
-                                                            .shards = shards_cb,
-                                                            .exchange = exchange_cb,
-                                                            .ctx = ex,
-                                                            .copy_bytes_max = ex->config.entry_bytes_max,
-                                                            .no_memory = ERROR_OOM,
-                                                            .no_space = ERROR_NOSPACE});
+    const struct store_cross_host host = coordinator_host(ex);
+    store_speculation_coordinate(ex->scripts.engine, &host);
     common_time_begin(ex, &c->time);
     return true;
 }
@@ -341,6 +347,7 @@ void coordinator_receive(struct executor *ex, unsigned shard, uint64_t node, con
         notify(ex, shard, node, TXN_OUTCOME);
     } else if (head->kind == TXN_READY) {
         blocked_writes_shard_is_ready(ex, shard);
+        blocked_writes_end_backoff(ex);
     } else if (awaits(c, shard, node) && store_batch_id_compare(head->id, c->id) == 0) {
         take_answer(ex, shard, head, body);
     }

@@ -1,4 +1,4 @@
-/* Inside the executor: the first shard's leader as the coordinator of a batch.
+/* Inside the executor: the first shard's leader as the coordinator of an interactive batch.
  *
  * The batch runs like any batch with scripts (writes/scripts.h). Its speculation pauses whenever it exchanges frames
  * with participants. The last exchange brings their votes, and the batch's entry then gets the commit record. If the
@@ -10,6 +10,7 @@
 #include "cmd/lockstepd/executor/transactions/common_time.h"
 #include "cmd/lockstepd/executor/writes/batch.h"
 #include "net/resp.h"
+#include "store/cross.h"
 
 /* A batch takes no further request after 1/COORDINATOR_TIMEOUT_PART of an election timeout. That is also the length of
  * a *round* of batches, after which other writes pass the backlog. Each step of a move waits for one round, and all of
@@ -44,6 +45,8 @@ struct coordinator {
 
 /* --- On the scripts' stack ---------------------------------------------------------------------------------------- */
 
+/* The host of a speculation that this node coordinates. */
+struct store_cross_host coordinator_host(struct executor *ex);
 /* After store_speculation_begin. False: this node is no coordinator, and the next two must not be called. Otherwise the
  * speculation may have failed already (common_time.h). */
 bool coordinator_begin(struct executor *ex);

@@ -23,7 +23,11 @@ enum txn_kind {
     TXN_ASK,     /* asks for TXN_OUTCOME */
     TXN_READY,   /* the participant could begin a speculation */
     /* From the coordinator, in place of TXN_PREPARE, if all replies had TXN_ONLY_READS. */
-    TXN_RELEASE /* end the speculation, confirm leadership, and vote */
+    TXN_RELEASE, /* end the speculation, confirm leadership, and vote */
+    /* Only for one-shot batches. In TXN_CLAIM and TXN_PREPARE, `number` bytes of the body are the slots. */
+    TXN_CLAIM,   /* from the coordinator: wait for the slots, and keep them */
+    TXN_GRANTED, /* the reply to TXN_CLAIM */
+    TXN_CONFLICT /* the slot `number` is not available. In TXN_WORKING, that is the slot for which the branch waits */
 };
 
 /* Part of the format. Older nodes send none, and ignore them. */
@@ -34,7 +38,9 @@ enum txn_flags {
     /* In a reply or vote. */
     TXN_ONLY_READS = 1u << 2,  /* the speculation has written nothing (store_speculation_only_reads) */
     TXN_ANTICIPATES = 1u << 3, /* store_speculation_expired_early */
-    TXN_BLOCKS_WORK = 1u << 4  /* writes or a move wait for the speculation */
+    TXN_BLOCKS_WORK = 1u << 4, /* writes or a move wait for the speculation */
+    TXN_STUCK = 1u << 5,       /* in TXN_CONFLICT: the slot has been locked for long */
+    TXN_TOO_OLD = 1u << 6      /* in TXN_DROPPED: the participant's feature level has no one-shot batches */
 };
 
 struct txn_head {
@@ -59,7 +65,7 @@ union txn_times {
 
 static inline bool txn_is_from_coordinator(const struct txn_head *head)
 {
-    return head->kind <= TXN_PROBE || head->kind == TXN_RELEASE;
+    return head->kind <= TXN_PROBE || head->kind == TXN_RELEASE || head->kind == TXN_CLAIM;
 }
 
 /* `body` borrows from the frame. False: it is malformed. */

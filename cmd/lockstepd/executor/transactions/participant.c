@@ -83,7 +83,11 @@ static bool run_frames(struct executor *ex, struct store_batch *effects)
             return false;
         }
         if (has_run && is_last) {
+            claims_end_reservation(ex, store_speculation_locks(ex->scripts.engine));
             return true;
+        }
+        if (!has_run && store_speculation_failure(ex->scripts.engine)->kind == STORE_FAILURE_BUSY) {
+            claims_reserve(ex, store_speculation_failure(ex->scripts.engine)->slot);
         }
         answer(ex, TXN_REPLY);
         set_state(p, has_run ? PARTICIPANT_WAITING : PARTICIPANT_IDLE);
@@ -91,12 +95,12 @@ static bool run_frames(struct executor *ex, struct store_batch *effects)
     return false;
 }
 
-static bool add_prepare(struct executor *ex, struct store_batch *effects, struct store_batch *entry)
+bool participant_add_prepare(struct executor *ex, struct store_batch_id id, struct store_batch *effects,
+                             struct store_batch *entry)
 {
     const struct scripts *s = &ex->scripts;
-    struct store_prepared prepared = {.id = ex->transactions->participant.head.id,
-                                      .locks = *store_speculation_locks(s->engine),
-                                      .growth = store_speculation_growth(s->engine).bytes};
+    struct store_prepared prepared = {
+        .id = id, .locks = *store_speculation_locks(s->engine), .growth = store_speculation_growth(s->engine).bytes};
     struct store_batch_op step;
 
     if (store_batch_seal(effects, s->time_ms, s->level, &prepared.effects.iov_base, &prepared.effects.iov_len) !=
@@ -116,7 +120,7 @@ static bool add_prepare(struct executor *ex, struct store_batch *effects, struct
  * batch, the log refuses the new `prepare`. */
 static bool may_prepare(const struct executor *ex, struct store_batch_id id)
 {
-    const struct store_prepared *prepared = store_prepared(ex->config.store);
+    const struct store_prepared *prepared = store_prepared_of(ex->config.store, 0);
 
     return ex->scripts.is_early && prepared != NULL ? store_batch_id_compare(id, prepared->id) > 0
                                                     : store_may_prepare(ex->config.store, id);
@@ -131,7 +135,8 @@ bool participant_run(struct executor *ex, struct store_batch *entry)
     store_batch_init(&effects, STORE_PREPARED_BYTES_MAX);
     const bool has_run = may_prepare(ex, p->head.id) && run_frames(ex, &effects);
     const bool releases = p->head.kind == TXN_RELEASE;
-    const bool prepares = has_run && (releases ? effects.count == 0 : add_prepare(ex, &effects, entry));
+    const bool prepares =
+        has_run && (releases ? effects.count == 0 : participant_add_prepare(ex, p->head.id, &effects, entry));
     store_batch_fini(&effects);
     if (prepares) {
         set_state(p, PARTICIPANT_PREPARING);
@@ -189,11 +194,13 @@ static void drop(struct executor *ex)
 void participant_vote(struct executor *ex)
 {
     struct participant *p = &ex->transactions->participant;
-    const struct store_prepared *prepared = store_prepared(ex->config.store);
+    const struct store_prepared *prepared = store_prepared_of(ex->config.store, 0);
     const bool is_prepared = prepared != NULL && store_batch_id_compare(prepared->id, p->head.id) == 0;
     const bool may_commit =
         p->state == PARTICIPANT_PREPARING &&
-        (p->head.kind == TXN_RELEASE || (is_prepared && store_speculation_verify(ex->scripts.engine)));
+        (p->head.kind == TXN_RELEASE ||
+         (is_prepared && store_speculation_verify(ex->scripts.engine, prepared,
+                                                  store_speculation_served_checksum(ex->scripts.engine))));
 
     if (may_commit && p->state == PARTICIPANT_PREPARING) {
         answer(ex, TXN_VOTE);
@@ -242,7 +249,7 @@ static void begin_if_free(struct executor *ex)
 {
     struct participant *p = &ex->transactions->participant;
 
-    if (p->batch != NULL || (store_prepared(ex->config.store) != NULL && !may_follow_finish(ex)) ||
+    if (p->batch != NULL || (store_prepared_of(ex->config.store, 0) != NULL && !may_follow_finish(ex)) ||
         ex->work.kind == WORK_ENTRY || admission_is_paused(ex) ||
         (!list_empty(&ex->queues.due) && !PLANT(PLANT_WRITES_STARVE))) {
         return;
@@ -363,7 +370,7 @@ static void advance_speculation(struct executor *ex)
 void participant_dataset_changed(struct executor *ex)
 {
     struct participant *p = &ex->transactions->participant;
-    const struct store_prepared *prepared = store_prepared(ex->config.store);
+    const struct store_prepared *prepared = store_prepared_of(ex->config.store, 0);
     const struct store_batch_id id = prepared != NULL ? prepared->id : (struct store_batch_id){0};
 
     if (prepared == NULL && p->prepared.number == 0) {
@@ -416,10 +423,18 @@ static bool is_ready(const struct executor *ex)
            ex->writes.paused_until_us == 0 && (writes_are_idle(ex) || replica_applied(ex->replica) > p->dropped_index);
 }
 
+void participant_report_ready(struct executor *ex)
+{
+    if (store_shard(ex->config.store) != 0) {
+        ex->transactions->participant.prober = txn_leader(ex, 0);
+        executor_schedule(ex);
+    }
+}
+
 void participant_poll(struct executor *ex)
 {
     struct participant *p = &ex->transactions->participant;
-    const struct store_prepared *prepared = store_prepared(ex->config.store);
+    const struct store_prepared *prepared = store_prepared_of(ex->config.store, 0);
 
     if (prepared != NULL && may_take_part(ex)) {
         resolve(ex, prepared->id);

@@ -1,4 +1,4 @@
-/* Inside the executor: the leader of a secondary shard as a participant.
+/* Inside the executor: the leader of a secondary shard as a participant in an interactive batch.
  *
  *   IDLE --frame 0--> INVITED --> RUNNING <--frame-- WAITING      any state --> IDLE: the speculation is dropped
  *     ^                           |     +----reply---->^
@@ -55,6 +55,10 @@ struct participant {
 /* On the scripts' stack, after store_speculation_begin: run the frames, and add `prepare` to `entry`. False: the
  * speculation was dropped. */
 bool participant_run(struct executor *ex, struct store_batch *entry);
+/* On the scripts' stack, after the last frame of any batch: seals `effects`, and adds `prepare`. False: it is too
+ * large. */
+bool participant_add_prepare(struct executor *ex, struct store_batch_id id, struct store_batch *effects,
+                             struct store_batch *entry);
 
 /* True if this write of a client has to wait for the speculation, or for the locks that it is about to get. */
 bool participant_blocks_write(const struct executor *ex, const struct exec_request *request,
@@ -65,12 +69,14 @@ bool participant_blocks_write(const struct executor *ex, const struct exec_reque
 void participant_receive(struct executor *ex, uint64_t node, const struct txn_head *head, struct iovec body);
 void participant_link_lost(struct executor *ex, uint64_t node);
 void participant_poll(struct executor *ex);
+/* Sends TXN_READY to the first shard as soon as a speculation could begin. */
+void participant_report_ready(struct executor *ex);
 /* On the stack that applies entries: the batch's `prepare` is applied. Pauses. */
 void participant_vote(struct executor *ex);
 void participant_batch_ends(struct executor *ex);
 /* Call after an entry was applied or a snapshot installed. */
 void participant_dataset_changed(struct executor *ex);
-/* Leave gaps between batches for a change of settings, which may be ignored (and retried) while one is prepared. */
+/* Leave gaps between batches for a while. A change of settings or an eviction may fail while one is prepared. */
 void participant_leave_gaps(struct executor *ex);
 /* False from the beginning of a speculation until `finish`. */
 bool participant_accepts_merges(struct executor *ex);

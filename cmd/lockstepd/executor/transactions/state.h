@@ -5,6 +5,9 @@
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/transactions/coordinator.h"
 #include "cmd/lockstepd/executor/transactions/blocked_writes.h"
+#include "cmd/lockstepd/executor/transactions/one_shot/branches.h"
+#include "cmd/lockstepd/executor/transactions/one_shot/lanes.h"
+#include "cmd/lockstepd/executor/transactions/one_shot/rounds.h"
 #include "cmd/lockstepd/executor/transactions/participant.h"
 #include "cmd/lockstepd/executor/transactions/transactions.h"
 
@@ -22,6 +25,10 @@ struct transactions {
     struct coordinator coordinator;
     struct participant participant;
     struct blocked_writes blocked_writes;
+    struct lanes lanes;
+    struct claims claims;
+    struct rounds rounds;
+    struct branches branches;
 };
 
 static inline bool transactions_are_on(const struct executor *ex)
@@ -54,16 +61,30 @@ bool txn_repeat_is_due(struct executor *ex, uint64_t *next_us);
 bool txn_blocks_work(const struct executor *ex);
 /* As in struct transaction_links. Sending to node 0 fails. */
 uint64_t txn_leader(const struct executor *ex, unsigned shard);
+struct shard_node {
+    unsigned shard;
+    uint64_t node;
+};
 struct txn_body {
     union txn_times times; /* with txn_head.has_times */
+    struct iovec slots;    /* of a one-shot batch */
     struct iovec bytes;
 };
 bool txn_send(struct executor *ex, unsigned shard, uint64_t node, struct txn_head head, struct txn_body body);
 
-/* While transactions are on: in each loop iteration, after parked requests were routed and before proposing. */
+/* True if transactions_poll must be called. What was begun also has to end after the cluster has become one shard. */
+static inline bool transactions_need_poll(const struct executor *ex)
+{
+    return ex->ownership.was_sharded && ex->transactions != NULL;
+}
+/* Call it in each loop iteration, after parked requests were routed and before proposing. */
 void transactions_poll(struct executor *ex);
-/* For a batch with exec_batch.is_shared: it is about to be freed, or its speculation is void. */
-void transactions_batch_ends(struct exec_batch *batch);
+/* Call it after an entry was applied or a snapshot installed, while transactions are on. */
+void transactions_dataset_changed(struct executor *ex);
+/* These two are for a batch with exec_batch.is_shared. The first runs on the stack that applies entries, and pauses. */
+void transactions_batch_applied(struct exec_batch *batch);
+/* The batch is about to be freed, or else its speculation is void. */
+void transactions_batch_ends(struct exec_batch *batch, bool is_freed);
 void transactions_free(struct executor *ex);
 
 #endif

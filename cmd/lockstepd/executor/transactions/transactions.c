@@ -58,14 +58,18 @@ uint64_t txn_leader(const struct executor *ex, unsigned shard)
 bool txn_send(struct executor *ex, unsigned shard, uint64_t node, struct txn_head head, struct txn_body body)
 {
     const struct transactions *t = ex->transactions;
-    struct iovec pieces[3] = {{&head, sizeof head}, {&body.times, sizeof body.times}};
-    const unsigned n = head.has_times != 0 ? 2 : 1;
+    const struct iovec all[] = {
+        {&head, sizeof head}, {&body.times, head.has_times != 0 ? sizeof body.times : 0}, body.slots, body.bytes};
+    struct iovec pieces[sizeof all / sizeof *all];
+    unsigned n = 0;
 
-    assert(body.bytes.iov_len <= TXN_BODY_BYTES_MAX);
-    pieces[n] = body.bytes;
+    assert(body.slots.iov_len + body.bytes.iov_len <= TXN_BODY_BYTES_MAX);
     head.channel = TRANSACTIONS_CHANNEL;
-    return node != 0 && !t->is_stopped &&
-           t->links.send(t->links.ctx, shard, node, pieces, n + (body.bytes.iov_len > 0));
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+        pieces[n] = all[i];
+        n += all[i].iov_len > 0;
+    }
+    return node != 0 && !t->is_stopped && t->links.send(t->links.ctx, shard, node, pieces, n);
 }
 
 /* --- Events ------------------------------------------------------------------------------------------------------- */
@@ -76,12 +80,22 @@ bool transactions_receive(struct executor *ex, unsigned shard, uint64_t node, st
     struct iovec body;
 
     assert(shard < STORE_SHARDS_MAX);
-    if (!txn_frame_read(frame, &head, &body) || txn_is_from_coordinator(&head) != (shard == 0)) {
+    if (!txn_frame_read(frame, &head, &body) ||
+        txn_is_from_coordinator(&head) != (shard == store_batch_coordinator(head.id))) {
         return false;
     }
-    if (transactions_are_on(ex) && shard == 0) {
+    if (!transactions_are_on(ex)) {
+        return true;
+    }
+    const bool is_one_shot = store_batch_source(head.id) != 0;
+    if (is_one_shot && txn_is_from_coordinator(&head)) {
+        return shard != store_shard(ex->config.store) && branches_receive(ex, node, &head, body);
+    }
+    if (is_one_shot) {
+        attempt_receive(ex, shard, node, &head, body);
+    } else if (shard == 0) {
         participant_receive(ex, node, &head, body);
-    } else if (transactions_are_on(ex)) {
+    } else {
         coordinator_receive(ex, shard, node, &head, body);
     }
     return true;
@@ -94,14 +108,28 @@ void transactions_link_lost(struct executor *ex, unsigned shard, uint64_t node)
     } else {
         coordinator_link_lost(ex, shard, node);
     }
+    attempt_link_lost(ex, shard, node);
+    branches_link_lost(ex, shard, node);
 }
 
 void transactions_directory_changed(struct executor *ex)
 {
     if (transactions_are_on(ex)) {
         ex->transactions->participant.ask_us = 0;
+        branches_directory_changed(ex);
         blocked_writes_directory_changed(ex);
     }
+}
+
+void transactions_dataset_changed(struct executor *ex)
+{
+    participant_dataset_changed(ex);
+    branches_dataset_changed(ex);
+}
+
+uint64_t transactions_oldest_ms(const struct executor *ex)
+{
+    return transactions_are_on(ex) ? branches_oldest_ms(ex) : 0;
 }
 
 bool transactions_accept_merges(struct executor *ex)
@@ -111,26 +139,47 @@ bool transactions_accept_merges(struct executor *ex)
 
 void transactions_poll(struct executor *ex)
 {
-    if (store_shard(ex->config.store) == 0) {
-        coordinator_poll(ex);
-    } else {
-        participant_poll(ex);
+    if (transactions_are_on(ex)) {
+        (store_shard(ex->config.store) == 0 ? coordinator_poll : participant_poll)(ex);
+        blocked_writes_poll(ex);
+        (void)claims_poll(ex);
     }
-    blocked_writes_poll(ex);
+    do {
+        branches_poll(ex);
+        lanes_poll(ex);
+    } while (transactions_are_on(ex) && claims_poll(ex));
+    rounds_poll(ex);
+    if (transactions_are_on(ex) && claims_are_due(ex)) {
+        executor_schedule(ex);
+    }
 }
 
-void transactions_batch_ends(struct exec_batch *batch)
+void transactions_batch_applied(struct exec_batch *batch)
 {
     struct executor *ex = batch->executor;
 
-    assert(batch->is_shared);
     if (batch == ex->transactions->participant.batch) {
-        participant_batch_ends(ex);
+        participant_vote(ex);
     } else {
-        assert(batch == ex->transactions->coordinator.batch);
-        coordinator_batch_ends(ex);
+        branches_vote(ex, batch);
     }
-    batch->is_shared = false;
+}
+
+void transactions_batch_ends(struct exec_batch *batch, bool is_freed)
+{
+    struct executor *ex = batch->executor;
+    const struct transactions *t = ex->transactions;
+
+    assert(batch->is_shared);
+    if (batch == t->participant.batch || batch == t->coordinator.batch) {
+        (batch == t->participant.batch ? participant_batch_ends : coordinator_batch_ends)(ex);
+        batch->is_shared = false;
+    } else {
+        rounds_batch_ends(batch, is_freed);
+    }
+    if (batch->lane != NULL) {
+        lanes_batch_ends(batch, is_freed);
+    }
     executor_schedule(ex);
 }
 
@@ -143,6 +192,9 @@ bool transactions_open(struct executor *ex, const struct transaction_links *link
     if (ex->transactions != NULL) {
         ex->transactions->links = *links;
         reply_record_init(&ex->transactions->participant.reply);
+        lanes_init(&ex->transactions->lanes);
+        claims_init(&ex->transactions->claims);
+        branches_init(&ex->transactions->branches);
     }
     return ex->transactions != NULL;
 }
@@ -162,6 +214,8 @@ void transactions_free(struct executor *ex)
     }
     assert(t->coordinator.batch == NULL);
     assert(t->participant.batch == NULL);
+    assert(!lanes_are_busy(&t->lanes));
+    branches_free(ex);
     for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
         resp_buffer_fini(&t->coordinator.parts[shard].reply);
     }

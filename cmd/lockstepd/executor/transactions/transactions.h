@@ -1,8 +1,9 @@
 /* Two-phase commit across shards (docs/internals/TRANSACTIONS.md). This header is for the owner of the executor, who
  * connects it with the executors of the same group name in other shards. Loop thread only.
  *
- *   coordinator     the first shard's leader: exchanges frames for a speculation, and decides its batch
- *   participant     another shard's leader: runs these frames, prepares, votes and finishes
+ *   one_shot/       batches of requests with known keys, which any shard's leader coordinates
+ *   coordinator     interactive batches: the first shard's leader exchanges frames for an open speculation
+ *   participant     interactive batches: another shard's leader runs these frames, prepares, votes and finishes
  *   blocked_writes  which requests have to wait for a slot or a shard
  *   common_time     a common time for the speculations of all shards
  *   frames          what they send each other */
@@ -43,5 +44,7 @@ void transactions_directory_changed(struct executor *executor);
 /* Commands of the merger must wait while this leader takes part in a batch. After false, the next batch waits for
  * another call. */
 bool transactions_accept_merges(struct executor *executor);
+/* For how long this leader has had its oldest unfinished batch of another shard. 0: it has none. */
+uint64_t transactions_oldest_ms(const struct executor *executor);
 
 #endif

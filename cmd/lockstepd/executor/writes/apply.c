@@ -45,7 +45,7 @@ static inline struct exec_request *request_of(struct applying *a, unsigned i)
     }
     if (a->batch != NULL && i >= a->batch->count) {
         assert(a->batch->is_shared);
-        return NULL; /* a `prepare` or `commit` record has no request */
+        return NULL; /* the records of two-phase commit have no requests */
     }
     assert(first != NULL);
     if (first->state == EXEC_PIGGYBACKED || first->cost.ns >= COST_TRIVIAL_NS) {
@@ -270,8 +270,8 @@ static void apply_own(struct executor *ex, struct exec_batch *batch, const struc
     }
     batch->is_applied = true;
     scheduler_applied(&ex->scheduler);
-    if (batch->is_shared && batch == ex->transactions->participant.batch) {
-        participant_vote(ex);
+    if (batch->is_shared) {
+        transactions_batch_applied(batch);
     }
     batch_free(batch);
 }

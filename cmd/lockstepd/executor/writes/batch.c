@@ -40,7 +40,7 @@ void batch_free(struct exec_batch *batch)
     assert(list_empty(&batch->requests));
     list_remove(&batch->link);
     if (batch->is_shared) {
-        transactions_batch_ends(batch);
+        transactions_batch_ends(batch, true);
     }
     admission_end(batch->executor, batch);
     batch_drop_work(batch, batch->work_ns);
@@ -91,7 +91,7 @@ enum store_status batch_add(struct exec_batch *batch, struct exec_request *reque
     if (batch_needs_speculation(request, in)) {
         batch->scripts++;
         batch->drains =
-            batch->drains || request->reach == EXEC_REACH_CLUSTER || (request->session->wants & WIRE_WANTS_ARGS) != 0;
+            batch->drains || exec_reach_crosses(request->reach) || (request->session->wants & WIRE_WANTS_ARGS) != 0;
     }
     batch->changes_users = batch->changes_users || store_changes_users(in->command);
     if (in->command == batch->executor->sharding.command && !batch->changes_slots && sharding_is_changed_by(in)) {
@@ -124,7 +124,7 @@ void batch_forget_effects(struct exec_batch *batch)
 {
     assert(!batch->proposed);
     if (batch->is_shared) {
-        transactions_batch_ends(batch);
+        transactions_batch_ends(batch, false);
     }
     free(batch->effects);
     batch->effects = NULL;

@@ -35,7 +35,8 @@ struct exec_batch {
     uint64_t position;                     /* sequence number among proposed batches (pipelining.h) */
     size_t entry_len;                      /* length of the proposed entry, with its request ids */
     bool proposed, is_applied;
-    bool is_shared; /* part of a two-phase commit with other shards (transactions/state.h) */
+    bool is_shared;        /* part of a two-phase commit with other shards (transactions/state.h) */
+    struct txn_lane *lane; /* the lane of a one-shot batch that this node coordinates; NULL: it is none */
     bool changes_users;
     bool changes_slots; /* requests of clients wait until the batch is freed (routing/ownership.h) */
     /* For a batch with scripts, the log gets `effects` instead of `data` (scripts.h). */
@@ -62,7 +63,7 @@ static inline struct exec_request *batch_next_write(const struct exec_batch *bat
 
 static inline bool batch_needs_speculation(const struct exec_request *request, const struct store_request *input)
 {
-    return request->reach == EXEC_REACH_CLUSTER || request->write.is_measured || store_request_has_script(input);
+    return exec_reach_crosses(request->reach) || request->write.is_measured || store_request_has_script(input);
 }
 
 /* NULL: out of memory. */

@@ -58,7 +58,7 @@ static void refuse(struct exec_batch *to, struct exec_request *write, const stru
 
     error = is_oom && in->command == NULL ? ERROR_EXEC_OOM : error;
     error = full < STORE_DATABASES ? store_full_database_error(full, in->command == NULL) : error;
-    const bool is_admission = lacks_space && (write->reach == EXEC_REACH_CLUSTER || write->write.is_measured);
+    const bool is_admission = lacks_space && (exec_reach_crosses(write->reach) || write->write.is_measured);
     const struct store_request *instead =
         is_admission ? substitute_init(&substitute, in, error, replica_feature_level(to->executor->replica)) : NULL;
     write->write.is_measured = false;
@@ -81,7 +81,7 @@ static void keep_or_park_write(struct exec_batch *to, struct exec_request *write
     if (outcome == EXEC_UNDECIDED && ex->closed.holds.n > 0) {
         outcome = closed_check(write, in);
     }
-    if (outcome == EXEC_UNDECIDED && write->reach == EXEC_REACH_CLUSTER) {
+    if (outcome == EXEC_UNDECIDED && exec_reach_crosses(write->reach)) {
         outcome = blocked_writes_check(ex, write, in);
     }
     if (outcome == EXEC_UNDECIDED && ex->reclaims.is_needed) {
@@ -110,7 +110,7 @@ static bool may_requeue(const struct exec_request *write, const struct store_req
     const bool is_in_scope = scope == RERUN_ALL ? batch_needs_speculation(write, in) || admission_has_growth_rule(in)
                                                 : batch_needs_speculation(write, in) && write->reach != EXEC_REACH_SLOT;
 
-    return is_in_scope && !exec_is_of_node(write) && !PLANT(PLANT_BATCH_OVERTAKES);
+    return scope == RERUN_LANE || (is_in_scope && !exec_is_of_node(write) && !PLANT(PLANT_BATCH_OVERTAKES));
 }
 
 /* Time in the backlog must not count as waiting for a move, or as silence of the leader. */
@@ -123,7 +123,9 @@ static void requeue(struct exec_request *write, const struct store_request *in, 
     if (write->session->is_proxy) {
         (void)proxy_keep_waiting(write, exec_now_us(write->session->executor));
     }
-    write->history.parked_until_us = write->history.awaited != 0 ? write->history.parked_until_us : 0;
+    if (write->history.awaited == 0 && write->reach != EXEC_REACH_ONE_SHOT) {
+        write->history.parked_until_us = 0;
+    }
     write->clears = 0;
     (void)exec_keep_record(write, in);
     queue_report(write, EXEC_BEHIND);
@@ -157,7 +159,7 @@ static void rebuild_batch(struct exec_batch *batch, const struct store_failure *
             queue_refuse(request, ERROR_NO_MEMORY);
         } else if (leaving != NULL &&
                    (may_requeue(request, &reader.request, leaving->scope) || would_overtake(request))) {
-            request->history.has_had_turn = leaving->scope == RERUN_CROSS_SHARD;
+            request->history.has_had_turn = leaving->scope != RERUN_ALL;
             requeue(request, &reader.request, &leaving->firsts);
         } else {
             const bool is_blamed = failure != NULL && (i++ == failure->request || PLANT(PLANT_REFUSAL_SPREADS));
@@ -176,7 +178,7 @@ static void rebuild_queue(struct executor *ex, const struct store_failure *failu
     for (struct list *l = w->queue.next, *next; l != &w->queue; l = next, failure = NULL) {
         struct exec_batch *batch = LIST_OWNER(l, struct exec_batch, link);
         next = l->next;
-        if (list_empty(&batch->requests)) {
+        if (list_empty(&batch->requests) || (batch->lane != NULL && failure == NULL)) {
             continue;
         }
         w->queue_bytes -= batch->bytes;
@@ -201,16 +203,34 @@ void rerun_prepare(struct executor *ex, const struct store_failure *failure)
     rebuild_queue(ex, failure, NULL);
 }
 
+static void route_soon(struct list *firsts)
+{
+    for (struct exec_request *first; (first = exec_first(firsts)) != NULL;) {
+        list_remove(&first->link);
+        queue_make_due(first->session);
+    }
+}
+
+void rerun_dissolve(struct exec_batch *batch)
+{
+    struct requeueing leaving = {.scope = RERUN_LANE};
+
+    if (!batch_seal(batch, 0, STORE_LEVEL_MAX)) {
+        batch_fail(batch, ERROR_CODE(ERROR_NO_MEMORY));
+        return;
+    }
+    list_init(&leaving.firsts);
+    rebuild_batch(batch, NULL, &leaving);
+    route_soon(&leaving.firsts);
+    batch_free(batch);
+}
+
 void rerun_requeue(struct executor *ex, enum rerun_scope scope)
 {
-    struct exec_request *first;
     struct requeueing leaving = {.scope = scope};
 
     assert(ex->scripts.batch == NULL);
     list_init(&leaving.firsts);
     rebuild_queue(ex, NULL, &leaving);
-    while ((first = exec_first(&leaving.firsts)) != NULL) {
-        list_remove(&first->link);
-        queue_make_due(first->session);
-    }
+    route_soon(&leaving.firsts);
 }

@@ -12,10 +12,12 @@
 void rerun_prepare(struct executor *ex, const struct store_failure *failure);
 
 /* RERUN_ALL takes scripts, and writes that have reserved memory: that stays with the batch that was split. */
-enum rerun_scope { RERUN_CROSS_SHARD, RERUN_ALL };
+enum rerun_scope { RERUN_CROSS_SHARD, RERUN_ALL, RERUN_LANE };
 /* Call when no speculation runs and no batch is open. The requests in `scope` leave their batches and are routed again,
  * so they queue up after the other writes and are checked against their effects. Sessions keep their order, except
  * that those with an entry in flight come last. */
 void rerun_requeue(struct executor *ex, enum rerun_scope scope);
+/* The same for all requests of a one-shot batch, which is out of the queue. Frees the batch. */
+void rerun_dissolve(struct exec_batch *batch);
 
 #endif

@@ -55,7 +55,7 @@ static const char *check_time(const struct executor *ex, uint64_t ran_ms)
 /* True for a request that would need no speculation but for memory. The limits of scripts don't apply to it. */
 static bool is_without_scripts(const struct scripts *s)
 {
-    return s->request != NULL && !s->has_script && s->request->reach != EXEC_REACH_CLUSTER;
+    return s->request != NULL && !s->has_script && !exec_reach_crosses(s->request->reach);
 }
 
 static const char *ask_cb(void *ctx)
@@ -207,7 +207,7 @@ static enum store_speculation_result run_metered(struct executor *ex, const stru
     const struct exec_session *session = s->request->session;
     struct meter *meter = ex->config.meter;
 
-    if (!exec_is_metered(ex, s->request)) {
+    if (!exec_is_metered(ex, s->request) || s->request->history.is_metered) {
         return run_one(s, request, scripts_left, effects);
     }
     if (request->command != NULL) {
@@ -217,6 +217,7 @@ static enum store_speculation_result run_metered(struct executor *ex, const stru
     const enum store_speculation_result result = run_one(s, request, scripts_left, effects);
     const bool is_done = result == STORE_SPECULATION_ANSWERED && !s->gives_up &&
                          (request->command != NULL || !is_without_scripts(s)); /* else its guards have stopped it */
+    s->request->history.is_metered = is_done && s->batch->lane != NULL;
     if (is_done && request->command == NULL) {
         count_transaction(meter, s->request, request);
     } else if (is_done) {
@@ -280,8 +281,8 @@ static enum store_reach reach_of(const struct executor *ex, const struct exec_re
     if (request->reach == EXEC_REACH_SLOT || !transactions_are_on(ex)) {
         return STORE_REACH_SLOT;
     }
-    return coordinates && (request->reach == EXEC_REACH_CLUSTER || ex->scripts.has_script) ? STORE_REACH_CLUSTER
-                                                                                           : STORE_REACH_SHARD;
+    return coordinates && (exec_reach_crosses(request->reach) || ex->scripts.has_script) ? STORE_REACH_CLUSTER
+                                                                                         : STORE_REACH_SHARD;
 }
 
 static void begin_request(struct executor *ex, struct exec_request *request, const struct store_request *in)
@@ -325,14 +326,21 @@ static void end_request(struct executor *ex, bool is_applied)
     }
 }
 
-static bool accepts_more(const struct executor *ex, const struct store_batch *effects, bool coordinates)
+/* `next` is the request that would run; NULL: none is left. */
+static bool accepts_more(struct executor *ex, const struct exec_request *next, const struct store_batch *effects,
+                         bool coordinates)
 {
     const struct scripts *s = &ex->scripts;
 
-    return !s->gives_up && s->failure.kind == STORE_FAILURE_NONE && !s->has_overrun &&
-           store_batch_bytes(effects) <= ex->config.entry_bytes_max &&
-           (s->batch->run_max == 0 || s->n_run < s->batch->run_max) &&
-           !(coordinates && s->n_run > 0 && coordinator_is_full(ex));
+    if (next == NULL || s->gives_up || s->failure.kind != STORE_FAILURE_NONE ||
+        store_batch_bytes(effects) > ex->config.entry_bytes_max ||
+        (s->batch->run_max != 0 && s->n_run >= s->batch->run_max)) {
+        return false;
+    }
+    if (s->batch->lane != NULL) {
+        return attempt_takes(ex, s->batch->lane, next, s->has_overrun);
+    }
+    return !s->has_overrun && !(coordinates && s->n_run > 0 && coordinator_is_full(ex));
 }
 
 /* False: the speculation has failed. */
@@ -342,16 +350,19 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
     struct exec_request *request = NULL;
     struct store_entry_reader reader;
     unsigned scripts_left = s->batch->scripts;
-    const bool coordinates = !s->is_early && coordinator_begin(ex);
+    struct txn_lane *lane = s->batch->lane;
+    const bool coordinates = lane == NULL && !s->is_early && coordinator_begin(ex);
 
+    if (lane != NULL) {
+        attempt_begin_pass(ex, lane);
+    }
     s->resumed_us = exec_now_us(ex);
     s->cpu_us = scheduler_cpu_us(ex, s->resumed_us);
     store_entry_reader_init(&reader, s->batch->data, s->batch->len);
-    while (accepts_more(ex, effects, coordinates) && store_entry_next(&reader)) {
-        request = batch_next_write(s->batch, request);
-        assert(request != NULL); /* each record of the entry has a request */
+    while (accepts_more(ex, request = batch_next_write(s->batch, request), effects, coordinates) &&
+           store_entry_next(&reader)) {
         begin_request(ex, request, &reader.request);
-        store_speculation_reach(s->engine, reach_of(ex, request, coordinates));
+        store_speculation_reach(s->engine, reach_of(ex, request, coordinates || lane != NULL));
         trace_enter(request->trace, PHASE_EXECUTION);
         const enum store_speculation_result result = run_metered(ex, &reader.request, scripts_left, effects);
         trace_enter(request->trace, ex->timing.unproposed_phase);
@@ -367,7 +378,7 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
         }
         request->write.is_answered = result == STORE_SPECULATION_ANSWERED;
         request->write.checksum = store_speculation_checksum(s->engine);
-        scripts_left -= s->has_script || request->write.is_measured || request->reach == EXEC_REACH_CLUSTER ? 1 : 0;
+        scripts_left -= s->has_script || request->write.is_measured || exec_reach_crosses(request->reach) ? 1 : 0;
         s->n_run++;
         if (ex->cold.is_on && (s->has_script || request->write.is_answered)) {
             cold_request_ran(ex, &reader.request);
@@ -379,11 +390,70 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
     }
     s->request = NULL;
     s->has_script = false;
+    store_entry_reader_fini(&reader);
+    if (lane != NULL) {
+        return attempt_end_pass(ex, lane, effects);
+    }
     if (coordinates && !s->gives_up) {
         coordinator_finish(ex, effects);
     }
-    store_entry_reader_fini(&reader);
     return s->failure.kind == STORE_FAILURE_NONE && (s->n_run > 0 || !s->is_early);
+}
+
+void scripts_begin_speculation(struct executor *ex, const struct exec_batch *batch, uint64_t origin_ms)
+{
+    struct scripts *s = &ex->scripts;
+    const bool is_sharded = ex->ownership.is_sharded;
+    struct store_speculation trial = {.data = batch != NULL ? batch->data : NULL,
+                                      .len = batch != NULL ? batch->len : 0,
+                                      .time_ms = s->time_ms,
+                                      .origin_ms = origin_ms,
+                                      .level = s->level,
+                                      .is_early = s->is_early,
+                                      .not_here = is_sharded ? ERROR_SLOT_MOVING : ERROR_GIVING,
+                                      .other_group = is_sharded ? ERROR_CROSS_SLOTS : ERROR_CROSSSLOT,
+                                      .all_groups = is_sharded ? ERROR_ALL_SHARDS_ALONE : ERROR_ALL_GROUPS,
+                                      .no_memory = replica_accepts_growth(ex->replica) ? ERROR_OOM : ERROR_NOSPACE};
+
+    admission_limit_speculation(ex, &trial);
+    store_speculation_begin(s->engine, &trial);
+}
+
+struct store_added scripts_end_speculation(struct executor *ex)
+{
+    struct scripts *s = &ex->scripts;
+    const struct store_added growth = store_speculation_growth(s->engine);
+
+    store_speculation_end(s->engine);
+    account_claim_end(ex->config.account, &s->claim);
+    return growth;
+}
+
+static bool takes_part(const struct executor *ex, const struct exec_batch *batch)
+{
+    return batch->is_shared && batch == ex->transactions->participant.batch;
+}
+
+/* False: the batch gets no entry. */
+static bool speculate(struct executor *ex, struct exec_batch *batch, struct store_batch *effects)
+{
+    struct scripts *s = &ex->scripts;
+
+    if (takes_part(ex, batch)) {
+        scripts_begin_speculation(ex, NULL, ex->transactions->participant.origin_ms);
+    } else {
+        scripts_begin_speculation(ex, batch, batch->lane != NULL ? batch->lane->attempt.origin_ms : 0);
+    }
+    const bool has_run = takes_part(ex, batch) ? participant_run(ex, effects) : run_requests(ex, effects);
+    if (s->is_early && store_speculation_is_postponed(s->engine)) {
+        pipelining_conflicted(batch);
+    }
+    struct store_added growth = scripts_end_speculation(ex);
+    growth.bytes = saturating_sub(growth.bytes, s->reserved_bytes);
+    if (has_run && !s->gives_up) {
+        admission_reserve(batch, growth);
+    }
+    return has_run;
 }
 
 static void run_main(void *ctx)
@@ -392,30 +462,14 @@ static void run_main(void *ctx)
     struct scripts *s = &ex->scripts;
     struct exec_batch *batch = s->batch;
     struct store_batch effects;
-    const bool is_sharded = ex->ownership.is_sharded;
-    const bool takes_part = batch->is_shared; /* a coordinator sets this only with its first frame */
+    const bool is_round = batch->is_shared && batch == ex->transactions->rounds.next;
 
     store_batch_init(&effects, s->level >= STORE_LEVEL_PARTS ? STORE_WHOLE_BYTES_MAX : ex->config.entry_bytes_max);
-    struct store_speculation trial = {.data = takes_part ? NULL : batch->data,
-                                      .len = batch->len,
-                                      .time_ms = s->time_ms,
-                                      .origin_ms = takes_part ? ex->transactions->participant.origin_ms : 0,
-                                      .level = s->level,
-                                      .is_early = s->is_early,
-                                      .not_here = is_sharded ? ERROR_SLOT_MOVING : ERROR_GIVING,
-                                      .other_group = is_sharded ? ERROR_CROSS_SLOTS : ERROR_CROSSSLOT,
-                                      .all_groups = is_sharded ? ERROR_ALL_SHARDS_ALONE : ERROR_ALL_GROUPS,
-                                      .no_memory = replica_accepts_growth(ex->replica) ? ERROR_OOM : ERROR_NOSPACE};
-    admission_limit_speculation(ex, &trial);
-    store_speculation_begin(s->engine, &trial);
-    const bool has_run = takes_part ? participant_run(ex, &effects) : run_requests(ex, &effects);
-    if (s->is_early && store_speculation_is_postponed(s->engine)) {
-        pipelining_conflicted(batch);
+    const bool has_run = is_round || speculate(ex, batch, &effects);
+    if (has_run && (is_round || batch->lane != NULL)) {
+        rounds_fill(ex, &effects);
     }
-    s->growth = store_speculation_growth(s->engine);
-    store_speculation_end(s->engine);
-    account_claim_end(ex->config.account, &s->claim);
-    if (!has_run || s->gives_up ||
+    if (!has_run || s->gives_up || (is_round && effects.count == 0) ||
         store_batch_seal(&effects, s->time_ms, s->level, &batch->effects, &batch->effects_len) != STORE_OK) {
         store_batch_fini(&effects);
     }
@@ -533,7 +587,7 @@ bool scripts_answer_immediately(struct executor *ex, struct exec_request *reques
 
 bool scripts_may_run(const struct exec_batch *batch)
 {
-    return is_drained(batch->executor) || pipelining_may_begin(batch);
+    return is_drained(batch->executor) || pipelining_may_begin(batch) || rounds_may_skip_drain(batch);
 }
 
 static bool begin(struct executor *ex, struct exec_batch *batch)
@@ -546,7 +600,7 @@ static bool begin(struct executor *ex, struct exec_batch *batch)
     s->is_early = !is_drained(ex);
     ex->stats.early_trials += s->is_early;
     s->time_ms = replica_cluster_time(ex->replica);
-    if (batch->is_shared) {
+    if (takes_part(ex, batch)) {
         s->time_ms = common_time_speculation_ms(ex, ex->transactions->participant.origin_ms, s->time_ms);
     }
     s->level = level < STORE_LEVEL_MAX ? level : STORE_LEVEL_MAX;
@@ -594,8 +648,6 @@ bool scripts_run(struct executor *ex, struct exec_batch *batch)
         batch_forget_effects(batch);
         return false;
     }
-    s->growth.bytes = saturating_sub(s->growth.bytes, s->reserved_bytes);
-    admission_reserve(batch, s->growth);
     if (s->n_run < batch->count) {
         writes_split(ex, batch, s->n_run);
     }

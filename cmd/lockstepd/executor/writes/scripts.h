@@ -47,8 +47,7 @@ struct scripts {
     bool has_crossed;                   /* that request has needed an answer of another shard */
     unsigned n_calls;                   /* commands called by that request's scripts */
     unsigned n_run;                     /* requests that have run */
-    struct store_added growth;          /* what those requests add to the dataset */
-    uint64_t reserved_bytes;            /* the part of that which admission_check has reserved for measured writes */
+    uint64_t reserved_bytes;            /* the memory that admission_check has reserved for the measured ones */
     uint64_t time_ms;                   /* cluster time of the entry */
     unsigned level;
     struct proposal part; /* proposal for each part but the last; nothing waits for it */
@@ -66,6 +65,10 @@ bool scripts_run(struct executor *ex, struct exec_batch *batch);
 enum replica_status scripts_propose_parts(struct executor *ex, struct exec_batch *batch, size_t len);
 /* Resume scripts that have paused at the end of their time slice. */
 void scripts_resume(struct executor *ex);
+/* On the scripts' stack: begins a speculation at the time of the running batch, for the requests of `batch`, or for a
+ * frame if that is NULL. The second function returns what the speculation adds to the dataset. */
+void scripts_begin_speculation(struct executor *ex, const struct exec_batch *batch, uint64_t origin_ms);
+struct store_added scripts_end_speculation(struct executor *ex);
 /* On the scripts' stack: pause until scripts_wake. False: the speculation is being aborted. */
 bool scripts_wait(struct executor *ex);
 /* On the scripts' stack, before the speculation has used a key: log its time in an empty entry, and wait until that is

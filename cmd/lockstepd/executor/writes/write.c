@@ -120,13 +120,15 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
         return EXEC_TAKEN;
     }
     const bool is_sharded = transactions_are_on(ex);
-    const enum exec_outcome park_reason = is_sharded ? blocked_writes_check(ex, request, in) : EXEC_UNDECIDED;
+    const bool takes_lane = is_sharded && request->reach == EXEC_REACH_ONE_SHOT;
+    enum exec_outcome park_reason = is_sharded ? blocked_writes_check(ex, request, in) : EXEC_UNDECIDED;
+    park_reason = takes_lane && park_reason == EXEC_UNDECIDED ? lanes_check(ex, request, in) : park_reason;
     if (park_reason != EXEC_UNDECIDED) {
         return park_reason;
     }
     admitted.takes_turns = !exec_is_of_node(request);
     const enum error_code error =
-        is_sharded && request->reach == EXEC_REACH_CLUSTER ? admit_across(ex) : admit(ex, &in, &substitute, &admitted);
+        is_sharded && exec_reach_crosses(request->reach) ? admit_across(ex) : admit(ex, &in, &substitute, &admitted);
     if (error == ERROR_CODE(ERROR_TRYAGAIN) && request->session != &ex->own) {
         return EXEC_NOT_READY; /* not the node's own commands: evictions would wait behind them */
     }
@@ -146,7 +148,10 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
             return wait_reason;
         }
     }
-    const enum store_status status = add(ex, request, in);
+    const enum store_status status = takes_lane ? lanes_add(ex, request, in) : add(ex, request, in);
+    if (status == STORE_FULL) {
+        return EXEC_LANE_BUSY;
+    }
     if (status != STORE_OK) {
         queue_refuse(request, status == STORE_NO_MEMORY ? ERROR_NO_MEMORY
                               : status == STORE_TOO_BIG ? ERROR_TOO_BIG
@@ -224,6 +229,7 @@ static bool propose_one(struct executor *ex, struct exec_batch *batch)
         batch->entry_len = len;
         pipelining_proposed(batch);
         ex->writes.user_changes += batch->changes_users;
+        ex->writes.user_changes_ever += batch->changes_users;
         admission_proposed(ex, batch);
         timing_proposed(ex, batch);
         group_commit_proposed(&ex->writes.group_commit, batch->clients, exec_now_us(ex));
@@ -331,13 +337,26 @@ struct exec_batch *writes_add_speculation(struct executor *ex)
     if (batch == NULL) {
         return NULL;
     }
-    if (ex->writes.open != NULL) {
-        close_open(&ex->writes);
-    }
     batch->scripts = 1;
     batch->is_shared = true;
-    list_push(&ex->writes.queue, &batch->link);
+    writes_insert(ex, batch, NULL);
     return batch;
+}
+
+void writes_insert(struct executor *ex, struct exec_batch *batch, struct exec_batch *before)
+{
+    if (before == NULL && ex->writes.open != NULL) {
+        close_open(&ex->writes);
+    }
+    list_push(before != NULL ? &before->link : &ex->writes.queue, &batch->link);
+    ex->writes.queue_bytes += batch->bytes;
+}
+
+void writes_take_back(struct executor *ex, struct exec_batch *batch)
+{
+    assert(!batch->proposed && ex->scripts.batch != batch);
+    list_remove(&batch->link);
+    ex->writes.queue_bytes -= batch->bytes;
 }
 
 void writes_withdraw(struct executor *ex, struct exec_batch *batch)
@@ -346,8 +365,7 @@ void writes_withdraw(struct executor *ex, struct exec_batch *batch)
     if (ex->scripts.batch == batch) {
         scripts_abort(ex);
     }
-    list_remove(&batch->link);
-    ex->writes.queue_bytes -= batch->bytes;
+    writes_take_back(ex, batch);
     batch_free(batch);
 }
 
@@ -443,6 +461,9 @@ void writes_route_again(struct executor *ex)
     while ((batch = queue_take(w)) != NULL) {
         batch_route_again(batch);
     }
+    if (ex->transactions != NULL) {
+        lanes_route_again(ex);
+    }
 }
 
 void writes_split(struct executor *ex, struct exec_batch *batch, unsigned n)
@@ -455,7 +476,11 @@ void writes_split(struct executor *ex, struct exec_batch *batch, unsigned n)
         return;
     }
     batch_move_rest(batch, n, rest);
-    queue_put_back(&ex->writes, rest);
+    if (batch->lane != NULL) {
+        rerun_dissolve(rest);
+    } else {
+        queue_put_back(&ex->writes, rest);
+    }
 }
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */

@@ -19,6 +19,7 @@ struct writes {
     uint64_t tick_ms;                 /* the timer will fire by this key expiry time; 0: none */
     uint64_t paused_until_us;         /* end of the pause set by executor_pause_writes; 0: none */
     unsigned user_changes;            /* proposed batches that change users */
+    uint64_t user_changes_ever;       /* the same, with those that have ended */
 };
 
 void writes_init(struct executor *ex);
@@ -35,6 +36,10 @@ void writes_route_again(struct executor *ex);
 void writes_split(struct executor *ex, struct exec_batch *batch, unsigned n);
 /* Queue a batch for a participant's speculation, after all others. NULL: out of memory. */
 struct exec_batch *writes_add_speculation(struct executor *ex);
+/* Puts a batch into the queue, in front of `before`. NULL: behind all writes that were accepted so far. */
+void writes_insert(struct executor *ex, struct exec_batch *batch, struct exec_batch *before);
+/* Takes a batch that is not running out of the queue. */
+void writes_take_back(struct executor *ex, struct exec_batch *batch);
 /* Free a batch of the queue that has no requests. */
 void writes_withdraw(struct executor *ex, struct exec_batch *batch);
 /* Try to propose an empty entry with this time, ahead of the queue. */

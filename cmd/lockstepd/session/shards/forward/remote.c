@@ -287,7 +287,7 @@ static bool take_settings(struct session *s, const struct forward_head *head)
     if (s->remote->protocol != 0 && (head->options & FORWARD_REPORTS) != 0) {
         calls_relay(&s->at->exec, head->options & FORWARD_WANTS);
     }
-    tracking_set_next(s, (head->flags & FORWARD_TRACKS) != 0 && s->remote->reach != EXEC_REACH_CLUSTER);
+    tracking_set_next(s, (head->flags & FORWARD_TRACKS) != 0 && !exec_reach_crosses(s->remote->reach));
     return true;
 }
 
@@ -319,7 +319,7 @@ static void forbid(struct remote *r)
 static void invalidate_coordinated_reads(const struct remote *r, const struct forward_head *head,
                                          const struct store_request *in)
 {
-    if (r->reach == EXEC_REACH_CLUSTER && (head->flags & FORWARD_TRACKS) != 0 && !PLANT(PLANT_BATCH_UNTRACKED)) {
+    if (exec_reach_crosses(r->reach) && (head->flags & FORWARD_TRACKS) != 0 && !PLANT(PLANT_BATCH_UNTRACKED)) {
         tracking_invalidate_reads(r->session, in);
     }
 }
@@ -385,7 +385,7 @@ static void serve(struct remote *r, const struct forward_head *head, struct iove
     } else if (!take_settings(s, head) ||
                (head->kind == FORWARD_COMMAND && !is_allowed(s, words, head->n_words, s->settings.database))) {
         forbid(r);
-    } else if (r->reach == EXEC_REACH_CLUSTER && !shards_have_transactions(shards_of(s->owner->shards, s->at->group))) {
+    } else if (exec_reach_crosses(r->reach) && !shards_have_transactions(shards_of(s->owner->shards, s->at->group))) {
         replies_error(s, ERROR_SLOTS_NOT_YET);
     } else if (head->kind == FORWARD_COMMAND && arg_equal(words[0], arg_of(PROXY_WAITER_COMMAND))) {
         proxy_waiter_serve(&r->proxy_waiter, s, words, head->n_words);

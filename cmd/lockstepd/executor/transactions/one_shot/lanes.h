@@ -1,0 +1,63 @@
+/* Inside the executor: a leader as the coordinator of one-shot batches. Each *lane* runs one batch at a time
+ * (attempt.h), and collects the next one meanwhile. A request takes the slow lane if it names a shard or a slot that
+ * has lately kept the fast lane waiting. So a slow shard delays only the requests that need it.
+ *
+ * All unfinished requests of a session are in one batch, which keeps their order. */
+#ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_ONE_SHOT_LANES_H
+#define LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_ONE_SHOT_LANES_H
+
+#include "cmd/lockstepd/executor/transactions/one_shot/attempt.h"
+
+enum { LANE_FAST, LANE_SLOW, LANES };
+
+/* A batch with what is known of its requests. */
+struct lane_batch {
+    struct exec_batch *batch; /* NULL: there is none */
+    struct slot_set slots;    /* that its requests name, in all shards */
+    uint64_t rules;           /* lanes_rules when it began */
+};
+
+struct txn_lane {
+    unsigned number;
+    struct lane_batch open, running;
+    struct attempt attempt;
+};
+
+struct lanes {
+    struct txn_lane at[LANES];
+    uint64_t declines_until_us; /* until then, requests go to the first shard */
+    /* What has kept the fast lane waiting */
+    bool is_slow[STORE_SHARDS_MAX];
+    struct slot_set slow_slots;
+    uint64_t slow_until_us; /* 0: nothing has */
+    uint64_t n_marks;
+};
+
+void lanes_init(struct lanes *lanes);
+/* Returns why a request with EXEC_REACH_ONE_SHOT can't join a batch now, or EXEC_UNDECIDED. */
+enum exec_outcome lanes_check(struct executor *ex, struct exec_request *request, const struct store_request *input);
+/* Adds a request that lanes_check has passed. Returns as batch_add does. */
+enum store_status lanes_add(struct executor *ex, struct exec_request *request, const struct store_request *input)
+    __attribute__((warn_unused_result));
+/* True if a lane has requests. */
+bool lanes_are_busy(const struct lanes *lanes);
+
+/* --- For attempt.h ------------------------------------------------------------------------------------------------ */
+
+/* Changes with all that the lane's requests were checked against, and that their speculation does not check. */
+uint64_t lanes_rules(const struct executor *ex, const struct txn_lane *lane);
+/* The shard that owns the slot, as far as this node knows. */
+unsigned lanes_owner(const struct executor *ex, unsigned slot);
+/* Requests with this slot take the slow lane from now on; with KEY_SLOTS, all requests for the shard do.
+ * Call it while the fast lane waits. Its requests are sorted again as soon as they are of several sessions. */
+void lanes_mark_slow(struct executor *ex, unsigned shard, unsigned slot);
+void lanes_decline_for_a_while(struct executor *ex);
+
+/* --- Events (state.h) --------------------------------------------------------------------------------------------- */
+
+void lanes_poll(struct executor *ex);
+void lanes_batch_ends(struct exec_batch *batch, bool is_freed);
+/* This node no longer leads, and its queue of writes is empty. */
+void lanes_route_again(struct executor *ex);
+
+#endif

@@ -1,0 +1,55 @@
+/* Lets a coordinator run cross-shard requests without waiting for its participants (docs/internals/TRANSACTIONS.md).
+ *
+ * A transcript holds one frame for each participant, and the replies to it. The requests run in *passes*, each of which
+ * is a speculation of its own. An operation gets its reply from the transcript. If that has none, the reply is guessed:
+ * for example, a check passes. A pass that makes exactly the transcript's frames has had only true replies, so it may
+ * be committed. Any other pass leaves its own frames in the transcript, for the host to send.
+ *
+ * Knows nothing of the commit protocol. Loop thread only. */
+#ifndef LOCKSTEP_STORE_TRANSCRIPT_H
+#define LOCKSTEP_STORE_TRANSCRIPT_H
+
+#include "store/cross.h"
+
+struct store_transcript_part {
+    /* public, read only */
+    struct iovec frame; /* empty: the shard is no participant */
+    /* private */
+    struct iovec reply;
+    size_t matched;            /* the bytes of `frame` that the pass has repeated, or passed by */
+    struct reply_reader found; /* the replies to the operations after those */
+    size_t n_found;
+    bool differs; /* the pass has made another frame */
+};
+
+/* Starts as zeros. */
+struct store_transcript {
+    /* public, read only */
+    struct store_transcript_part parts[STORE_SHARDS_MAX];
+    /* private */
+    bool has_guessed;
+    bool checks_first, engine_checks_first; /* cross.checks_first of these passes, and of other speculations */
+};
+
+/* Frees the frames and replies. */
+void store_transcript_clear(struct store_transcript *transcript);
+/* Copies a participant's reply to its frame, which need not be valid. False: out of memory. */
+bool store_transcript_add_reply(struct store_transcript *transcript, unsigned shard, struct iovec reply);
+
+enum store_transcript_result {
+    STORE_TRANSCRIPT_AGREES, /* the effects and `replies` are complete */
+    STORE_TRANSCRIPT_FAILS,  /* see store_speculation_failure. The transcript is cleared */
+    STORE_TRANSCRIPT_DIFFERS /* send the new frames, and run another pass. A failure of this one counts for nothing */
+};
+/* Call in place of store_speculation_finish, also after a request has failed. */
+enum store_transcript_result store_speculation_conclude(struct store_scripts *scripts, struct reply_record *replies);
+
+enum store_shots {
+    STORE_SHOTS_ONE,     /* the replies that its operations depend on can usually be guessed */
+    STORE_SHOTS_SEVERAL, /* it needs values of one shard in another, such as RENAME */
+    STORE_SHOTS_UNKNOWN  /* it has a script, or uses keys that it does not name. It must not run in passes */
+};
+/* How many exchanges of frames a request needs. */
+enum store_shots store_request_shots(const struct store_request *request);
+
+#endif
