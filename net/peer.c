@@ -157,12 +157,17 @@ void peers_add(struct peers *peers, uint64_t id, const char *host, unsigned port
     }
 }
 
-void peers_remove(struct peers *peers, uint64_t id)
+void peers_remove_outgoing(struct peers *peers, uint64_t id)
 {
     struct link *link = link_find(peers, id);
     if (link != NULL) {
         link_remove(link);
     }
+}
+
+void peers_remove(struct peers *peers, uint64_t id)
+{
+    peers_remove_outgoing(peers, id);
     if (id != 0) {
         accepted_close(peers, id);
     }

@@ -88,6 +88,8 @@ unsigned peers_port(const struct peers *peers);
 void peers_add(struct peers *peers, uint64_t id, const char *host, unsigned port);
 /* Close all connections with a peer. `state` is not called. */
 void peers_remove(struct peers *peers, uint64_t id);
+/* Like peers_remove, but the connection that the peer has opened stays. */
+void peers_remove_outgoing(struct peers *peers, uint64_t id);
 /* Send one frame, made of n chunks (copied). All frames of a loop iteration are written together at its end, but a
  * large one may leave at once. False: the peer is not connected, or too much waits for it; the frame was dropped. */
 bool peers_send(struct peers *peers, uint64_t id, const struct iovec *pieces, unsigned n);
