@@ -110,6 +110,7 @@ void exec_session_init(struct executor *executor, struct exec_session *session) 
 void exec_session_detach(struct executor *executor, struct exec_session *session) {}
 void executor_submit(struct executor *executor, struct exec_session *session, struct exec_request *request, const struct store_command *command, const struct iovec *argv, unsigned argc) { abort(); }
 uint64_t shard_transport_bytes(struct node *node, const struct shard_node *to) { return 0; }
+unsigned shard_transport_failures(struct node *node, const struct shard_node *to) { return 0; }
 /* clang-format on */
 
 bool executor_command(struct executor *executor, const struct iovec *argv, unsigned argc,

@@ -18,7 +18,7 @@ extern const struct sim_scenario sim_scenarios_crashes[], sim_scenarios_links[],
     sim_scenarios_shard_jobs[], sim_scenarios_shard_recovery[], sim_scenarios_merge[], sim_scenarios_merge_shards[],
     sim_scenarios_followers[], sim_scenarios_spares[], sim_scenarios_renewals[], sim_scenarios_limits[],
     sim_scenarios_overlap[], sim_scenarios_jobs[], sim_scenarios_neighbours[], sim_scenarios_damage[],
-    sim_scenarios_health[];
+    sim_scenarios_health[], sim_scenarios_shard_links[];
 
 #define TABLE(name) extern const struct sim_scenario name[];
 #include "tests/sim/transactions/tables.def"
@@ -45,7 +45,7 @@ static const struct sim_scenario *const tables[] = {
     sim_scenarios_followers,      sim_scenarios_shard_recovery, sim_scenarios_spares,
     sim_scenarios_merge_shards,   sim_scenarios_renewals,       sim_scenarios_limits,
     sim_scenarios_overlap,        sim_scenarios_jobs,           sim_scenarios_damage,
-    sim_scenarios_health,         sim_scenarios_neighbours,
+    sim_scenarios_health,         sim_scenarios_neighbours,     sim_scenarios_shard_links,
 #define TABLE(name) name,
 #include "tests/sim/transactions/tables.def"
 #undef TABLE
@@ -110,7 +110,7 @@ bool sim_scenario_has_shards(const struct sim_scenario *scenario)
            is_in(sim_scenarios_shard_regions, scenario) || is_in(sim_scenarios_shard_restores, scenario) ||
            is_in(sim_scenarios_shard_tunnels, scenario) || is_in(sim_scenarios_shard_admin, scenario) ||
            is_in(sim_scenarios_shard_jobs, scenario) || is_in(sim_scenarios_shard_recovery, scenario) ||
-           is_in(sim_scenarios_tiering, scenario) || has_transactions;
+           is_in(sim_scenarios_shard_links, scenario) || is_in(sim_scenarios_tiering, scenario) || has_transactions;
 }
 
 bool sim_scenario_merges(const struct sim_scenario *scenario)

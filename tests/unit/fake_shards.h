@@ -30,6 +30,11 @@ uint64_t shard_transport_bytes(struct node *node, const struct shard_node *to)
     (void)node, (void)to;
     abort();
 }
+unsigned shard_transport_failures(struct node *node, const struct shard_node *to)
+{
+    (void)node, (void)to;
+    abort();
+}
 bool executor_call(struct executor *executor, const struct iovec *argv, unsigned argc, executor_prefix_cb *done,
                    void *ctx)
 {

@@ -3,6 +3,7 @@
 #include <check.h>
 
 #include "cmd/lockstepd/console/health_poll.h"
+#include "cmd/lockstepd/node/shards/idle_links.h"
 #include "cmd/lockstepd/node/shards/places.h"
 #include "tests/unit/suite.h"
 
@@ -17,6 +18,13 @@ static struct sent {
     size_t len;
 } sent[4 * HEALTH_POLL_VIEWS_PER_S]; /* two polls per shard, and their answers */
 static unsigned n_sent, n_reports, n_views;
+static bool informs_followers;
+
+bool idle_links_informs_followers(const struct shards *shards)
+{
+    (void)shards;
+    return informs_followers;
+}
 
 void shards_attach(struct shards *shards, struct shards_module *attached)
 {
@@ -122,6 +130,7 @@ static void setup(void)
     }
     since = 1;
     link_bytes = 0;
+    informs_followers = false;
     polling = health_poll_attach((struct shards *)(void *)listed, &loop, report_cb, NULL);
 }
 
@@ -163,6 +172,30 @@ static unsigned count_reported(void)
 }
 
 #define ROUND_S (STORE_SHARDS_MAX / HEALTH_POLL_SHARDS_PER_S)
+
+START_TEST(a_follower_polls_only_when_a_relayed_report_is_overdue)
+{
+    struct sent relayed = {.len = 0};
+
+    informs_followers = true;
+    run(1, 1);
+    for (unsigned i = 0; i < n_sent; i++) {
+        relayed = sent[i].to.shard == 0 ? sent[i] : relayed;
+    }
+    ck_assert_uint_gt(relayed.len, 0);
+    informs_followers = false;
+    for (relayed.bytes[3] = 1; relayed.bytes[3] < STORE_SHARDS_MAX; relayed.bytes[3]++) { /* the shard */
+        receive(&relayed);
+    }
+    for (unsigned i = 0; i <= ROUND_S; i++) {
+        run(1, 1);
+        ck_assert_uint_eq(n_sent, 0);
+        ck_assert_uint_eq(count_reported(), STORE_SHARDS_MAX - 1);
+    }
+    run(1, 1);
+    ck_assert_uint_eq(n_sent, 2 * HEALTH_POLL_SHARDS_PER_S);
+}
+END_TEST
 
 START_TEST(traffic_is_bounded_and_all_shards_stay_checked)
 {
@@ -220,6 +253,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, traffic_is_bounded_and_all_shards_stay_checked);
     tcase_add_test(tcase, the_only_node_that_answers_is_found_and_kept);
+    tcase_add_test(tcase, a_follower_polls_only_when_a_relayed_report_is_overdue);
     tcase_add_test(tcase, old_reports_do_not_count);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);

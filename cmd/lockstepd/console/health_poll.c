@@ -1,19 +1,25 @@
 #include "cmd/lockstepd/console/health_poll.h"
+#include "cmd/lockstepd/node/shards/idle_links.h"
 #include "cmd/lockstepd/node/shards/places.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-#define LATE_MS 4000u /* a report counts until the next one is overdue by this much */
-#define REUSE_MS 250u /* polls within this time get the same report */
+#define LATE_MS 4000u       /* a report counts until the next one is overdue by this much */
+#define RELAY_LATE_MS 1500u /* a follower polls if its leader has not relayed a report that is overdue by this much */
+#define REUSE_MS 250u       /* polls within this time get the same report */
 #define VIEWS_MS 30000u
 #define LINK_BYTES_MAX (1u << 20) /* a link with a longer queue gets no polls and no reports */
 
-enum poll_kind { POLL_REQUEST = 1, POLL_REPORT };
+enum poll_kind { POLL_REQUEST = 1, POLL_REPORT, POLL_RELAYED };
 
 struct wire_poll {
-    uint8_t channel, kind, with_view, unused[5];
-    uint64_t asked_ms; /* by the poller's clock. A report repeats it, so a delayed one does not pass for fresh */
+    uint8_t channel, kind, with_view;
+    uint8_t shard; /* POLL_RELAYED: whose report it is */
+    uint8_t unused[4];
+    /* By the poller's clock. A report repeats it, so a delayed one does not pass for fresh. POLL_RELAYED has the time
+     * since then instead. */
+    uint64_t asked_ms;
 };
 static_assert(sizeof(struct wire_poll) == 16, "wire format");
 
@@ -29,6 +35,7 @@ struct polled {
     struct polled_link links[REPLICA_SERVERS_MAX];
     unsigned second;                /* index of the member that is polled besides the leader */
     uint64_t reporter, reported_ms; /* who has sent `report`, and when it was asked; 0: there is none */
+    bool is_relayed;                /* this node's leader has relayed a report of this shard */
     struct resp_buffer bytes;
     struct health_report report;
 };
@@ -143,6 +150,16 @@ static void ask(struct health_poll *poll, const struct shard *shard, uint64_t no
     }
 }
 
+/* True if this node's leader is expected to relay the next report. The console's views are not relayed. */
+static bool awaits_relay(const struct health_poll *poll, unsigned number, uint64_t now_ms)
+{
+    const struct polled *p = &poll->polled[number];
+
+    return p->is_relayed && p->reported_ms == p->asked_ms && now_ms >= poll->views_until_ms &&
+           now_ms - p->reported_ms <= health_poll_round_s(poll) * 1000 + RELAY_LATE_MS &&
+           !idle_links_informs_followers(poll->shards);
+}
+
 void health_poll_tick(struct health_poll *poll)
 {
     const uint64_t now_ms = uv_now(poll->loop);
@@ -154,7 +171,7 @@ void health_poll_tick(struct health_poll *poll)
     }
     for (unsigned i = 0, asked = 0; i < STORE_SHARDS_MAX && asked < most; i++) {
         const struct shard *shard = other_shard(poll, poll->next++ % STORE_SHARDS_MAX);
-        if (shard != NULL) {
+        if (shard != NULL && !awaits_relay(poll, shard->number, now_ms)) {
             ask(poll, shard, now_ms);
             asked++;
         }
@@ -164,6 +181,50 @@ void health_poll_tick(struct health_poll *poll)
 void health_poll_want_views(struct health_poll *poll)
 {
     poll->views_until_ms = uv_now(poll->loop) + VIEWS_MS;
+}
+
+/* False: the report is malformed. */
+static bool store_report(struct polled *p, uint64_t reporter, uint64_t asked_ms, struct iovec bytes)
+{
+    if (bytes.iov_len > HEALTH_REPORT_BYTES_MAX) {
+        return false;
+    }
+    resp_buffer_clear(&p->bytes);
+    resp_buffer_append(&p->bytes, bytes.iov_base, bytes.iov_len);
+    const bool ok = !p->bytes.failed && health_report_read(&p->report, (struct iovec){p->bytes.data, p->bytes.len});
+    p->reporter = reporter;
+    p->reported_ms = ok ? asked_ms : 0;
+    return ok || p->bytes.failed;
+}
+
+static void relay_report(struct health_poll *poll, unsigned number)
+{
+    const struct shard *own = shards_get(poll->shards, shards_own(poll->shards));
+    const struct polled *p = &poll->polled[number];
+    const struct wire_poll head = {
+        .kind = POLL_RELAYED, .shard = (uint8_t)number, .asked_ms = uv_now(poll->loop) - p->reported_ms};
+
+    for (const struct shard_member *m = own->members; m < own->members + own->n_members; m++) {
+        if (m->id != own->leader) {
+            send_frame(poll, (struct shard_peer){own->number, m->id}, head,
+                       (struct iovec){p->bytes.data, p->bytes.len});
+        }
+    }
+}
+
+static bool take_relayed(struct health_poll *poll, struct shard_peer from, struct wire_poll head, struct iovec bytes)
+{
+    const struct shard *shard =
+        from.shard == shards_own(poll->shards) && head.shard < STORE_SHARDS_MAX ? other_shard(poll, head.shard) : NULL;
+    const uint64_t now_ms = uv_now(poll->loop);
+    struct polled *p = shard != NULL ? &poll->polled[head.shard] : NULL;
+
+    if (p == NULL || head.asked_ms > now_ms - p->met_ms || now_ms < poll->views_until_ms) {
+        return true;
+    }
+    p->is_relayed = true;
+    p->asked_ms = now_ms - head.asked_ms;
+    return store_report(p, shard->leader, p->asked_ms, bytes);
 }
 
 /* Of two answers to one poll, the leader's counts. */
@@ -176,15 +237,11 @@ static bool take_report(struct health_poll *poll, struct shard_peer from, uint64
         (asked_ms == p->reported_ms && from.id != shard->leader)) {
         return true;
     }
-    if (bytes.iov_len > HEALTH_REPORT_BYTES_MAX) {
-        return false;
+    const bool is_valid = store_report(p, from.id, asked_ms, bytes);
+    if (is_valid && p->reported_ms != 0 && idle_links_informs_followers(poll->shards)) {
+        relay_report(poll, from.shard);
     }
-    resp_buffer_clear(&p->bytes);
-    resp_buffer_append(&p->bytes, bytes.iov_base, bytes.iov_len);
-    const bool ok = !p->bytes.failed && health_report_read(&p->report, (struct iovec){p->bytes.data, p->bytes.len});
-    p->reporter = from.id;
-    p->reported_ms = ok ? asked_ms : 0;
-    return ok || p->bytes.failed;
+    return is_valid;
 }
 
 static void find_leaderless(const struct health_poll *poll, unsigned number, struct state_shard *shard)
@@ -268,6 +325,9 @@ static bool frame_cb(void *ctx, struct shard_peer from, const uint8_t *frame, si
         answer(ctx, from, head);
     }
     const struct iovec body = {(void *)(uintptr_t)(frame + sizeof head), len - sizeof head};
+    if (head.kind == POLL_RELAYED) {
+        return take_relayed(ctx, from, head, body);
+    }
     return head.kind != POLL_REPORT || take_report(ctx, from, head.asked_ms, body);
 }
 

@@ -2,7 +2,10 @@
  * (health_report.h). Also answers the polls of other shards. Loop thread only.
  *
  * Each second a node polls at most HEALTH_POLL_SHARDS_PER_S shards in turn. It asks the leader. While there is none, or
- * the leader does not answer, it asks a second node, too. Versions before 0.4.0 ignore polls. */
+ * the leader does not answer, it asks a second node, too. Versions before 0.4.0 ignore polls.
+ *
+ * The leader of a secondary shard relays each report to its followers. They poll only when one is overdue, or while
+ * their console is used, so that their links can close (node/shards/idle_links.h). */
 #ifndef LOCKSTEP_LOCKSTEPD_CONSOLE_HEALTH_POLL_H
 #define LOCKSTEP_LOCKSTEPD_CONSOLE_HEALTH_POLL_H
 

@@ -52,6 +52,7 @@ struct router {
     uint64_t unlinked_ms[STORE_SHARDS_MAX]; /* for how long no node of the shard could be used */
     uint64_t last_closed;                   /* the highest store_tag.opened that a shard has reported as fenced */
     uint64_t ticks;
+    uint64_t idle_ms_max;   /* idle_links_timeout_ms, at the last tick */
     uint64_t arrivals;      /* counts the requests */
     struct key_holds holds; /* closed.c */
     struct router_stats stats;
@@ -114,6 +115,7 @@ struct upstream {
     struct list traces;           /* traces that await FORWARD_PHASES */
     uint64_t n_timed;             /* counts the requests sent with FORWARD_TIMED */
     uint64_t received, silent_ms; /* tunnel.received at the last tick, and for how long a reply has been awaited */
+    uint64_t idle_ms;             /* for how long it has had no request */
     bool tracks;                  /* the client relies on its invalidations */
     bool reports;                 /* requests are sent with FORWARD_REPORTS */
     bool knows_input_ended;       /* FORWARD_INPUT_ENDED has been sent */
@@ -237,6 +239,9 @@ bool node_choice_blames_node(enum exec_outcome outcome);
 void node_choice_avoid(struct router *router, struct group *group, struct shard_peer peer);
 /* Call at each tick while a request waits for `peer`. True: it has stalled, and another node of its shard has not. */
 bool node_choice_await(struct router *router, struct group *group, struct shard_peer peer);
+/* False: the link to the chosen node is only being opened. The request stays queued meanwhile: in a tunnel, a write
+ * would be in doubt if the node turned out to be dead. */
+bool node_choice_open_link(const struct routed *r, struct shard_peer peer);
 /* True if `peer` is slow, and a better node of its shard is not. */
 bool node_choice_is_slow(struct router *router, struct group *group, struct shard_peer peer);
 void node_choice_tick(struct router *router, struct group *group);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/node/merge/merge_groups.h"
+#include "cmd/lockstepd/node/shards/idle_links.h"
 #include "cmd/lockstepd/node/shards/places.h"
 #include "consensus/health/health.h"
 
@@ -137,6 +138,20 @@ bool node_choice_await(struct router *router, struct group *group, struct shard_
     return has_stalled(health_of(router, group, peer), group) &&
            node_choice_make(router, &(struct destination){.group = group, .shard = peer.shard}, 0, &best) &&
            !has_stalled(health_of(router, group, best), group);
+}
+
+bool node_choice_open_link(const struct routed *r, struct shard_peer peer)
+{
+    struct router *router = r->queue->router;
+
+    if (idle_links_is_open(router->shards, peer)) {
+        return true;
+    }
+    idle_links_keep(router->shards, peer);
+    if (r->refused_ms != 0 && router_now_ms(router) - r->refused_ms >= ROUTER_TICK_MS) {
+        (void)node_choice_await(router, r->input.to.group, peer); /* if it hangs, another node is chosen */
+    }
+    return false;
 }
 
 bool node_choice_is_slow(struct router *router, struct group *group, struct shard_peer peer)

@@ -340,7 +340,7 @@ static const char *send_to_shard(struct routed *r)
     if (is_own && !lane_is_empty(&q->local)) {
         return NULL;
     }
-    u = u != NULL || !has_node ? u : upstream_open(q, to->group, peer, false);
+    u = u != NULL || !has_node || !node_choice_open_link(r, peer) ? u : upstream_open(q, to->group, peer, false);
     if (u != NULL) {
         return upstream_send(u, r);
     }

@@ -3,6 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "cmd/lockstepd/node/shards/idle_links.h"
+
 #define TIMEOUTS 10u
 #define LONG_TIMEOUTS 30u /* election timeouts that a request waits with `repeat-writes yes` */
 #define LINK_BYTES_MAX ((uint64_t)2 * 1024 * 1024)
@@ -125,12 +127,20 @@ static bool send_cb(void *router, struct shard_peer to, struct iovec frame)
     return shards_send(((struct router *)router)->shards, to, &frame, 1);
 }
 
+static void keep_cb(void *router, struct shard_peer peer)
+{
+    idle_links_keep(((struct router *)router)->shards, peer);
+}
+
+/* A closed link has no tunnels. If the other node opens one later, it is refused with TUNNEL_UNFIT. */
 static void announce_state(struct router *router, struct shard_peer to)
 {
     struct tunnel_frame frame = TUNNEL_FRAME;
 
     frame.is_leaving = router->has_left;
-    (void)send_cb(router, to, (struct iovec){&frame, sizeof frame}); /* fails only if the link is down */
+    if (!idle_links_is_closed(router->shards, to)) {
+        (void)send_cb(router, to, (struct iovec){&frame, sizeof frame}); /* fails only if the link is down */
+    }
 }
 
 /* --- The module --------------------------------------------------------------------------------------------------- */
@@ -196,6 +206,7 @@ static void tick_cb(void *ctx)
         return;
     }
     router->ticks++;
+    router->idle_ms_max = idle_links_timeout_ms(router->shards);
     for (struct destination to = {.group = router->modules[0].group}; to.shard < STORE_SHARDS_MAX; to.shard++) {
         const bool is_unlinked = (used >> to.shard & 1) != 0 && !node_choice_make(router, &to, 0, &peer);
         router->unlinked_ms[to.shard] = is_unlinked ? router->unlinked_ms[to.shard] + ROUTER_TICK_MS : 0;
@@ -252,8 +263,8 @@ static void free_cb(void *ctx)
 struct router *router_attach(const struct router_config *config)
 {
     struct router *router = calloc(1, sizeof *router);
-    const struct tunnels_config links = {config->loop, config->steps,   config->timeouts, accept_cb,
-                                         is_linked_cb, has_capacity_cb, send_cb,          router};
+    const struct tunnels_config links = {config->loop,    config->steps, config->timeouts, accept_cb, is_linked_cb,
+                                         has_capacity_cb, send_cb,       router,           keep_cb};
     struct tunnels *tunnels = router != NULL ? tunnels_new(&links) : NULL;
 
     if (tunnels == NULL) {

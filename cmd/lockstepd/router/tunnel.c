@@ -488,6 +488,8 @@ void tunnels_tick(struct tunnels *all)
         next = l->next;
         if (!all->config.is_linked(all->config.ctx, peer->name)) {
             peer_lose(all, peer);
+        } else if (all->config.keep != NULL && (!list_empty(&peer->tunnels) || peer->announced.is_leaving)) {
+            all->config.keep(all->config.ctx, peer->name);
         }
     }
 }

@@ -80,6 +80,7 @@ struct tunnels_config {
     bool (*has_capacity)(void *ctx, struct shard_peer peer);
     bool (*send)(void *ctx, struct shard_peer to, struct iovec frame); /* as shards_send */
     void *ctx;
+    void (*keep)(void *ctx, struct shard_peer peer); /* at each tick, for each link that must stay open. Optional */
 };
 
 /* NULL: out of memory. */

@@ -162,6 +162,14 @@ static void ended_cb(void *ctx, const struct tunnel_end *how)
     end(u, is_whole || how->reason < TUNNEL_CLOSED ? (enum tunnel_reason)how->reason : TUNNEL_LOST);
 }
 
+/* The client's next request opens another tunnel. */
+static void close_idle(struct upstream *u)
+{
+    assert(!u->tracks);
+    tunnel_close(u->tunnel, (struct tunnel_end){.reason = TUNNEL_CLOSED});
+    end(u, TUNNEL_CLOSED);
+}
+
 /* Abandons a stalled node: at once if no request is in flight, or else when its replies stop. The request may itself be
  * what stalls nodes, so each further node gets twice the time. A slow node is left when it has replied. */
 static void upstream_tick(struct upstream *u)
@@ -171,6 +179,11 @@ static void upstream_tick(struct upstream *u)
     const uint64_t timeout_ms = replica_election_timeout_ms(group_replica(u->group));
 
     u->silent_ms = !is_idle && is_silent && !u->tunnel->is_stalled ? u->silent_ms + ROUTER_TICK_MS : 0;
+    u->idle_ms = is_idle && is_silent && !u->tracks ? u->idle_ms + ROUTER_TICK_MS : 0;
+    if (u->idle_ms >= q->router->idle_ms_max) {
+        close_idle(u);
+        return;
+    }
     u->received = u->tunnel->received;
     u->is_unfit = u->is_unfit || (!is_idle && node_choice_is_slow(q->router, u->group, u->peer));
     if ((is_idle && !u->tracks) || !node_choice_await(q->router, u->group, u->peer)) {

@@ -26,6 +26,7 @@ struct network_link {
     struct process *from, *to;
     enum link_state state;
     bool blocked;
+    unsigned failures;                  /* since it became wanted */
     uint64_t lives, listed;             /* a bit for each that is wanted, and in the running shard_transport_want */
     struct shard_node sender, receiver; /* of the last connection */
     struct sim_task change;             /* dial while down, tell the sender while broken */
@@ -245,6 +246,7 @@ static void change_fire_cb(struct sim_task *task)
                              (link->lives & life_of(link->to->groups[0].uuid)) != 0;
 
     if (process_is_paused(link->from) || (link->state == LINK_DOWN && !can_connect)) {
+        link->failures += !link->to->is_up; /* other attempts take long to fail */
         dial_later(link);
         return;
     }
@@ -292,6 +294,11 @@ void network_break(struct network *network, unsigned from, unsigned to)
     link_break(link_between(&network->processes[from], &network->processes[to]));
 }
 
+bool network_is_wanted(const struct process *from, const struct process *to)
+{
+    return link_between(from, to)->state != LINK_UNWANTED;
+}
+
 void network_heal(struct network *network)
 {
     network->spike_ppm = network->break_ppm = 0;
@@ -336,7 +343,11 @@ bool shard_transport_want(struct node *real, const char *own_name, const struct 
         struct network_link *link = link_to(node, &peers[i].node);
         assert(link != NULL);
         assert(link->to != node);
-        link->listed |= life_of(peers[i].node.uuid);
+        if (peers[i].wish == SHARD_LINK_OPEN) {
+            link->listed |= life_of(peers[i].node.uuid);
+        } else if (peers[i].wish == SHARD_LINK_CLOSE_OWN) {
+            link->lives &= ~life_of(peers[i].node.uuid); /* the other direction stays */
+        }
     }
     for (unsigned i = 0; node->network != NULL && i < node->network->n; i++) {
         struct network_link *link = link_between(node, &node->network->processes[i]);
@@ -349,6 +360,7 @@ bool shard_transport_want(struct node *real, const char *own_name, const struct 
         }
         if (link->listed != 0 && link->state == LINK_UNWANTED) {
             link->state = LINK_DOWN;
+            link->failures = 0;
             dial_later(link);
         }
         link->lives = link->listed;
@@ -377,6 +389,13 @@ bool shard_transport_send(struct node *real, const struct shard_node *to, const 
         }
     }
     return true;
+}
+
+unsigned shard_transport_failures(struct node *real, const struct shard_node *to)
+{
+    const struct network_link *link = link_to(process_of(real), to);
+
+    return link != NULL ? link->failures : 0;
 }
 
 uint64_t shard_transport_bytes(struct node *real, const struct shard_node *to)

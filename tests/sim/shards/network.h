@@ -43,6 +43,8 @@ void network_fini(struct network *network);
 /* Hold the frames from one node to another, or let them pass again. */
 void network_block(struct network *network, unsigned from, unsigned to, bool blocked);
 void network_break(struct network *network, unsigned from, unsigned to);
+/* True if the link is up, or is being dialled. */
+bool network_is_wanted(const struct process *from, const struct process *to);
 /* The receiver gets this frame at once, if it is up. */
 void network_inject(struct process *from, struct process *to, struct iovec frame);
 /* End all faults. */

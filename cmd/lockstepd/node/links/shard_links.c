@@ -22,6 +22,8 @@ struct remote {
     struct shard_node node; /* id 0: the entry is free */
     bool is_wanted;
     bool was_wanted; /* used only inside shard_transport_want */
+    enum shard_link_wish wish;
+    unsigned failures;
     uint64_t met_ms; /* when it last connected */
     char shard_name[SHARD_NAME_MAX + 1];
     char host[128]; /* host and port are set only for a wanted node */
@@ -236,9 +238,17 @@ static void state_cb(void *ctx, uint64_t peer_id, bool connected)
     const struct shard_links *l = ctx;
     const struct remote remote = l->remotes[peer_id - 1];
 
-    node_log(l->node, LOG_LEVEL_INFO, "link to node %" PRIu64 " of shard %s %s", remote.node.id, remote.shard_name,
-             connected ? "up" : "down");
+    node_log(l->node, shards_link_is_on_demand(node_shards(l->node), &remote.node) ? LOG_LEVEL_DEBUG : LOG_LEVEL_INFO,
+             "link to node %" PRIu64 " of shard %s %s", remote.node.id, remote.shard_name, connected ? "up" : "down");
     shards_link_state(node_shards(l->node), &remote.node, connected);
+}
+
+static void failed_cb(void *ctx, uint64_t peer_id, const char *why, bool has_answered)
+{
+    const struct shard_links *l = ctx;
+
+    (void)why, (void)has_answered;
+    l->remotes[peer_id - 1].failures++;
 }
 
 /* Node ids in these lines mean nothing to operators. So lines below warnings, which lack addresses, become debug. */
@@ -265,6 +275,7 @@ static bool open_peers(struct shard_links *l)
                                     .judge = check_hello_cb,
                                     .frame = frame_cb,
                                     .state = state_cb,
+                                    .failed = failed_cb,
                                     .log = log_cb,
                                     .keys = certificates_for_nodes(config->certificates),
                                     .plain_too = config->peer_auth == TLS_AUTH_OPTIONAL,
@@ -299,6 +310,20 @@ static void check_descriptors(struct shard_links *l, unsigned n_links)
     l->lacks_descriptors = lacking > 0;
 }
 
+static void set_wish(struct shard_links *l, struct remote *remote, enum shard_link_wish wish)
+{
+    if (wish == remote->wish) {
+        return;
+    }
+    if (wish == SHARD_LINK_CLOSE_BOTH) {
+        peers_remove(l->peers, id_of(l, remote));
+    } else if (wish == SHARD_LINK_CLOSE_OWN) {
+        peers_remove_outgoing(l->peers, id_of(l, remote));
+    }
+    remote->wish = wish;
+    remote->failures = 0;
+}
+
 bool shard_transport_want(struct node *node, const char *own_name, const struct shard_address *peers, unsigned n)
 {
     struct shard_links *l = node_shard_links(node);
@@ -322,6 +347,7 @@ bool shard_transport_want(struct node *node, const char *own_name, const struct 
             (void)snprintf(remote->shard_name, sizeof remote->shard_name, "%s", peers[i].shard_name);
             (void)snprintf(remote->host, sizeof remote->host, "%s", peers[i].host);
             remote->peer_port = peers[i].peer_port;
+            set_wish(l, remote, peers[i].wish);
         }
     }
     for (unsigned i = 0; i < l->n; i++) {
@@ -330,7 +356,7 @@ bool shard_transport_want(struct node *node, const char *own_name, const struct 
         }
     }
     for (unsigned i = 0; i < l->n; i++) {
-        if (l->remotes[i].is_wanted) {
+        if (l->remotes[i].is_wanted && l->remotes[i].wish == SHARD_LINK_OPEN) {
             peers_add(l->peers, i + 1, l->remotes[i].host, l->remotes[i].peer_port);
         }
     }
@@ -352,6 +378,13 @@ uint64_t shard_transport_bytes(struct node *node, const struct shard_node *to)
     const struct remote *remote = l->peers != NULL ? find(l, to) : NULL;
 
     return remote != NULL ? peers_queue_bytes(l->peers, id_of(l, remote)) : 0;
+}
+
+unsigned shard_transport_failures(struct node *node, const struct shard_node *to)
+{
+    const struct remote *remote = find(node_shard_links(node), to);
+
+    return remote != NULL ? remote->failures : 0;
 }
 
 /* --- For the node ------------------------------------------------------------------------------------------------- */

@@ -25,6 +25,20 @@ bool directory_open(struct shards *shards)
     return true;
 }
 
+void directory_free(struct directory *d)
+{
+    if (d == NULL) {
+        return;
+    }
+    for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
+        for (unsigned i = 0; i < d->list.rows[number].shard.n_members; i++) {
+            idle_links_reset(&d->contacts[number][i]);
+        }
+    }
+    free(d->announced.iov_base);
+    free(d);
+}
+
 const struct shard *shards_get(const struct shards *shards, unsigned number)
 {
     const struct directory *d = shards->directory;
@@ -187,6 +201,13 @@ struct shard_node directory_node(const struct shards *shards, struct shard_peer 
     return node;
 }
 
+struct shard_peer directory_peer(const struct shards *shards, const struct shard_node *node)
+{
+    const struct directory *d = shards->directory;
+
+    return (struct shard_peer){d != NULL ? shard_list_find(&d->list, node->uuid) : SHARD_UNLISTED, node->id};
+}
+
 static bool is_self(const struct shards *shards, unsigned number, uint64_t id)
 {
     return number == shards->own && id == node_config(shards->node)->id;
@@ -235,10 +256,11 @@ void directory_review(struct shards *shards, unsigned number)
             m->redirect_port = c->redirect_port;
             note_change(shards);
         }
-        const bool is_linked = self || (c->is_up && c->is_heard);
+        const bool is_linked = self || (c->is_up && c->is_heard) || c->link.state != LINK_OPEN;
         flipped |= !self && is_linked != m->is_linked ? 1u << i : 0;
         m->is_linked = is_linked;
     }
+    views_apply(shards, number);
     review_leader(shards, shard, contacts);
     for (unsigned i = 0; i < shard->n_members; i++) {
         if ((flipped >> i & 1) != 0) {
@@ -253,6 +275,7 @@ static void unlink_member(struct shards *shards, unsigned number, unsigned i)
     struct contact *c = &shards->directory->contacts[number][i];
 
     c->is_up = c->is_heard = false;
+    idle_links_reset(c);
     directory_review(shards, number);
 }
 
@@ -406,6 +429,7 @@ static void forget_shards(struct shards *shards, const struct shard_list *list)
                 unlink_member(shards, number, i);
             }
             *row = (struct shard_row){0};
+            d->views[number] = (struct views){0};
             d->old_shards &= ~(UINT64_C(1) << number);
         }
     }
@@ -588,8 +612,12 @@ void directory_follow(struct shards *shards)
         directory_take_level(shards, shards->own, now.level);
     }
     const bool is_new_reign = now.leads && (!before.leads || now.term != before.term);
-    gossip_announce(shards, (is_new_reign || now.leads != before.leads || now.level != before.level ? DUE_STATE : 0) |
-                                (is_new_reign || (now.leads && now.slots != before.slots) ? DUE_OWNERS : 0));
+    gossip_announce(shards, (is_new_reign || now.leads != before.leads ? DUE_STATE : 0) |
+                                (now.level != before.level ? DUE_STATE | DUE_VIEWS : 0) |
+                                (is_new_reign ? DUE_OWNERS | DUE_VIEWS : 0));
+    if (now.leads && now.slots != before.slots) {
+        shards->directory->owners_changed = shards->directory->has_due = true;
+    }
 }
 
 /* --- The transport ------------------------------------------------------------------------------------------------ */
@@ -605,7 +633,8 @@ static unsigned list_addresses(const struct shards *shards, struct shard_address
             const struct shard_member *m = &shard->members[i];
             if (!is_self(shards, number, m->id)) {
                 const struct shard_peer peer = {number, m->id};
-                addresses[n] = (struct shard_address){directory_node(shards, peer), shard->name, m->host, m->peer_port};
+                addresses[n] = (struct shard_address){directory_node(shards, peer), shard->name, m->host, m->peer_port,
+                                                      idle_links_wish(shards, peer)};
                 seed_divert(&d->seed, peer, &addresses[n++]);
             }
         }
@@ -613,7 +642,8 @@ static unsigned list_addresses(const struct shards *shards, struct shard_address
     for (unsigned i = 0; i < SHARD_GUESTS_MAX; i++) {
         const struct guest *g = &d->guests[i];
         if (g->node.id != 0) {
-            addresses[n++] = (struct shard_address){g->node, g->shard_name, g->member.host, g->member.peer_port};
+            addresses[n++] =
+                (struct shard_address){g->node, g->shard_name, g->member.host, g->member.peer_port, SHARD_LINK_OPEN};
         }
     }
     assert(n <= SHARD_LINKS_MAX);

@@ -1,5 +1,5 @@
-/* Every node reports its own shard to all other nodes. Links keep their order and report their losses, so nothing is
- * sent periodically: only when something changes, and when a link comes up.
+/* Every node reports its own shard on all its open links (idle_links.h). Links keep their order and report their
+ * losses, so nothing is sent periodically: only when something changes, and when a link comes up.
  *
  * A node whose link has come up *asks*, and the other node *answers*. A node counts as linked when it has done one or
  * the other, since only then can it reply to frames. If a linked node asks again, its own link has broken, and frames
@@ -16,13 +16,16 @@
 
 #define LAG_TICKS 10u
 #define GUEST_TICKS 50u
+#define AFTER_STATE ((unsigned)(DUE_OWNERS | DUE_VIEWS)) /* gossip that has its own frames */
 
-enum gossip_kind { GOSSIP_STATE = 1, GOSSIP_LIST, GOSSIP_OWNERS, GOSSIP_PLACE };
 enum state_flags {
     STATE_ASKS = 1u << 0,
     STATE_ANSWERS = 1u << 1,
     STATE_LEADS = 1u << 2,
-    STATE_UNCONFIRMED = 1u << 3 /* confirmation.h; versions before 0.5.0 confirm by any state */
+    STATE_UNCONFIRMED = 1u << 3, /* confirmation.h; versions before 0.5.0 confirm by any state */
+    STATE_PROPOSES = 1u << 4,    /* to close the link; the next two reply to that */
+    STATE_AGREES = 1u << 5,
+    STATE_REFUSES = 1u << 6
 };
 
 /* A node's state in gossip. The row of the sender's shard follows. */
@@ -62,6 +65,7 @@ static_assert(sizeof(struct wire_place) == 204, "wire format");
 /* Frames that are the same for all nodes, made when the first one needs them. */
 struct outbox {
     struct iovec list, owners;
+    struct iovec changes; /* the runs of `owners` that are new; only in gossip_flush */
 };
 
 static bool send_list(struct shards *shards, struct outbox *box, const struct shard_node *to)
@@ -94,35 +98,69 @@ static size_t find_runs(const struct shards *shards, struct wire_run runs[KEY_SL
     return n;
 }
 
-static bool send_owners(struct shards *shards, struct outbox *box, const struct shard_node *to)
+/* False: out of memory. */
+static bool make_owners(const struct shards *shards, struct outbox *box)
+{
+    struct wire_run *runs = box->owners.iov_base == NULL ? malloc(KEY_SLOTS * sizeof *runs) : NULL;
+
+    if (runs != NULL) {
+        box->owners = (struct iovec){runs, find_runs(shards, runs) * sizeof *runs};
+    }
+    return box->owners.iov_base != NULL;
+}
+
+static bool send_runs(struct shards *shards, const struct shard_node *to, struct iovec runs)
 {
     struct wire_owners head = {
         .channel = SHARD_CHANNEL_GOSSIP, .kind = GOSSIP_OWNERS, .since = shards->directory->list.rows[0].since};
 
-    if (box->owners.iov_base == NULL) {
-        struct wire_run *runs = malloc(KEY_SLOTS * sizeof *runs);
-        if (runs == NULL) {
-            return false;
-        }
-        box->owners = (struct iovec){runs, find_runs(shards, runs) * sizeof *runs};
+    return shards_transmit(shards, to, (struct iovec[]){{&head, sizeof head}, runs}, 2);
+}
+
+/* Finds the runs that differ from the announced ones, which it replaces. False: out of memory. */
+static bool make_changes(struct shards *shards, struct outbox *box)
+{
+    struct iovec *announced = &shards->directory->announced;
+    struct wire_run *changes = make_owners(shards, box) ? malloc(box->owners.iov_len) : NULL;
+    struct wire_run *copy = changes != NULL ? malloc(box->owners.iov_len) : NULL;
+    const struct wire_run *runs = box->owners.iov_base, *old = announced->iov_base;
+    const size_t n_old = announced->iov_len / sizeof *old;
+    size_t n = 0;
+
+    if (copy == NULL) {
+        free(changes);
+        return false;
     }
-    return shards_transmit(shards, to, (struct iovec[]){{&head, sizeof head}, box->owners}, 2);
+    for (size_t i = 0, k = 0; i < box->owners.iov_len / sizeof *runs; i++) {
+        while (k < n_old && old[k].first < runs[i].first) {
+            k++;
+        }
+        if (k == n_old || memcmp(&old[k], &runs[i], sizeof *runs) != 0) {
+            changes[n++] = runs[i];
+        }
+    }
+    box->changes = (struct iovec){changes, n * sizeof *changes};
+    free(announced->iov_base);
+    *announced = (struct iovec){memcpy(copy, runs, box->owners.iov_len), box->owners.iov_len};
+    return true;
 }
 
 static bool send_state(struct shards *shards, const struct shard_node *to, unsigned due)
 {
     const struct shard_list *list = &shards->directory->list;
     char row[SHARD_ROW_BYTES];
-    struct wire_state head = {.channel = SHARD_CHANNEL_GOSSIP,
-                              .kind = GOSSIP_STATE,
-                              .flags = (uint8_t)(((due & DUE_ASK) != 0 ? STATE_ASKS : 0) |
-                                                 ((due & DUE_ANSWER) != 0 ? STATE_ANSWERS : 0) |
-                                                 (shards->seen.leads ? STATE_LEADS : 0) |
-                                                 (confirmation_is_passed_on(shards) ? 0 : STATE_UNCONFIRMED)),
-                              .redirect_port = (uint16_t)shards_redirect_port(shards),
-                              .level = (uint8_t)shards->seen.level,
-                              .term = shards->seen.term,
-                              .list_version = list->version};
+    struct wire_state head = {
+        .channel = SHARD_CHANNEL_GOSSIP,
+        .kind = GOSSIP_STATE,
+        .flags = (uint8_t)(((due & DUE_ASK) != 0 ? STATE_ASKS : 0) | ((due & DUE_ANSWER) != 0 ? STATE_ANSWERS : 0) |
+                           ((due & DUE_PROPOSAL) != 0 ? STATE_PROPOSES : 0) |
+                           ((due & DUE_AGREEMENT) != 0 ? STATE_AGREES : 0) |
+                           ((due & DUE_REFUSAL) != 0 ? STATE_REFUSES : 0) | (shards->seen.leads ? STATE_LEADS : 0) |
+                           (confirmation_is_passed_on(shards) ? 0 : STATE_UNCONFIRMED)),
+        .redirect_port = (uint16_t)shards_redirect_port(shards),
+        .level = (uint8_t)shards->seen.level,
+        .term = shards->seen.term,
+        .list_version = list->version};
     const struct iovec pieces[] = {{&head, sizeof head}, {row, shard_row_format(&list->rows[shards->own], row)}};
 
     return shards_transmit(shards, to, pieces, 2);
@@ -149,10 +187,17 @@ static void send_due(struct shards *shards, struct outbox *box, struct shard_pee
         (is_source || c->lag_ticks >= LAG_TICKS) && send_list(shards, box, &to)) {
         c->list_version = version;
     }
-    if ((c->due & ~(unsigned)DUE_OWNERS) != 0 && send_state(shards, &to, c->due)) {
-        c->due = (c->due & DUE_OWNERS) | (send_place(shards, &to) ? 0u : DUE_STATE);
+    if ((c->due & ~AFTER_STATE) != 0 && send_state(shards, &to, c->due)) {
+        c->due = (c->due & AFTER_STATE) | (send_place(shards, &to) ? 0u : DUE_STATE);
     }
-    if (c->due == DUE_OWNERS && (!shards->seen.leads || send_owners(shards, box, &to))) {
+    if (box->changes.iov_len > 0 && (c->due != 0 || !send_runs(shards, &to, box->changes))) {
+        c->due |= DUE_OWNERS;
+    }
+    if ((c->due & ~(unsigned)DUE_VIEWS) == DUE_OWNERS &&
+        (!shards->seen.leads || (make_owners(shards, box) && send_runs(shards, &to, box->owners)))) {
+        c->due &= DUE_VIEWS;
+    }
+    if (c->due == DUE_VIEWS && views_send_all(shards, peer)) {
         c->due = 0;
     }
 }
@@ -161,6 +206,7 @@ static void outbox_fini(struct outbox *box)
 {
     free(box->list.iov_base);
     free(box->owners.iov_base);
+    free(box->changes.iov_base);
 }
 
 /* Send due gossip at once, before a module is notified that the node is linked and sends it a frame. */
@@ -172,6 +218,7 @@ static void send_due_now(struct shards *shards, struct shard_peer peer, struct c
         send_due(shards, &box, peer, c);
     }
     outbox_fini(&box);
+    idle_links_follow(shards, peer, c);
 }
 
 void gossip_flush(struct shards *shards)
@@ -182,7 +229,11 @@ void gossip_flush(struct shards *shards)
     if (!d->has_due || shards->own == SHARD_UNLISTED) {
         return;
     }
-    d->has_due = false;
+    if (d->owners_changed && shards->seen.leads &&
+        (idle_links_timeout_ms(shards) == UINT64_MAX || !make_changes(shards, &box))) {
+        gossip_announce(shards, DUE_OWNERS);
+    }
+    d->has_due = d->owners_changed = false;
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
         const struct shard *shard = &d->list.rows[number].shard;
         for (unsigned i = 0; i < shard->n_members; i++) {
@@ -192,6 +243,7 @@ void gossip_flush(struct shards *shards)
         }
     }
     outbox_fini(&box);
+    views_flush(shards);
 }
 
 void gossip_announce(struct shards *shards, unsigned due)
@@ -277,7 +329,7 @@ static void invite(struct directory *d, const struct shard_node *node, const str
 
 void gossip_link_state(struct shards *shards, const struct shard_node *to, bool connected)
 {
-    const struct shard_peer peer = {shard_list_find(&shards->directory->list, to->uuid), to->id};
+    const struct shard_peer peer = directory_peer(shards, to);
     struct contact *c = directory_contact(shards, peer);
 
     if (c == NULL) {
@@ -288,11 +340,11 @@ void gossip_link_state(struct shards *shards, const struct shard_node *to, bool 
         outbox_fini(&box);
         return;
     }
-    if (connected) {
+    if (connected && c->link.state != LINK_CLOSED) {
         c->is_up = true;
-        c->due |= DUE_ASK | DUE_OWNERS;
+        c->due |= DUE_ASK | AFTER_STATE;
         send_due_now(shards, peer, c);
-    } else {
+    } else if (!idle_links_expects_down(shards, c)) {
         *c = (struct contact){.place = c->place};
     }
     directory_review(shards, peer.shard);
@@ -308,9 +360,19 @@ bool shards_is_legacy(const struct shards *shards, struct shard_peer peer)
 static void take_state(struct shards *shards, struct shard_peer peer, struct contact *c, const struct wire_state *state)
 {
     if ((state->flags & STATE_ASKS) != 0) {
+        idle_links_take_ask(shards, c);
+    }
+    if (c->link.state == LINK_CLOSED) { /* this node asks when it has opened the link */
+        directory_review(shards, peer.shard);
+        return;
+    }
+    if ((state->flags & STATE_ASKS) != 0) {
         c->is_heard = false;
         directory_review(shards, peer.shard);
-        c->due |= DUE_ANSWER | DUE_OWNERS;
+        c->due |= DUE_ANSWER | AFTER_STATE;
+    }
+    if (c->leads != ((state->flags & STATE_LEADS) != 0) || (c->leads && c->term != state->term)) {
+        c->due |= DUE_VIEWS; /* its role decides whose views it takes */
     }
     c->is_heard = c->is_heard || (state->flags & (STATE_ASKS | STATE_ANSWERS)) != 0;
     c->leads = (state->flags & STATE_LEADS) != 0;
@@ -325,6 +387,11 @@ static void take_state(struct shards *shards, struct shard_peer peer, struct con
     c->redirect_port = state->redirect_port;
     if (state->list_version > c->list_version || (state->flags & STATE_ASKS) != 0) {
         c->list_version = state->list_version;
+    }
+    if ((state->flags & (STATE_AGREES | STATE_REFUSES)) != 0) {
+        idle_links_take_reply(shards, peer, c, (state->flags & STATE_AGREES) != 0);
+    } else if ((state->flags & STATE_PROPOSES) != 0) {
+        idle_links_take_proposal(shards, peer, c);
     }
     send_due_now(shards, peer, c);
     directory_review(shards, peer.shard);
@@ -348,7 +415,7 @@ static bool receive_state(struct shards *shards, const struct shard_node *from, 
     if (d == NULL) {
         return true;
     }
-    const struct shard_peer peer = {shard_list_find(&d->list, from->uuid), from->id};
+    const struct shard_peer peer = directory_peer(shards, from);
     if (shards_has_list(shards) && peer.shard == SHARD_UNLISTED && state.list_version < d->list.version) {
         invite(d, from, &row.shard);
     }
@@ -425,13 +492,11 @@ static bool receive_place(struct shards *shards, const struct shard_node *from, 
     if (!place_is_terminated(&said.place)) {
         return false;
     }
-    struct contact *c =
-        shards->directory == NULL
-            ? NULL
-            : directory_contact(shards,
-                                (struct shard_peer){shard_list_find(&shards->directory->list, from->uuid), from->id});
+    const struct shard_peer peer = directory_peer(shards, from);
+    struct contact *c = directory_contact(shards, peer);
     if (c != NULL) {
         c->place = said.place;
+        directory_review(shards, peer.shard);
     }
     return true;
 }
@@ -460,6 +525,8 @@ bool gossip_receive(struct shards *shards, const struct shard_node *from, const 
         return receive_owners(shards, from, frame, len);
     case GOSSIP_PLACE:
         return receive_place(shards, from, frame, len);
+    case GOSSIP_VIEW:
+        return views_receive(shards, directory_peer(shards, from), frame, len);
     default:
         return true; /* a kind of frame from a newer version */
     }

@@ -34,7 +34,7 @@ static bool is_up(const struct shards *shards, struct shard_peer peer)
 {
     const struct contact *contact = directory_contact(shards, peer);
 
-    return contact != NULL && contact->is_up;
+    return contact != NULL && (contact->is_up || contact->link.state != LINK_OPEN);
 }
 
 static bool is_needed(const struct shards *shards, const char *host, unsigned port)

@@ -308,36 +308,46 @@ bool shards_transmit(struct shards *shards, const struct shard_node *to, const s
     return is_sent;
 }
 
-static bool send_to_self(struct shards *shards, const struct iovec *pieces, unsigned n)
+size_t shards_frame_bytes(const struct iovec *chunks, unsigned n)
 {
     size_t len = 0;
 
     for (unsigned i = 0; i < n; i++) {
-        len += pieces[i].iov_len;
+        len += chunks[i].iov_len;
     }
+    return len;
+}
+
+void shards_frame_copy(uint8_t *to, const struct iovec *chunks, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++) {
+        if (chunks[i].iov_len > 0) {
+            memcpy(to, chunks[i].iov_base, chunks[i].iov_len);
+            to += chunks[i].iov_len;
+        }
+    }
+}
+
+static bool send_to_self(struct shards *shards, const struct iovec *pieces, unsigned n)
+{
+    const size_t len = shards_frame_bytes(pieces, n);
+
     assert(len > 0);
     const bool fits = shards->loopback_bytes == 0 || shards->loopback_bytes + len <= LOOPBACK_BYTES_MAX;
     struct loopback_frame *frame = fits ? malloc(sizeof *frame + len) : NULL;
     if (frame == NULL) {
         return false;
     }
-    frame->len = 0;
-    for (unsigned i = 0; i < n; i++) {
-        if (pieces[i].iov_len > 0) {
-            memcpy(frame->bytes + frame->len, pieces[i].iov_base, pieces[i].iov_len);
-            frame->len += pieces[i].iov_len;
-        }
-    }
+    frame->len = len;
+    shards_frame_copy(frame->bytes, pieces, n);
     list_push(&shards->loopback, &frame->link);
     shards->loopback_bytes += len;
     executor_schedule(group_executor(shards_group(shards)));
     return true;
 }
 
-static bool is_linked(const struct shards *shards, struct shard_peer peer)
+static bool is_connected(const struct contact *contact)
 {
-    const struct contact *contact = directory_contact(shards, peer);
-
     return contact != NULL && contact->is_up && contact->is_heard;
 }
 
@@ -349,9 +359,14 @@ bool shards_send(struct shards *shards, struct shard_peer to, const struct iovec
     if (shards_is_self(shards, to)) {
         return send_to_self(shards, pieces, n);
     }
-    if (!is_linked(shards, to)) {
+    struct contact *contact = directory_contact(shards, to);
+    if (contact != NULL && contact->link.state != LINK_OPEN) {
+        return idle_links_hold(shards, contact, pieces, n);
+    }
+    if (!is_connected(contact)) {
         return false;
     }
+    contact->link.idle_ticks = 0;
     const struct shard_node node = directory_node(shards, to);
     return shards_transmit(shards, &node, pieces, n);
 }
@@ -361,7 +376,11 @@ uint64_t shards_link_bytes(const struct shards *shards, struct shard_peer to)
     if (shards_is_self(shards, to)) {
         return shards->loopback_bytes;
     }
-    if (shards->is_stopped || !is_linked(shards, to)) {
+    const struct contact *contact = shards->is_stopped ? NULL : directory_contact(shards, to);
+    if (contact != NULL && contact->link.state != LINK_OPEN) {
+        return contact->link.held_bytes;
+    }
+    if (!is_connected(contact)) {
         return 0;
     }
     const struct shard_node node = directory_node(shards, to);
@@ -410,8 +429,13 @@ static bool receive(struct shards *shards, const struct shard_node *from, const 
         return true;
     }
     /* Drop frames from a node that is not linked. The sender will see its link go down (gossip.c). */
-    const struct shard_peer peer = {shard_list_find(&shards->directory->list, from->uuid), from->id};
-    return !is_linked(shards, peer) || deliver(shards, peer, bytes, len);
+    const struct shard_peer peer = directory_peer(shards, from);
+    struct contact *contact = directory_contact(shards, peer);
+    if (!is_connected(contact)) {
+        return true;
+    }
+    contact->link.idle_ticks = 0;
+    return deliver(shards, peer, bytes, len);
 }
 
 /* Frames for a group that this node does not have are dropped. */
@@ -459,6 +483,7 @@ static void end_iteration(struct shards *shards)
     if (shards->directory != NULL) {
         confirmation_follow(shards);
         directory_update_transport(shards);
+        idle_links_flush(shards);
         gossip_flush(shards);
     }
     if (shards->has_changed) {
@@ -501,6 +526,8 @@ void shards_tick(struct shards *shards)
         if (at->directory != NULL) {
             directory_follow(at); /* the members may have changed */
             gossip_tick(at);
+            views_tick(at);
+            idle_links_tick(at);
             directory_log_tick(at);
             host_leaders_tick(at);
         }
@@ -547,7 +574,7 @@ static void free_one(struct shards *shards)
         free(LIST_OWNER(l, struct loopback_frame, link));
     }
     free(shards->log.plan);
-    free(shards->directory);
+    directory_free(shards->directory);
     free(shards);
 }
 

@@ -3,6 +3,8 @@
  *   shards.c          the object, its modules, and their frames
  *   directory.c       what this node knows: the list, leaders, links and owners
  *   gossip.c          how nodes exchange that knowledge
+ *   views.c           what leaders pass on about nodes whose links are closed
+ *   idle_links.c      when links close and open
  *   directory_log.c   what leaders write to their logs
  *   early_snapshot.c  a snapshot after a shard was added or retired
  *   list_check.c      whether the list is current
@@ -13,21 +15,47 @@
 
 #include "cmd/lockstepd/node/shards/confirmation.h"
 #include "cmd/lockstepd/node/shards/early_snapshot.h"
+#include "cmd/lockstepd/node/shards/idle_links.h"
 #include "cmd/lockstepd/node/shards/list_check.h"
 #include "cmd/lockstepd/node/shards/places.h"
 #include "cmd/lockstepd/node/shards/rollback.h"
 #include "cmd/lockstepd/node/shards/seed.h"
 #include "cmd/lockstepd/node/shards/shard_list.h"
 #include "cmd/lockstepd/node/shards/transport.h"
+#include "cmd/lockstepd/node/shards/views.h"
 #include "cmd/files/shard_uuid.h"
 
 #define SHARD_UNLISTED STORE_SHARDS_MAX
 #define SHARD_GUESTS_MAX 16u
 
-/* The kinds of gossip that are still to be sent to a node. */
-enum gossip_due { DUE_ASK = 1u << 0, DUE_ANSWER = 1u << 1, DUE_STATE = 1u << 2, DUE_OWNERS = 1u << 3 };
+enum gossip_kind { GOSSIP_STATE = 1, GOSSIP_LIST, GOSSIP_OWNERS, GOSSIP_PLACE, GOSSIP_VIEW };
 
-/* A member of a listed shard, as this node sees it. It counts as linked if both is_up and is_heard are set. */
+/* The kinds of gossip that are still to be sent to a node. */
+enum gossip_due {
+    DUE_ASK = 1u << 0,
+    DUE_ANSWER = 1u << 1,
+    DUE_STATE = 1u << 2,
+    DUE_OWNERS = 1u << 3,
+    DUE_VIEWS = 1u << 4,
+    DUE_PROPOSAL = 1u << 5, /* to close the link; the next two reply to that */
+    DUE_AGREEMENT = 1u << 6,
+    DUE_REFUSAL = 1u << 7
+};
+
+/* idle_links.c has the diagram. */
+enum idle_link_state { LINK_OPEN, LINK_PROPOSED, LINK_AGREED, LINK_CLOSED, LINK_OPENING };
+
+struct idle_link {
+    enum idle_link_state state;
+    bool is_wanted; /* it was used while it was closed */
+    unsigned idle_ticks;
+    unsigned waited_ticks; /* in LINK_PROPOSED or LINK_OPENING */
+    struct held_frame *first, *last;
+    uint64_t held_bytes;
+};
+
+/* A member of a listed shard, as this node sees it. It counts as linked if both is_up and is_heard are set, or if its
+ * link is in another state than LINK_OPEN. */
 struct contact {
     bool is_up;     /* this node's link to the member is up */
     bool is_heard;  /* it has asked or answered since that link was last down: its link to this node is up, too */
@@ -39,6 +67,8 @@ struct contact {
     unsigned due;           /* bits of gossip_due */
     unsigned lag_ticks;     /* for how many ticks its list has been older than this node's */
     struct place place;     /* outlasts the link; without a host: it has not said */
+    bool is_vouched_for;    /* views.h */
+    struct idle_link link;
 };
 
 /* A node of a retired shard that does not know it yet. It is linked for a while, and only gets the list. */
@@ -52,6 +82,7 @@ struct guest {
 struct directory {
     struct shard_list list;
     struct contact contacts[STORE_SHARDS_MAX][REPLICA_SERVERS_MAX]; /* in the order of the members */
+    struct views views[STORE_SHARDS_MAX];
     struct guest guests[SHARD_GUESTS_MAX];
     struct seed seed;
     struct place own_place; /* as it is gossiped */
@@ -63,6 +94,9 @@ struct directory {
     uint64_t old_shards;    /* a bit for each shard that is known to be below the feature level of transactions */
     bool addresses_changed; /* the transport has not been updated yet */
     bool has_due;           /* some contact is to be sent something */
+    bool has_due_links;     /* a closed link may have to be opened */
+    bool owners_changed;    /* since this leader announced them */
+    struct iovec announced; /* the runs of slots at that time, as in gossip; may be empty */
 };
 
 /* The state of this node's group as the directory last saw it. */
@@ -131,6 +165,9 @@ static inline unsigned shards_redirect_port(const struct shards *shards)
 
 /* --- shards.c ----------------------------------------------------------------------------------------------------- */
 
+/* The length of a frame that is given in chunks, and its copy. */
+size_t shards_frame_bytes(const struct iovec *chunks, unsigned n);
+void shards_frame_copy(uint8_t *to, const struct iovec *chunks, unsigned n);
 /* shard_transport_send, to the object of the same group. */
 bool shards_transmit(struct shards *shards, const struct shard_node *to, const struct iovec *pieces, unsigned n);
 void shards_notify_linked(struct shards *shards, struct shard_peer peer, bool connected);
@@ -153,6 +190,8 @@ void directory_own_members(struct shards *shards, struct shard *shard);
 /* Returns NULL if the peer is no member of a listed shard, or this node's shard is not listed. */
 struct contact *directory_contact(const struct shards *shards, struct shard_peer peer);
 struct shard_node directory_node(const struct shards *shards, struct shard_peer peer);
+/* The inverse. The shard is SHARD_UNLISTED if the list lacks it. */
+struct shard_peer directory_peer(const struct shards *shards, const struct shard_node *node);
 void directory_take_level(struct shards *shards, unsigned number, unsigned level);
 /* Contacts of this shard have changed: work out who is linked and who leads. */
 void directory_review(struct shards *shards, unsigned number);
@@ -161,6 +200,7 @@ bool directory_is_stale(const struct shards *shards);
 /* Update the directory from the state of this node's group. */
 void directory_follow(struct shards *shards);
 void directory_update_transport(struct shards *shards);
+void directory_free(struct directory *directory);
 
 /* --- gossip.c ----------------------------------------------------------------------------------------------------- */
 
@@ -170,6 +210,25 @@ bool gossip_receive(struct shards *shards, const struct shard_node *from, const 
 void gossip_link_state(struct shards *shards, const struct shard_node *to, bool connected);
 void gossip_flush(struct shards *shards);
 void gossip_tick(struct shards *shards);
+
+/* --- idle_links.c ------------------------------------------------------------------------------------------------- */
+
+/* Keeps a frame until the link is open. False: too much is held, or memory is exhausted. */
+bool idle_links_hold(struct shards *shards, struct contact *c, const struct iovec *chunks, unsigned n);
+/* Drops the held frames. The state becomes LINK_OPEN. */
+void idle_links_reset(struct contact *c);
+/* The link has gone down. False: that is a failure, which the modules must see. */
+bool idle_links_expects_down(struct shards *shards, struct contact *c);
+/* These three handle flags of the other node's state. */
+void idle_links_take_ask(struct shards *shards, struct contact *c);
+void idle_links_take_proposal(struct shards *shards, struct shard_peer peer, struct contact *c);
+void idle_links_take_reply(struct shards *shards, struct shard_peer peer, struct contact *c, bool agrees);
+/* Call it after is_up or is_heard was set and the due gossip was sent, and before directory_review. */
+void idle_links_follow(struct shards *shards, struct shard_peer peer, struct contact *c);
+enum shard_link_wish idle_links_wish(const struct shards *shards, struct shard_peer peer);
+/* Opens the closed links that are needed. Call it after directory_update_transport. */
+void idle_links_flush(struct shards *shards);
+void idle_links_tick(struct shards *shards);
 
 /* --- directory_log.c ---------------------------------------------------------------------------------------------- */
 

@@ -17,21 +17,31 @@ struct shard_node {
     uint64_t id;
 };
 
+/* A node whose link is closed (idle_links.h) is known, but not wanted. */
+enum shard_link_wish {
+    SHARD_LINK_OPEN,
+    SHARD_LINK_CLOSE_OWN, /* this node's link ends */
+    SHARD_LINK_CLOSE_BOTH /* the other node's ends with it. That node may connect again later */
+};
+
 struct shard_address {
     struct shard_node node;
     const char *shard_name, *host; /* borrowed until the call returns */
     unsigned peer_port;
+    enum shard_link_wish wish;
 };
 
 /* --- Downwards. None of these calls upwards ----------------------------------------------------------------------- */
 
-/* Keep links to exactly these nodes, of which this node is none. Other links end, and no state is reported for them.
- * `own_name` is that of this node's shard, or "". False: out of memory; call it again. */
+/* Keep links to exactly these nodes, of which this node is none. Other links end in both directions, and no state is
+ * reported for them. `own_name` is that of this node's shard, or "". False: out of memory; call it again. */
 bool shard_transport_want(struct node *node, const char *own_name, const struct shard_address *peers, unsigned n);
 /* One frame, concatenated from `pieces` (copied). False: the link is down or full, and the frame was dropped. */
 bool shard_transport_send(struct node *node, const struct shard_node *to, const struct iovec *pieces, unsigned n);
 /* Bytes that the network has not taken yet. */
 uint64_t shard_transport_bytes(struct node *node, const struct shard_node *to);
+/* How often the link has failed, or failed to come up, since the node became wanted. */
+unsigned shard_transport_failures(struct node *node, const struct shard_node *to);
 
 /* --- Upwards. A loop iteration ends after them -------------------------------------------------------------------- */
 
@@ -39,5 +49,7 @@ uint64_t shard_transport_bytes(struct node *node, const struct shard_node *to);
 bool shards_receive(struct shards *shards, const struct shard_node *from, const void *frame, size_t len);
 /* The link to a wanted node came up or went down. */
 void shards_link_state(struct shards *shards, const struct shard_node *to, bool connected);
+/* True if the next change of this link's state is expected, since it closes or opens on demand. */
+bool shards_link_is_on_demand(const struct shards *shards, const struct shard_node *to);
 
 #endif
