@@ -7,6 +7,7 @@ import threading
 from cluster import wait_for
 from harness import expect, expect_equal, expect_error, expect_rss
 from shards import key_in_slots, key_slot, sharded_test
+from test_shard_channels import bytes_read
 
 LOW, HIGH = range(8192), range(8192, 16384)  # the slots of the first shard of two, and of the second
 HERE, THERE = key_in_slots(LOW), key_in_slots(HIGH)
@@ -395,3 +396,19 @@ def plain_clients_survive_lost_nodes(cluster):
     with second.live()[0].client() as client:
         expect_equal(client.once("AUTH", "ann", "old"), "OK", "a login in a shard that lacks the new password")
         expect_error(client, "NOPERM", "GET", HERE)
+
+
+@sharded_test([1, 1])
+def commands_over_all_keys_exchange_digests_of_slots(cluster):
+    near = cluster.first.nodes[0]
+    with near.client() as client:
+        for shard in cluster.shards:
+            client.call("SET", cluster.key_in(shard), "v")
+
+        def bytes_per_call():
+            before = bytes_read(near)
+            for _ in range(100):
+                expect_equal(client.call("DBSIZE"), 2, "DBSIZE")
+            return (bytes_read(near) - before) / 100
+
+        wait_for(lambda: bytes_per_call() < 1000, what="replies without tables of slots, which take 2 KB each")

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "store/arg.h"
+#include "store/owned.h"
 #include "store/slot_set.h"
 #include "tests/unit/suite.h"
 
@@ -88,6 +89,38 @@ START_TEST(a_range_is_put_whatever_words_it_spans)
 }
 END_TEST
 
+static struct owned_digest digest_of(const char *slots)
+{
+    struct slot_set set;
+
+    ck_assert(slot_set_parse(&set, arg_of(slots)));
+    return owned_digest_of(&set);
+}
+
+static const struct {
+    const char *first, *second;
+    bool is_whole;
+} divisions[] = {
+    {"0-16383", "", true},         {"0-99,512", "100-511,513-16383", true}, {"0-99", "101-16383", false},
+    {"0-100", "100-16383", false}, {"0-100", "100-199,201-16383", false}, /* one slot twice, and one never */
+    {"0-8191", "0-8191", false},   {"0-16383", "0-16383", false},
+};
+
+START_TEST(digests_add_up_only_if_each_slot_counts_once)
+{
+    struct owned_digest total = digest_of(divisions[_i].first);
+
+    owned_digest_add(&total, digest_of(divisions[_i].second));
+    ck_assert_int_eq(owned_digest_is_whole(total), divisions[_i].is_whole);
+}
+END_TEST
+
+START_TEST(the_digest_is_pinned)
+{
+    ck_assert_uint_eq(digest_of("0").sum, UINT64_C(0xe220a8397b1dcdaf));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("slot_set");
@@ -97,6 +130,8 @@ int main(void)
     tcase_add_loop_test(tests, any_set_comes_back_from_its_text, 1, 5);
     tcase_add_test(tests, ranges_are_found_from_any_slot);
     tcase_add_test(tests, a_range_is_put_whatever_words_it_spans);
+    tcase_add_loop_test(tests, digests_add_up_only_if_each_slot_counts_once, 0, sizeof divisions / sizeof divisions[0]);
+    tcase_add_test(tests, the_digest_is_pinned);
     suite_add_tcase(suite, tests);
     return suite_run(suite);
 }

@@ -15,6 +15,7 @@
 #include "consensus/plant.h"
 #include "store/conversion.h"
 #include "store/libraries.h"
+#include "store/owned.h"
 #include "store/search_shared.h"
 
 static const char flushable[] = "lockstep.flushable";
@@ -25,7 +26,7 @@ enum stage { STAGE_BEFORE, STAGE_COMMAND, STAGE_AFTER, STAGES };
 /* The reply to lockstep.owned. */
 struct owned {
     int64_t epochs;
-    struct slot_set slots;
+    struct owned_digest slots;
 };
 
 struct scatter_gather {
@@ -48,8 +49,8 @@ struct scatter_gather {
     struct resp_buffer error;      /* as text: the first one, unless an outcome is unknown */
     /* Of one round with shards */
     struct owned before; /* of the shard whose replies are coming */
-    struct slot_set covered;
-    bool has_moved; /* a slot was seen twice, or a shard's slots have changed */
+    struct owned_digest covered;
+    bool has_moved; /* a shard's slots have changed */
 };
 
 bool scatter_gather_spans_groups(const struct session *s, const struct store_command *command)
@@ -151,6 +152,22 @@ static void take_error(struct scatter_gather *g, enum exec_outcome outcome, stru
     }
 }
 
+/* A shard below STORE_LEVEL_OWNED_DIGEST replies the set itself. */
+static bool read_slots(struct iovec text, struct owned_digest *digest)
+{
+    struct slot_set set;
+
+    if (text.iov_len == sizeof set) {
+        memcpy(&set, text.iov_base, sizeof set);
+        *digest = owned_digest_of(&set);
+    } else if (text.iov_len == sizeof *digest) {
+        memcpy(digest, text.iov_base, sizeof *digest);
+    } else {
+        return false;
+    }
+    return digest->n_slots <= KEY_SLOTS;
+}
+
 static bool read_owned(struct scatter_gather *g, struct reply_view *reply, struct owned *owned)
 {
     struct reply_element epochs, slots, prefixes;
@@ -163,11 +180,10 @@ static bool read_owned(struct scatter_gather *g, struct reply_view *reply, struc
         return false;
     }
     reply_next(&reply->rest, &slots);
-    if (slots.kind != REPLY_BULK || slots.text.iov_len != sizeof owned->slots) {
+    if (slots.kind != REPLY_BULK || !read_slots(slots.text, &owned->slots)) {
         return false;
     }
     owned->epochs = epochs.integer;
-    memcpy(&owned->slots, slots.text.iov_base, sizeof owned->slots);
     if (reply->first.n > 2) {
         reply_next(&reply->rest, &prefixes);
         g->has_other_prefixes |= prefixes.kind != REPLY_INTEGER ||
@@ -184,10 +200,7 @@ static bool take_after(struct scatter_gather *g, struct reply_view *reply)
         return false;
     }
     g->has_moved = g->has_moved || memcmp(&after, &g->before, sizeof after) != 0;
-    for (unsigned i = 0; i < KEY_SLOTS / 64; i++) {
-        g->has_moved = g->has_moved || (g->covered.words[i] & after.slots.words[i]) != 0;
-        g->covered.words[i] |= after.slots.words[i];
-    }
+    owned_digest_add(&g->covered, after.slots);
     return true;
 }
 
@@ -206,7 +219,7 @@ static const char *take_value(struct scatter_gather *g, enum stage stage, struct
         makes_sense = stage == STAGE_BEFORE    ? read_owned(g, &reply, &g->before)
                       : stage == STAGE_COMMAND ? g->reducer->take(r, &reply)
                                                : take_after(g, &reply);
-        r->n_slots = slot_set_count(&g->before.slots);
+        r->n_slots = (unsigned)g->before.slots.n_slots;
     }
     const bool lacks_memory = record.failed || r->bytes.failed;
     reply_record_fini(&record);
@@ -261,7 +274,7 @@ static void end_round(struct scatter_gather *g)
     struct reduction *r = &g->reduction;
     struct wait *wait = &g->wait;
     const bool has_all_slots =
-        !r->spans_shards || (!g->has_moved && slot_set_count(&g->covered) == KEY_SLOTS) || PLANT(PLANT_SLOTS_UNCOUNTED);
+        !r->spans_shards || (!g->has_moved && owned_digest_is_whole(g->covered)) || PLANT(PLANT_SLOTS_UNCOUNTED);
     const bool is_whole = has_all_slots && !meets_prefix_move(g);
     const struct store_request in = {.command = g->command, .argv = wait->argv, .argc = wait->argc};
 
@@ -317,15 +330,23 @@ static struct store_request own_command(const struct iovec *argv, unsigned argc)
         .command = store_command_find(argv[0].iov_base, argv[0].iov_len), .argv = argv, .argc = argc};
 }
 
+static bool knows_digests(const struct scatter_gather *g, unsigned number)
+{
+    const struct shard *shard = shards_get(shards_of(g->wait.session->owner->shards, group_of(g)), number);
+
+    return shard != NULL && shard->level >= STORE_LEVEL_OWNED_DIGEST;
+}
+
 /* False: out of memory. */
 static bool ask(struct scatter_gather *g, unsigned shard, enum stage stage)
 {
-    const struct iovec owned = arg_of("lockstep.owned"), check[] = {arg_of(flushable), g->wait.argv[0]};
+    const struct iovec owned[] = {arg_of(STORE_OWNED_COMMAND), arg_of("digest")};
+    const struct iovec check[] = {arg_of(flushable), g->wait.argv[0]};
     const bool is_clients = stage == STAGE_COMMAND && !g->asks_first, is_counted = is_clients && !g->is_counted;
     struct store_request in = {.command = g->command, .argv = g->wait.argv, .argc = g->wait.argc};
 
     if (!is_clients) {
-        in = stage == STAGE_COMMAND ? own_command(check, 2) : own_command(&owned, 1);
+        in = stage == STAGE_COMMAND ? own_command(check, 2) : own_command(owned, knows_digests(g, shard) ? 2 : 1);
     }
     in.database = g->wait.session->settings.database;
     struct router_input input =
@@ -397,7 +418,7 @@ static void round_cb(struct wait *wait)
     if (g->n_rounds == 0) {
         begin_pass(g);
     }
-    g->covered = (struct slot_set){0};
+    g->covered = (struct owned_digest){0};
     g->has_moved = false;
     *argument = g->reduction.cursor_text[0] != '\0' ? arg_of(g->reduction.cursor_text) : original;
     const char *error = g->n_rounds == 0 ? permissions_check_deferred(wait->session, wait->argv, wait->argc) : NULL;
