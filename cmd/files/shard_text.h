@@ -18,7 +18,8 @@
 #define SHARD_LIST_SETTING "shard-list"
 #define SHARD_HEAD_BYTES (64u + TOGETHER_TEXT_BYTES)
 /* The name of the setting that holds a shard's row, by shard number. */
-#define SHARD_ROW_SETTING_FORMAT "shard-%u"
+#define SHARD_ROW_SETTING_PREFIX "shard-"
+#define SHARD_ROW_SETTING_FORMAT SHARD_ROW_SETTING_PREFIX "%u"
 /* A shard's row begins with its uuid, its name, the version that admitted it, and whether it is draining. */
 #define SHARD_ROW_FORMAT "%s %s %" PRIu64 " %d"
 /* Each member follows in the row: id, host, port, peer port and redirect port, optionally a comma and its region. */

@@ -1,11 +1,13 @@
 #include "cmd/lockstepd/control/copies/state.h"
 
 #include <assert.h>
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/files/shard_text.h"
 #include "cmd/lockstepd/config/config.h"
 #include "cmd/lockstepd/node/join/records.h"
 #include "store/arg.h"
@@ -32,9 +34,20 @@ struct cursor {
     unsigned setting, library;
 };
 
+static bool is_shard_row(struct iovec name)
+{
+    const size_t len = sizeof SHARD_ROW_SETTING_PREFIX - 1;
+
+    return name.iov_len > len && isdigit(((const unsigned char *)name.iov_base)[len]) &&
+           memcmp(name.iov_base, SHARD_ROW_SETTING_PREFIX, len) == 0;
+}
+
 /* False: each shard has a setting of this name for itself. */
 static bool item_of(const struct store_setting *setting, struct copies_item *item)
 {
+    if (is_shard_row(setting->name)) {
+        return false; /* the search for an option is slow, and each shard's pull would do it for each shard's row */
+    }
     *item = (struct copies_item){.name = setting->name, .value = setting->value, .revision = setting->revision};
     if (arg_begins_with(setting->name, arg_of(STORE_USER_PREFIX))) {
         item->kind = KIND_USER;
