@@ -93,6 +93,8 @@ enum plant {
     PLANT_TRACKING_UNTOLD,          /* a client's cache is not flushed although invalidations may be lost */
     PLANT_COORDINATED_OVERTAKEN,    /* with `pipeline-order slot`, a request overtakes an earlier cross-shard one */
     PLANT_SPAN_KEPT,                /* a multi-slot request is retried at its old shard after a slot has moved */
+    PLANT_STANDBY_FORGETS,          /* a standby drops messages that their receiver has not confirmed */
+    PLANT_STANDBY_SKIPS,            /* a standby's span goes on across a snapshot */
     PLANT_RELAY_GAP,                /* messages of another shard are delivered after a gap */
     PLANT_EPOCHS_UNCOMPARED,        /* a node trusts the latest report of a slot's owner, ignoring its epoch */
     PLANT_REFUSAL_UNHEARD,          /* a node does not learn the owner of a slot from a refusal */

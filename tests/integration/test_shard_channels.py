@@ -179,3 +179,29 @@ def a_subscriber_who_may_have_missed_a_message_is_disconnected(cluster):
     expect_equal(texts(subscriber, 1), ["next"], "the message")
     near.call("SPUBLISH", "c", "own")
     expect_equal(texts(unaffected, 1), ["own"], "a subscriber who takes nothing from other shards")
+
+
+def copies_of_messages(subscriber, near, publisher):
+    """How often the subscriber's node receives each message."""
+    before = bytes_read(near)
+    for i in range(100):
+        text = str(i).ljust(10000)
+        publisher.call("PUBLISH", "c", text)
+        expect_equal(texts(subscriber, 1), [text], "the message")
+    return round((bytes_read(near) - before) / 10**6)
+
+
+@sharded_test([1, 3], divide=False)
+def a_message_comes_from_one_replica_even_after_that_one_hangs(cluster):
+    near, far = cluster.first.nodes[0], cluster.shards[1]
+    subscriber = subscribe(near.client(), "SUBSCRIBE", "c")
+    for victim in far.nodes:
+        other = next(node for node in far.nodes if node is not victim)
+        with other.client() as publisher:
+            wait_for(lambda publisher=publisher: copies_of_messages(subscriber, near, publisher) == 1, what="a speaker")
+        victim.pause()
+        wait_for(lambda other=other: other.once("LOCKSTEP", "SHARD", "SELF"), what="the shard to have a leader")
+        other.call("PUBLISH", "c", "during")
+        expect_equal(texts(subscriber, 1), ["during"], "the message")
+        victim.resume()
+        far.wait_converged()

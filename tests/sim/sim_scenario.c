@@ -13,7 +13,7 @@ extern const struct sim_scenario sim_scenarios_crashes[], sim_scenarios_links[],
     sim_scenarios_types[], sim_scenarios_ledger[], sim_scenarios_tokens[], sim_scenarios_fills[],
     sim_scenarios_timeouts[], sim_scenarios_waiting[], sim_scenarios_once[], sim_scenarios_node_sessions[],
     sim_scenarios_parts[], sim_scenarios_dropped[], sim_scenarios_shard_moves[], sim_scenarios_shard_requests[],
-    sim_scenarios_shard_keys[], sim_scenarios_shard_cost[], sim_scenarios_shard_regions[],
+    sim_scenarios_shard_relay[], sim_scenarios_shard_keys[], sim_scenarios_shard_cost[], sim_scenarios_shard_regions[],
     sim_scenarios_shard_restores[], sim_scenarios_shard_tunnels[], sim_scenarios_shard_admin[],
     sim_scenarios_shard_jobs[], sim_scenarios_shard_recovery[], sim_scenarios_merge[], sim_scenarios_merge_shards[],
     sim_scenarios_followers[], sim_scenarios_spares[], sim_scenarios_renewals[], sim_scenarios_limits[],
@@ -46,6 +46,7 @@ static const struct sim_scenario *const tables[] = {
     sim_scenarios_merge_shards,   sim_scenarios_renewals,       sim_scenarios_limits,
     sim_scenarios_overlap,        sim_scenarios_jobs,           sim_scenarios_damage,
     sim_scenarios_health,         sim_scenarios_neighbours,     sim_scenarios_shard_links,
+    sim_scenarios_shard_relay,
 #define TABLE(name) name,
 #include "tests/sim/transactions/tables.def"
 #undef TABLE
@@ -110,7 +111,8 @@ bool sim_scenario_has_shards(const struct sim_scenario *scenario)
            is_in(sim_scenarios_shard_regions, scenario) || is_in(sim_scenarios_shard_restores, scenario) ||
            is_in(sim_scenarios_shard_tunnels, scenario) || is_in(sim_scenarios_shard_admin, scenario) ||
            is_in(sim_scenarios_shard_jobs, scenario) || is_in(sim_scenarios_shard_recovery, scenario) ||
-           is_in(sim_scenarios_shard_links, scenario) || is_in(sim_scenarios_tiering, scenario) || has_transactions;
+           is_in(sim_scenarios_shard_links, scenario) || is_in(sim_scenarios_shard_relay, scenario) ||
+           is_in(sim_scenarios_tiering, scenario) || has_transactions;
 }
 
 bool sim_scenario_merges(const struct sim_scenario *scenario)

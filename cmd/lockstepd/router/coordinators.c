@@ -59,7 +59,8 @@ static void slot_cb(void *ctx, unsigned slot)
 
 static const struct shard *shard_of(const struct routed *r, unsigned number)
 {
-    return number < STORE_SHARDS_MAX ? shards_get(shards_of(r->queue->router->shards, r->input.to.group), number) : NULL;
+    return number < STORE_SHARDS_MAX ? shards_get(shards_of(r->queue->router->shards, r->input.to.group), number)
+                                     : NULL;
 }
 
 /* Pipelines and wide requests make batches that conflict with nearly all others. In one batch they can't, so they go
@@ -85,7 +86,8 @@ static unsigned choose(const struct routed *r, const struct store_request *in)
 {
     struct router_queue *q = r->queue;
     struct group *group = r->input.to.group;
-    struct named n = {router_map_of(q->router, group), STORE_NO_SLOT, STORE_NO_SLOT, STORE_NO_SLOT, .lowest = STORE_SHARDS_MAX, .is_new = !r->is_counted};
+    struct named n = {router_map_of(q->router, group), STORE_NO_SLOT,           STORE_NO_SLOT, STORE_NO_SLOT,
+                      .lowest = STORE_SHARDS_MAX,      .is_new = !r->is_counted};
     const enum store_shots shots = store_request_shots(in);
     const bool follows = q->n_sent > 0 && exec_reach_crosses(q->reach) && q->last.group == group;
 
@@ -103,7 +105,8 @@ static unsigned choose(const struct routed *r, const struct store_request *in)
     const unsigned slot = store_request_has_idmp(in) ? n.first : n.hot;
     const unsigned number = slot < KEY_SLOTS ? n.map->owners[slot] : common;
     const struct shard *shard = shard_of(r, number);
-    return shard != NULL && shard->level >= STORE_LEVEL_ONE_SHOT && !group_merges(group) && !PLANT(PLANT_FIRST_COORDINATES)
+    return shard != NULL && shard->level >= STORE_LEVEL_ONE_SHOT && !group_merges(group) &&
+                   !PLANT(PLANT_FIRST_COORDINATES)
                ? number
                : ROUTER_SEVERAL_SHARDS;
 }

@@ -8,9 +8,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* An idle shard sends nothing unasked, so its nodes are asked at this interval. */
+#define RELAY_RENEW_TICKS 30u
 /* Ticks without progress until messages count as lost: if some node is ahead of the merged stream, and if none is. */
 #define RELAY_BEHIND_TICKS 20u
-#define RELAY_SILENT_TICKS 100u
+#define RELAY_SILENT_TICKS (RELAY_RENEW_TICKS + 95u)
 
 /* A position in a shard's log, the same on all its nodes. All zero: before the first message. */
 struct relay_position {
@@ -24,11 +26,12 @@ static inline bool relay_is_before(struct relay_position a, struct relay_positio
 
 /* All zero at first. */
 struct relay_merge {
-    /* private */
+    /* public, read only */
     struct relay_position covered; /* all messages up to here were delivered, or had no subscriber */
-    struct relay_position newest;  /* the highest position that any frame has named */
-    bool is_heard;                 /* a frame has confirmed `covered` since the subscribers came */
-    unsigned ticks;
+    unsigned ticks;                /* without progress */
+    /* private */
+    struct relay_position newest; /* the highest position that any frame has named */
+    bool is_heard;                /* a frame has confirmed `covered` since the subscribers came */
 };
 
 /* A frame for the span after `after`, up to and including `last`. True: deliver its message, if it has one. */

@@ -13,12 +13,14 @@
 #include "consensus/plant.h"
 
 #define PEERS (REPLICA_SERVERS_MAX + 1u) /* of one shard */
-#define ASK_TICKS 5u                     /* interval of RELAY_ASKs to a node that has answered */
+#define ASK_TICKS 5u                     /* interval of RELAY_ASKs while something is amiss */
 /* For how long a new subscription waits for a node: if another one of its shard has answered, and if none has. */
 #define STRAGGLER_TICKS 5u
 #define SHARD_TICKS 30u
 /* How long a RELAY_SEALED mark is trusted: the shard's removal may be cancelled. */
 #define SEALED_MS 2000u
+/* Messages are confirmed with the next tick, or after so many bytes. */
+#define CONFIRM_BYTES (RELAY_HELD_BYTES_MAX / 8)
 
 static_assert(STORE_SHARDS_MAX * PEERS + 2 * REPLICA_SERVERS_MAX <= SUBSCRIBERS_PEERS_MAX,
               "the census knows all nodes");
@@ -30,6 +32,7 @@ struct peer {
     uint64_t answered;     /* relay_head.question of the node's last frame */
     bool is_asked;         /* no frame has come since the last RELAY_ASK */
     unsigned silent_ticks; /* ticks since its last frame, up to SHARD_TICKS */
+    uint64_t n_first;      /* messages that it has sent before any other node, since the last tick */
 };
 
 struct far_shard {
@@ -37,6 +40,8 @@ struct far_shard {
     struct relay_merge merge;
     uint64_t sealed_until_ms; /* scale of uv_now */
     unsigned unlinked_ticks;  /* without a link to any of its nodes, up to SHARD_TICKS */
+    struct peer *speaker;     /* NULL: there are no standbys, so all nodes send */
+    size_t unconfirmed_bytes; /* of the messages that have come since the last RELAY_CONFIRM */
     struct peer peers[PEERS];
 };
 
@@ -118,8 +123,7 @@ static struct far_shard *far_shard_of(struct relay *r, unsigned number)
     }
     memcpy(far->uuid, shard->uuid, sizeof far->uuid);
     for (unsigned i = 0; i < PEERS; i++) {
-        far->peers[i].stream.counts_id = SUBSCRIPTIONS_FAR_PEER | (number * PEERS + i);
-        list_init(&far->peers[i].stream.link);
+        relay_stream_init(&far->peers[i].stream, SUBSCRIPTIONS_FAR_PEER | (number * PEERS + i));
     }
     return far;
 }
@@ -174,20 +178,95 @@ static void changed_cb(void *ctx)
     }
 }
 
+/* --- Speakers and standbys ---------------------------------------------------------------------------------------- */
+
+static bool has_standbys(const struct relay *r, unsigned number)
+{
+    const struct shard *shard = shards_get(r->own, number);
+
+    return shard != NULL && shard->level >= RELAY_STANDBY_LEVEL;
+}
+
+/* The head of a frame that gives a node its role, and this node's position. */
+static struct relay_head head_for(const struct relay *r, const struct peer *peer, enum relay_type type)
+{
+    const struct far_shard *far = r->shards[peer->stream.to.shard];
+    struct relay_head head = relay_head_of(type);
+
+    head.kind = far->speaker != NULL && far->speaker != peer ? RELAY_STANDBY : 0;
+    head.question = r->question;
+    head.last = far->merge.covered;
+    return head;
+}
+
+/* Sends RELAY_CONFIRM to all linked nodes of a shard except `skipped`, which may be NULL. */
+static void confirm(struct relay *r, struct far_shard *far, const struct peer *skipped)
+{
+    for (struct peer *peer = far->peers; peer < far->peers + PEERS; peer++) {
+        if (peer->is_linked && peer != skipped) {
+            struct relay_head head = head_for(r, peer, RELAY_CONFIRM);
+            (void)shards_send(r->own, peer->stream.to, &(struct iovec){&head, sizeof head}, 1);
+        }
+    }
+    far->unconfirmed_bytes = 0;
+}
+
+/* The best speaker is the node that delivers first. Among equals the speaker stays, and a new one is the leader, which
+ * learns of a commit first. 0: the node does not answer. */
+static uint64_t speaker_rank(const struct relay *r, const struct far_shard *far, const struct peer *peer)
+{
+    if (!peer->is_linked || peer->answered < r->required || peer->silent_ticks >= STRAGGLER_TICKS) {
+        return 0;
+    }
+    const bool leads = shards_get(r->own, peer->stream.to.shard)->leader == peer->stream.to.id;
+    return 4 * peer->n_first + (peer == far->speaker ? 3u : leads ? 2u : 1u);
+}
+
+/* Any choice is safe, and so is the loss of these frames: a standby sends what it holds by itself. */
+static void choose_speaker(struct relay *r, unsigned number)
+{
+    struct far_shard *far = r->shards[number];
+    const bool may_choose = r->is_asking && has_standbys(r, number);
+    struct peer *best = NULL;
+    uint64_t best_rank = 0;
+
+    for (struct peer *peer = far->peers; peer < far->peers + PEERS; peer++) {
+        const uint64_t rank = may_choose ? speaker_rank(r, far, peer) : 0;
+        best = rank > best_rank ? peer : best;
+        best_rank = rank > best_rank ? rank : best_rank;
+        peer->n_first = 0;
+    }
+    const bool is_new = best != far->speaker;
+    far->speaker = best;
+    if (may_choose && (is_new || (best != NULL && far->unconfirmed_bytes > 0))) {
+        confirm(r, far, is_new ? NULL : best);
+    }
+}
+
 /* --- Asking ------------------------------------------------------------------------------------------------------- */
 
 static void ask_peer(struct relay *r, struct peer *peer, uint64_t counts_frame)
 {
-    struct relay_head head = relay_head_of(r->is_asking ? RELAY_ASK : RELAY_STOP);
+    struct relay_head head = head_for(r, peer, r->is_asking ? RELAY_ASK : RELAY_STOP);
 
-    head.question = r->question;
     head.counts_frame = counts_frame;
     (void)shards_send(r->own, peer->stream.to, &(struct iovec){&head, sizeof head}, 1);
     peer->silent_ticks = peer->is_asked ? peer->silent_ticks : 0;
     peer->is_asked = r->is_asking;
 }
 
-/* Sends RELAY_ASK to all linked nodes, or only to those that have yet to answer and are not long silent. */
+/* The interval of RELAY_ASKs to a node, in ticks. Below RELAY_STANDBY_LEVEL, a node sends marks only when asked. */
+static unsigned ask_ticks(const struct relay *r, const struct far_shard *far, const struct peer *peer)
+{
+    if (peer->answered != r->question && peer->silent_ticks < SHARD_TICKS) {
+        return 1;
+    }
+    const bool is_well = far->speaker != NULL && !peer->is_asked && relay_merge_is_whole(&far->merge) &&
+                         far->merge.ticks <= RELAY_RENEW_TICKS;
+    return is_well ? RELAY_RENEW_TICKS : ASK_TICKS;
+}
+
+/* Sends RELAY_ASK to all linked nodes, or only to those for which it is due. */
 static void ask_peers(struct relay *r, bool all)
 {
     const uint64_t counts_frame =
@@ -196,7 +275,7 @@ static void ask_peers(struct relay *r, bool all)
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
         for (unsigned i = 0; r->shards[number] != NULL && i < PEERS; i++) {
             struct peer *peer = &r->shards[number]->peers[i];
-            if (peer->is_linked && (all || (peer->answered != r->question && peer->silent_ticks < SHARD_TICKS))) {
+            if (peer->is_linked && (all || r->ticks % ask_ticks(r, r->shards[number], peer) == 0)) {
                 ask_peer(r, peer, counts_frame);
             }
         }
@@ -267,6 +346,9 @@ static void linked_cb(void *ctx, struct shard_peer who, bool connected)
     if (r == r->first) {
         subscriptions_linked(r->sessions->subscriptions, peer->stream.counts_id, connected);
     }
+    if (peer == r->shards[who.shard]->speaker) {
+        choose_speaker(r, who.shard);
+    }
     if (connected && r->is_asking) {
         ask_peer(r, peer, subscriber_counts_reported(subscriptions_subscriber_counts(r->sessions->subscriptions)));
     }
@@ -310,9 +392,19 @@ static void take_span(struct relay *r, struct peer *peer, const struct relay_hea
     if (head->type == RELAY_MARK && head->kind == RELAY_SEALED) {
         far->sealed_until_ms = uv_now(r->sessions->loop) + SEALED_MS;
     }
-    if (!subscriptions_need_relay(subscriptions, false)) {
+    const bool has_subscribers = subscriptions_need_relay(subscriptions, false);
+    const bool is_first = has_subscribers && relay_merge_take(merge, head->after, head->last);
+    if (!has_subscribers) {
         relay_merge_skip(merge, head->last);
-    } else if (relay_merge_take(merge, head->after, head->last) && is_for_subscribers(r, head)) {
+    }
+    if (head->type == RELAY_MESSAGE) {
+        peer->n_first += is_first;
+        far->unconfirmed_bytes += sizeof *head + len;
+    }
+    if (far->speaker != NULL && far->unconfirmed_bytes >= CONFIRM_BYTES) {
+        confirm(r, far, far->speaker);
+    }
+    if (is_first && is_for_subscribers(r, head)) {
         char *at = (char *)(uintptr_t)body;
         subscriptions_relayed(subscriptions, (enum message_kind)head->kind, (struct iovec){at, head->channel_bytes},
                               (struct iovec){at + head->channel_bytes, len - head->channel_bytes});
@@ -340,6 +432,8 @@ static bool frame_cb(void *ctx, struct shard_peer from, const uint8_t *frame, si
     }
     if (head.type == RELAY_ASK) {
         relay_source_ask(&r->source, &peer->stream, &head);
+    } else if (head.type == RELAY_CONFIRM) {
+        relay_source_confirm(&r->source, &peer->stream, &head);
     } else if (head.type == RELAY_STOP) {
         relay_stream_close(&peer->stream);
     } else {
@@ -373,6 +467,7 @@ static void tick_shard(struct relay *r, unsigned number)
     } else if (subscriptions_need_relay(subscriptions, false) && !is_dormant(r, far) && relay_merge_tick(&far->merge)) {
         report_loss(r, number);
     }
+    choose_speaker(r, number);
 }
 
 static void tick_cb(void *ctx)
@@ -392,7 +487,8 @@ static void tick_cb(void *ctx)
         }
     }
     if (any && (r->is_asking || was_asking)) {
-        ask_peers(r, r->is_asking != was_asking || ++r->ticks % ASK_TICKS == 0);
+        r->ticks++;
+        ask_peers(r, r->is_asking != was_asking);
     }
     relay_source_tick(&r->source);
 }

@@ -1,10 +1,11 @@
 /* Relays pub/sub messages between shards (docs/internals/SHARDS.md). A message goes through the log of one shard. A
- * node with subscribers asks all nodes of the other shards for messages. Each of them sends, as it applies its log,
- * those that match the asking node's subscriber counts (node/subscriber_counts.h). So a message arrives once from each
- * replica, and none is lost while one of them stays. If some may be, the subscribers are disconnected. Each group has
- * its own log, and so its own relay. That of the first group also carries those counts.
+ * node with subscribers asks all nodes of the other shards for messages. Each of them selects, as it applies its log,
+ * those that match the asking node's subscriber counts (node/subscriber_counts.h). One replica of each shard, the
+ * *speaker*, sends them. The others are standbys (source.h), and send only those that the node does not confirm in
+ * time. So a message arrives once, and none is lost while one replica stays. If some may be, the subscribers are
+ * disconnected. Each group has its own log, and so its own relay. That of the first group also carries those counts.
  *
- *   relay          the nodes of other shards; asking them, and delivering what they send
+ *   relay          the nodes of other shards; asking them, choosing speakers, and delivering what they send
  *   relay_merge    makes one stream of those of a shard's nodes
  *   relay_source   sends this shard's messages
  *

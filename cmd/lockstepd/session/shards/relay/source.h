@@ -1,5 +1,9 @@
 /* Sends the messages of this shard's log to the nodes of other shards that ask for them (relay.h). Also the frames of
- * SHARD_CHANNEL_RELAY: docs/internals/FORMATS.md, section Relay. Loop thread only. */
+ * SHARD_CHANNEL_RELAY: docs/internals/FORMATS.md, section Relay. Loop thread only.
+ *
+ * A stream whose receiver listens to another replica is a *standby*: it holds its frames, and drops those that the
+ * receiver confirms. It never drops another frame. It sends them, in their order, when they are too old or too many,
+ * when a mark follows them, or when it is no standby any more. So for the receiver, a standby is only a slow link. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_RELAY_SOURCE_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_RELAY_SOURCE_H
 
@@ -15,18 +19,25 @@ struct sessions;
 #define RELAY_VERSION 1u
 /* Flag of a RELAY_MARK: the shard is being removed, and its log has no later message. */
 #define RELAY_SEALED 1u
+/* Flag of a RELAY_ASK or RELAY_CONFIRM: the sender listens to another replica. */
+#define RELAY_STANDBY 1u
+/* The feature level that brought that flag, and RELAY_CONFIRM. */
+#define RELAY_STANDBY_LEVEL 12u
+/* A standby holds at most so many bytes for one receiver. */
+#define RELAY_HELD_BYTES_MAX ((size_t)4 * 1024 * 1024)
 
 enum relay_type {
     RELAY_SUBSCRIBER_COUNTS = 1, /* a frame of subscriber counts follows */
     RELAY_ASK,                   /* asks for messages from now on, and for a RELAY_MARK at once */
     RELAY_STOP,
-    RELAY_MARK,   /* a span without a message */
-    RELAY_MESSAGE /* the channel and the text follow */
+    RELAY_MARK,    /* a span without a message */
+    RELAY_MESSAGE, /* the channel and the text follow */
+    RELAY_CONFIRM  /* the sender needs no message up to `last`; a RELAY_ASK says that, too */
 };
 
 struct relay_head {
     uint8_t channel, version, type;
-    uint8_t kind;           /* RELAY_MESSAGE: enum message_kind. RELAY_MARK: RELAY_SEALED, or 0 */
+    uint8_t kind;           /* RELAY_MESSAGE: enum message_kind. Else its flag, or 0 */
     uint32_t channel_bytes; /* RELAY_MESSAGE */
     /* RELAY_ASK: its number, which rises with each new topic. Else: that of the RELAY_ASK being answered. */
     uint64_t question;
@@ -43,7 +54,7 @@ static inline struct relay_head relay_head_of(enum relay_type type)
 /* The body follows the head. False: the frame is malformed. */
 bool relay_head_read(const uint8_t *frame, size_t len, struct relay_head *head);
 
-/* The stream of messages to one node of another shard. Embedded by the owner, with an initialised link. */
+/* The stream of messages to one node of another shard. Embedded by the owner. */
 struct relay_stream {
     /* public */
     struct shard_peer to;
@@ -56,7 +67,15 @@ struct relay_stream {
     uint64_t losses;             /* subscriber_counts_losses when `has_topics` was set */
     bool is_matched;             /* the node subscribes to the message that is being sent */
     unsigned idle_ticks;
+    struct relay_position marked; /* the end of the last mark */
+    unsigned unmarked_ticks;
+    bool is_standby;
+    struct relay_position confirmed; /* the receiver needs no message up to here */
+    struct list held;                /* frames, the oldest first */
+    size_t held_bytes;
 };
+
+void relay_stream_init(struct relay_stream *stream, uint64_t counts_id);
 
 static inline bool relay_stream_is_open(const struct relay_stream *stream)
 {
@@ -79,13 +98,16 @@ struct relay_source {
     uint64_t index, n_changes;    /* the last entry that changed something, and its changes so far */
     struct relay_position newest; /* a position after the last message */
     unsigned joining_ticks;       /* remaining ticks in which a new shard's node listens unasked */
+    uint64_t ticks;
     struct list streams;
 };
 
 void relay_source_init(struct relay_source *source, struct sessions *sessions, struct shards *shards);
 /* Handles a RELAY_ASK: opens the stream, unless this node can't serve it yet. */
 void relay_source_ask(struct relay_source *source, struct relay_stream *stream, const struct relay_head *ask);
-/* Does nothing if it is not open. */
+/* Handles a RELAY_CONFIRM. */
+void relay_source_confirm(struct relay_source *source, struct relay_stream *stream, const struct relay_head *confirm);
+/* Frees the frames that it holds. Does nothing if it is not open. */
 void relay_stream_close(struct relay_stream *stream);
 /* Call it every 100 ms or so. */
 void relay_source_tick(struct relay_source *source);
