@@ -98,6 +98,7 @@ static void measure_group(struct sessions *owner, unsigned i, struct cluster_sta
                               .is_recovering = group_is_current(group) && store_is_recovering(group_store(group)),
                               .locked_slots = locks.slots,
                               .locked_s = locks.age_s,
+                              .locked_by = locks.coordinator,
                               .level = info.feature_level,
                               .is_retired = group_is_retired(group),
                               .keys = store_keys(group_store(group)),

@@ -78,6 +78,7 @@ struct state_group {
     bool is_recovering;         /* it was rebuilt, and has not reconciled its slots with the other shards */
     unsigned locked_slots;      /* slots locked by a cross-shard transaction */
     uint64_t locked_s;          /* for how long they have been locked */
+    const char *locked_by;      /* the shard that decides that */
     struct state_repair repair; /* of this node's copy */
     struct stall_info stall;
     char stall_user[64]; /* user_label_of who has sent the fatal request, cut off; "": not known */

@@ -206,10 +206,9 @@ static void check_locks(struct finder *f, const struct state_group *group)
     w->hurts = true;
     title(w, "A transaction has locked %u slot%s%s for %s.", group->locked_slots, group->locked_slots > 1 ? "s" : "",
           of_group(f->facts, group).text, span_of(group->locked_s).text);
-    explain(w, "Requests for their keys wait or fail until the leader of shard " SHARD_FIRST_NAME
-               " reports whether it has committed.");
-    step(w, "Start the nodes of shard " SHARD_FIRST_NAME ", or repair the network to them.", NULL, "lockstep status %s",
-         f->addresses);
+    explain(w, "Requests for their keys wait or fail until the leader of shard %s reports whether it has committed.",
+            group->locked_by);
+    step(w, "Start the nodes of that shard, or repair the network to them.", NULL, "lockstep status %s", f->addresses);
     recover_shard_step(w);
 }
 

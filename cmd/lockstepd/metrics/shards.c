@@ -120,19 +120,23 @@ struct shard_locks shard_group_locks(struct sessions *owner, unsigned number)
     struct group *group = node_group(owner->node, number);
     const struct store *store = group_store(group);
     const struct store_prepared *batch = replica_leader(group_replica(group)) != 0 ? store_prepared(store) : NULL;
+    const struct shard *coordinator =
+        batch != NULL ? shards_get(owner->shards, store_batch_coordinator(batch->id)) : NULL;
 
     return (struct shard_locks){.slots = batch != NULL ? store_locked_slots(store) : 0,
+                                .coordinator = coordinator != NULL ? coordinator->name : "",
                                 .age_s =
                                     crossing_lock_age_s(&owner->observer.locks[number], batch, uv_now(owner->loop))};
 }
 
 struct shard_locks shard_locks(struct sessions *owner)
 {
-    struct shard_locks all = {0};
+    struct shard_locks all = {.coordinator = ""};
 
     for (unsigned i = 0; i < node_groups(owner->node); i++) {
         const struct shard_locks locks = shard_group_locks(owner, i);
         all.slots += locks.slots;
+        all.coordinator = locks.slots > 0 && locks.age_s >= all.age_s ? locks.coordinator : all.coordinator;
         all.age_s = locks.age_s > all.age_s ? locks.age_s : all.age_s;
     }
     return all;

@@ -28,6 +28,7 @@ struct router_stats shard_routed(const struct sessions *owner);
 struct shard_locks {
     unsigned slots;
     uint64_t age_s;
+    const char *coordinator; /* the name of the shard that decides the oldest batch; "": there is none */
 };
 /* The locked slots of the group with this number. Zeros while it has no leader, since its replica may be stale. */
 struct shard_locks shard_group_locks(struct sessions *owner, unsigned number);

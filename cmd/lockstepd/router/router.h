@@ -2,7 +2,8 @@
  * Routing). This header is for the owner of a node's router. Knows nothing of sessions. Loop thread only.
  *
  *   destination  where keys belong
- *   reach        one shard, or the coordinator
+ *   reach        one shard, or a coordinator
+ *   coordinators which shard coordinates
  *   queue        the order of requests, their states and their retries
  *   closed       the order of a closed connection's writes and later ones
  *   operation    rounds of parallel subrequests, also without a client

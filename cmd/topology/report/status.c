@@ -105,6 +105,7 @@ static bool status_read(const json_t *root, struct node_status *status)
     (void)get_u64(cross, "crossing", &status->crossing);
     (void)get_u64(cross, "locked_slots", &status->locked_slots);
     (void)get_u64(cross, "locked_s", &status->locked_s);
+    object_copy_text(cross, "locked_by", status->locked_by, sizeof status->locked_by);
     const json_t *stalls = json_object_get(root, "stalls");
     (void)get_u64(stalls, "pipeline_waits", &status->stalls.pipeline_waits);
     (void)get_u64(stalls, "pipeline_us", &status->stalls.pipeline_us);

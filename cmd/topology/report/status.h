@@ -82,6 +82,7 @@ struct node_status {
     } stalls;                                 /* in the last minute */
     uint64_t routed, crossing; /* requests of non-cluster clients in the last minute, and those that crossed shards */
     uint64_t locked_slots, locked_s;
+    char locked_by[NODE_SHARD_BYTES];              /* "" from older nodes, whose locks are those of the first shard */
     uint64_t restore_point_s, restore_point_age_s; /* the newest one, since 1970; 0: none is known */
     uint64_t rehearsal_s, rehearsal_age_s;         /* likewise for the last good test restore */
     uint64_t process;                              /* differs after each restart */

@@ -8,12 +8,13 @@
 struct crossing {
     uint64_t routed, crossing;       /* sums */
     uint64_t locked_slots, locked_s; /* maximums */
+    const char *locked_by;           /* of the oldest lock */
 };
 
 /* `shard` NULL: of all shards. */
 static struct crossing sum_crossing(const struct cluster_status *cluster_status, const struct cluster_view *shard)
 {
-    struct crossing c = {0};
+    struct crossing c = {.locked_by = SHARD_FIRST_NAME};
 
     for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at);) {
         const struct node_status *status = &at.node->status;
@@ -21,6 +22,8 @@ static struct crossing sum_crossing(const struct cluster_status *cluster_status,
             c.routed += status->routed;
             c.crossing += status->crossing;
             c.locked_slots = status->locked_slots > c.locked_slots ? status->locked_slots : c.locked_slots;
+            c.locked_by =
+                status->locked_s > c.locked_s && status->locked_by[0] != '\0' ? status->locked_by : c.locked_by;
             c.locked_s = status->locked_s > c.locked_s ? status->locked_s : c.locked_s;
         }
     }
@@ -42,7 +45,7 @@ void crossing_print(const struct cluster_status *cluster_status)
         }
         printf("Locked slots in shard %s: %" PRIu64, cluster_status->shards[i].view.shard, c.locked_slots);
         if (c.locked_s > 0) {
-            printf(", waiting %" PRIu64 " s for shard " SHARD_FIRST_NAME, c.locked_s);
+            printf(", waiting %" PRIu64 " s for shard %s", c.locked_s, c.locked_by);
         }
         puts(".");
     }
