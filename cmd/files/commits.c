@@ -32,7 +32,7 @@ bool commits_add_cut(struct commits *c, unsigned shard, const struct iovec lists
     struct store_batch_id id;
     bool ok = true;
 
-    c->is_heard[shard] = true;
+    c->is_added[shard] = true;
     for (unsigned i = 0; i < 3; i++) {
         const bool are_committed = i == 2 || (i == 0 && shard == 0);
         ok = ok && lists[i].iov_len % sizeof id == 0;
@@ -53,7 +53,7 @@ void commits_add_store(struct commits *c, const struct store *store)
     const unsigned own = store_shard(store);
     const struct store_prepared *batch;
 
-    c->is_heard[own] = true;
+    c->is_added[own] = true;
     for (unsigned i = 0; (batch = store_prepared_at(store, i)) != NULL; i++) {
         c->held[own][store_batch_source(batch->id)] = batch->id;
     }
@@ -76,7 +76,7 @@ bool commits_of(const struct commits *c, unsigned shard, struct store_sources *s
         for (unsigned i = 0; !is_none(id) && i < STORE_SHARDS_MAX; i++) {
             sources->has[source] = sources->has[source] || is_same(id, c->committed[source][i]);
         }
-        is_decided = is_decided && (is_none(id) || c->is_heard[store_batch_coordinator(id)]);
+        is_decided = is_decided && (is_none(id) || c->is_added[store_batch_coordinator(id)]);
     }
     return is_decided;
 }

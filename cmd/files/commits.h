@@ -8,7 +8,7 @@
 /* Starts as zeros. Too large for the stack. */
 struct commits {
     /* private */
-    bool is_heard[STORE_SHARDS_MAX];
+    bool is_added[STORE_SHARDS_MAX];
     struct store_batch_id committed[STORE_BATCH_SOURCES][STORE_SHARDS_MAX]; /* in any order; the rest is zeros */
     struct store_batch_id held[STORE_SHARDS_MAX][STORE_BATCH_SOURCES];      /* zeros: none */
 };

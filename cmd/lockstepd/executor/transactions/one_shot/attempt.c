@@ -23,9 +23,9 @@ static void set_stage(struct attempt *a, enum attempt_stage stage)
     a->stage = stage;
 }
 
-static void give_up(struct attempt *a, enum attempt_verdict verdict)
+static void give_up(struct attempt *a, enum attempt_course course)
 {
-    a->verdict = verdict > a->verdict ? verdict : a->verdict;
+    a->course = course > a->course ? course : a->course;
 }
 
 /* --- The horizon -------------------------------------------------------------------------------------------------- */
@@ -132,7 +132,7 @@ void attempt_batch_ends(struct executor *ex, struct txn_lane *lane, bool is_free
     a->doubtful_term = batch->proposed && !batch->is_applied ? a->id.term : a->doubtful_term;
     end_attempt(ex, lane);
     forget_passes(a);
-    a->verdict = ATTEMPT_GOES_ON;
+    a->course = ATTEMPT_GOES_ON;
     a->misses = 0;
     a->is_queued = false;
 }
@@ -205,7 +205,7 @@ static void send_frames(struct executor *ex, struct txn_lane *lane)
     a->answered = LIFESPAN_ALWAYS;
     a->has_sent = true;
     ex->stats.cross_round_trips++;
-    for (unsigned shard = 0; shard < STORE_SHARDS_MAX && a->verdict == ATTEMPT_GOES_ON; shard++) {
+    for (unsigned shard = 0; shard < STORE_SHARDS_MAX && a->course == ATTEMPT_GOES_ON; shard++) {
         if (a->transcript.parts[shard].frame.iov_len > 0) {
             ask(ex, lane, shard, a->transcript.parts[shard].frame);
         }
@@ -270,7 +270,7 @@ bool attempt_takes(struct executor *ex, struct txn_lane *lane, const struct exec
         give_up(a, ATTEMPT_REROUTES);
     }
     /* A later pass has to run the requests of the first one. */
-    return a->verdict == ATTEMPT_GOES_ON &&
+    return a->course == ATTEMPT_GOES_ON &&
            (a->origin_ms != 0 || (!is_late && lane->running.batch->replies.len < STORE_REQUEST_IDS_BYTES_MAX / 4));
 }
 
@@ -320,7 +320,7 @@ bool attempt_end_pass(struct executor *ex, struct txn_lane *lane, struct store_b
     const enum store_transcript_result result = store_speculation_conclude(s->engine, &s->batch->replies);
 
     executor_schedule(ex);
-    if (s->gives_up || a->verdict != ATTEMPT_GOES_ON) {
+    if (s->gives_up || a->course != ATTEMPT_GOES_ON) {
         s->failure.kind = STORE_FAILURE_NONE;
         give_up(a, ATTEMPT_RETRIES);
         return false;
@@ -449,7 +449,7 @@ static unsigned await_participants(struct executor *ex, struct txn_lane *lane)
 }
 
 /* Ends an attempt that has given up. True: the batch is gone. */
-static bool follow_verdict(struct executor *ex, struct txn_lane *lane)
+static bool follow_course(struct executor *ex, struct txn_lane *lane)
 {
     struct attempt *a = &lane->attempt;
     struct exec_batch *batch = lane->running.batch;
@@ -459,18 +459,18 @@ static bool follow_verdict(struct executor *ex, struct txn_lane *lane)
     } else if (a->stage != ATTEMPT_NEW && a->id.term != replica_term(ex->replica)) {
         give_up(a, ATTEMPT_RETRIES);
     }
-    if (a->is_queued && (a->stage != ATTEMPT_DUE || a->verdict != ATTEMPT_GOES_ON)) {
+    if (a->is_queued && (a->stage != ATTEMPT_DUE || a->course != ATTEMPT_GOES_ON)) {
         a->is_queued = false;
         writes_take_back(ex, batch);
     }
-    if (a->verdict == ATTEMPT_REROUTES) {
+    if (a->course == ATTEMPT_REROUTES) {
         rerun_dissolve(batch);
         return true;
     }
-    if (a->verdict == ATTEMPT_RETRIES) {
+    if (a->course == ATTEMPT_RETRIES) {
         end_attempt(ex, lane);
         forget_passes(a);
-        a->verdict = ATTEMPT_GOES_ON;
+        a->course = ATTEMPT_GOES_ON;
     }
     return false;
 }
@@ -482,7 +482,7 @@ void attempt_advance(struct executor *ex, struct txn_lane *lane)
     if (a->n_shards > 0 && txn_repeat_is_due(ex, &a->alive_us)) {
         notify_participants(ex, lane);
     }
-    if (a->stage == ATTEMPT_COMMITTING || ex->scripts.batch == lane->running.batch || follow_verdict(ex, lane)) {
+    if (a->stage == ATTEMPT_COMMITTING || ex->scripts.batch == lane->running.batch || follow_course(ex, lane)) {
         return;
     }
     if (a->stage == ATTEMPT_NEW) {
@@ -491,11 +491,11 @@ void attempt_advance(struct executor *ex, struct txn_lane *lane)
     if (a->stage == ATTEMPT_CLAIMING) {
         claim_all(ex, lane);
     }
-    if (await_participants(ex, lane) == 0 && a->stage == ATTEMPT_VOTING && a->verdict == ATTEMPT_GOES_ON) {
+    if (await_participants(ex, lane) == 0 && a->stage == ATTEMPT_VOTING && a->course == ATTEMPT_GOES_ON) {
         make_due(ex, lane);
     }
-    if (a->verdict != ATTEMPT_GOES_ON || lane->running.rules != lanes_rules(ex, lane)) {
-        (void)follow_verdict(ex, lane);
+    if (a->course != ATTEMPT_GOES_ON || lane->running.rules != lanes_rules(ex, lane)) {
+        (void)follow_course(ex, lane);
     }
 }
 

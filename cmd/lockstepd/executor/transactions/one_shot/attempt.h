@@ -21,7 +21,7 @@
 
 enum attempt_stage { ATTEMPT_NEW, ATTEMPT_CLAIMING, ATTEMPT_DUE, ATTEMPT_VOTING, ATTEMPT_COMMITTING };
 /* In ascending order of precedence. */
-enum attempt_verdict {
+enum attempt_course {
     ATTEMPT_GOES_ON,
     ATTEMPT_RETRIES, /* with the same batch */
     ATTEMPT_REROUTES /* all requests are routed again, since some have to wait or to take another way */
@@ -50,7 +50,7 @@ struct attempt {
     bool is_queued;     /* the batch is in the queue of writes */
     /* Of this attempt */
     enum attempt_stage stage;
-    enum attempt_verdict verdict;
+    enum attempt_course course;
     struct store_batch_id id;
     bool waits, has_sent;
     struct claim claim;               /* of this shard's slots */

@@ -172,16 +172,16 @@ static bool awaits_gap(const struct executor *ex)
 }
 
 /* The slots that are not available. Those in `ending` become so by themselves, without waiting for any claim. */
-struct obstacles {
+struct blocked_slots {
     struct slot_set lasting, ending;
 };
 
-static void find_obstacles(const struct executor *ex, struct obstacles *o)
+static void find_blocked(const struct executor *ex, struct blocked_slots *o)
 {
     const struct claims *c = &ex->transactions->claims;
     const struct store_prepared *batch;
 
-    *o = (struct obstacles){.lasting = c->wanted};
+    *o = (struct blocked_slots){.lasting = c->wanted};
     if (awaits_gap(ex)) {
         memset(&o->lasting, 0xff, sizeof o->lasting);
     } else if (c->reserved_until_us != 0) {
@@ -210,7 +210,7 @@ static unsigned find_stuck_slot(const struct executor *ex, const struct claim *c
     return slot;
 }
 
-static void decide(const struct executor *ex, struct claim *claim, struct obstacles *o)
+static void decide(const struct executor *ex, struct claim *claim, struct blocked_slots *o)
 {
     const unsigned lasting = slot_set_first_common(&claim->slots, &o->lasting);
     const unsigned stuck = lasting < KEY_SLOTS ? find_stuck_slot(ex, claim) : KEY_SLOTS;
@@ -248,8 +248,8 @@ bool claims_are_due(const struct executor *ex)
 bool claims_poll(struct executor *ex)
 {
     struct claims *c = &ex->transactions->claims;
-    struct obstacles obstacles;
-    bool has_obstacles = false, has_decided = false;
+    struct blocked_slots blocked;
+    bool has_blocked = false, has_decided = false;
 
     if (c->reserved_until_us != 0) {
         advance_reservation(ex, c);
@@ -267,12 +267,12 @@ bool claims_poll(struct executor *ex)
     for (struct list *l = c->queue.next, *next; is_due && l != &c->queue; l = next) {
         struct claim *claim = LIST_OWNER(l, struct claim, link);
         next = l->next;
-        if (claim->state == CLAIM_WAITS && !has_obstacles) {
-            find_obstacles(ex, &obstacles);
-            has_obstacles = true;
+        if (claim->state == CLAIM_WAITS && !has_blocked) {
+            find_blocked(ex, &blocked);
+            has_blocked = true;
         }
         if (claim->state == CLAIM_WAITS) {
-            decide(ex, claim, &obstacles);
+            decide(ex, claim, &blocked);
             has_decided = has_decided || claim->state != CLAIM_WAITS;
         }
     }
