@@ -214,6 +214,7 @@ var plantedBugs = []struct{ plant, workload, nemesis, flags, about string }{
 	{"read-given-slot", "register", "move-leaders", "", "a read is answered from a state in which its slot is not open"},
 	{"receipts-left", "idempotent", "move-leaders", "", "idempotency records don't move with their slots"},
 	{"give-unready", "ledger", "move-leaders", "", "slots are given before the target is ready"},
+	{"horizon-shared", "append", "move-leaders", "", "one coordinator's horizon ends the batch of another"},
 	{"spend-total", "stock", "region-cut", "", "a region sells from the whole known sum, not only from its share"},
 	{"no-marker", "merge", "region-cut", "", "a deleted counter comes back whole if another region has incremented it"},
 	{"vote-floor-ignored", "ledger", "damage", "", "a damaged node votes by what is left of its log"},

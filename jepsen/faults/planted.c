@@ -31,6 +31,7 @@ static const struct {
     {"read-given-slot", PLANT_READ_GIVEN_SLOT},
     {"open-aborted", PLANT_MOVE_OPEN_ABORTED},
     {"give-unready", PLANT_MOVE_GIVE_UNREADY},
+    {"horizon-shared", PLANT_HORIZON_SHARED},
     {"vote-floor-ignored", PLANT_VOTE_FLOOR_IGNORED},
 };
 

@@ -279,11 +279,14 @@ class Writer(threading.Thread):
             time.sleep(0.005)
             return None
 
+    def write(self, client, token):
+        client.once("APPEND", self.key(token), "%d;" % token)
+
     def _append(self, client, token):
         """False: take another connection."""
         sent = time.monotonic()
         try:
-            client.once("APPEND", self.key(token), "%d;" % token)
+            self.write(client, token)
         except RespError as error:
             self.errors[error.code] = self.errors.get(error.code, 0) + 1
             (self.refused if error.code in NOT_EXECUTED else self.unknown).add(token)

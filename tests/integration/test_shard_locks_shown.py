@@ -30,7 +30,7 @@ def status_shows_crossing_requests_and_locked_slots(cluster):
     def is_locked_for_good():
         """The coordinator waits for the silent shard's vote, and is paused before it gives up."""
         first.resume()
-        clients.enter_context(first.client()).send("MSET", b, 2, c, 2)
+        clients.enter_context(first.client()).send("MSET", a, 2, b, 2, c, 2)
         wait_for(lambda: locks("locked_slots"), what="a prepared batch")
         first.pause()
         wait_for(lambda: locks("locked_s") or not locks("locked_slots"), what="the lock to age or end")

@@ -18,6 +18,7 @@ from expiring import Expiring
 from harness import Load, expect, expect_equal
 from merge import Merged
 from offers import run
+from pairs import Pairs
 from shards import ShardedCluster, key_in_slots
 
 WRITES_PER_STEP = 300
@@ -63,7 +64,8 @@ class Shards(Plain):
         self.targets = itertools.cycle([0, 1])
 
     def loads(self) -> list[Load]:
-        return [Load(self.cluster, writers=12)]
+        has_transactions = self.cluster.first.leader().status()["feature_level"] >= LEVEL_OF_TRANSACTIONS
+        return [Load(self.cluster, writers=12), *[Pairs(self.cluster)] * has_transactions]
 
     def disturb(self) -> None:
         self.cluster.move("4096-12287", self.cluster.shards[next(self.targets)], wait=False)
@@ -225,6 +227,10 @@ def upgrade(old: str, name: str, can_go_back: bool) -> str:
         topology.disturb()
         topology.check_features()
         wait_writes(loads)
+        leader = topology.victim(nodes[-1])
+        leader.kill()
+        wait_writes(loads)
+        start(leader)
         topology.settle()
         restart_all()  # a job
         finish_step("judged", JUDGED_ROUNDS)

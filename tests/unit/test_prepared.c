@@ -41,6 +41,10 @@ static void teardown(void)
     }
 }
 
+/* The numbers of the fast lanes of the shards 0 and 2 begin here. */
+#define OF_FIRST (UINT64_C(1) << STORE_BATCH_SOURCE_SHIFT)
+#define OF_THIRD (OF_FIRST * (2 * STORE_BATCH_LANES + 1))
+
 static struct store_batch_id id(uint64_t number)
 {
     return (struct store_batch_id){.term = 2, .number = number};
@@ -262,6 +266,25 @@ START_TEST(a_malformed_step_changes_nothing)
 }
 END_TEST
 
+START_TEST(batches_of_several_sources_have_disjoint_slots_and_horizons_of_their_own)
+{
+    ck_assert(prepare(p, OF_FIRST + 1, SLOT_A, "incr a"));
+    ck_assert(!prepare(p, OF_THIRD + 1, SLOT_A "," SLOT_B, "incr b"));
+    ck_assert(!prepare(p, OF_FIRST + 2, SLOT_B, "incr b"));
+    ck_assert(prepare(p, OF_THIRD + 1, SLOT_B, "incr b"));
+    reload(p);
+    ck_assert(store_locked_slots(p->store) == 2 && store_prepared_growth(p->store) == 200);
+    finish(p, id(OF_THIRD + 9), id(OF_THIRD + 1));
+    finish(p, id(9), id(1));
+    EXPECT(p, "incr b", ":2");
+    EXPECT(p, "incr a", "not here");
+    reload(p);
+    ck_assert(!prepare(p, OF_THIRD + 1, SLOT_B, "incr b"));
+    finish(p, id(OF_FIRST + 2), id(0));
+    EXPECT(p, "incr a", ":1");
+}
+END_TEST
+
 /* --- Recovery ----------------------------------------------------------------------------------------------------- */
 
 static void recover(unsigned lost)
@@ -314,6 +337,21 @@ START_TEST(a_recovered_participant_keeps_its_batch_unless_a_locked_slot_has_left
 }
 END_TEST
 
+/* The first shard is the other participant. Both kinds of recovery hear of the commit from it. */
+START_TEST(a_recovery_commits_the_one_shot_batches_that_another_participant_has_applied)
+{
+    const bool is_committed = _i % 2 == 0;
+    const unsigned lost = 1 + (unsigned)_i / 2;
+
+    ck_assert(prepare(p, OF_THIRD + 1, SLOT_A, "set a 1") && prepare(&shards[0], OF_THIRD + 1, "0", "publish c m"));
+    finish(&shards[0], id(OF_THIRD + 2), id(is_committed ? OF_THIRD + 1 : 0));
+    recover(lost);
+    const struct store_batch_id next = {store_batch_era(shards[2].store), 3, OF_THIRD + 1};
+    finish(p, next, store_committed(shards[2].store, store_batch_source(next), 1).id);
+    EXPECT(p, "get a", is_committed ? "$1" : "_");
+}
+END_TEST
+
 /* --- Formats ------------------------------------------------------------------------------------------------------ */
 
 /* Takes the bytes. */
@@ -351,6 +389,17 @@ START_TEST(the_bytes_of_the_steps_and_of_the_state_are_pinned)
 }
 END_TEST
 
+START_TEST(the_bytes_of_one_shot_batches_and_marks_are_pinned)
+{
+    struct store_batch_op step;
+
+    ck_assert(prepare(&shards[2], OF_FIRST + 4, SLOT_A, "set a 1"));
+    store_batch_op_commit(&step, id(OF_THIRD + 3), 3);
+    expect_reply(run(&shards[2], &step), "+OK");
+    check_golden("snapshot-one-shot-v8.hex", snapshot_all(shards[2].store));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("prepared");
@@ -366,6 +415,9 @@ int main(void)
     tcase_add_test(tests, a_malformed_step_changes_nothing);
     tcase_add_loop_test(tests, a_recovered_coordinator_commits_what_any_shard_knows_as_committed, 0, WITNESSES);
     tcase_add_loop_test(tests, a_recovered_participant_keeps_its_batch_unless_a_locked_slot_has_left, 0, 2);
+    tcase_add_test(tests, batches_of_several_sources_have_disjoint_slots_and_horizons_of_their_own);
+    tcase_add_loop_test(tests, a_recovery_commits_the_one_shot_batches_that_another_participant_has_applied, 0, 4);
+    tcase_add_test(tests, the_bytes_of_one_shot_batches_and_marks_are_pinned);
     tcase_add_test(tests, the_bytes_of_the_steps_and_of_the_state_are_pinned);
     suite_add_tcase(suite, tests);
     return suite_run(suite);

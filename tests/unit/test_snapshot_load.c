@@ -531,7 +531,7 @@ START_TEST(streams_of_newer_versions_are_told_from_damage)
     refuses(&stream, STORE_VERSION, "digest is of formula 2");
     /* A newer one may keep its checksum elsewhere. */
     stream.data[8] = SNAPSHOT_VERSION + 1;
-    refuses(&stream, STORE_VERSION, "version 8");
+    refuses(&stream, STORE_VERSION, "version 9");
     stream.data[0] = 'X';
     refuses(&stream, STORE_MALFORMED, "not a snapshot");
     bytes_fini(&stream);
