@@ -105,6 +105,8 @@ struct store_speculation {
     unsigned level;
     bool is_early;      /* pipelined. Not with STORE_REACH_CLUSTER, nor in a merge group's store */
     uint64_t origin_ms; /* across shards: the time from which TTLs count; 0: `time_ms` */
+    /* For a participant: slots that count as locked, borrowed until the end. NULL: there are none. */
+    const struct slot_set *claimed;
     /* Bytes that the requests may add to store_memory; UINT64_MAX: no limit. A command that would pass `memory_left` is
      * refused, unless its request has written already. A request that passes `memory_max` ends, and leaves nothing
      * behind. */

@@ -26,6 +26,7 @@ struct store_transcript_part {
 struct store_transcript {
     /* public, read only */
     struct store_transcript_part parts[STORE_SHARDS_MAX];
+    bool differs; /* the pass has made an operation that is not in the transcript, so it can't be committed */
     /* private */
     bool has_guessed;
     bool checks_first, engine_checks_first; /* cross.checks_first of these passes, and of other speculations */

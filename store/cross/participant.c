@@ -12,7 +12,8 @@
 static void lock_slot(struct store_scripts *s, unsigned slot)
 {
     slot_set_add(&s->locks, slot);
-    if (!speculation_may_use(s, slot)) {
+    if (!speculation_may_use(s, slot) ||
+        (s->speculation.claimed != NULL && slot_set_has(s->speculation.claimed, slot))) {
         speculation_fail_at(s, STORE_FAILURE_BUSY, slot);
     }
 }
@@ -36,7 +37,7 @@ static void lock(struct store_scripts *s, const struct operation *operation)
         lock_slot(s, operation->operand);
     } else if (operation->kind == OPERATION_TEXTS || (request->command->flags & COMMAND_ALL_KEYS) != 0) {
         memset(&s->locks, 0xff, sizeof s->locks);
-        if (store_prepared(s->store) != NULL) {
+        if (store_prepared(s->store) != NULL || s->speculation.claimed != NULL) {
             speculation_fail(s, STORE_FAILURE_BUSY);
         }
     } else if (operation->kind != OPERATION_CHECK_MEMORY) {

@@ -44,7 +44,7 @@ void transcript_begin(struct store_scripts *s)
     struct store_transcript *t = s->cross.exchange.host.transcript;
     struct exchange_report report;
 
-    t->has_guessed = false;
+    t->has_guessed = t->differs = false;
     t->engine_checks_first = s->cross.checks_first;
     s->cross.checks_first = t->checks_first;
     for (struct store_transcript_part *part = t->parts; part < t->parts + STORE_SHARDS_MAX; part++) {
@@ -115,6 +115,7 @@ bool transcript_reply(struct store_scripts *s, unsigned shard, const struct oper
     struct store_transcript_part *part = &s->cross.exchange.host.transcript->parts[shard];
     const struct iovec found = find_reply(part, bytes);
 
+    s->cross.exchange.host.transcript->differs |= part->differs;
     if ((operation->flags & OPERATION_QUIET) != 0) {
         return true;
     }

@@ -11,8 +11,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct iovec body;
 
     if (txn_frame_read((struct iovec){(void *)(uintptr_t)data, size}, &head, &body) &&
-        (head.kind < TXN_RUN || head.kind > TXN_CONFLICT || body.iov_base != data + sizeof head || body.iov_len > size ||
-         sizeof head + body.iov_len != size)) {
+        (head.kind < TXN_RUN || head.kind > TXN_CONFLICT || body.iov_base != data + sizeof head ||
+         body.iov_len > size || sizeof head + body.iov_len != size)) {
         abort();
     }
     return 0;

@@ -10,15 +10,17 @@
 #include "store/transcript.h"
 
 #define RECENT_CREDIT 4u
-#define AFFINITY_CREDIT 32u
+/* So many requests may follow the last one that names a shard there: in one pipeline, and one by one if they are wide.
+ */
+#define PIPELINE_CREDIT 32u
+#define WIDE_CREDIT 3u
 /* A request with so many shards is *wide*. */
 #define WIDE_SHARDS 4
 
 struct named {
     struct router_map *map;
-    unsigned first, last, hot; /* slots; STORE_NO_SLOT: there is none */
-    unsigned lowest, n_shards;
-    bool is_new; /* the request is routed for the first time */
+    unsigned first, last, hot, lowest; /* slots; STORE_NO_SLOT: there is none */
+    unsigned n_shards;
     bool has_shard[STORE_SHARDS_MAX + 1];
 };
 
@@ -48,11 +50,11 @@ static void slot_cb(void *ctx, unsigned slot)
 
     n->first = n->first == STORE_NO_SLOT ? slot : n->first;
     n->hot = n->hot == STORE_NO_SLOT && slot != n->last && is_hot(n->map, slot) ? slot : n->hot;
-    if (n->is_new && slot != n->last) {
+    if (slot != n->last) {
         count_use(n->map, slot);
     }
     n->last = slot;
-    n->lowest = shard < n->lowest ? shard : n->lowest;
+    n->lowest = n->lowest == STORE_NO_SLOT || shard < n->map->owners[n->lowest] ? slot : n->lowest;
     n->n_shards += !n->has_shard[shard];
     n->has_shard[shard] = true;
 }
@@ -64,51 +66,70 @@ static const struct shard *shard_of(const struct routed *r, unsigned number)
 }
 
 /* Pipelines and wide requests make batches that conflict with nearly all others. In one batch they can't, so they go
- * to the lowest shard that their connection has named lately. */
-static unsigned follow_affinity(const struct routed *r, const struct named *n)
+ * to the lowest shard that they or their neighbours name. */
+static void update_affinity(const struct routed *r, unsigned lowest, bool is_wide)
 {
     struct affinity *a = &r->queue->affinity;
-    const bool is_bulk = n->n_shards >= WIDE_SHARDS || a->pipelines || r->queue->n_requests > 1;
-    const struct shard *shard = shard_of(r, a->shard);
+    const bool is_first = r->queue->n_requests == 1;
 
-    if (is_bulk && a->credit > 0 && a->shard < n->lowest && shard != NULL && shard->is_led && !shard->is_draining) {
+    a->credit = !is_first || a->credit <= WIDE_CREDIT * is_wide ? a->credit : (uint8_t)(WIDE_CREDIT * is_wide);
+    if (a->credit > 0 && a->shard < lowest) {
         a->credit--;
     } else {
-        a->shard = (uint8_t)n->lowest;
-        a->credit = is_bulk ? AFFINITY_CREDIT : 0;
+        *a = (struct affinity){(uint8_t)lowest, PIPELINE_CREDIT};
     }
-    a->pipelines = n->is_new ? r->queue->n_requests > 1 : a->pipelines;
-    return a->shard;
+}
+
+/* An idempotency record lies with the first key, and only the coordinator's needs no guess of the reply. A coordinator
+ * locks none of its own keys, so a slot that many requests share is best off with its own shard. */
+void coordinators_note(struct routed *r, const struct store_request *in)
+{
+    const struct router *router = r->queue->router;
+    struct named n = {router_map_of(router, r->input.to.group),
+                      STORE_NO_SLOT,
+                      STORE_NO_SLOT,
+                      STORE_NO_SLOT,
+                      STORE_NO_SLOT,
+                      .n_shards = 0};
+
+    store_request_each_slot(group_store(router->modules[0].group), in, slot_cb, &n);
+    const unsigned bound = store_request_has_idmp(in) ? n.first : n.hot;
+    r->choice = (struct choice){true, bound != STORE_NO_SLOT, (uint16_t)(bound != STORE_NO_SLOT ? bound : n.lowest)};
+    if (n.lowest != STORE_NO_SLOT) {
+        update_affinity(r, n.map->owners[n.lowest], n.n_shards >= WIDE_SHARDS);
+    }
+}
+
+static bool has_one_shots(const struct shard *shard)
+{
+    return shard != NULL && shard->level >= STORE_LEVEL_ONE_SHOT && !PLANT(PLANT_FIRST_COORDINATES);
 }
 
 /* Returns ROUTER_SEVERAL_SHARDS if the request is for an interactive batch. */
-static unsigned choose(const struct routed *r, const struct store_request *in)
+static unsigned choose(struct routed *r, const struct store_request *in)
 {
-    struct router_queue *q = r->queue;
+    const struct router_queue *q = r->queue;
     struct group *group = r->input.to.group;
-    struct named n = {router_map_of(q->router, group), STORE_NO_SLOT,           STORE_NO_SLOT, STORE_NO_SLOT,
-                      .lowest = STORE_SHARDS_MAX,      .is_new = !r->is_counted};
     const enum store_shots shots = store_request_shots(in);
-    const bool follows = q->n_sent > 0 && exec_reach_crosses(q->reach) && q->last.group == group;
 
     if (shots == STORE_SHOTS_UNKNOWN || store_request_bytes(in) > work_limits()->one_shot_bytes ||
-        (shots == STORE_SHOTS_SEVERAL && router_has_coordinator(q->router, group))) {
+        group_merges(group) || (shots == STORE_SHOTS_SEVERAL && router_has_coordinator(q->router, group))) {
         return ROUTER_SEVERAL_SHARDS;
     }
-    store_request_each_slot(group_store(q->router->modules[0].group), in, slot_cb, &n);
-    const unsigned common = follow_affinity(r, &n);
-    if (follows) { /* one coordinator keeps the order of a pipeline */
+    if (!r->choice.is_made) {
+        coordinators_note(r, in);
+    }
+    if (q->n_sent > 0 && exec_reach_crosses(q->reach) && q->last.group == group) { /* that keeps a pipeline's order */
         return q->reach == EXEC_REACH_ONE_SHOT ? q->last.shard : ROUTER_SEVERAL_SHARDS;
     }
-    /* An idempotency record lies with the first key, and only the coordinator's needs no guess of the reply. A
-     * coordinator locks none of its own keys, so a slot that many requests share is best off with its own shard. */
-    const unsigned slot = store_request_has_idmp(in) ? n.first : n.hot;
-    const unsigned number = slot < KEY_SLOTS ? n.map->owners[slot] : common;
-    const struct shard *shard = shard_of(r, number);
-    return shard != NULL && shard->level >= STORE_LEVEL_ONE_SHOT && !group_merges(group) &&
-                   !PLANT(PLANT_FIRST_COORDINATES)
-               ? number
-               : ROUTER_SEVERAL_SHARDS;
+    const unsigned own =
+        r->choice.slot < KEY_SLOTS ? router_owner(q->router, group, r->choice.slot) : ROUTER_SEVERAL_SHARDS;
+    const struct shard *common = shard_of(r, q->affinity.shard);
+    if (!r->choice.is_bound && q->affinity.shard < own && own < STORE_SHARDS_MAX && r->refused_ms == 0 &&
+        has_one_shots(common) && common->is_led && !common->is_draining) {
+        return q->affinity.shard;
+    }
+    return has_one_shots(shard_of(r, own)) ? own : ROUTER_SEVERAL_SHARDS;
 }
 
 unsigned coordinators_choose(struct routed *r)
@@ -118,7 +139,6 @@ unsigned coordinators_choose(struct routed *r)
     const unsigned shard = !r->is_widened && routed_read(r, &in, &words) ? choose(r, &in) : ROUTER_SEVERAL_SHARDS;
 
     free(words);
-    r->is_counted = true;
     r->input.head.reach = shard != ROUTER_SEVERAL_SHARDS ? EXEC_REACH_ONE_SHOT : EXEC_REACH_CLUSTER;
     return shard != ROUTER_SEVERAL_SHARDS ? shard : 0;
 }

@@ -65,6 +65,13 @@ struct router {
 enum routed_state { ROUTED_QUEUED, ROUTED_SENT, ROUTED_IN_DOUBT, ROUTED_DONE };
 
 /* One request in a queue. */
+/* What decides the coordinator of a request (coordinators.c). */
+struct choice {
+    bool is_made;
+    bool is_bound; /* only the slot's shard is right for it */
+    uint16_t slot; /* whose shard coordinates; STORE_NO_SLOT: it names none */
+};
+
 struct routed {
     struct list link; /* in queue->requests */
     struct router_queue *queue;
@@ -94,7 +101,7 @@ struct routed {
     struct resp_buffer reply;
     /* The command that argv[0] names, if a read-only variant runs instead (store_command_as_read); or NULL. */
     const struct store_command *named;
-    bool is_counted;             /* its slots are in router_map.recent */
+    struct choice choice;
     bool is_widened;             /* a shard has declined it, so the first shard coordinates it */
     bool is_resolved_by_barrier; /* resolved by a barrier, so no remote session tracks its reads */
     struct exec_request local;   /* must be last: router_submit does not zero it */
@@ -198,6 +205,8 @@ void reach_widen(struct routed *r);
 
 /* --- coordinators.c ----------------------------------------------------------------------------------------------- */
 
+/* Call once for a request with several slots that is queued, so that the earlier ones may share its coordinator. */
+void coordinators_note(struct routed *r, const struct store_request *in);
 /* Sets the reach of a request that needs a coordinator, and returns that shard. */
 unsigned coordinators_choose(struct routed *r);
 

@@ -362,6 +362,11 @@ static void try_to_send(struct routed *r)
         return;
     }
     end_order_wait(q);
+    if (error == NULL && r->input.head.reach == EXEC_REACH_ONE_SHOT && (r->input.flags & ROUTER_FOLLOWED) != 0 &&
+        r->input.in != NULL && q->n_sent == 0 && r->input.to.shard != 0) {
+        router_wake(q); /* the rest of the pipeline may name a lower coordinator */
+        return;
+    }
     const uint64_t held_until_ms = error == NULL ? routed_awaits_closed(r) : 0;
     if (held_until_ms != 0) {
         wake_at(q, held_until_ms);
@@ -443,6 +448,10 @@ void router_submit(struct router_queue *q, struct exec_request *request, const s
     if (!router_queue_waits(q)) {
         q->next = &r->link;
         send_queued(q);
+    }
+    if (r->state == ROUTED_QUEUED && input->to.slot == STORE_SEVERAL_SLOTS && !r->choice.is_made && in != NULL &&
+        input->to.group != NULL && q->router->maps != NULL) {
+        coordinators_note(r, in);
     }
     const char *error = r->state == ROUTED_QUEUED ? routed_copy_body(r, in) : NULL;
     r->input.in = NULL;

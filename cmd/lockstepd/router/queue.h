@@ -28,7 +28,8 @@ enum router_flags {
     ROUTER_NEEDS_SESSION = 1u << 2, /* it needs a session, so it takes a tunnel even to this node */
     ROUTER_BLOCKS = 1u << 3,        /* it may block. Use with ROUTER_NEEDS_SESSION; implies ROUTER_ONE_SHARD */
     ROUTER_ONE_SHARD = 1u << 4,     /* if its keys are in several shards, it ends with EXEC_SEVERAL_SLOTS */
-    ROUTER_COORDINATED = 1u << 5    /* it goes to a coordinator, wherever its keys are */
+    ROUTER_COORDINATED = 1u << 5,   /* it goes to a coordinator, wherever its keys are */
+    ROUTER_FOLLOWED = 1u << 6       /* further requests are about to be submitted */
 };
 
 /* A request with all its settings, so that it needs no connection. Borrowed until the call returns. */
@@ -82,7 +83,6 @@ struct router_lane {
 struct affinity {
     uint8_t shard;
     uint8_t credit; /* so many requests may follow without naming it */
-    bool pipelines; /* the last coordinated request has come while the connection had others */
 };
 
 struct router_queue {

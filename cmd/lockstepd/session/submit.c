@@ -173,24 +173,26 @@ struct router_input submit_input(const struct session *s, enum forward_kind kind
                            (s->settings.no_evict ? FORWARD_NO_EVICT : 0u) |
                            (s->settings.read_mode_is_chosen || watches ? FORWARD_MODE_CHOSEN : 0u);
 
-    return (struct router_input){.in = in,
-                                 .to = {.group = s->at->group, .slot = slot, .shard = shards_own(s->owner->shards)},
-                                 .flags =
-                                     (session_pipeline_order(s) == PIPELINE_ORDER_SLOT ? ROUTER_SLOT_ORDER : 0u) |
-                                     (s->tracking != NULL ? ROUTER_NEEDS_SESSION : 0u) |
-                                     (in != NULL && scatter_gather_needs_coordinator(in) ? ROUTER_COORDINATED : 0u),
-                                 .head = {.kind = (uint8_t)kind,
-                                          .flags = (uint8_t)flags,
-                                          .proto = (uint8_t)s->settings.proto,
-                                          .database = (uint8_t)s->settings.database,
-                                          .read_mode = (uint8_t)(watches ? EXEC_LINEARIZABLE : s->read_mode),
-                                          .options = (uint8_t)(in != NULL ? calls_wanted(&s->at->exec, in) : 0),
-                                          .user = s->login.user->id,
-                                          .password_mark = s->login.is_provisional ? s->login.password_mark : 0,
-                                          .stale_max_us = s->stale_max_us},
-                                 .user = s->at->exec.user,
-                                 .mode = watches ? EXEC_LINEARIZABLE : s->at->exec.mode,
-                                 .stale_max_us = s->at->exec.stale_max_us};
+    return (struct router_input){
+        .in = in,
+        .to = {.group = s->at->group, .slot = slot, .shard = shards_own(s->owner->shards)},
+        .flags =
+            (session_pipeline_order(s) == PIPELINE_ORDER_SLOT ? ROUTER_SLOT_ORDER : 0u) |
+            (s->tracking != NULL ? ROUTER_NEEDS_SESSION : 0u) |
+            (slot == STORE_SEVERAL_SLOTS && s->conn != NULL && conn_query_bytes(s->conn) > 0 ? ROUTER_FOLLOWED : 0u) |
+            (in != NULL && scatter_gather_needs_coordinator(in) ? ROUTER_COORDINATED : 0u),
+        .head = {.kind = (uint8_t)kind,
+                 .flags = (uint8_t)flags,
+                 .proto = (uint8_t)s->settings.proto,
+                 .database = (uint8_t)s->settings.database,
+                 .read_mode = (uint8_t)(watches ? EXEC_LINEARIZABLE : s->read_mode),
+                 .options = (uint8_t)(in != NULL ? calls_wanted(&s->at->exec, in) : 0),
+                 .user = s->login.user->id,
+                 .password_mark = s->login.is_provisional ? s->login.password_mark : 0,
+                 .stale_max_us = s->stale_max_us},
+        .user = s->at->exec.user,
+        .mode = watches ? EXEC_LINEARIZABLE : s->at->exec.mode,
+        .stale_max_us = s->at->exec.stale_max_us};
 }
 
 void submit_routed(struct session *s, struct exec_request *request, const struct router_input *input)

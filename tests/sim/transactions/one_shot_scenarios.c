@@ -214,6 +214,81 @@ static void one_shot_pipeline(struct sim_cluster *first)
     cross_step_finish(&p, "OK");
 }
 
+static void one_shot_beside_scripts(struct sim_cluster *first)
+{
+    struct sharded *s = begin(first);
+    struct producer all[] = {
+        {.shard = SHARD_A, .line = "EVAL redis.call('set',KEYS[1],1)return`redis.call('set',KEYS[2],1) 2 {b}k {c}k"},
+        {.shard = SHARD_A, .line = "EVAL redis.call('set',KEYS[1],1)return`redis.call('set',KEYS[2],1) 2 {b}k {c}k"},
+        {.shard = SHARD_B, .line = "MSET {b}k 2 {c}k 2"}};
+
+    s->network.delay_us = 1 * MS;
+    produce(s, all, 3, 500 * MS);
+    finish_all(s, all, 3, 12);
+}
+
+/* SHARD_C is slow, and a batch that waits for it always has a slot of SHARD_B. One request shares {A} with it, and a
+ * read of all keys waits for its lock. Neither keeps later requests for {A} and {B} waiting. */
+static void one_shot_slow_bystanders(struct sim_cluster *first)
+{
+    struct sharded *s = begin(first);
+    struct producer slow[] = {{.shard = SHARD_A, .line = "MSET {a}k 1 {b}k 1 {c}k 1"},
+                              {.shard = SHARD_A, .line = "MSET {a}k 2 {b}k 2 {c}k 2"}};
+    struct pipeline once, count;
+
+    slow_down_disk(s, SHARD_C, 100 * MS);
+    produce(s, slow, 2, 300 * MS);
+    start_at(s, &once, SHARD_A, "MSET {A}k 1 {c}other 1");
+    produce(s, slow, 2, 1000 * MS);
+    cross_step_finish(&once, "OK");
+    pipeline_connect(&count, shard_step_leader(s, SHARD_B), true);
+    for (unsigned i = 0; i < 20; i++) {
+        if (count.n_replies == count.n_sent) {
+            pipeline_send(&count, "DBSIZE");
+        }
+        produce(s, slow, 2, 30 * MS);
+        expect_within(s, 20 * MS, SHARD_A, "MSET {A}k 2 {B}k 2", "OK");
+    }
+    shard_step_require(s, count.n_replies >= 2, "a read of all keys finds a moment without locks");
+    pipeline_finish(&count);
+    finish_all(s, slow, 2, 2);
+}
+
+/* No slot is hot, so the lowest shard of each pipeline coordinates it. */
+static void one_shot_next_pipeline(struct sim_cluster *first)
+{
+    struct sharded *s = cross_step_begin(first);
+    struct pipeline p;
+
+    shard_step_run(s, 2 * SECOND);
+    start_at(s, &p, SHARD_C, "MSET {a}k 1 {b}k 1 ; MSET {A}k 1 {c}k 1");
+    pipeline_wait(&p);
+    shard_step_run(s, 10 * MS);
+    slow_down_disk(s, SHARD_A, 200 * MS);
+    cross_step_send(&p, "MSET {B}k 1 {C}k 1 ; MSET {b}k 2 {c}k 2");
+    shard_step_run(s, 20 * MS);
+    shard_step_require(s, p.n_replies == 4, "a pipeline does not wait for a shard of the one before");
+    cross_step_finish(&p, "OK");
+}
+
+/* Each check depends on the one before, so each pass corrects only one guess. */
+static void one_shot_chain(struct sim_cluster *first)
+{
+    struct sharded *s = begin(first);
+    struct pipeline p;
+    char line[64];
+
+    pipeline_connect(&p, shard_step_leader(s, SHARD_B), false);
+    for (unsigned i = 0; i < 100; i++) {
+        (void)snprintf(line, sizeof line, "MSETNX {%c}%u 1 {%c}%u 1", "bc"[i % 2], i, "cb"[i % 2], i + 1);
+        cross_step_send(&p, line);
+    }
+    cross_step_finish(&p, "0");
+    pipeline_require(&p, 98, "1");
+    shard_step_require(s, cross_step_stats(s, SHARD_B).cross_aborts <= 10,
+                       "a pipeline of wrong guesses goes to the first shard");
+}
+
 static void one_shot_wrong_guess(struct sim_cluster *first)
 {
     struct sharded *s = begin(first);
@@ -391,6 +466,11 @@ const struct sim_scenario sim_scenarios_one_shot[] = {
     {"one-shot-wide-claim", "a batch needs two slots that others lock in turns", 1, 2, one_shot_wide_claim},
     {"one-shot-wide-write", "a write within one shard needs them", 1, 2, one_shot_wide_write},
     {"one-shot-pipeline", "a pipeline has requests for both lanes", 1, 2, one_shot_pipeline},
+    {"one-shot-beside-scripts", "interactive batches need the same slots all the time", 1, 2, one_shot_beside_scripts},
+    {"one-shot-slow-bystanders", "requests wait for a slow batch, and others share their slots", 1, 2,
+     one_shot_slow_bystanders},
+    {"one-shot-next-pipeline", "a connection has used a shard that is slow now", 1, 2, one_shot_next_pipeline},
+    {"one-shot-chain", "a pipeline of checks that depend on each other", 1, 2, one_shot_chain},
     {"one-shot-wrong-guess", "a check fails that the coordinator has taken to pass", 1, 2, one_shot_wrong_guess},
     {"one-shot-barrier", "a client's node gives up a request that waits for votes", 1, 2, one_shot_barrier},
     {"one-shot-backup", "a backup meets prepared batches of two coordinators", 1, 2, one_shot_backup},

@@ -235,13 +235,13 @@ void participant_leave_gaps(struct executor *ex)
 }
 
 /* True if the speculation may begin while `finish` is in flight. Back-to-back batches leave no moment without locks,
- * which parked requests, the conversion of a prefix and some settings may need. */
+ * which parked requests, claims, the conversion of a prefix and some settings may need. */
 static bool may_follow_finish(const struct executor *ex)
 {
     const struct participant *p = &ex->transactions->participant;
 
     return p->finish_us != 0 && p->head.kind == TXN_PREPARE && pipelining_is_on(ex) &&
-           list_empty(&ex->queues.waiting) && exec_now_us(ex) >= p->gaps_until_us &&
+           list_empty(&ex->queues.waiting) && !claims_wait(ex) && exec_now_us(ex) >= p->gaps_until_us &&
            !store_marker_next(ex->config.store, &(unsigned){0}, &(struct store_marker){0});
 }
 

@@ -215,7 +215,8 @@ static enum store_speculation_result run_metered(struct executor *ex, const stru
                          &s->batch->replies.reply);
     }
     const enum store_speculation_result result = run_one(s, request, scripts_left, effects);
-    const bool is_done = result == STORE_SPECULATION_ANSWERED && !s->gives_up &&
+    const bool is_guess = s->batch->lane != NULL && s->batch->lane->attempt.transcript.differs;
+    const bool is_done = result == STORE_SPECULATION_ANSWERED && !s->gives_up && !is_guess &&
                          (request->command != NULL || !is_without_scripts(s)); /* else its guards have stopped it */
     s->request->history.is_metered = is_done && s->batch->lane != NULL;
     if (is_done && request->command == NULL) {
@@ -400,6 +401,11 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
     return s->failure.kind == STORE_FAILURE_NONE && (s->n_run > 0 || !s->is_early);
 }
 
+static bool takes_part(const struct executor *ex, const struct exec_batch *batch)
+{
+    return batch->is_shared && batch == ex->transactions->participant.batch;
+}
+
 void scripts_begin_speculation(struct executor *ex, const struct exec_batch *batch, uint64_t origin_ms)
 {
     struct scripts *s = &ex->scripts;
@@ -408,6 +414,7 @@ void scripts_begin_speculation(struct executor *ex, const struct exec_batch *bat
                                       .len = batch != NULL ? batch->len : 0,
                                       .time_ms = s->time_ms,
                                       .origin_ms = origin_ms,
+                                      .claimed = takes_part(ex, s->batch) ? claims_granted(ex) : NULL,
                                       .level = s->level,
                                       .is_early = s->is_early,
                                       .not_here = is_sharded ? ERROR_SLOT_MOVING : ERROR_GIVING,
@@ -427,11 +434,6 @@ struct store_added scripts_end_speculation(struct executor *ex)
     store_speculation_end(s->engine);
     account_claim_end(ex->config.account, &s->claim);
     return growth;
-}
-
-static bool takes_part(const struct executor *ex, const struct exec_batch *batch)
-{
-    return batch->is_shared && batch == ex->transactions->participant.batch;
 }
 
 /* False: the batch gets no entry. */

@@ -5,10 +5,10 @@
 #include "consensus/plant.h"
 #include "store/recovery.h"
 
-/* The fast lane waits for 1/FAST_PART of an election timeout. */
-#define FAST_PART 8u
-/* After so many misses a batch shrinks to a quarter, and a single request goes to the first shard. */
+/* After so many misses a batch shrinks to a quarter, or goes to the first shard if it has only one session. A batch
+ * without a common time may fail in the same way each time, so that counts as several misses. */
 #define MISSES_MAX 5u
+#define TIME_MISSES 3u
 #define BACKOFF_MAX 63u
 
 static void set_stage(struct attempt *a, enum attempt_stage stage)
@@ -121,11 +121,9 @@ void attempt_batch_ends(struct executor *ex, struct txn_lane *lane, bool is_free
     if (!is_freed) {
         return;
     }
-    if (batch->is_applied && a->has_sent) {
-        ex->stats.cross_batches++;
-        ex->stats.cross_requests += batch->count;
-    }
     if (batch->is_applied) {
+        ex->stats.cross_batches += a->has_sent;
+        ex->stats.cross_requests += batch->count;
         a->backoff = a->waits ? a->backoff : a->backoff / 4;
         a->n_waiting -= a->n_waiting > 0;
     }
@@ -274,18 +272,21 @@ bool attempt_takes(struct executor *ex, struct txn_lane *lane, const struct exec
            (a->origin_ms != 0 || (!is_late && lane->running.batch->replies.len < STORE_REQUEST_IDS_BYTES_MAX / 4));
 }
 
-static void miss(struct executor *ex, struct txn_lane *lane)
+static void miss(struct executor *ex, struct txn_lane *lane, unsigned n)
 {
     struct attempt *a = &lane->attempt;
 
     end_attempt(ex, lane);
-    if (++a->misses < MISSES_MAX) {
+    a->misses += n;
+    if (a->misses < MISSES_MAX) {
         return;
     }
     forget_passes(a);
-    a->misses = ex->scripts.n_run > 1 ? 1 : 0;
-    lane->running.batch->run_max = (ex->scripts.n_run + 3) / 4;
-    if (ex->scripts.n_run <= 1) {
+    if (lanes_has_several_sessions(lane->running.batch, ex->scripts.n_run)) {
+        a->misses = MISSES_MAX - TIME_MISSES;
+        lane->running.batch->run_max = (ex->scripts.n_run + 3) / 4;
+    } else { /* the session's later requests follow its first one */
+        a->misses = 0;
         scripts_fail(ex, &(struct store_failure){.kind = STORE_FAILURE_FOREIGN});
     }
 }
@@ -306,7 +307,7 @@ static bool commit(struct executor *ex, struct txn_lane *lane, struct store_batc
     store_batch_op_commit(&step, a->id, voters);
     if (!may_commit || (voters != 0 && store_batch_add_request(effects, &step.request) != STORE_OK)) {
         forget_passes(a);
-        miss(ex, lane);
+        miss(ex, lane, TIME_MISSES);
         return false;
     }
     set_stage(a, ATTEMPT_COMMITTING);
@@ -338,7 +339,7 @@ bool attempt_end_pass(struct executor *ex, struct txn_lane *lane, struct store_b
     s->failure.kind = STORE_FAILURE_NONE;
     a->origin_ms = a->origin_ms != 0 ? a->origin_ms : s->time_ms;
     if (a->has_sent) {
-        miss(ex, lane);
+        miss(ex, lane, 1);
     } else {
         send_frames(ex, lane);
     }
@@ -380,6 +381,7 @@ static bool claim_here(struct executor *ex, struct txn_lane *lane)
     if (a->claim.state == CLAIM_NONE) {
         find_slots(ex, lane, store_shard(ex->config.store), &a->claim.slots);
         a->claim.may_wait = a->waits;
+        a->claim.is_slow = lane->number == LANE_SLOW;
         claims_add(ex, &a->claim);
     }
     if (a->claim.state == CLAIM_REFUSED || a->claim.state == CLAIM_STUCK) {
@@ -418,12 +420,13 @@ static void claim_all(struct executor *ex, struct txn_lane *lane)
     }
 }
 
-/* Returns the number of participants that have yet to answer. Those that keep the fast lane waiting are marked. */
+/* Returns the number of participants that have yet to answer. What keeps the lane waiting is marked as slow. */
 static unsigned await_participants(struct executor *ex, struct txn_lane *lane)
 {
     struct attempt *a = &lane->attempt;
-    const bool is_fast = lane->number == LANE_FAST && !PLANT(PLANT_ONE_LANE);
-    const uint64_t now_us = exec_now_us(ex), late_us = a->since_us + txn_timeout_us(ex) / FAST_PART;
+    const uint64_t now_us = exec_now_us(ex), late_us = a->since_us + txn_timeout_us(ex) / LANE_FAST_PART;
+    const bool is_late = now_us >= late_us && !PLANT(PLANT_ONE_LANE);
+    const bool waits_here = a->claim.state == CLAIM_WAITS && a->claim.slot < KEY_SLOTS;
     unsigned n = 0;
 
     for (unsigned i = 0; i < a->n_shards; i++) {
@@ -433,17 +436,16 @@ static unsigned await_participants(struct executor *ex, struct txn_lane *lane)
         }
         if (now_us >= part->deadline_us || txn_leader(ex, a->shards[i]) != part->node) {
             lose_shard(ex, a, a->shards[i]);
-        } else if (is_fast && now_us >= late_us) {
-            lanes_mark_slow(ex, a->shards[i], part->slot);
+        } else if (is_late) {
+            lanes_mark_slow(ex, lane, a->shards[i], part->slot);
         }
-        executor_schedule_at(ex, is_fast ? late_us : part->deadline_us);
+        executor_schedule_at(ex, now_us < late_us ? late_us : part->deadline_us);
         n++;
     }
-    if (is_fast && a->claim.state == CLAIM_WAITS && a->claim.slot < KEY_SLOTS) {
+    if (waits_here && is_late) {
+        lanes_mark_slow(ex, lane, 0, a->claim.slot);
+    } else if (waits_here && now_us < late_us) {
         executor_schedule_at(ex, late_us);
-        if (now_us >= late_us) {
-            lanes_mark_slow(ex, 0, a->claim.slot);
-        }
     }
     return n;
 }
@@ -514,7 +516,7 @@ static void take_reply(struct executor *ex, struct attempt *a, unsigned shard, c
     if (!store_transcript_add_reply(&a->transcript, shard, body)) {
         lose_shard(ex, a, shard);
     }
-    if (exec_now_us(ex) - part->asked_us < txn_timeout_us(ex) / FAST_PART / 2) {
+    if (exec_now_us(ex) - part->asked_us < txn_timeout_us(ex) / LANE_FAST_PART / 2) {
         ex->transactions->lanes.is_slow[shard] = false;
     }
 }

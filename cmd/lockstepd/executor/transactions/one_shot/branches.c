@@ -105,6 +105,18 @@ bool branches_is_decided(const struct executor *ex, struct store_batch_id id)
            store_batch_id_compare(id, o->horizon) < 0;
 }
 
+static bool is_old(const struct executor *ex, const struct store_prepared *batch)
+{
+    return batch != NULL && replica_cluster_time(ex->replica) >
+                                store_prepared_time_ms(batch) + txn_timeout_us(ex) / 1000 / LANE_FAST_PART;
+}
+
+bool branches_is_slow(const struct executor *ex, unsigned source)
+{
+    return source % STORE_BATCH_LANES == 1 + LANE_SLOW || ex->transactions->branches.sources[source].was_slow ||
+           is_old(ex, store_prepared_of(ex->config.store, source));
+}
+
 /* Any report of a coordinator stays true, so the latest one is kept even if an earlier one said more. */
 static void take_outcome(struct executor *ex, const struct txn_head *head)
 {
@@ -173,6 +185,7 @@ static bool add_finish(struct executor *ex, struct store_batch_id id, struct sto
     struct store_batch_op step;
 
     o->prepared = id;
+    o->was_slow = is_old(ex, store_prepared_of(ex->config.store, store_batch_source(id)));
     o->finish_us = exec_now_us(ex) + txn_timeout_us(ex) / TXN_REPEATS;
     store_batch_op_finish(&step, o->horizon, o->committed);
     if (o->is_doubted) {
@@ -389,6 +402,7 @@ static bool take_frame(struct executor *ex, struct branch *b, const struct txn_h
         claims_remove(ex, &b->claim);
         b->claim.slots = slots;
         b->claim.may_wait = head->kind == TXN_CLAIM || PLANT(PLANT_FRAMES_WAIT);
+        b->claim.is_slow = branches_is_slow(ex, store_batch_source(b->id));
         claims_add(ex, &b->claim);
     }
     if (head->kind == TXN_PREPARE) {

@@ -19,6 +19,7 @@ struct source_outcome {
     uint64_t reported_us;
     struct store_batch_id prepared; /* the batch that the two times are about */
     uint64_t ask_us, finish_us;
+    bool was_slow; /* its last batch has held its locks for long */
 };
 
 struct branches {
@@ -31,6 +32,8 @@ struct branches {
 void branches_init(struct branches *branches);
 /* True if the coordinator has reported this one-shot batch as decided. */
 bool branches_is_decided(const struct executor *ex, struct store_batch_id id);
+/* True if batches of this source keep their locks for long, as far as this shard can tell. */
+bool branches_is_slow(const struct executor *ex, unsigned source);
 /* For how long the oldest frame has been waiting to be logged, or its batch to be finished. 0: there is none. */
 uint64_t branches_oldest_ms(const struct executor *ex);
 

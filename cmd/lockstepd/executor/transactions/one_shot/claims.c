@@ -38,7 +38,7 @@ void claims_locks_changed(struct executor *ex)
     struct claims *c = &ex->transactions->claims;
 
     if (c->wanted_until_us != 0) {
-        c->wanted = (struct slot_set){{0}};
+        c->wanted = c->wanted_later = (struct slot_set){{0}};
         c->wanted_until_us = 0;
     }
     c->has_changed = true;
@@ -92,24 +92,63 @@ static void add_slot_cb(void *slots, unsigned slot)
     slot_set_add(slots, slot);
 }
 
+static bool is_slow(const struct executor *ex, const struct store_prepared *batch)
+{
+    return branches_is_slow(ex, store_batch_source(batch->id)) && !PLANT(PLANT_WAITERS_STOP_ALL);
+}
+
 void claims_want(struct executor *ex, const struct store_request *request)
 {
     struct claims *c = &ex->transactions->claims;
     const struct store *store = ex->config.store;
+    struct slot_set *wanted = &c->wanted;
+    const struct store_prepared *batch;
 
-    for (unsigned i = 0; is_stuck(ex, store_prepared_at(store, i)); i++) {
-        if (store_request_meets_slots(store, request, &store_prepared_at(store, i)->locks)) {
-            return; /* it would only keep others from the slots that it can't use yet */
+    for (unsigned i = 0; (batch = store_prepared_at(store, i)) != NULL; i++) {
+        if ((is_stuck(ex, batch) || is_slow(ex, batch)) && store_request_meets_slots(store, request, &batch->locks)) {
+            if (is_stuck(ex, batch)) {
+                return;
+            }
+            wanted = &c->wanted_later;
         }
     }
     if (PLANT(PLANT_CLAIMS_PASS_REQUESTS)) {
         return;
     }
     if (store_request_meets_any_lock(request)) {
-        memset(&c->wanted, 0xff, sizeof c->wanted);
+        memset(wanted, 0xff, sizeof *wanted);
     }
-    store_request_each_slot(store, request, add_slot_cb, &c->wanted);
+    store_request_each_slot(store, request, add_slot_cb, wanted);
     c->wanted_until_us = c->wanted_until_us != 0 ? c->wanted_until_us : exec_now_us(ex) + txn_timeout_us(ex) / CHECKS;
+}
+
+/* True if a granted claim has one of the slots. */
+static bool is_claimed(const struct claims *c, const struct slot_set *slots, bool only_if_slow)
+{
+    for (const struct list *l = c->queue.next; l != &c->queue; l = l->next) {
+        const struct claim *claim = LIST_OWNER(l, const struct claim, link);
+        if (claim->state == CLAIM_GRANTED && (claim->is_slow || !only_if_slow) &&
+            slot_set_first_common(&claim->slots, slots) < KEY_SLOTS) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const struct slot_set *claims_granted(struct executor *ex)
+{
+    struct claims *c = &ex->transactions->claims;
+    bool has_any = false;
+
+    c->granted = (struct slot_set){{0}};
+    for (const struct list *l = c->queue.next; l != &c->queue && !PLANT(PLANT_SCRIPTS_PASS_CLAIMS); l = l->next) {
+        const struct claim *claim = LIST_OWNER(l, const struct claim, link);
+        if (claim->state == CLAIM_GRANTED) {
+            slot_set_add_all(&c->granted, &claim->slots);
+            has_any = true;
+        }
+    }
+    return has_any ? &c->granted : NULL;
 }
 
 void claims_reserve(struct executor *ex, unsigned slot)
@@ -117,11 +156,14 @@ void claims_reserve(struct executor *ex, unsigned slot)
     struct claims *c = &ex->transactions->claims;
     const struct store *store = ex->config.store;
     const struct store_prepared *holder = slot < KEY_SLOTS ? store_prepared_with(store, slot) : store_prepared(store);
+    struct slot_set slots = {{0}};
 
-    if (holder == NULL || is_stuck(ex, holder)) {
+    (void)slot_set_put(&slots, slot < KEY_SLOTS ? slot : 0, slot < KEY_SLOTS ? slot + 1 : KEY_SLOTS, true);
+    /* The claim that a participant has met may have ended while its speculation was open. */
+    if (holder != NULL ? is_stuck(ex, holder) : slot_set_first_common(&c->granted, &slots) == KEY_SLOTS) {
         return;
     }
-    (void)slot_set_put(&c->reserved, slot < KEY_SLOTS ? slot : 0, slot < KEY_SLOTS ? slot + 1 : KEY_SLOTS, true);
+    slot_set_add_all(&c->reserved, &slots);
     c->reserved_until_us = exec_now_us(ex) + STUCK_TIMEOUTS * txn_timeout_us(ex);
     c->reports_unlock = true;
 }
@@ -146,7 +188,7 @@ void claims_end_reservation(struct executor *ex, const struct slot_set *used)
 static void advance_reservation(struct executor *ex, struct claims *c)
 {
     if (c->reports_unlock && slot_set_first_common(&c->reserved, store_locks(ex->config.store)) == KEY_SLOTS &&
-        slot_set_first_common(&c->reserved, &c->closed) == KEY_SLOTS) {
+        !is_claimed(c, &c->reserved, false)) {
         c->reports_unlock = false;
         c->reserved_until_us = exec_now_us(ex) + txn_timeout_us(ex) / CHECKS;
         blocked_writes_end_backoff(ex);
@@ -171,21 +213,41 @@ static bool awaits_gap(const struct executor *ex)
             store_marker_next(store, &(unsigned){0}, &(struct store_marker){0}));
 }
 
-/* The slots that are not available. Those in `ending` become so by themselves, without waiting for any claim. */
+/* The slots that are not available. Those in `ending` become so by themselves, without waiting for any claim. Those in
+ * `later` are closed only to slow claims. */
 struct blocked_slots {
-    struct slot_set lasting, ending;
+    struct slot_set lasting, ending, later;
 };
+
+/* Keeps the slots for a gap or a reservation. */
+static void keep(const struct executor *ex, struct blocked_slots *o, const struct slot_set *slots)
+{
+    bool awaits_slow = is_claimed(&ex->transactions->claims, slots, true);
+    const struct store_prepared *batch;
+
+    for (unsigned i = 0; !awaits_slow && (batch = store_prepared_at(ex->config.store, i)) != NULL; i++) {
+        awaits_slow = is_slow(ex, batch) && slot_set_first_common(&batch->locks, slots) < KEY_SLOTS;
+    }
+    slot_set_add_all(awaits_slow ? &o->later : &o->lasting, slots);
+}
 
 static void find_blocked(const struct executor *ex, struct blocked_slots *o)
 {
     const struct claims *c = &ex->transactions->claims;
+    const struct participant *p = &ex->transactions->participant;
     const struct store_prepared *batch;
 
-    *o = (struct blocked_slots){.lasting = c->wanted};
+    *o = (struct blocked_slots){.lasting = c->wanted, .later = c->wanted_later};
     if (awaits_gap(ex)) {
-        memset(&o->lasting, 0xff, sizeof o->lasting);
-    } else if (c->reserved_until_us != 0) {
-        slot_set_add_all(&o->lasting, &c->reserved);
+        struct slot_set all;
+        memset(&all, 0xff, sizeof all);
+        keep(ex, o, &all);
+    }
+    if (c->reserved_until_us != 0) {
+        keep(ex, o, &c->reserved);
+    }
+    if (p->may_pass && p->locks != NULL) { /* its `prepare` is in flight */
+        slot_set_add_all(&o->lasting, p->locks);
     }
     for (unsigned i = 0; (batch = store_prepared_at(ex->config.store, i)) != NULL; i++) {
         slot_set_add_all(branches_is_decided(ex, batch->id) ? &o->ending : &o->lasting, &batch->locks);
@@ -212,7 +274,8 @@ static unsigned find_stuck_slot(const struct executor *ex, const struct claim *c
 
 static void decide(const struct executor *ex, struct claim *claim, struct blocked_slots *o)
 {
-    const unsigned lasting = slot_set_first_common(&claim->slots, &o->lasting);
+    const unsigned later = claim->is_slow ? slot_set_first_common(&claim->slots, &o->later) : KEY_SLOTS;
+    const unsigned lasting = later < KEY_SLOTS ? later : slot_set_first_common(&claim->slots, &o->lasting);
     const unsigned stuck = lasting < KEY_SLOTS ? find_stuck_slot(ex, claim) : KEY_SLOTS;
 
     claim->slot = stuck < KEY_SLOTS     ? stuck
@@ -240,9 +303,17 @@ bool claims_wait(const struct executor *ex)
     return has_waiting;
 }
 
+/* An open speculation may still lock any slot. */
+static bool may_decide(const struct executor *ex)
+{
+    const struct participant *p = &ex->transactions->participant;
+
+    return ex->work.kind != WORK_ENTRY && (p->batch == NULL || p->may_pass || ex->scripts.batch != p->batch);
+}
+
 bool claims_are_due(const struct executor *ex)
 {
-    return ex->transactions->claims.has_changed && ex->work.kind != WORK_ENTRY && claims_wait(ex);
+    return ex->transactions->claims.has_changed && may_decide(ex) && claims_wait(ex);
 }
 
 bool claims_poll(struct executor *ex)
@@ -257,7 +328,7 @@ bool claims_poll(struct executor *ex)
     if (c->wanted_until_us != 0 && exec_now_us(ex) >= c->wanted_until_us && !list_empty(&c->queue)) {
         claims_locks_changed(ex);
     }
-    if (list_empty(&c->queue) || !list_empty(&ex->queues.due) || ex->work.kind == WORK_ENTRY) {
+    if (list_empty(&c->queue) || !list_empty(&ex->queues.due) || !may_decide(ex)) {
         return false;
     }
     const bool is_due = c->has_changed || exec_now_us(ex) >= c->check_us;

@@ -2,7 +2,10 @@
  * it locks them. Claims exist only at the leader, and only progress depends on them: the store refuses a second lock.
  *
  * Claims are granted in the order of their arrival. Parked requests go first, and so does an interactive batch that has
- * met a lock. A coordinator that lets its claims wait makes them in the order of the shards, so none can deadlock. */
+ * met a lock or a granted claim. A coordinator that lets its claims wait makes them in the order of the shards, so none
+ * can deadlock.
+ *
+ * Whatever goes first may itself wait for a *slow* batch. Until that has ended, it keeps only slow claims waiting. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_ONE_SHOT_CLAIMS_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_ONE_SHOT_CLAIMS_H
 
@@ -23,7 +26,7 @@ enum claim_state {
 struct claim {
     /* public: set before claims_add */
     struct slot_set slots;
-    bool may_wait;
+    bool may_wait, is_slow;
     /* public: call claims_changed after setting one */
     bool closes;    /* `prepare` is on its way to the log, so clients' writes to the slots wait */
     bool is_ending; /* its batch is aborted, so any claim may wait for it */
@@ -37,11 +40,13 @@ struct claim {
 struct claims {
     struct list queue; /* those that wait or are granted */
     bool has_changed, has_closed;
-    uint64_t check_us;        /* when waiting claims are checked, even if nothing has changed */
-    struct slot_set closed;   /* of the claims that close */
-    struct slot_set wanted;   /* by parked requests */
-    uint64_t wanted_until_us; /* 0: no slot is wanted */
-    struct slot_set reserved; /* for a speculation that has met a lock */
+    uint64_t check_us;            /* when waiting claims are checked, even if nothing has changed */
+    struct slot_set closed;       /* of the claims that close */
+    struct slot_set granted;      /* as of the last claims_granted */
+    struct slot_set wanted_later; /* by parked requests that wait for a slow batch */
+    struct slot_set wanted;       /* by other parked requests */
+    uint64_t wanted_until_us;     /* 0: no slot is wanted */
+    struct slot_set reserved;     /* for a speculation that has met a lock */
     uint64_t reserved_until_us;
     bool reports_unlock; /* that speculation has not been told yet that the slots are free */
 };
@@ -55,12 +60,15 @@ void claims_changed(struct executor *ex);
 /* Call when slots were locked or unlocked. Routes the parked requests again. */
 void claims_locks_changed(struct executor *ex);
 
+/* The slots of the granted claims, until the next call; NULL: there are none. None is granted while an interactive
+ * speculation is open. */
+const struct slot_set *claims_granted(struct executor *ex);
 /* True if a write of a client must wait for a claim. */
 bool claims_block_write(const struct executor *ex, const struct store_request *write);
 /* Call when a request is parked for a lock or a claim. Its slots are granted to no batch until it is routed again. */
 void claims_want(struct executor *ex, const struct store_request *request);
 /* Call when a speculation has failed at this slot, which it had not declared; STORE_NO_SLOT: it needs all. If a lock
- * was the reason, the slot is kept free for the next run, and the first shard hears when that may begin. */
+ * or a claim was the reason, the slot is kept free for the next run, and the first shard hears when that may begin. */
 void claims_reserve(struct executor *ex, unsigned slot);
 /* Call when an interactive speculation has used these slots. */
 void claims_end_reservation(struct executor *ex, const struct slot_set *used);

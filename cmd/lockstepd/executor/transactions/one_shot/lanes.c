@@ -1,4 +1,5 @@
 #include <assert.h>
+#include <limits.h>
 #include <string.h>
 
 #include "cmd/lockstepd/executor/transactions/state.h"
@@ -46,29 +47,40 @@ unsigned lanes_owner(const struct executor *ex, unsigned slot)
 
 /* --- Slow shards and slots ---------------------------------------------------------------------------------------- */
 
-static bool has_several_sessions(const struct txn_lane *lane)
+bool lanes_has_several_sessions(const struct exec_batch *batch, unsigned n)
 {
-    const struct list *requests = &lane->running.batch->requests;
-    bool has_several = lane->open.batch != NULL;
+    const struct list *requests = &batch->requests;
+    bool has_several = false;
 
-    for (const struct list *l = requests->next; l != requests && l->next != requests && !has_several; l = l->next) {
+    for (const struct list *l = requests->next; n-- > 1 && l != requests && l->next != requests && !has_several;
+         l = l->next) {
         has_several = LIST_OWNER(l, const struct exec_request, link)->session !=
                       LIST_OWNER(l->next, const struct exec_request, link)->session;
     }
     return has_several;
 }
 
-void lanes_mark_slow(struct executor *ex, unsigned shard, unsigned slot)
+void lanes_mark_slow(struct executor *ex, const struct txn_lane *lane, unsigned shard, unsigned slot)
 {
     struct lanes *lanes = &ex->transactions->lanes;
 
     if (slot < KEY_SLOTS) {
-        slot_set_add(&lanes->slow_slots, slot);
-    } else {
+        slot_set_add(&lanes->slow_slots[0], slot);
+    } else if (lane->number == LANE_FAST) {
         lanes->is_slow[shard] = true;
     }
     lanes->slow_until_us = exec_now_us(ex) + SLOW_TIMEOUTS * txn_timeout_us(ex);
-    lanes->n_marks += has_several_sessions(&lanes->at[LANE_FAST]);
+    lanes->n_marks += lane->number == LANE_FAST &&
+                      (lane->open.batch != NULL || lanes_has_several_sessions(lane->running.batch, UINT_MAX));
+}
+
+/* A slot is slow only for as long as it keeps a batch waiting, or shares a request with a slow shard. */
+static void age_slots(struct lanes *lanes)
+{
+    if (!PLANT(PLANT_SLOW_SLOTS_STAY)) {
+        lanes->slow_slots[1] = lanes->slow_slots[0];
+        lanes->slow_slots[0] = (struct slot_set){{0}};
+    }
 }
 
 static void forget_marks(const struct executor *ex, struct lanes *lanes)
@@ -77,14 +89,14 @@ static void forget_marks(const struct executor *ex, struct lanes *lanes)
         lanes->slow_until_us = exec_now_us(ex) + SLOW_TIMEOUTS * txn_timeout_us(ex);
     } else if (exec_now_us(ex) >= lanes->slow_until_us) {
         memset(lanes->is_slow, 0, sizeof lanes->is_slow);
-        lanes->slow_slots = (struct slot_set){{0}};
+        memset(lanes->slow_slots, 0, sizeof lanes->slow_slots);
         lanes->slow_until_us = 0;
     }
 }
 
 struct slowness {
     const struct executor *executor;
-    bool is_slow;
+    bool has_shard, has_slot;
 };
 
 static void slowness_cb(void *ctx, unsigned slot)
@@ -92,8 +104,18 @@ static void slowness_cb(void *ctx, unsigned slot)
     struct slowness *s = ctx;
     const struct lanes *lanes = &s->executor->transactions->lanes;
 
-    s->is_slow = s->is_slow || slot_set_has(&lanes->slow_slots, slot) ||
-                 lanes->is_slow[lanes_owner(s->executor, slot) % STORE_SHARDS_MAX];
+    s->has_shard = s->has_shard || lanes->is_slow[lanes_owner(s->executor, slot) % STORE_SHARDS_MAX];
+    s->has_slot = s->has_slot || slot_set_has(&lanes->slow_slots[0], slot) || slot_set_has(&lanes->slow_slots[1], slot);
+}
+
+static struct slowness slowness_of(const struct executor *ex, const struct store_request *in)
+{
+    struct slowness s = {.executor = ex};
+
+    if (ex->transactions->lanes.slow_until_us != 0) {
+        store_request_each_slot(ex->config.store, in, slowness_cb, &s);
+    }
+    return s;
 }
 
 /* --- Requests ----------------------------------------------------------------------------------------------------- */
@@ -107,12 +129,10 @@ static struct txn_lane *lane_for(const struct executor *ex, const struct exec_re
                                  const struct store_request *in)
 {
     struct lanes *lanes = &ex->transactions->lanes;
-    struct slowness s = {ex, has_session(&lanes->at[LANE_SLOW], request->session)};
+    const struct slowness s = slowness_of(ex, in);
+    const bool is_slow = s.has_shard || s.has_slot || has_session(&lanes->at[LANE_SLOW], request->session);
 
-    if (lanes->slow_until_us != 0 && !s.is_slow) {
-        store_request_each_slot(ex->config.store, in, slowness_cb, &s);
-    }
-    return &lanes->at[s.is_slow && !PLANT(PLANT_ONE_LANE) ? LANE_SLOW : LANE_FAST];
+    return &lanes->at[is_slow && !PLANT(PLANT_ONE_LANE) ? LANE_SLOW : LANE_FAST];
 }
 
 /* A session's first request may fill the entry, so that pipelines can't keep it out. */
@@ -177,6 +197,9 @@ enum store_status lanes_add(struct executor *ex, struct exec_request *request, c
     }
     request->session->lane_batch = open->batch->number;
     store_request_each_slot(ex->config.store, in, add_slot_cb, &open->slots);
+    if (lane->number == LANE_SLOW && slowness_of(ex, in).has_shard) {
+        store_request_each_slot(ex->config.store, in, add_slot_cb, &ex->transactions->lanes.slow_slots[0]);
+    }
     if (in->n_watches > 0 && store_request_has_idmp(in)) {
         slot_set_add(&open->slots, 0); /* a transaction that only watches keys has a record there, too */
     }
@@ -219,6 +242,9 @@ void lanes_batch_ends(struct exec_batch *batch, bool is_freed)
     } else {
         assert(batch == lane->running.batch);
         attempt_batch_ends(batch->executor, lane, is_freed);
+        if (lane->number == LANE_SLOW && is_freed && batch->is_applied) {
+            age_slots(&batch->executor->transactions->lanes);
+        }
         lane->running.batch = is_freed ? NULL : batch;
     }
 }

@@ -9,6 +9,8 @@
 #include "cmd/lockstepd/executor/transactions/one_shot/attempt.h"
 
 enum { LANE_FAST, LANE_SLOW, LANES };
+/* The fast lane waits for 1/LANE_FAST_PART of an election timeout. */
+#define LANE_FAST_PART 8u
 
 /* A batch with what is known of its requests. */
 struct lane_batch {
@@ -26,10 +28,10 @@ struct txn_lane {
 struct lanes {
     struct txn_lane at[LANES];
     uint64_t declines_until_us; /* until then, requests go to the first shard */
-    /* What has kept the fast lane waiting */
+    /* What has kept a lane waiting */
     bool is_slow[STORE_SHARDS_MAX];
-    struct slot_set slow_slots;
-    uint64_t slow_until_us; /* 0: nothing has */
+    struct slot_set slow_slots[2]; /* as marked during the slow lane's present batch, and during the one before */
+    uint64_t slow_until_us;        /* 0: nothing has */
     uint64_t n_marks;
 };
 
@@ -49,8 +51,10 @@ uint64_t lanes_rules(const struct executor *ex, const struct txn_lane *lane);
 /* The shard that owns the slot, as far as this node knows. */
 unsigned lanes_owner(const struct executor *ex, unsigned slot);
 /* Requests with this slot take the slow lane from now on; with KEY_SLOTS, all requests for the shard do.
- * Call it while the fast lane waits. Its requests are sorted again as soon as they are of several sessions. */
-void lanes_mark_slow(struct executor *ex, unsigned shard, unsigned slot);
+ * Call it while the lane waits. The fast lane's requests are sorted again as soon as they are of several sessions. */
+void lanes_mark_slow(struct executor *ex, const struct txn_lane *lane, unsigned shard, unsigned slot);
+/* True if the batch's first `n` requests are not all of one session. */
+bool lanes_has_several_sessions(const struct exec_batch *batch, unsigned n);
 void lanes_decline_for_a_while(struct executor *ex);
 
 /* --- Events (state.h) --------------------------------------------------------------------------------------------- */
