@@ -221,6 +221,35 @@ static void shards_relay_overflow(struct sim_cluster *first)
     shard_step_require(s, a.subscriber.n_replies == a.subscriber.n_sent, "the subscriber gets all messages");
 }
 
+/* The speaker is mute, and a channel's slot moves between two messages. */
+static void shards_relay_move(struct sim_cluster *first)
+{
+    struct audience a;
+    struct sharded *s = subscribe(&a, first);
+
+    pipeline_send(&a.subscriber, "SSUBSCRIBE {m}channel");
+    pipeline_wait(&a.subscriber);
+    shard_step_run(s, 1 * SECOND);
+    const unsigned n_replies = a.subscriber.n_replies;
+    pipeline_expect_push(&a.subscriber);
+    shard_step_expect(s, SOURCE, "SPUBLISH {m}channel first", "1");
+    pipeline_wait(&a.subscriber);
+
+    block(&a, a.speaker != NULL ? a.speaker : s->processes, true);
+    pipeline_expect_push(&a.subscriber);
+    pipeline_expect_push(&a.subscriber);
+    shard_step_expect(s, SOURCE, "SPUBLISH {m}channel before", "1");
+    (void)shard_step_begin_move(s, SOURCE);
+    shard_step_await(s, SOURCE, STORE_MOVE_GIVEN);
+    shard_step_await(s, TARGET, STORE_MOVE_NONE);
+    shard_step_expect(s, TARGET, "SPUBLISH {m}channel after", "1");
+    pipeline_wait(&a.subscriber);
+    pipeline_require(&a.subscriber, n_replies + 1, "smessage {m}channel before");
+    pipeline_require(&a.subscriber, n_replies + 2, "smessage {m}channel after");
+    leave(&a);
+    network_heal(&s->network);
+}
+
 static bool has_fetched(struct sharded *s, void *node)
 {
     (void)s;
@@ -263,6 +292,7 @@ const struct sim_scenario sim_scenarios_shard_relay[] = {
     {"shards-relay-restarts", "a subscriber stays while all nodes of another shard restart in turn", 3, 3,
      shards_relay_restarts},
     {"shards-relay-overflow", "standbys get more messages than they hold", 3, 3, shards_relay_overflow},
+    {"shards-relay-move", "a slot moves while standbys hold one of its messages", 3, 3, shards_relay_move},
     {"shards-relay-snapshot", "a snapshot replaces a message at a standby", 3, 3, shards_relay_snapshot},
     {0},
 };

@@ -159,10 +159,13 @@ static bool is_member(const struct shard *shard, uint64_t id)
     return found;
 }
 
+/* After a change of the directory, another shard or group may log the next message of a key or a client. It must not
+ * overtake those that standbys hold. */
 static void changed_cb(void *ctx)
 {
     struct relay *r = ctx;
 
+    relay_source_flush(&r->source);
     for (unsigned number = 0; r->sessions != NULL && number < STORE_SHARDS_MAX; number++) {
         struct far_shard *far = far_shard_of(r, number);
         for (unsigned i = 0; far != NULL && i < PEERS; i++) {

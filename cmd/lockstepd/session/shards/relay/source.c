@@ -140,6 +140,13 @@ void relay_source_confirm(struct relay_source *s, struct relay_stream *stream, c
     send_held(s, stream, stream->is_standby ? RELAY_HELD_BYTES_MAX : 0);
 }
 
+void relay_source_flush(struct relay_source *s)
+{
+    for (struct list *l = s->streams.next; l != &s->streams; l = l->next) {
+        send_held(s, LIST_OWNER(l, struct relay_stream, link), 0);
+    }
+}
+
 void relay_stream_init(struct relay_stream *stream, uint64_t counts_id)
 {
     *stream = (struct relay_stream){.counts_id = counts_id};

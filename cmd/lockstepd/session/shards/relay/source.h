@@ -3,7 +3,8 @@
  *
  * A stream whose receiver listens to another replica is a *standby*: it holds its frames, and drops those that the
  * receiver confirms. It never drops another frame. It sends them, in their order, when they are too old or too many,
- * when a mark follows them, or when it is no standby any more. So for the receiver, a standby is only a slow link. */
+ * when a mark follows them, when the directory changes, or when it is no standby any more. So for the receiver, a
+ * standby is only a slow link. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_RELAY_SOURCE_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_RELAY_SOURCE_H
 
@@ -107,6 +108,8 @@ void relay_source_init(struct relay_source *source, struct sessions *sessions, s
 void relay_source_ask(struct relay_source *source, struct relay_stream *stream, const struct relay_head *ask);
 /* Handles a RELAY_CONFIRM. */
 void relay_source_confirm(struct relay_source *source, struct relay_stream *stream, const struct relay_head *confirm);
+/* Sends the held frames of all streams. */
+void relay_source_flush(struct relay_source *source);
 /* Frees the frames that it holds. Does nothing if it is not open. */
 void relay_stream_close(struct relay_stream *stream);
 /* Call it every 100 ms or so. */
