@@ -185,6 +185,25 @@ static void shards_idle_requests(struct sim_cluster *first)
     pipeline_expect(own, "INCR {t}n", "2"); /* restarted nodes could not resolve a write in doubt */
 }
 
+/* The links to a shard that hangs fail to open, and that must not restart the wait for its answer. */
+static void shards_idle_subscriber(struct sim_cluster *first)
+{
+    struct sharded *s = shard_step_begin(first);
+    struct pipeline p;
+
+    await_closed(s);
+    struct process *own = shard_step_follower(s, THIRD);
+    for (unsigned i = 0; i < s->n_nodes; i++) {
+        network_block(&s->network, (unsigned)(own - s->processes), TARGET * s->n_nodes + i, true);
+    }
+    const uint64_t begun_us = s->world.now_us;
+    pipeline_connect(&p, own, false);
+    pipeline_send(&p, "SUBSCRIBE channel");
+    pipeline_finish(&p);
+    shard_step_require(s, s->world.now_us - begun_us < 3500 * MS, "SUBSCRIBE waits 3 s for a silent shard");
+    network_heal(&s->network);
+}
+
 struct race {
     struct process *at, *other;
     enum idle_link_state state;
@@ -274,6 +293,7 @@ const struct sim_scenario sim_scenarios_shard_links[] = {
     {"shards-idle-news", "nodes with closed links learn of failures and elections", 3, 6, shards_idle_news},
     {"shards-idle-requests", "a request needs a closed link to a node that is cut off, or dead", 3, 6,
      shards_idle_requests},
+    {"shards-idle-subscriber", "a subscriber needs closed links to a shard that hangs", 3, 6, shards_idle_subscriber},
     {"shards-idle-races", "frames are sent while their link closes", 3, 6, shards_idle_races},
     {"shards-idle-faults", "random faults meet slow clients and closed links", 3, 6, shards_idle_faults},
     {0},

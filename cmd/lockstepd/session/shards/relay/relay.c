@@ -39,7 +39,7 @@ struct far_shard {
     uint8_t uuid[16];
     struct relay_merge merge;
     uint64_t sealed_until_ms; /* scale of uv_now */
-    unsigned unlinked_ticks;  /* without a link to any of its nodes, up to SHARD_TICKS */
+    unsigned silent_ticks;    /* for how long all its nodes have been unlinked or silent, up to SHARD_TICKS */
     struct peer *speaker;     /* NULL: there are no standbys, so all nodes send */
     size_t unconfirmed_bytes; /* of the messages that have come since the last RELAY_CONFIRM */
     struct peer peers[PEERS];
@@ -310,7 +310,7 @@ static bool has_answered(const struct far_shard *far, uint64_t question)
             shortest = peer->silent_ticks;
         }
     }
-    return any ? shortest >= STRAGGLER_TICKS : (is_linked ? shortest : far->unlinked_ticks) >= SHARD_TICKS;
+    return any ? shortest >= STRAGGLER_TICKS : (is_linked ? shortest : far->silent_ticks) >= SHARD_TICKS;
 }
 
 static bool is_answered_cb(void *ctx, uint64_t question)
@@ -458,13 +458,13 @@ static void tick_shard(struct relay *r, unsigned number)
 {
     struct subscriptions *subscriptions = r->sessions->subscriptions;
     struct far_shard *far = r->shards[number];
-    bool is_linked = false;
 
+    far->silent_ticks += far->silent_ticks < SHARD_TICKS;
     for (struct peer *peer = far->peers; peer < far->peers + PEERS; peer++) {
         peer->silent_ticks += peer->is_asked && peer->silent_ticks < SHARD_TICKS;
-        is_linked = is_linked || peer->is_linked;
+        const unsigned waited = peer->is_asked ? peer->silent_ticks : 0;
+        far->silent_ticks = peer->is_linked && waited < far->silent_ticks ? waited : far->silent_ticks;
     }
-    far->unlinked_ticks = is_linked ? 0 : far->unlinked_ticks + (far->unlinked_ticks < SHARD_TICKS);
     if (!r->is_asking) {
         far->merge = (struct relay_merge){.ticks = 0};
     } else if (subscriptions_need_relay(subscriptions, false) && !is_dormant(r, far) && relay_merge_tick(&far->merge)) {
