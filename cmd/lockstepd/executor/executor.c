@@ -304,7 +304,7 @@ void executor_stop(struct executor *ex)
 
 void executor_free(struct executor *ex)
 {
-    if (ex->stopping) { /* end the requests that were queued after proposed ones */
+    if (ex->stopping) { /* end the requests that were queued after proposed ones. The replica is gone by now */
         route_advance(ex);
     }
     proxies_fini(ex);

@@ -237,8 +237,9 @@ static enum exec_outcome outcome_of(const struct executor *ex, const struct prox
 {
     const enum exec_outcome outcome = (enum exec_outcome)q->request.outcome;
     /* After EXEC_NOT_LEADER the other node sends nothing more in this term. */
-    const bool leads_on = outcome == EXEC_NOT_LEADER && !ex->draining && route_leader(ex) == ex->config.id &&
-                          replica_term(ex->replica) == q->route.term && replica_is_leader(ex->replica);
+    const bool leads_on = outcome == EXEC_NOT_LEADER && !ex->draining && !ex->stopping &&
+                          route_leader(ex) == ex->config.id && replica_term(ex->replica) == q->route.term &&
+                          replica_is_leader(ex->replica);
 
     if (outcome == EXEC_EXECUTED || (exec_outcome_declines(outcome) && !leads_on)) {
         return outcome;
@@ -272,6 +273,7 @@ static void reply_end(struct executor *ex, struct proxy *p, struct proxy_request
                                             .recorded = q->request.reads_reply,
                                             .phases = phases,
                                             .has_scratch = phases != NULL && phases->us[PHASE_SCRATCH] != 0 &&
+                                                           !ex->stopping &&
                                                            replica_feature_level(ex->replica) >= WIRE_SCRATCH_LEVEL});
     }
     if (q->request.reads_reply) {
