@@ -10,13 +10,9 @@
 
 static_assert(sizeof(struct wire_view) == 168, "wire format");
 
-/* FNV-1a. */
 static uint64_t digest_add(uint64_t digest, const void *bytes, size_t len)
 {
-    for (size_t i = 0; i < len; i++) {
-        digest = (digest ^ ((const uint8_t *)bytes)[i]) * UINT64_C(0x100000001b3);
-    }
-    return digest;
+    return XXH3_64bits_withSeed(bytes, len, digest);
 }
 
 static uint64_t digest_of_ids(const struct shard *shard)
