@@ -108,6 +108,9 @@ bool store_may_prepare(const struct store *store, struct store_batch_id id);
 /* The coordinator's era and committed ids. They are not final while it recovers (store/recovery.h), so it must then
  * announce no horizon. */
 uint64_t store_batch_era(const struct store *store);
+/* The era of one-shot batches. It also rises with each move to this shard, so a shard that has the number of a removed
+ * one repeats none of its ids. */
+uint64_t store_one_shot_era(const struct store *store);
 /* The id is all zeros if the source has committed no batch there. */
 struct store_batch_mark store_committed(const struct store *store, unsigned source, unsigned shard);
 /* All marks of one-shot batches. Borrowed until the next entry is applied. */

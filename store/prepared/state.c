@@ -280,6 +280,16 @@ uint64_t store_batch_era(const struct store *store)
     return store->slots != NULL ? store->slots->prepared.ids.era : 0;
 }
 
+uint64_t store_one_shot_era(const struct store *store)
+{
+    uint64_t era = store_batch_era(store);
+
+    for (unsigned i = 0; store->slots != NULL && i < STORE_SHARDS_MAX; i++) {
+        era = store->slots->opened[i] > era ? store->slots->opened[i] : era;
+    }
+    return era;
+}
+
 struct store_batch_mark store_committed(const struct store *store, unsigned source, unsigned shard)
 {
     const struct prepared *p = store->slots != NULL ? &store->slots->prepared : NULL;

@@ -9,7 +9,7 @@ TAGS = ["{%s}" % key_in_slots(slots, "pair") for slots in RANGES]
 
 
 class PairWriter(Writer):
-    """Appends each token to two keys. The slots are hot, so the first key's shard coordinates, and writers conflict."""
+    """Appends each token to two keys. The lower of their shards coordinates, so two coordinators conflict."""
 
     def keys(self, token):
         name = super().key(token)

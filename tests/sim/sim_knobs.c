@@ -93,6 +93,7 @@ struct sim_knobs sim_knobs_draw(uint64_t seed)
     knobs.server.shared_window_us = vary(&random, knobs.server.shared_window_us, 1, 20);
     knobs.server.one_shot_bytes =
         sim_random_chance(&random, 200000) ? vary(&random, 1, 1, 200) : knobs.server.one_shot_bytes;
+    knobs.server.first_key_coordinates = sim_random_chance(&random, 500000);
     return knobs;
 }
 
@@ -134,6 +135,7 @@ void sim_knobs_print(const struct sim_knobs *knobs)
            b->frame_bytes, l->entries_in_flight, l->round_trips, l->victims, l->forward_bytes, l->move_bytes);
     printf("one_shot_bytes %zu, window_us %u, shared_window_us %u, ", l->one_shot_bytes, l->window_us,
            l->shared_window_us);
+    printf("first_key_coordinates %d, ", l->first_key_coordinates);
     printf("slow_commit_us %u, batch_bytes %u, level %u, compresses %d\n", l->slow_commit_us, knobs->batch_bytes,
            knobs->level, knobs->compresses);
 }

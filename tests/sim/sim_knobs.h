@@ -30,7 +30,7 @@ struct sim_knobs {
     unsigned raised_tick_keys;
 };
 
-/* Of the current run. Change them only before its first node starts. */
+/* Of the current run. Change them only before its first node starts, except for `first_key_coordinates`. */
 extern struct sim_knobs sim_knobs;
 
 struct sim_knobs sim_knobs_default(void);

@@ -285,6 +285,19 @@ START_TEST(batches_of_several_sources_have_disjoint_slots_and_horizons_of_their_
 }
 END_TEST
 
+START_TEST(a_shard_with_the_number_of_a_removed_one_has_a_higher_era)
+{
+    const uint64_t era = store_one_shot_era(p->store);
+
+    move(1, 0, SLOT_A "," SLOT_B);
+    probe_fini(p);
+    probe_init(p);
+    OK(p, "lockstep.slots join 1");
+    move(0, 1, SLOT_A);
+    ck_assert_uint_gt(store_one_shot_era(p->store), era);
+}
+END_TEST
+
 /* --- Recovery ----------------------------------------------------------------------------------------------------- */
 
 static void recover(unsigned lost)
@@ -416,6 +429,7 @@ int main(void)
     tcase_add_loop_test(tests, a_recovered_coordinator_commits_what_any_shard_knows_as_committed, 0, WITNESSES);
     tcase_add_loop_test(tests, a_recovered_participant_keeps_its_batch_unless_a_locked_slot_has_left, 0, 2);
     tcase_add_test(tests, batches_of_several_sources_have_disjoint_slots_and_horizons_of_their_own);
+    tcase_add_test(tests, a_shard_with_the_number_of_a_removed_one_has_a_higher_era);
     tcase_add_loop_test(tests, a_recovery_commits_the_one_shot_batches_that_another_participant_has_applied, 0, 4);
     tcase_add_test(tests, the_bytes_of_one_shot_batches_and_marks_are_pinned);
     tcase_add_test(tests, the_bytes_of_the_steps_and_of_the_state_are_pinned);

@@ -43,18 +43,24 @@ static void count_use(struct router_map *map, unsigned slot)
     }
 }
 
+/* The slot with the lower shard. `a` may be STORE_NO_SLOT. */
+static unsigned lower(const struct router_map *map, unsigned a, unsigned b)
+{
+    return a == STORE_NO_SLOT || map->owners[b] < map->owners[a] ? b : a;
+}
+
 static void slot_cb(void *ctx, unsigned slot)
 {
     struct named *n = ctx;
     const unsigned shard = n->map->owners[slot] < STORE_SHARDS_MAX ? n->map->owners[slot] : STORE_SHARDS_MAX;
 
     n->first = n->first == STORE_NO_SLOT ? slot : n->first;
-    n->hot = n->hot == STORE_NO_SLOT && slot != n->last && is_hot(n->map, slot) ? slot : n->hot;
+    n->hot = slot != n->last && is_hot(n->map, slot) ? lower(n->map, n->hot, slot) : n->hot;
     if (slot != n->last) {
         count_use(n->map, slot);
     }
     n->last = slot;
-    n->lowest = n->lowest == STORE_NO_SLOT || shard < n->map->owners[n->lowest] ? slot : n->lowest;
+    n->lowest = lower(n->map, n->lowest, slot);
     n->n_shards += !n->has_shard[shard];
     n->has_shard[shard] = true;
 }
@@ -93,7 +99,7 @@ void coordinators_note(struct routed *r, const struct store_request *in)
                       .n_shards = 0};
 
     store_request_each_slot(group_store(router->modules[0].group), in, slot_cb, &n);
-    const unsigned bound = store_request_has_idmp(in) ? n.first : n.hot;
+    const unsigned bound = store_request_has_idmp(in) || work_limits()->first_key_coordinates ? n.first : n.hot;
     r->choice = (struct choice){true, bound != STORE_NO_SLOT, (uint16_t)(bound != STORE_NO_SLOT ? bound : n.lowest)};
     if (n.lowest != STORE_NO_SLOT) {
         update_affinity(r, n.map->owners[n.lowest], n.n_shards >= WIDE_SHARDS);

@@ -3,9 +3,10 @@
 #ifndef LOCKSTEP_LOCKSTEPD_UTIL_WORK_LIMITS_H
 #define LOCKSTEP_LOCKSTEPD_UTIL_WORK_LIMITS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
-/* Each is at least 1. */
+/* Each number is at least 1. */
 struct work_limits {
     unsigned entries_in_flight; /* proposed and not applied yet */
     unsigned round_trips;       /* after which the coordinator's batch takes no further request */
@@ -16,6 +17,7 @@ struct work_limits {
     unsigned slow_commit_us; /* from this commit time on, requests spend CPU time to avoid waiting for a commit */
     /* Estimated work in flight, beyond the time of a commit: while several sessions write, and several users. */
     unsigned window_us, shared_window_us;
+    bool first_key_coordinates; /* that gives more coordinators, and more conflicts */
 };
 
 #define WORK_LIMITS_DEFAULT                                                                                            \

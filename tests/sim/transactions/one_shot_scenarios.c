@@ -8,20 +8,19 @@
 
 #include "cmd/files/commits.h"
 #include "tests/sim/groups/reply_parser.h"
+#include "tests/sim/sim_knobs.h"
 #include "tests/sim/transactions/traps.h"
 
 #define GET_ALL "MGET {a}k {b}k {c}k"
 #define INCR_C_B "MULTI ; INCR {c}k ; INCR {b}k ; EXEC"
 
-/* Makes all slots hot, so that the first key of a request chooses its coordinator. After the moves, the leaders log the
- * new owners, and let no batch lock slots meanwhile. */
+/* The first key of a request chooses its coordinator. After the moves, the leaders log the new owners, and let no batch
+ * lock slots meanwhile. */
 static struct sharded *begin(struct sim_cluster *first)
 {
     struct sharded *s = cross_step_begin(first);
 
-    for (unsigned i = 0; i < 2 * s->n_shards; i++) {
-        cross_step_expect(s, i % s->n_shards, "DEL {a} {A} {b} {B} {c} {C}", "0");
-    }
+    sim_knobs.server.first_key_coordinates = true;
     shard_step_run(s, 2 * SECOND);
     return s;
 }
@@ -87,7 +86,7 @@ static void one_shot_slow_shard(struct sim_cluster *first)
     cross_step_finish(&slow, "OK");
 }
 
-/* The first shard's horizon passes the number of the batch that SHARD_C has not decided. */
+/* The horizon of SHARD_C passes the id of the batch that the first shard has not decided. */
 static void one_shot_horizons(struct sim_cluster *first)
 {
     struct sharded *s = begin(first);
@@ -95,10 +94,10 @@ static void one_shot_horizons(struct sim_cluster *first)
     struct pipeline p;
 
     trap_set(s, &vote);
-    start_at(s, &p, SHARD_C, INCR_C_B);
+    start_at(s, &p, SHARD_A, "MULTI ; INCR {a}k ; INCR {b}k ; EXEC");
     trap_await(s, &vote);
     for (unsigned i = 0; i < 3; i++) {
-        expect_within(s, 10 * MS, SHARD_A, "MSET {a}k 1 {B}k 1", "OK");
+        expect_within(s, 10 * MS, SHARD_C, "MSET {c}k 1 {B}k 1", "OK");
     }
     trap_deliver(s, &vote);
     traps_remove(s);
@@ -225,6 +224,36 @@ static void one_shot_beside_scripts(struct sim_cluster *first)
     s->network.delay_us = 1 * MS;
     produce(s, all, 3, 500 * MS);
     finish_all(s, all, 3, 12);
+}
+
+/* Two coordinators wait for the slow first shard, and keep {b} and {c} locked nearly all the time. */
+static void script_beside_slow_batches(struct sim_cluster *first, const char *keys)
+{
+    struct sharded *s = begin(first);
+    struct producer slow[] = {{.shard = SHARD_B, .line = "MSET {B}k 1 {c}k 1 {A}k 1"},
+                              {.shard = SHARD_C, .line = "MSET {C}k 1 {b}k 1 {a}k 1"}};
+    struct pipeline script;
+    char line[128];
+
+    slow_down_disk(s, SHARD_A, 100 * MS);
+    produce(s, slow, 1, 50 * MS);
+    produce(s, slow, 2, 500 * MS);
+    (void)snprintf(line, sizeof line, "EVAL return`redis.call('del',KEYS[1])+redis.call('del',KEYS[2]) 2 %s", keys);
+    start_at(s, &script, SHARD_A, line);
+    produce(s, slow, 2, 1500 * MS);
+    shard_step_require(s, script.n_replies == 1, "a script keeps one slot while it waits for the next");
+    cross_step_finish(&script, "2");
+    finish_all(s, slow, 2, 3);
+}
+
+static void one_shot_script_ascends(struct sim_cluster *first)
+{
+    script_beside_slow_batches(first, "{b}k {c}k");
+}
+
+static void one_shot_script_descends(struct sim_cluster *first)
+{
+    script_beside_slow_batches(first, "{c}k {b}k");
 }
 
 /* SHARD_C is slow, and a batch that waits for it always has a slot of SHARD_B. One request shares {A} with it, and a
@@ -467,6 +496,9 @@ const struct sim_scenario sim_scenarios_one_shot[] = {
     {"one-shot-wide-write", "a write within one shard needs them", 1, 2, one_shot_wide_write},
     {"one-shot-pipeline", "a pipeline has requests for both lanes", 1, 2, one_shot_pipeline},
     {"one-shot-beside-scripts", "interactive batches need the same slots all the time", 1, 2, one_shot_beside_scripts},
+    {"one-shot-script-ascends", "a script needs two slots that slow batches lock in turns", 1, 2,
+     one_shot_script_ascends},
+    {"one-shot-script-descends", "the same, and it uses the higher shard first", 1, 2, one_shot_script_descends},
     {"one-shot-slow-bystanders", "requests wait for a slow batch, and others share their slots", 1, 2,
      one_shot_slow_bystanders},
     {"one-shot-next-pipeline", "a connection has used a shard that is slow now", 1, 2, one_shot_next_pipeline},

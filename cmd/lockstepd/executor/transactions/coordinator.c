@@ -56,6 +56,25 @@ void coordinator_probe(struct executor *ex, unsigned shard)
     notify(ex, shard, txn_leader(ex, shard), TXN_PROBE);
 }
 
+void coordinator_meet_lock(struct executor *ex, unsigned shard)
+{
+    struct coordinator *c = &ex->transactions->coordinator;
+
+    for (unsigned other = 0; other < STORE_SHARDS_MAX && !PLANT(PLANT_RESERVATION_LAPSES); other++) {
+        const bool is_due = c->has_reserved[other] && other != shard;
+        if (is_due && other == 0) {
+            claims_renew_reservation(ex, TXN_RESERVATION_RENEWED);
+        } else if (is_due) {
+            struct txn_head head = head_for(ex, other, TXN_OUTCOME);
+            head.number = other < shard ? TXN_RESERVATION_RENEWED : TXN_RESERVATION_ENDS;
+            c->has_reserved[other] = find_horizon(ex, &head.id) &&
+                                     txn_send(ex, other, txn_leader(ex, other), head, (struct txn_body){0}) &&
+                                     other < shard;
+        }
+    }
+    c->has_reserved[shard] = true;
+}
+
 void coordinator_batch_ends(struct executor *ex)
 {
     struct coordinator *c = &ex->transactions->coordinator;

@@ -30,6 +30,10 @@ enum txn_kind {
     TXN_CONFLICT /* the slot `number` is not available. In TXN_WORKING, that is the slot for which the branch waits */
 };
 
+/* The `number` of an interactive batch's TXN_OUTCOME says what becomes of the slots that the receiver has reserved for
+ * the next run (one_shot/claims.h). Older nodes send 0, and ignore it. */
+enum txn_reservation { TXN_RESERVATION_UNCHANGED, TXN_RESERVATION_RENEWED, TXN_RESERVATION_ENDS };
+
 /* Part of the format. Older nodes send none, and ignore them. */
 enum txn_flags {
     /* From the coordinator. */

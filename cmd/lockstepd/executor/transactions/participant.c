@@ -321,6 +321,8 @@ void participant_receive(struct executor *ex, uint64_t node, const struct txn_he
         p->prober = node;
     } else if (head->kind != TXN_OUTCOME) {
         take_frame(ex, node, head, body);
+    } else {
+        claims_renew_reservation(ex, head->number);
     }
 }
 

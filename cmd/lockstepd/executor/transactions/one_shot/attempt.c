@@ -47,7 +47,7 @@ static bool find_horizon(const struct executor *ex, const struct txn_lane *lane,
     const uint64_t number = (uint64_t)source_of(ex, lane) << STORE_BATCH_SOURCE_SHIFT | (a->decided + 1);
     *horizon = a->stage != ATTEMPT_NEW
                    ? a->id
-                   : (struct store_batch_id){store_batch_era(store), replica_term(ex->replica), number};
+                   : (struct store_batch_id){store_one_shot_era(store), replica_term(ex->replica), number};
     horizon->number += PLANT(PLANT_HORIZON_EARLY) && a->stage == ATTEMPT_COMMITTING;
     return (replica_is_leader(ex->replica) || PLANT(PLANT_HORIZON_BEFORE_BARRIER)) && horizon->term != a->doubtful_term;
 }

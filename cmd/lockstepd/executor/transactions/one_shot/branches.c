@@ -122,7 +122,7 @@ static void take_outcome(struct executor *ex, const struct txn_head *head)
 {
     const unsigned own = store_batch_source(head->id);
 
-    for (unsigned source = own; source < (PLANT(PLANT_HORIZON_SHARED) ? STORE_BATCH_SOURCES : own + 1);
+    for (unsigned source = PLANT(PLANT_HORIZON_SHARED) ? own % STORE_BATCH_LANES : own; source <= own;
          source += STORE_BATCH_LANES) {
         struct source_outcome *o = &ex->transactions->branches.sources[source];
         o->term = replica_term(ex->replica);

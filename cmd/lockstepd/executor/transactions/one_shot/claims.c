@@ -185,12 +185,25 @@ void claims_end_reservation(struct executor *ex, const struct slot_set *used)
     }
 }
 
+void claims_renew_reservation(struct executor *ex, unsigned what)
+{
+    struct claims *c = &ex->transactions->claims;
+
+    if (c->reserved_until_us != 0 && what == TXN_RESERVATION_ENDS) {
+        end_reservation(c);
+    } else if (c->reserved_until_us != 0 && what == TXN_RESERVATION_RENEWED && !c->reports_unlock) {
+        c->reserved_until_us = exec_now_us(ex) + txn_timeout_us(ex);
+    }
+}
+
+/* Free slots stay reserved for an election timeout, since the next run may wait for several commits of the first shard.
+ */
 static void advance_reservation(struct executor *ex, struct claims *c)
 {
     if (c->reports_unlock && slot_set_first_common(&c->reserved, store_locks(ex->config.store)) == KEY_SLOTS &&
         !is_claimed(c, &c->reserved, false)) {
         c->reports_unlock = false;
-        c->reserved_until_us = exec_now_us(ex) + txn_timeout_us(ex) / CHECKS;
+        c->reserved_until_us = exec_now_us(ex) + txn_timeout_us(ex) / (PLANT(PLANT_RESERVATION_LAPSES) ? CHECKS : 1);
         blocked_writes_end_backoff(ex);
         participant_report_ready(ex);
     }

@@ -70,6 +70,8 @@ void claims_want(struct executor *ex, const struct store_request *request);
 /* Call when a speculation has failed at this slot, which it had not declared; STORE_NO_SLOT: it needs all. If a lock
  * or a claim was the reason, the slot is kept free for the next run, and the first shard hears when that may begin. */
 void claims_reserve(struct executor *ex, unsigned slot);
+/* Takes an enum txn_reservation. */
+void claims_renew_reservation(struct executor *ex, unsigned what);
 /* Call when an interactive speculation has used these slots. */
 void claims_end_reservation(struct executor *ex, const struct slot_set *used);
 
