@@ -1,5 +1,15 @@
 """Part "cloud": the latency of writes at a fixed rate, with the disks and links of a cloud region. All systems get their
-delays from the same two programs (slow_disk.c, slow_link.c), and their load from the same generator."""
+delays from the same two programs (slow_disk.c, slow_link.c), and their load from the same generator.
+
+Each sync is delayed by 1 or 5 ms, a node gets at most 3,000 syncs per second, and a round trip between nodes takes 1
+ms. Clients reach the leader without a delay. Concurrent syncs wait in parallel; on a disk that serializes them,
+Lockstep's overlapping log writes gain nothing. A run fails if syncs or replication bypass the delays.
+
+The load is an open loop of 1,000 writes per second with Poisson arrivals, in three rounds of 3.5 s. Latency counts from
+the time at which a request was due. Valkey's replicas also sync each write, and each SET is pipelined with WAITAOF 1 1
+0, so it is durable on a majority. Syncs per second are those of the busiest node. The delays come on top of the real
+disk, so one stall of that disk decides the p99. The part takes about two minutes, and needs Linux 5.19.
+"""
 
 import contextlib
 import os

@@ -1,4 +1,7 @@
-"""The part "json" of the comparison: what JSON documents cost beside strings, in the leader's CPU time and in memory."""
+"""The part "json" of the comparison: what JSON documents cost beside strings, in the leader's CPU time and in memory.
+
+Memory is used_memory_dataset for 30 to 40 MB of documents. An order consists of records of 100 bytes.
+"""
 
 import contextlib
 import itertools

@@ -1,4 +1,8 @@
-"""Scenario "encryption": the CPU time of a backup into a directory, with and without a key file."""
+"""Scenario "encryption": the CPU time of a backup into a directory, with and without a key file.
+
+Snapshots are compressed first, so data that can't be compressed costs most. `backup` encrypts what it receives;
+`autobackup` takes a pass of its own, and also decrypts the previous backup to replay the log on it.
+"""
 
 import json
 import os

@@ -1,5 +1,10 @@
 """The part "merge" of the comparison: keys of a merge prefix beside keys with a home region, in one cluster and in
-interleaved rounds. Measures latency, CPU time and memory."""
+interleaved rounds. Measures latency, CPU time and memory.
+
+There are three regions. Memory is measured with one node per region: a group's bytes are what maxmemory counts, and the
+RSS is that of a node, which holds all three merge groups. Writes have three nodes per region, and round trips of 100
+ms.
+"""
 
 import collections
 import contextlib

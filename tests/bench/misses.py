@@ -1,4 +1,17 @@
-"""Part "misses" of compare.py: replays traces against a full cache, and counts the misses of each eviction policy."""
+"""Part "misses" of compare.py: replays traces against a full cache, and counts the misses of each eviction policy.
+
+A client reads keys through a follower, 100 at a time, and writes 1,000 bytes to each key that it has missed. Each
+server gets the maxmemory that it needs for a tenth of the trace's keys. The misses are those of the second half of up
+to 300,000 requests. S3-FIFO and exact LRU are simulated. Valkey's LRU counts in seconds and its LFU decays in minutes,
+so its figures depend on the speed of the replay.
+
+The Zipf traces are generated, with an exponent of 0.9. In one, every fifth key is never used again; in the other, all
+keys change four times. Name other traces as in `--trace web07.trace.xz:4`, with the bytes per key. A full --report
+without --trace leaves this part out. LFU's constants were chosen with the Zipf traces and these of Caffeine's simulator
+(https://github.com/ben-manes/caffeine), among others: web07, web12, orm-busy and orm-night, a web shop's pages and
+database objects by headissue GmbH, Jens Wilke (CC BY 4.0; 4 bytes per key); w106, disk blocks by CloudPhysics (4); and
+scarab-recs, recommendations by Scarab Research (8).
+"""
 
 import contextlib
 import itertools

@@ -1,5 +1,11 @@
 """The part "sync" of the comparison: the latency, throughput and memory of lockstep-sync. Everything is observed from
-outside of it, and every run checks what has arrived."""
+outside of it, and every run checks what has arrived.
+
+Latency runs from sending COMMIT until a client that tracks the key is notified, while pgbench aims at 5,000 changes per
+second. A backlog of 64-byte values builds up while the destination is down (killed; the broker is frozen), and its time
+runs from the connector's start until the last change has arrived. Rows (10 per commit) and records become hashes. The
+large transaction invalidates keys, of which one in 1,000 exists. PostgreSQL has fsync on, and Kafka one broker.
+"""
 
 import contextlib
 import functools
