@@ -239,9 +239,12 @@ static void script_beside_slow_batches(struct sim_cluster *first, const char *ke
     produce(s, slow, 1, 50 * MS);
     produce(s, slow, 2, 500 * MS);
     (void)snprintf(line, sizeof line, "EVAL return`redis.call('del',KEYS[1])+redis.call('del',KEYS[2]) 2 %s", keys);
-    start_at(s, &script, SHARD_A, line);
-    produce(s, slow, 2, 1500 * MS);
-    shard_step_require(s, script.n_replies == 1, "a script keeps one slot while it waits for the next");
+    pipeline_connect(&script, shard_step_leader(s, SHARD_A), false);
+    for (unsigned i = 0; i < 4; i++) {
+        cross_step_send(&script, line);
+        produce(s, slow, 2, 1500 * MS);
+        shard_step_require(s, script.n_replies == script.n_sent, "a script keeps one slot while it waits for the next");
+    }
     cross_step_finish(&script, "2");
     finish_all(s, slow, 2, 3);
 }
