@@ -147,6 +147,7 @@ enum plant {
     PLANT_RETIRES_COORDINATOR,      /* a shard is retired while others hold its batches */
     PLANT_SCRIPTS_PASS_CLAIMS,      /* an interactive batch takes the slots of a granted claim */
     PLANT_RESERVATION_LAPSES,       /* a reservation of slots is short, and never renewed */
+    PLANT_RESERVATION_STAYS,        /* a reservation of slots outlasts its script */
     PLANT_WAITERS_STOP_ALL,         /* a request that waits for a slow batch keeps fast ones from its other slots */
     PLANT_SLOW_SLOTS_STAY,          /* a slot stays in the slow lane while that has any requests */
     PLANT_ONE_LANE,                 /* requests for slow shards share a batch with all others */

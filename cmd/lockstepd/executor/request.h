@@ -206,6 +206,7 @@ struct exec_history {
     bool asks_leader;     /* a read that timed out waiting for this node's replica */
     bool may_be_executed; /* an earlier attempt may have run, and this node's log can't tell */
     bool has_had_turn;    /* it has left its batch at the end of a coordinator's round, which sets its place */
+    uint32_t ticket;      /* since it has met a lock (transactions/one_shot/reservations.h); else 0 */
     bool is_metered;      /* a pass has counted it as a command (transactions/one_shot/attempt.h) */
     bool is_prefetched;   /* the reads of its cold values have been started (work/cold.h) */
     bool has_met_backlog; /* its last speculation met overdue expiry work (writes/reclaim.h) */

@@ -259,6 +259,23 @@ static void one_shot_script_descends(struct sim_cluster *first)
     script_beside_slow_batches(first, "{c}k {b}k");
 }
 
+/* The script meets the lock of {b}, and does not need that slot when it runs again. */
+static void one_shot_script_turns(struct sim_cluster *first)
+{
+    struct sharded *s = begin(first);
+    struct trap outcomes;
+    struct pipeline script;
+
+    hold_committed(s, &outcomes);
+    start_at(s, &script, SHARD_A, "EVAL return`redis.call('get',KEYS[1])or`redis.call('incr','{b}k') 2 {a}k {C}k");
+    shard_step_run(s, 20 * MS);
+    cross_step_expect(s, SHARD_A, "SET {a}k done", "OK");
+    traps_remove(s);
+    cross_step_finish(&script, "done");
+    cross_step_expect(s, SHARD_B, "GET {b}k", "1");
+    expect_within(s, 10 * MS, SHARD_C, INCR_C_B, "2 2");
+}
+
 /* SHARD_C is slow, and a batch that waits for it always has a slot of SHARD_B. One request shares {A} with it, and a
  * read of all keys waits for its lock. Neither keeps later requests for {A} and {B} waiting. */
 static void one_shot_slow_bystanders(struct sim_cluster *first)
@@ -502,6 +519,7 @@ const struct sim_scenario sim_scenarios_one_shot[] = {
     {"one-shot-script-ascends", "a script needs two slots that slow batches lock in turns", 1, 2,
      one_shot_script_ascends},
     {"one-shot-script-descends", "the same, and it uses the higher shard first", 1, 2, one_shot_script_descends},
+    {"one-shot-script-turns", "a script no longer needs the slot that it has waited for", 1, 2, one_shot_script_turns},
     {"one-shot-slow-bystanders", "requests wait for a slow batch, and others share their slots", 1, 2,
      one_shot_slow_bystanders},
     {"one-shot-next-pipeline", "a connection has used a shard that is slow now", 1, 2, one_shot_next_pipeline},

@@ -56,23 +56,14 @@ void coordinator_probe(struct executor *ex, unsigned shard)
     notify(ex, shard, txn_leader(ex, shard), TXN_PROBE);
 }
 
-void coordinator_meet_lock(struct executor *ex, unsigned shard)
+void coordinator_send_reservation(struct executor *ex, unsigned shard, unsigned what)
 {
-    struct coordinator *c = &ex->transactions->coordinator;
+    struct txn_head head = head_for(ex, shard, TXN_OUTCOME);
 
-    for (unsigned other = 0; other < STORE_SHARDS_MAX && !PLANT(PLANT_RESERVATION_LAPSES); other++) {
-        const bool is_due = c->has_reserved[other] && other != shard;
-        if (is_due && other == 0) {
-            claims_renew_reservation(ex, TXN_RESERVATION_RENEWED);
-        } else if (is_due) {
-            struct txn_head head = head_for(ex, other, TXN_OUTCOME);
-            head.number = other < shard ? TXN_RESERVATION_RENEWED : TXN_RESERVATION_ENDS;
-            c->has_reserved[other] = find_horizon(ex, &head.id) &&
-                                     txn_send(ex, other, txn_leader(ex, other), head, (struct txn_body){0}) &&
-                                     other < shard;
-        }
+    head.number = what;
+    if (find_horizon(ex, &head.id)) {
+        (void)txn_send(ex, shard, txn_leader(ex, shard), head, (struct txn_body){0});
     }
-    c->has_reserved[shard] = true;
 }
 
 void coordinator_batch_ends(struct executor *ex)

@@ -34,19 +34,14 @@ struct coordinator {
     /* Sets of shards. */
     uint64_t participants, awaited, voted;
     uint64_t failed;
-    bool has_reserved[STORE_SHARDS_MAX]; /* the shard may keep slots for a run that has met a lock */
-    uint64_t writers, holding_up;        /* shards that write, and shards where other work waits (TXN_BLOCKS_WORK) */
-    uint64_t began_us;                   /* when the first frame was sent */
+    uint64_t writers, holding_up; /* shards that write, and shards where other work waits (TXN_BLOCKS_WORK) */
+    uint64_t began_us;            /* when the first frame was sent */
     unsigned round_trips, requests;
     uint64_t full_us;  /* the end of the round; 0: none has begun */
     uint64_t alive_us; /* when the participants are next notified that the batch still runs */
     struct common_time time;
     struct coordinator_part parts[STORE_SHARDS_MAX];
 };
-
-/* A run has met a lock or a claim of this shard. Lower shards keep their reservations, and higher ones end theirs. So
- * reservations are made in the order of claims, and can't deadlock with them. */
-void coordinator_meet_lock(struct executor *ex, unsigned shard);
 
 /* --- On the scripts' stack ---------------------------------------------------------------------------------------- */
 
@@ -71,6 +66,8 @@ void coordinator_batch_ends(struct executor *ex);
 /* Call between two batches. True, once, if the round is over and a backlog is left. */
 bool coordinator_ends_round(struct executor *ex);
 /* Ask the leader of a silent shard to report when it is ready. */
+/* Sends an enum txn_reservation. */
+void coordinator_send_reservation(struct executor *ex, unsigned shard, unsigned what);
 void coordinator_probe(struct executor *ex, unsigned shard);
 
 #endif

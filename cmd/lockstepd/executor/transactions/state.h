@@ -7,6 +7,7 @@
 #include "cmd/lockstepd/executor/transactions/blocked_writes.h"
 #include "cmd/lockstepd/executor/transactions/one_shot/branches.h"
 #include "cmd/lockstepd/executor/transactions/one_shot/lanes.h"
+#include "cmd/lockstepd/executor/transactions/one_shot/reservations.h"
 #include "cmd/lockstepd/executor/transactions/one_shot/rounds.h"
 #include "cmd/lockstepd/executor/transactions/participant.h"
 #include "cmd/lockstepd/executor/transactions/transactions.h"
@@ -27,6 +28,7 @@ struct transactions {
     struct blocked_writes blocked_writes;
     struct lanes lanes;
     struct claims claims;
+    struct reservations reservations;
     struct rounds rounds;
     struct branches branches;
 };

@@ -36,9 +36,10 @@ static enum exec_outcome outcome_of(struct executor *ex, struct exec_request *wr
         }
         return EXEC_FOREIGN_KEY;
     case STORE_FAILURE_BUSY:
-        if (write->reach != EXEC_REACH_ONE_SHOT && store_shard(ex->config.store) == 0) {
-            coordinator_meet_lock(ex, (failure->slot < KEY_SLOTS ? lanes_owner(ex, failure->slot) : failure->shard) %
-                                          STORE_SHARDS_MAX);
+        if (write->reach != EXEC_REACH_ONE_SHOT) {
+            reservations_meet_lock(ex, write,
+                                   (failure->slot < KEY_SLOTS ? lanes_owner(ex, failure->slot) : failure->shard) %
+                                       STORE_SHARDS_MAX);
         }
         return blocked_writes_await_slot(ex, write, failure->slot);
     case STORE_FAILURE_BROKEN:

@@ -344,6 +344,19 @@ static bool accepts_more(struct executor *ex, const struct exec_request *next, c
     return !s->has_overrun && !(coordinates && s->n_run > 0 && coordinator_is_full(ex));
 }
 
+/* Call it when the speculation has succeeded. */
+static void end_reservations(struct executor *ex)
+{
+    const struct exec_request *request = NULL;
+
+    for (unsigned i = 0; i < ex->scripts.n_run && (request = batch_next_write(ex->scripts.batch, request)) != NULL;
+         i++) {
+        if (request->history.ticket != 0) {
+            reservations_end(ex, request->history.ticket);
+        }
+    }
+}
+
 /* False: the speculation has failed. */
 static bool run_requests(struct executor *ex, struct store_batch *effects)
 {
@@ -454,6 +467,9 @@ static bool speculate(struct executor *ex, struct exec_batch *batch, struct stor
     growth.bytes = saturating_sub(growth.bytes, s->reserved_bytes);
     if (has_run && !s->gives_up) {
         admission_reserve(batch, growth);
+    }
+    if (has_run && !s->gives_up && transactions_are_on(ex) && ex->transactions->reservations.n_tickets != 0) {
+        end_reservations(ex);
     }
     return has_run;
 }
