@@ -118,11 +118,18 @@ bool replica_receive(struct replica *r, uint64_t from, uint64_t connection, cons
     if (!message_decode(frame, len, &m, r->receive.entries)) {
         return false;
     }
+    if (!r->started || from == r->receive.unintroduced) {
+        /* An append is dropped with the starts of terms that go before it (repair/loss.h). */
+        if (m.type == MESSAGE_TERM_START || from == r->receive.unintroduced) {
+            r->receive.unintroduced = m.type == MESSAGE_TERM_START ? from : 0;
+        }
+        return true;
+    }
     struct replica_peer *peer = replica_peer_by_id(r, from);
-    if (peer == NULL && r->started && may_listen_to(r, from, &m)) {
+    if (peer == NULL && may_listen_to(r, from, &m)) {
         peer = replica_peer_add(r, from);
     }
-    if (r->dead || !r->started || peer == NULL || !replica_peer_note_contact(peer, connection)) {
+    if (r->dead || peer == NULL || !replica_peer_note_contact(peer, connection)) {
         return true; /* dropped, as the network may */
     }
     r->receive.frames++;

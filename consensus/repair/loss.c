@@ -168,7 +168,7 @@ void replica_loss_send_term_starts(struct replica *r, uint64_t peer)
 void replica_loss_introduce(struct replica *r, struct replica_peer *peer)
 {
     if (peer->loss.starts_term != r->core.term && peer->connected) {
-        peer->loss.starts_term = r->core.term;
+        peer->loss.starts_term = peer->has_contact ? r->core.term : 0;
         replica_loss_send_term_starts(r, peer->id);
     }
 }

@@ -40,7 +40,8 @@ bool replica_loss_contradicts(const struct replica *r, struct log_position entry
 /* Call when the commit index has advanced. Notes where terms begin, since that outlasts the log's compaction. */
 void replica_loss_committed(struct replica *r);
 /* Call before each append and pre-vote. The first in a term or on a link could match a log of another history, so the
- * starts of terms go before it. */
+ * starts of terms go before it. They are repeated until the peer has sent a frame, since it drops all before it starts.
+ */
 void replica_loss_introduce(struct replica *r, struct replica_peer *peer);
 void replica_loss_unlinked(struct replica_peer *peer);
 /* Call before offering a snapshot, which the peer could not compare with its log otherwise. */
