@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "cmd/lockstep/storage/durable.h"
 
 #define HOST_NAME_LEN_MAX 253u /* RFC 1035 */
 #define NAMES_BYTES ((1 + AUTHORITY_HOSTS_MAX) * (sizeof ",DNS:" + HOST_NAME_LEN_MAX))
@@ -61,7 +62,7 @@ static bool write_pem(const char *path, struct pem pem, char *error)
                         : pem.list != NULL ? PEM_write_X509_CRL(file, pem.list)
                                            : PEM_write_PKCS8PrivateKey(file, pem.key, NULL, NULL, 0, NULL, NULL);
     const bool synced = written == 1 && fflush(file) == 0 && fsync(fd) == 0;
-    if (fclose(file) != 0 || !synced || rename(temporary, path) != 0) {
+    if (fclose(file) != 0 || !synced || !durable_rename(temporary, path)) {
         (void)FAIL_WITH(error, "%.300s: %s", path, strerror(errno));
         (void)unlink(temporary);
         return false;

@@ -17,6 +17,7 @@
 #include "base/text.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/terminal.h"
+#include "cmd/lockstep/storage/durable.h"
 
 #define TAR_BLOCK 512u
 #define OUTPUT_BYTES 16384u
@@ -89,7 +90,7 @@ bool bundle_write_file(const char *path, unsigned mode, const void *bytes, size_
     if (fd < 0) {
         return fail(path);
     }
-    const bool ok = (write_all(fd, bytes, len) && fsync(fd) == 0 && rename(temporary, path) == 0) || fail(path);
+    const bool ok = (write_all(fd, bytes, len) && fsync(fd) == 0 && durable_rename(temporary, path)) || fail(path);
     (void)close(fd);
     return ok;
 }

@@ -17,6 +17,7 @@
 #include "cmd/lockstep/storage/keys.h"
 #include "store/export.h"
 #include "store/rdb.h"
+#include "cmd/lockstep/storage/durable.h"
 
 #define TIMEOUT_MS_DEFAULT 5000
 #define REPORTS_MAX 10u
@@ -166,7 +167,7 @@ static int save(struct export *export)
         ok = (group_data_load(&export->dataset, i, write_cb, &figures) || refuse("", export->dataset.error)) &&
              (export->write_errno == 0 || refuse(part, strerror(export->write_errno)));
     }
-    ok = ok && ((fflush(export->file) == 0 && fsync(fileno(export->file)) == 0 && rename(part, export->path) == 0) ||
+    ok = ok && ((fflush(export->file) == 0 && fsync(fileno(export->file)) == 0 && durable_rename(part, export->path)) ||
                 refuse(export->path, strerror(errno)));
     (void)fclose(export->file);
     if (!ok) {

@@ -28,6 +28,21 @@ bool durable_sync_parent(const char *path)
     return close(fd) == 0 && ok;
 }
 
+bool durable_rename(const char *from, const char *to)
+{
+    if (rename(from, to) != 0) {
+        return false;
+    }
+    if (durable_sync_parent(to)) {
+        return true;
+    }
+    if (errno != EACCES && errno != EINVAL) {
+        return false;
+    }
+    sync(); /* the directory may be written but not read, or its file system can't sync one */
+    return true;
+}
+
 bool durable_inherit(int fd, const char *path)
 {
     struct stat old, own;

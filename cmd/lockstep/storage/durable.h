@@ -6,6 +6,8 @@
 
 /* Makes the name durable. */
 bool durable_sync_parent(const char *path);
+/* Renames, and makes the new name durable. */
+bool durable_rename(const char *from, const char *to);
 /* Gives a file the owner, group and mode of the one that it will replace. */
 bool durable_inherit(int fd, const char *path);
 /* Fails with EEXIST if `to` exists. Some FUSE file systems have neither an exclusive rename nor hard links. There,

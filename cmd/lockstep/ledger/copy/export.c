@@ -12,6 +12,7 @@
 #include "cmd/lockstep/ledger/trailer.h"
 #include "cmd/lockstep/redis/files/temporary.h"
 #include "cmd/lockstep/storage/storage.h"
+#include "cmd/lockstep/storage/durable.h"
 
 #define WRITE_BYTES ((size_t)1 << 20)
 
@@ -106,7 +107,7 @@ static bool finish(struct exporter *e, char digest[TRAILER_DIGEST_MAX])
     trailer_cover(e->sum, &e->lines);
     trailer_digest(e->sum, digest);
     trailer_write(&e->lines, digest);
-    return flush(e) && ((fsync(e->fd) == 0 && rename(e->part, e->options->operand) == 0) || fail_file(e));
+    return flush(e) && ((fsync(e->fd) == 0 && durable_rename(e->part, e->options->operand)) || fail_file(e));
 }
 
 static bool begin(struct exporter *e)
