@@ -199,9 +199,11 @@ def an_init_stops_beside_one_with_other_hosts():
 
 @test
 def a_member_returns_to_the_pool_when_its_peers_have_moved():
-    with Pool(5, 1) as pool:
+    with Pool(3, 1) as pool:
         pool.run("init", "--shards", 1)
         for host, rest in (1, (2, 3, 4)), (2, (3, 4, 5)):
+            pool.start(host + 3)
+            wait_for(lambda new=host + 3: pool.counts("free") == {new: 1}, what="the new host")
             pool.kill(host)
             pool.expect_members(dict.fromkeys(rest, 1))
         pool.start(1)
