@@ -181,6 +181,7 @@ struct replica_snapshot_config {
      * does not matter. */
     uint64_t log_bytes;
     uint32_t age_s;       /* a snapshot is also due at this age, if anything was applied since; 0: never */
+    bool age_grows;       /* that age is longer for a dataset whose snapshots take long */
     uint64_t rate;        /* bytes of data written per second, 0: no limit */
     uint64_t ship_rate;   /* bytes of snapshots sent per second, to all nodes together, 0: no limit */
     uint64_t keep_bytes;  /* bytes of log kept before a snapshot, for lagging followers */

@@ -8,7 +8,8 @@
  * - The dataset has shrunk to a fraction of what it was since the last snapshot, as after a mass expiry, which adds
  *   little to the log. A restart would build all of it, only to delete it again. This case and the one before wait
  *   until expiry has caught up: the snapshot would be full of dead keys.
- * - The last snapshot is old enough.
+ * - The last snapshot is old enough. One changed key is enough to write the whole dataset again, so with `age_grows`
+ *   the age is at least AGE_TIMES as long as a snapshot takes.
  * - Disk space runs low. Only after a snapshot can a part of the log be dropped.
  *
  * All replicas see the same log, so they would all write at the same time. Therefore the leader gives a permit to one
@@ -35,6 +36,8 @@
  * as the last one took. */
 #define FULL_PAUSE_US 10000000u
 #define FULL_PAUSE_TIMES 10u
+
+#define AGE_TIMES 20u
 
 /* The dataset counts as shrunk if its peak exceeds SHRUNK_TIMES * its present size + SHRUNK_BYTES. */
 #define SHRUNK_TIMES 4u
@@ -78,10 +81,25 @@ static uint64_t log_bytes_due(const struct replica *r)
     return is_slow ? smaller_due(due, replica_compaction_bytes_since(r)) : due;
 }
 
+/* How long the last snapshot took. Until this process has taken one, the configured rate gives an estimate. */
+static uint64_t snapshot_duration_us(const struct replica *r)
+{
+    const uint64_t took_us = replica_take_took_us(r), rate = r->config.snapshots.rate;
+
+    return took_us != 0 || rate == 0 ? took_us : min_u64(r->schedule.dataset / rate, UINT32_MAX) * 1000000;
+}
+
+static uint64_t age_us_configured(const struct replica *r)
+{
+    const uint64_t age_us = (uint64_t)r->config.snapshots.age_s * 1000000;
+
+    return age_us != 0 && r->config.snapshots.age_grows ? max_u64(age_us, AGE_TIMES * snapshot_duration_us(r)) : age_us;
+}
+
 /* A full disk takes only commands that free memory. They make the next snapshot smaller, but hardly add to the log. */
 static uint64_t age_us_due(const struct replica *r)
 {
-    const uint64_t configured = (uint64_t)r->config.snapshots.age_s * 1000000;
+    const uint64_t configured = age_us_configured(r);
 
     return replica_space_left(r) > 0
                ? configured

@@ -228,6 +228,49 @@ START_TEST(age_asks_for_one_if_anything_changed)
 }
 END_TEST
 
+/* Changes the dataset, and returns the number of snapshots `seconds` later. */
+static uint64_t snapshots_after(uint64_t seconds)
+{
+    write_entries(1);
+    for (uint64_t i = 0; i < seconds * 10; i++) {
+        mem_env_advance(mem, 99000);
+        turns(1);
+    }
+    turns(50);
+    return look().snapshots_taken;
+}
+
+START_TEST(the_first_age_follows_from_the_dataset_and_the_rate)
+{
+    snapshots.dataset_bytes = content_cb;
+    content = 3u << 20;
+    config.snapshots = (struct replica_snapshot_config){.age_s = 1, .age_grows = true, .rate = 1u << 20};
+    replica_snapshot_configure(replica, &config.snapshots);
+    ck_assert_uint_eq(snapshots_after(58), 0);
+    ck_assert_uint_eq(snapshots_after(3), 1);
+    ck_assert_uint_eq(snapshots_after(2), 2); /* that one was quick, so the configured age holds */
+}
+END_TEST
+
+START_TEST(a_slow_snapshot_puts_off_the_next_unless_the_age_is_fixed)
+{
+    const bool grows = _i == 1;
+    struct asked asked;
+
+    write_entries(1);
+    ask(&asked);
+    replica_iteration_end(replica);
+    mem_env_advance(mem, 2000000); /* the disk does nothing */
+    turns(50);
+    ck_assert_uint_eq(look().snapshots_taken, 1);
+    config.snapshots.age_s = 30;
+    config.snapshots.age_grows = grows;
+    replica_snapshot_configure(replica, &config.snapshots);
+    ck_assert_uint_eq(snapshots_after(38), grows ? 1 : 2);
+    ck_assert_uint_eq(snapshots_after(4), 2);
+}
+END_TEST
+
 /* --- The log ------------------------------------------------------------------------------------------------------ */
 
 START_TEST(the_log_before_it_goes)
@@ -672,6 +715,8 @@ int main(void)
     tcase_add_test(tcase, shrunk_content_asks_for_one_until_one_succeeds);
     tcase_add_test(tcase, content_that_is_still_shrinking_asks_for_none);
     tcase_add_test(tcase, age_asks_for_one_if_anything_changed);
+    tcase_add_test(tcase, the_first_age_follows_from_the_dataset_and_the_rate);
+    tcase_add_loop_test(tcase, a_slow_snapshot_puts_off_the_next_unless_the_age_is_fixed, 0, 2);
     tcase_add_test(tcase, the_log_before_it_goes);
     tcase_add_test(tcase, what_is_kept_for_followers_stays);
     tcase_add_test(tcase, outrun_by_writes_it_is_tried_again);

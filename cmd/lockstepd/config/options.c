@@ -217,7 +217,8 @@ static const struct config_option options[] = {
      "when a shorter log takes as long to replay, and when the data has shrunk to a quarter, and by 16 MB. 0: sizes do "
      "not matter."},
     {"snapshot-age", CONFIG_NUMBER32, FIELD(snapshot_age_s), 0, YEAR_S, "3600", CONFIG_NODE,
-     "Take a snapshot when the last one is this many seconds old and data has changed. 0: its age does not matter."},
+     "Take a snapshot when the last one is this many seconds old and data has changed. Unless this option is set, the "
+     "node also waits 20 times as long as the last snapshot took. 0: its age does not matter."},
     {"snapshot-rate", CONFIG_SIZE64, FIELD(snapshot_rate), 0, TIB, "48mb", CONFIG_NODE,
      "Data written to a snapshot per second. A lower rate slows clients down less and takes longer. 0: no limit."},
     {"snapshot-transfer-rate", CONFIG_SIZE64, FIELD(snapshot_transfer_rate), 0, TIB, "64mb", CONFIG_NODE,

@@ -40,9 +40,11 @@ void config_changes_get(const struct config *config, struct config_changes *chan
         (void)normalize(option, option->fallback, fallback, sizeof fallback);
         changes->at[changes->n].option = option;
         changes->at[changes->n].included = config_is_set_per_node(option) && config->included[i];
+        /* For these options, a value that is given means something else than the same value by default. */
+        const bool given_matters = config->inherited[i] || strcmp(option->name, "snapshot-age") == 0;
         changes->at[changes->n].add =
             config_is_set_per_node(option) &&
-            (config->included[i] || (config->inherited[i] ? config->given[i] : strcmp(value, fallback) != 0));
+            (config->included[i] || (given_matters ? config->given[i] : strcmp(value, fallback) != 0));
         changes->n++;
     }
 }

@@ -336,6 +336,7 @@ static struct group_settings settings_of(const struct config *c)
         .space_reserve_bytes = c->space_reserve_bytes,
         .snapshots = {.log_bytes = c->snapshot_log_bytes,
                       .age_s = c->snapshot_age_s,
+                      .age_grows = !config_is_given(c, config_option_find("snapshot-age")),
                       .rate = c->snapshot_rate,
                       .ship_rate = c->snapshot_transfer_rate,
                       .keep_bytes = c->log_keep_bytes,
