@@ -359,6 +359,40 @@ START_TEST(a_reader_reads_ahead_within_a_bound)
 }
 END_TEST
 
+START_TEST(a_reader_reads_the_file_once_however_well_it_is_compressed)
+{
+    static const size_t random_of_1000[] = {1000, 250, 20};
+    const size_t len = 24u << 20;
+    const char *name = "snapshot-0000000000000009-0000000000000001";
+    struct mem_env *mem = mem_env_new(1);
+    uint8_t *data = snap_payload(2, len);
+    struct snap_write write;
+    struct snap_read read;
+    uint64_t read_bytes = 0;
+
+    for (size_t i = 0; i < len; i++) {
+        data[i] = i % 1000 < random_of_1000[_i] ? data[i] : 0;
+    }
+    snap_write_begin(&write, mem, 9, 1, data, len, 0);
+    snap_run(mem);
+    snapshot_writer_close(write.writer);
+    snap_read_begin(&read, mem, name, 0);
+    while (mem_env_pending(mem) > 0) {
+        const struct env_disk_req *req = mem_env_pending_req(mem, 0);
+        read_bytes += req->op == ENV_DISK_READ && read.opened > 0 ? req->len : 0;
+        mem_env_complete(mem, 0, ENV_OK);
+    }
+    snap_run(mem);
+    ck_assert_msg(read.done == 1 && read.status == SNAPSHOT_OK, "%s", read.error);
+    ck_assert(read.len == len && memcmp(read.data, data, len) == 0);
+    ck_assert_uint_gt(read_bytes, write.end.file_bytes / 10 * 9);
+    ck_assert_uint_lt(read_bytes, write.end.file_bytes + (64u << 10));
+    snap_read_end(&read, mem);
+    free(data);
+    mem_env_free(mem);
+}
+END_TEST
+
 START_TEST(closing_a_reader_at_every_step_leaks_nothing)
 {
     struct mem_env *mem = mem_env_new(1);
@@ -631,6 +665,7 @@ int main(void)
     tcase_add_test(cases, closing_a_writer_at_every_step_leaves_nothing);
     tcase_add_test(cases, a_reader_may_take_its_time_and_requests_may_end_in_any_order);
     tcase_add_test(cases, a_reader_reads_ahead_within_a_bound);
+    tcase_add_loop_test(cases, a_reader_reads_the_file_once_however_well_it_is_compressed, 0, 3);
     tcase_add_test(cases, closing_a_reader_at_every_step_leaks_nothing);
     tcase_add_test(cases, every_flipped_bit_is_refused_with_file_and_block_named);
     tcase_add_test(cases, a_shortened_or_lengthened_file_is_refused);

@@ -1,13 +1,12 @@
 /* Reading a snapshot from beginning to end. There are three spans: one is read, one is decompressed and checked, and
  * one is consumed.
  *
- * A span is a number of whole blocks. A read begins at the next block and returns a number of bytes. The loop follows
- * the chain of block headers in these bytes, to see where the last whole block ends. The next read begins there, while
- * another thread checks and decompresses this span. So the unfinished block at the end is read twice, which costs a few
- * percent.
+ * A span is a number of whole blocks. Its input begins at the next block and has a fixed length. The loop follows the
+ * chain of block headers in these bytes, to see where the last whole block ends. The next span's input begins there,
+ * while another thread checks and decompresses this span.
  *
- * Well-compressed blocks are short, so one read may hold more of them than a span can take. The rest is then read
- * again. To keep that small, the length of the next read follows what was used of the last one.
+ * So inputs overlap: by an unfinished block, or by most of their length if the blocks are well compressed, since a
+ * span's output is limited. The overlap is copied from the previous input, and only the rest is read from the file.
  *
  * An error is reported in order: after the payload before it was consumed. */
 #include <stdio.h>
@@ -16,11 +15,11 @@
 
 #include <lz4frame.h>
 
+#include "base/number.h"
 #include "consensus/snapshot/file/internal.h"
 
 #define SPANS 3u
 #define IN_BYTES (1u << 20)
-#define IN_BYTES_MIN (SNAPSHOT_BLOCK_BYTES_MAX + 2 * ENV_BLOCK)
 #define OUT_BYTES (2u << 20)
 #define SPAN_BLOCKS_MAX 512u
 
@@ -30,6 +29,7 @@ struct span {
     enum span_state state;
     bool last; /* the trailer follows */
     uint8_t *in;
+    uint64_t in_offset; /* in the file */
     size_t in_len;
     size_t skip;
     struct snapshot_block blocks[SPAN_BLOCKS_MAX];
@@ -56,7 +56,6 @@ struct snapshot_reader {
     unsigned unpack;
     unsigned consume;
     struct snapshot_position cursor;
-    size_t in_len; /* length of the next read */
     uint64_t position;
     LZ4F_dctx *lz4;
     struct env_disk_req read_req;
@@ -192,11 +191,6 @@ static void walk(struct snapshot_reader *reader, struct span *span)
         span->status = SNAPSHOT_DAMAGED; /* the file ends in the midst of a block */
         span->bad_block = reader->cursor.number;
     }
-    /* As much as was used of this read; twice as much if all of it was used. */
-    size_t used = at - span->skip;
-    size_t next = used + SNAPSHOT_CHUNK_BYTES_MAX + ENV_BLOCK >= span->in_len ? reader->in_len * 2 : used * 2;
-    next = next < IN_BYTES_MIN ? IN_BYTES_MIN : next > IN_BYTES ? IN_BYTES : next;
-    reader->in_len = next / ENV_BLOCK * ENV_BLOCK;
 }
 
 static void read_done_cb(struct env_disk_req *req, enum env_status status)
@@ -217,6 +211,21 @@ static void read_done_cb(struct env_disk_req *req, enum env_status status)
     tick(reader);
 }
 
+/* Copies the beginning of the input of `span` from that of `previous`, and returns its length. At least one disk block
+ * is left to read, so that every span goes through the same states. */
+static size_t copy_overlap(struct span *span, const struct span *previous)
+{
+    const uint64_t end = min_u64(previous->in_offset + previous->in_len, span->in_offset + span->in_len - ENV_BLOCK);
+
+    if (end <= span->in_offset) {
+        return 0;
+    }
+    assert(previous->in_offset <= span->in_offset);
+    const size_t len = (size_t)(end - span->in_offset);
+    memcpy(span->in, previous->in + (span->in_offset - previous->in_offset), len);
+    return len;
+}
+
 static void start_read(struct snapshot_reader *reader)
 {
     struct span *span = &reader->spans[reader->read];
@@ -226,7 +235,9 @@ static void start_read(struct snapshot_reader *reader)
     uint64_t from = reader->cursor.offset / ENV_BLOCK * ENV_BLOCK;
     uint64_t rest = reader->file.size - from;
     span->skip = (size_t)(reader->cursor.offset - from);
-    span->in_len = rest < reader->in_len ? (size_t)rest : reader->in_len;
+    span->in_offset = from;
+    span->in_len = rest < IN_BYTES ? (size_t)rest : IN_BYTES;
+    const size_t copied = copy_overlap(span, &reader->spans[(reader->read + SPANS - 1) % SPANS]);
     span->state = SPAN_READING;
     span->last = false;
     span->n_blocks = 0;
@@ -234,9 +245,9 @@ static void start_read(struct snapshot_reader *reader)
     span->consumed = 0;
     reader->read_req = (struct env_disk_req){.op = ENV_DISK_READ,
                                              .file = reader->file.handle,
-                                             .offset = from,
-                                             .buf = span->in,
-                                             .len = span->in_len,
+                                             .offset = from + copied,
+                                             .buf = span->in + copied,
+                                             .len = span->in_len - copied,
                                              .cb = read_done_cb};
     submit(reader, &reader->read_req);
 }
@@ -339,7 +350,6 @@ static void opened_cb(struct snapshot_file *file, enum snapshot_status status)
         return;
     }
     reader->cursor = snapshot_file_start(file);
-    reader->in_len = IN_BYTES;
     reader->position = file->header_len;
     reader->starving = true;
     start_read(reader);
