@@ -21,7 +21,10 @@
 #define NAME_DIGITS 16u
 /* Freeing much space at once stalls the disk. */
 #define SHRINK_SEGMENTS 16u
+/* Some free segments keep their space, so that the file does not grow and shrink all the time: SPARE_SEGMENTS, and in
+ * the middle of the file also one for each SPARE_PART segments in use. */
 #define SPARE_SEGMENTS 4u
+#define SPARE_PART 16u
 
 /* --- The device --------------------------------------------------------------------------------------------------- */
 
@@ -36,6 +39,8 @@ static bool allocate_cb(struct store_tier_device *device, uint32_t *segment)
         *segment = (uint32_t)(found - file->is_used);
         file->is_used[*segment] = 1;
         file->n_used++;
+        file->n_with_space += !file->has_space[*segment];
+        file->has_space[*segment] = 1;
         file->first_free = *segment + 1;
         file->end = *segment < file->end ? file->end : *segment + 1;
     }
@@ -173,7 +178,8 @@ int scratch_file_open(struct scratch_file *file, const char *dir, uint64_t bytes
     }
     (void)closedir(entries);
     file->is_used = calloc(file->device.n_segments, 1);
-    int error = file->is_used != NULL ? create(file, dir) : ENOMEM;
+    file->has_space = calloc(file->device.n_segments, 1);
+    int error = file->is_used != NULL && file->has_space != NULL ? create(file, dir) : ENOMEM;
     error = error == 0 ? probe(file, wants_direct) : error;
     if (error != 0) {
         scratch_file_close(file);
@@ -188,7 +194,8 @@ void scratch_file_close(struct scratch_file *file)
         (void)close(file->fd);
     }
     free(file->is_used);
-    file->is_used = NULL;
+    free(file->has_space);
+    file->is_used = file->has_space = NULL;
     file->fd = -1;
 }
 
@@ -215,19 +222,62 @@ uint64_t scratch_file_usable_bytes(struct scratch_file *file)
     return bytes < most ? bytes : most;
 }
 
-/* A few free segments stay, so that the file does not grow and shrink all the time. */
-void scratch_file_shrink(struct scratch_file *file)
+/* With the mutex. */
+static void forget_space(struct scratch_file *file, uint32_t segment)
 {
-    pthread_rwlock_wrlock(&file->length_lock);
+    assert(!file->is_used[segment]);
+    file->n_with_space -= file->has_space[segment];
+    file->has_space[segment] = 0;
+}
+
+/* Cuts free segments off the end of the file. Returns how many of them had disk space, at most SHRINK_SEGMENTS. */
+static uint32_t truncate_end(struct scratch_file *file)
+{
     pthread_mutex_lock(&file->mutex);
     const uint8_t *last = memrchr(file->is_used, 1, file->end);
     const uint32_t needed = last != NULL ? (uint32_t)(last - file->is_used) + 1 + SPARE_SEGMENTS : 0;
-    const uint32_t least = file->end > SHRINK_SEGMENTS ? file->end - SHRINK_SEGMENTS : 0;
-    const bool shrinks = needed < file->end;
-    const uint32_t end = file->end = !shrinks ? file->end : needed > least ? needed : least;
+    const uint32_t old_end = file->end, n_before = file->n_with_space;
+    while (file->end > needed && n_before - file->n_with_space < SHRINK_SEGMENTS) {
+        forget_space(file, --file->end);
+    }
+    const uint32_t end = file->end, n_freed = n_before - file->n_with_space;
     pthread_mutex_unlock(&file->mutex);
-    if (shrinks) {
+    if (end < old_end) {
         (void)!ftruncate(file->fd, (off_t)end * STORE_TIER_SEGMENT_BYTES); /* after a failure the file stays longer */
+    }
+    return n_freed;
+}
+
+/* Frees the space of at most `n_max` free segments. It takes the highest ones, since the lowest are reused first. */
+static void punch_holes(struct scratch_file *file, uint32_t n_max)
+{
+    uint32_t segments[SHRINK_SEGMENTS], n = 0;
+
+    assert(n_max <= SHRINK_SEGMENTS);
+    pthread_mutex_lock(&file->mutex);
+    const uint32_t n_kept = file->n_used + SPARE_SEGMENTS + file->n_used / SPARE_PART;
+    for (uint32_t i = file->end; i > 0 && n < n_max && file->n_with_space > n_kept; i--) {
+        if (file->has_space[i - 1] && !file->is_used[i - 1]) {
+            forget_space(file, i - 1);
+            segments[n++] = i - 1;
+        }
+    }
+    pthread_mutex_unlock(&file->mutex);
+    for (uint32_t i = 0; i < n && !file->lacks_holes; i++) { /* after a failure the segment keeps its space */
+        const int result = fallocate(file->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                                     (off_t)segments[i] * STORE_TIER_SEGMENT_BYTES, STORE_TIER_SEGMENT_BYTES);
+        file->lacks_holes = result != 0 && (errno == EOPNOTSUPP || errno == ENOSYS);
+    }
+}
+
+/* Another thread may allocate a segment after it was chosen here. `length_lock` delays the first write to that segment
+ * until its old space is gone. */
+void scratch_file_shrink(struct scratch_file *file)
+{
+    pthread_rwlock_wrlock(&file->length_lock);
+    const uint32_t n_freed = truncate_end(file);
+    if (!file->lacks_holes) {
+        punch_holes(file, SHRINK_SEGMENTS - n_freed);
     }
     pthread_rwlock_unlock(&file->length_lock);
 }

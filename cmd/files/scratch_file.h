@@ -22,10 +22,12 @@ struct scratch_file {
     /* private */
     int fd;
     pthread_mutex_t mutex;
-    pthread_rwlock_t length_lock; /* keeps writes out while the file is cut off, perhaps before their segment */
+    pthread_rwlock_t length_lock; /* keeps writes out while space is freed: their segment may be among it */
     uint8_t *is_used;             /* by segment */
-    uint32_t n_used, first_free;
-    uint32_t end; /* the file has no data from this segment on */
+    uint8_t *has_space;           /* by segment: it was allocated since its disk space was last given back */
+    uint32_t n_used, n_with_space, first_free;
+    bool lacks_holes; /* its file system can't punch holes; under `length_lock` */
+    uint32_t end;     /* the file has no data from this segment on */
 };
 
 /* Makes a file in `dir` that may grow to `bytes`, and removes those that dead processes have left there. Creates `dir`
@@ -38,7 +40,8 @@ void scratch_file_close(struct scratch_file *file);
 uint64_t scratch_file_used_bytes(struct scratch_file *file);
 /* The size that the file can reach with the free space of its file system. Blocks. */
 uint64_t scratch_file_usable_bytes(struct scratch_file *file);
-/* Gives some free segments at the end of the file back to the file system. Blocks. */
+/* Gives the disk space of some free segments back to the file system: by truncating the file, and by punching holes
+ * where the file system can. Call it periodically. Blocks. */
 void scratch_file_shrink(struct scratch_file *file);
 
 #endif
