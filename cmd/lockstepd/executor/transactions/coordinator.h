@@ -65,9 +65,9 @@ void coordinator_poll(struct executor *ex);
 void coordinator_batch_ends(struct executor *ex);
 /* Call between two batches. True, once, if the round is over and a backlog is left. */
 bool coordinator_ends_round(struct executor *ex);
-/* Ask the leader of a silent shard to report when it is ready. */
 /* Sends an enum txn_reservation. */
 void coordinator_send_reservation(struct executor *ex, unsigned shard, unsigned what);
+/* Ask the leader of a silent shard to report when it is ready. */
 void coordinator_probe(struct executor *ex, unsigned shard);
 
 #endif

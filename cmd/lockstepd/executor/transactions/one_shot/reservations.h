@@ -1,5 +1,5 @@
-/* Inside the executor: for how long shards keep the slots that they have reserved for a script (claims.h). A script that
- * meets a lock gets a *ticket*, and the oldest ticket rules. While its script waits, lower shards keep their
+/* Inside the executor: for how long shards keep the slots that they have reserved for a script (claims.h). A script
+ * that meets a lock gets a *ticket*, and the oldest ticket rules. While its script waits, lower shards keep their
  * reservations, and higher ones end theirs: that is the order of claims, so the two can't deadlock. When it has run,
  * all reservations end. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_ONE_SHOT_RESERVATIONS_H
