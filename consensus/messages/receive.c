@@ -120,8 +120,9 @@ bool replica_receive(struct replica *r, uint64_t from, uint64_t connection, cons
     }
     if (!r->started || from == r->receive.unintroduced) {
         /* An append is dropped with the starts of terms that go before it (repair/loss.h). */
-        if (m.type == MESSAGE_TERM_START || from == r->receive.unintroduced) {
-            r->receive.unintroduced = m.type == MESSAGE_TERM_START ? from : 0;
+        const bool introduces = m.type == MESSAGE_TERM_START && m.term_start.leads;
+        if (introduces || from == r->receive.unintroduced) {
+            r->receive.unintroduced = introduces ? from : 0;
         }
         return true;
     }

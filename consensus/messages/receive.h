@@ -11,7 +11,7 @@ struct replica_receive {
     /* public */
     uint64_t frames;
     /* private */
-    uint64_t unintroduced; /* the node whose last frame was the start of a term, and was dropped; 0: none */
+    uint64_t unintroduced; /* the leader whose last frame was the start of a term, and was dropped; 0: none */
     struct message_entry entries[MESSAGE_ENTRIES_MAX]; /* of the frame that is being handled */
 };
 
