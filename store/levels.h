@@ -44,5 +44,7 @@
 #define STORE_LEVEL_TERMS 12u
 /* Any shard coordinates one-shot batches (store/prepared.h). */
 #define STORE_LEVEL_ONE_SHOT 12u
+/* All replicas with tiering can spill large collections, deadlines of fields, and long strings (tier/stub.h). */
+#define STORE_LEVEL_WIDE_STUBS 12u
 
 #endif

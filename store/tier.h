@@ -9,7 +9,7 @@
 /* Offsets, lengths and buffer addresses of requests to a device are multiples of this (O_DIRECT). */
 #define STORE_TIER_BLOCK 4096u
 #define STORE_TIER_DEVICE_BYTES_MAX (UINT64_C(1) << 43)
-/* Segments of this size hold values of every size that can be spilled. Smaller ones are for tests. */
+/* With segments of this size, values of every size in stub.h can be spilled. Smaller ones are for tests. */
 #define STORE_TIER_SEGMENT_BYTES (4u << 20)
 
 /* --- The device --------------------------------------------------------------------------------------------------- */
@@ -65,7 +65,7 @@ struct store_tier_limits {
     uint64_t buffer_bytes; /* for prefetched values, and for the read-ahead of each walk */
     bool is_space_short;   /* garbage is collected sooner */
     uint64_t disk_bytes;   /* with segments of this size, only garbage collection takes further ones; 0: no limit */
-    uint64_t fixed_bytes;  /* above this much store_fixed_memory, small values are spilled too; 0: never */
+    uint64_t fixed_bytes; /* above this much store_fixed_memory, small and oversized values are spilled too; 0: never */
 };
 
 struct store_tier_config {
@@ -116,7 +116,8 @@ void store_tier_set_abort(struct store *store, bool (*aborts)(void *ctx), void *
 
 /* --- Statistics, allowed at any time, also without tiering -------------------------------------------------------- */
 
-/* The part of store_memory that tiering can move out of memory, without small values. The same on all replicas. */
+/* The part of store_memory that all replicas with tiering can move out of memory, without small and oversized values.
+ */
 uint64_t store_spillable_memory(const struct store *store);
 /* The three parts of store_memory: what is out of memory, the store_spillable_memory that is not, and the rest. */
 uint64_t store_cold_memory(const struct store *store);

@@ -27,6 +27,12 @@ uint64_t store_resident_memory(const struct store *store, bool is_tiered)
            store->derived_bytes;
 }
 
+/* The most memory that loading one cold value takes. */
+static uint64_t value_bytes_max(const struct store *store)
+{
+    return store->wide_bytes > 0 ? STUB_STRING_BYTES_MAX : STUB_EXTENT_BYTES_MAX;
+}
+
 /* NULL: the key is absent, or nothing is known about it. */
 static const struct key *known_key(const struct store_growth *g, struct iovec name)
 {
@@ -59,7 +65,7 @@ static uint64_t edit_string(struct store_growth *g, struct iovec name, uint64_t 
         const uint64_t end = max_u64(offset, key_value_bytes(key));
         g->loose_bytes += saturating_sub(end, key_stored_bytes(key));
         g->resident_bytes +=
-            g->is_tiered && end + len + g->bytes + g->loose_bytes > STUB_VALUE_BYTES_MAX ? stub_saving(key) : 0;
+            g->is_tiered && end + len + g->bytes + g->loose_bytes > STUB_EXTENT_BYTES_MAX ? stub_saving(key) : 0;
     } else {
         const bool expands = !g->is_next && (g->compresses || g->store->compressed.n_keys > 0);
         g->loose_bytes += max_u64(offset, expands ? COMPRESSED_PLAIN_MAX : 0);
@@ -70,7 +76,7 @@ static uint64_t edit_string(struct store_growth *g, struct iovec name, uint64_t 
 uint64_t growth_append(struct store_growth *g, const struct iovec *argv, unsigned argc)
 {
     (void)argc;
-    g->resident_bytes += g->is_tiered && !g->is_next ? STUB_VALUE_BYTES_MAX : 0;
+    g->resident_bytes += g->is_tiered && !g->is_next ? STUB_EXTENT_BYTES_MAX : 0;
     return edit_string(g, argv[1], 0, argv[2].iov_len);
 }
 
@@ -148,7 +154,7 @@ uint64_t growth_move(struct store_growth *g, const struct iovec *argv, unsigned 
 
 uint64_t growth_rename(struct store_growth *g, const struct iovec *argv, unsigned argc)
 {
-    g->resident_bytes += g->is_tiered && argv[2].iov_len > STUB_NAME_BYTES_MAX ? STUB_VALUE_BYTES_MAX : 0;
+    g->resident_bytes += g->is_tiered && argv[2].iov_len > STUB_NAME_BYTES_MAX ? value_bytes_max(g->store) : 0;
     return growth_move(g, argv, argc) + argv[2].iov_len;
 }
 
@@ -170,10 +176,15 @@ uint64_t growth_restore(struct store_growth *g, const struct iovec *argv, unsign
 
 void growth_may_pin(struct store_growth *g, struct iovec name)
 {
-    if (g->is_tiered) {
-        const struct key *key = known_key(g, name);
-        g->resident_bytes += key != NULL ? stub_saving(key) : g->is_next ? 0 : VALUE_SMALL_BYTES;
+    if (!g->is_tiered) {
+        return;
     }
+    const bool is_worth_a_look = g->is_next || g->store->wide_bytes > 0;
+    const struct key *key = is_worth_a_look ? keyspace_find_header(g->store, g->database, name) : NULL;
+    const uint64_t saving = key != NULL ? stub_saving(key) : 0;
+    /* After other writes, the present size is only a hint. Values that it misses become oversized (tier/stub.h). */
+    g->resident_bytes += g->is_next || saving + g->bytes > STUB_COLLECTION_BYTES_MAX / 8 * 7 ? saving : 0;
+    g->resident_bytes += g->is_next ? 0 : VALUE_SMALL_BYTES;
 }
 
 /* A collection gets its second tree when it becomes large, for the elements that it has already, too. */
@@ -188,6 +199,7 @@ uint64_t growth_element(struct store_growth *g, const struct iovec *argv, unsign
     (void)argc;
     growth_may_pin(g, argv[1]);
     growth_may_pin(g, argv[2]);
+    g->resident_bytes += g->is_tiered && !g->is_next && g->store->wide_bytes > 0 ? 2 * STUB_COLLECTION_BYTES_MAX : 0;
     return KEYSPACE_KEY_BYTES + argv[2].iov_len + KEYSPACE_ELEMENT_BYTES_MAX;
 }
 
@@ -290,18 +302,18 @@ uint64_t growth_entry(struct store_growth *g, const struct iovec *argv, unsigned
 
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
 
-bool growth_reads_many(const struct store_request *r)
+bool growth_reads_many(const struct store *store, const struct store_request *r)
 {
     return (r->command->flags & (COMMAND_READ | COMMAND_IGNORES_VALUES)) == COMMAND_READ &&
            r->command->keys[0].last != r->command->keys[0].first &&
-           r->argc > STORE_GROWTH_WORKING_BYTES / STUB_VALUE_BYTES_MAX;
+           r->argc > max_u64(2, STORE_GROWTH_WORKING_BYTES / value_bytes_max(store));
 }
 
 /* All arguments of a plain command may go into one key, as a string or as further elements of a collection. */
 static uint64_t growth_plain(struct store_growth *g, const struct store_request *r)
 {
     if ((r->command->flags & COMMAND_DENYOOM) == 0) {
-        g->resident_bytes += g->is_tiered && growth_reads_many(r) ? (uint64_t)r->argc * STUB_VALUE_BYTES_MAX : 0;
+        g->resident_bytes += g->is_tiered && growth_reads_many(g->store, r) ? r->argc * value_bytes_max(g->store) : 0;
         return 0;
     }
     if ((r->command->categories & CATEGORY_STRING) == 0) {
@@ -317,6 +329,8 @@ static uint64_t growth_of(struct store_growth *g, const struct store_request *r)
 {
     const uint64_t loose = g->loose_bytes;
     const uint64_t bytes = r->command->growth != NULL ? r->command->growth(g, r->argv, r->argc) : growth_plain(g, r);
+    /* A value that outgrows what can be spilled has got at least half of its bytes from writes in flight (stub.h). */
+    g->resident_bytes += g->is_tiered && g->store->wide_bytes > 0 ? bytes : 0;
     if (g->store->merge != NULL) {
         g->loose_bytes += merge_growth(g->store, r, g->loose_bytes - loose);
         return bytes + merge_growth(g->store, r, bytes);

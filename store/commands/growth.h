@@ -25,9 +25,9 @@ growth_rule growth_ledger, growth_ledger_consumer, growth_ledger_import, growth_
 /* IDMP and CHECK, and the commands of nodes */
 growth_rule growth_arrive, growth_guarded, growth_idmp_record, growth_idmp_records, growth_slots, growth_stage;
 
-/* For a rule: the collection of this name may outgrow its key's block, and then can't be spilled. */
+/* For a rule: the collection of this name may grow so large that it can't be spilled. */
 void growth_may_pin(struct store_growth *growth, struct iovec name);
 /* True for a read of so many keys that their cold values might not fit into a node's working memory. */
-bool growth_reads_many(const struct store_request *command);
+bool growth_reads_many(const struct store *store, const struct store_request *command);
 
 #endif

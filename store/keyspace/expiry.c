@@ -11,6 +11,8 @@
 #include "store/prefixes/conversion/marker.h"
 #include "store/search/hooks.h"
 #include "store/slots/table.h"
+#include "store/tier/hooks.h"
+#include "store/tier/stub.h"
 #include "store/value/hash.h"
 #include "store/value/value.h"
 
@@ -88,7 +90,11 @@ void keyspace_advance_until(struct store *store, uint64_t time_ms, unsigned budg
         } else if (keyspace_is_dead(store, first->key)) {
             spent = expire_some(store, budget < last - store->revision ? budget : last - store->revision);
         } else {
+            const bool was_cold = key_is_cold(first->key);
             spent = value_expire(store, first->key, store_budgets()->step_fields);
+            if (was_cold) {
+                tier_command_ended(store);
+            }
         }
         (void)keyspace_should_continue(store, 0);
     }
@@ -106,6 +112,9 @@ bool keyspace_is_emptied(const struct store *store, const struct key *key)
     }
     if (store->running != NULL && store->running->level < STORE_LEVEL_OVERDUE && !store->is_speculative) {
         return false;
+    }
+    if (key_is_cold(key)) {
+        return stub_of(key).emptied_ms <= store->time_ms;
     }
     value_open(&hash, key, KEYSPACE_HASH);
     return hash_count(&hash, store->time_ms) == 0;

@@ -25,7 +25,7 @@ static void discard_dataset(struct store *store)
     if (store->tier != NULL) {
         tier_keys_discarded(store, taken);
     }
-    store->spillable_bytes = store->derived_bytes = 0;
+    store->spillable_bytes = store->wide_bytes = store->derived_bytes = 0;
     store->n_collections = 0;
     store->n_chunked = 0;
     store->compressed = (struct compressed_sums){0};
@@ -53,6 +53,7 @@ void keyspace_replace(struct store *store, struct store *loaded)
     store->nodes = loaded->nodes;
     databases_take(store, loaded);
     store->spillable_bytes = loaded->spillable_bytes;
+    store->wide_bytes = loaded->wide_bytes;
     store->derived_bytes = loaded->derived_bytes;
     if (loaded->tier != NULL) {
         tier_keys_taken(store, loaded);

@@ -17,7 +17,7 @@
 #include "store/search/hooks.h"
 #include "store/snapshot/shared_string.h"
 #include "store/value/compressed.h"
-#include "store/value/value.h"
+#include "store/value/flat.h"
 
 void keyspace_init(struct store *store, const struct store_config *config)
 {
@@ -558,6 +558,16 @@ void keyspace_import(struct store *store, const struct key *key, bool is_blank)
     mutation_begin(&m, store, NULL);
     m.revision = key_revision_get(key);
     put_key(&m, store, keyspace_hash(store, name), copy, NULL, key_deadline_get(key), STORE_EVENT_COPY_TO);
+}
+
+void keyspace_own_tree(struct store *store, struct iovec name, struct store *from)
+{
+    struct key *key = keyspace_find_any(store, name);
+    struct large *shared = key_large(key), *own = large_clone(&store->nodes, key_type(key), shared);
+
+    store->derived_bytes += large_derived_bytes(own) - large_derived_bytes(shared);
+    memcpy(key_value(key).iov_base, &own, sizeof(struct large *));
+    large_drop(&from->nodes, shared);
 }
 
 /* --- Collections -------------------------------------------------------------------------------------------------- */

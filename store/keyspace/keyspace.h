@@ -139,6 +139,8 @@ void keyspace_swap(struct store *store, unsigned a, unsigned b);
  * large collection: the copy must go before the other store changes, by keyspace_delete and nodes_free_dead.
  * `is_blank`: the key is a string, and the caller copies its bytes before they are read. */
 void keyspace_import(struct store *store, const struct key *key, bool is_blank);
+/* An imported large collection shares its tree with the other store. This gives it one in its own store's memory. */
+void keyspace_own_tree(struct store *store, struct iovec name, struct store *from);
 /* Remove all keys of the selected database, as one mutation. Takes time in proportion to its keys if other databases
  * have keys, too. Idempotency records stay. */
 void keyspace_flush(struct store *store);

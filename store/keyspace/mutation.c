@@ -14,7 +14,7 @@
 #include "store/tier/hooks.h"
 #include "store/tier/replace.h"
 #include "store/tier/stub.h"
-#include "store/value/value.h"
+#include "store/value/flat.h"
 
 uint64_t mutation_logical_bytes(const struct key *key)
 {
@@ -30,6 +30,29 @@ uint64_t mutation_due_ms(const struct key *key)
     const uint64_t own = key_deadline_get(key);
     const uint64_t field = key_has_deadline(key) ? value_next_deadline(key) : KEYSPACE_NO_DEADLINE;
     return field < own ? field : own;
+}
+
+/* For a key that stub_is_concerned. */
+__attribute__((noinline)) static void count_uncommon(struct store *store, const struct key *key, uint64_t by)
+{
+    const uint64_t saving = by * stub_saving_slow(key);
+
+    store->spillable_bytes += saving;
+    store->wide_bytes += saving != 0 && stub_is_wide(key) ? saving : 0;
+    if (key_is_cold(key)) {
+        store->derived_bytes += by * stub_of(key).derived_bytes;
+        tier_count_stub(store->tier, key, by);
+    }
+}
+
+static void count_large(struct store *store, const struct key *key, const struct large *large, uint64_t by)
+{
+    store->derived_bytes += by * large_derived_bytes(large);
+    if (!stub_is_concerned(key) && !database_is_internal(store->selected)) {
+        const uint64_t saving = by * stub_tree_saving(key->info & KEY_TYPE_MASK, large->tree.bytes + 1);
+        store->spillable_bytes += saving;
+        store->wide_bytes += saving;
+    }
 }
 
 void mutation_count(struct store *store, const struct key *key, uint64_t by)
@@ -49,8 +72,10 @@ void mutation_count(struct store *store, const struct key *key, uint64_t by)
         store->compressed.n_keys += by;
         store->compressed.saved_bytes += by * (key_value_bytes(key) - key_stored_bytes(key));
     } else if (!key_type_is_string(type)) {
-        const struct large *large = type == KEYSPACE_LIST || type == KEYSPACE_SET ? NULL : key_large(key);
-        store->derived_bytes += large != NULL ? by * (large->index.bytes + large->map.count * sizeof(uint64_t)) : 0;
+        const struct large *large = key_large(key);
+        if (large != NULL) {
+            count_large(store, key, large, by);
+        }
         store->n_collections += by;
     }
     if (type == KEYSPACE_LEDGER && value_is_protected(key)) {
@@ -58,9 +83,10 @@ void mutation_count(struct store *store, const struct key *key, uint64_t by)
         store->protected[store->selected] += by;
     }
     if (stub_is_concerned(key) && !database_is_internal(store->selected)) {
-        store->spillable_bytes += by * stub_saving(key);
-        if (key_is_cold(key)) {
-            tier_count_stub(store->tier, key, by);
+        if (stub_is_common(key)) {
+            store->spillable_bytes += by * stub_common_saving(key);
+        } else {
+            count_uncommon(store, key, by);
         }
     }
 }

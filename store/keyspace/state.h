@@ -66,6 +66,7 @@ struct store {
     struct compaction compaction;
     struct tier *tier;        /* store/tier/state.h; NULL: all values stay in memory */
     uint64_t spillable_bytes; /* see store_spillable_memory */
+    uint64_t wide_bytes;      /* the part of it that needs wide stubs (tier/stub.h) */
     uint64_t derived_bytes;   /* of the second trees and maps of large collections, as if no copy shared them */
     struct settings settings;
     const struct settings *settings_beneath; /* the base store's settings; NULL unless this is an overlay */

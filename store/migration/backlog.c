@@ -112,6 +112,15 @@ void backlog_push(struct backlog *backlog, struct tracked *tracked, uint64_t byt
     tracked->bytes = bytes;
 }
 
+void backlog_put_first(struct backlog *backlog, struct tracked *tracked)
+{
+    assert(!backlog_has(tracked));
+    tracked->next_in_queue = backlog->first;
+    backlog->last = backlog->first != NULL ? backlog->last : tracked;
+    backlog->first = tracked;
+    backlog->bytes += tracked->bytes = 1;
+}
+
 struct tracked *backlog_pop(struct backlog *backlog)
 {
     struct tracked *tracked = backlog->first;

@@ -16,6 +16,7 @@ struct tracked {
     uint8_t string_type;        /* of the pages. If it is that of an encoded string, an edit changes all of them */
     uint64_t pass_bytes;        /* of a large value that the scan has reached: the bytes to send in this pass */
     uint64_t unwalked_bytes;    /* the unsent part of `pass_bytes`; 0: the scan is done with the key */
+    bool is_remembered;         /* it counts in the sender's `remembered_bytes` */
     /* public, read only */
     unsigned database;
     struct iovec name;
@@ -43,6 +44,8 @@ struct tracked *backlog_track(struct backlog *backlog, unsigned database, struct
 void backlog_forget(struct backlog *backlog, struct tracked *tracked);
 /* Records that about `bytes` of the key are to be sent, and appends it to the queue unless it is queued already. */
 void backlog_push(struct backlog *backlog, struct tracked *tracked, uint64_t bytes);
+/* Puts a key that is not in the queue at its beginning. Then call backlog_push for its bytes. */
+void backlog_put_first(struct backlog *backlog, struct tracked *tracked);
 /* True if the key is in the queue. */
 static inline bool backlog_has(const struct tracked *tracked)
 {

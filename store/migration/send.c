@@ -21,6 +21,7 @@
 #include "store/search/catalog.h"
 #include "store/slots/table.h"
 #include "store/tier/lookup.h"
+#include "store/tier/state.h"
 
 /* The work of one step, in bytes copied; and what other work counts as in bytes. */
 #define STEP_WORK (256 * 1024)
@@ -58,6 +59,8 @@ struct store_migration {
     uint64_t n_unwalked; /* tracked keys with unwalked_bytes */
     struct backlog backlog;
     bool backlog_has_turn;
+    uint64_t remembered_bytes;     /* of the trees that were remembered although they can be spilled */
+    struct tier_fetch *unfinished; /* the cold value that is being sent, in many steps */
     struct read_ahead cold; /* keys that the walk has passed, and that are sent when their values have been read */
     /* The open batch, and the running step */
     uint8_t *batch;
@@ -265,6 +268,34 @@ static const struct key *open_key(struct store_migration *m, const struct key *k
     return opened;
 }
 
+/* `stub`: NULL for none. */
+static void set_unfinished(struct store_migration *m, const struct key *stub)
+{
+    struct tier_fetch *old = m->unfinished;
+
+    m->unfinished = stub != NULL ? tier_fetch_load(m->store->tier, stub) : NULL;
+    if (old != NULL) {
+        tier_fetch_put(m->store->tier, old);
+    }
+}
+
+/* Decides whether to remember what the target has of a key that is up to date. A tree that is remembered stays in
+ * memory when its key is spilled. So with tiering, only some are, of those that have changed since the walk. */
+static bool remember(struct store_migration *m, struct tracked *tracked, const struct key *key)
+{
+    if ((tracked->delta == NULL && tracked->pages.len == 0) || key_value_bytes(key) < REMEMBERED_BYTES_MIN) {
+        return false;
+    }
+    const struct tier *tier = m->store->tier;
+    if (tier == NULL || tracked->delta == NULL || tracked->is_remembered || stub_saving(key) == 0) {
+        return true;
+    }
+    tracked->is_remembered = tracked->pass_bytes == 0 && m->remembered_bytes < tier->config.limits.buffer_bytes;
+    m->remembered_bytes += tracked->is_remembered ? key_value_bytes(key) : 0;
+    return tracked->is_remembered;
+}
+
+/* A cold value is finished before the next key's turn, so that it is read once. */
 static void backlog_step(struct store_migration *m)
 {
     struct tracked *tracked = backlog_pop(&m->backlog);
@@ -278,9 +309,13 @@ static void backlog_step(struct store_migration *m)
     } else if (tracked->unwalked_bytes > 0) {
         end_pass(m, tracked, is_equal ? 0 : bytes_left(tracked, key));
     }
+    set_unfinished(m, !is_equal && key != found ? found : NULL);
     if (!is_equal) {
+        if (key != found) {
+            backlog_put_first(&m->backlog, tracked);
+        }
         enqueue(m, tracked, key);
-    } else if ((tracked->delta == NULL && tracked->pages.len == 0) || key_value_bytes(key) < REMEMBERED_BYTES_MIN) {
+    } else if (!remember(m, tracked, key)) {
         backlog_forget(&m->backlog, tracked);
     }
     tier_close(m->store, found, key);
@@ -366,10 +401,14 @@ static bool cold_step(struct store_migration *m)
     if (!read_ahead_start(&m->cold, m->store)) {
         return false;
     }
-    const struct key *copy = read_ahead_peek(&m->cold, &database), *key = find(m, database, key_name(copy));
+    struct tier_fetch *fetch = read_ahead_peek(&m->cold, &database);
+    const struct key *copy = tier_fetch_raw(fetch), *key = find(m, database, key_name(copy));
     if (key != NULL && key_revision_get(key) == key_revision_get(copy) &&
         key_deadline_get(key) == key_deadline_get(copy)) {
-        add_walked(m, database, copy);
+        const uint64_t work = m->store->work;
+        add_walked(m, database, tier_fetch_copy(m->store->tier, fetch));
+        m->work -= (int64_t)(m->store->work - work);
+        m->store->work = work;
     }
     read_ahead_pop(&m->cold, m->store);
     m->work -= KEY_WORK;
@@ -593,6 +632,7 @@ void store_migration_end(struct store_migration *m)
     m->store->migration = m->store->migration != m ? m->store->migration : NULL;
     backlog_fini(&m->backlog);
     read_ahead_clear(&m->cold, m->store);
+    set_unfinished(m, NULL);
     free(m->batch);
     free(m);
 }

@@ -32,25 +32,6 @@ struct taking {
     const struct slot_set *slots;
 };
 
-/* An imported key shares its tree with the other store. It gets one in its own store's memory, with the same digest. */
-static void own_tree(const struct taking *t, struct key *key)
-{
-    const struct value_type *type = value_type_of(key_type(key));
-    struct large *shared = key_large(key), *own = large_new(&t->to->nodes, type);
-    struct cursor cursor;
-
-    for (bool more = tree_at(&shared->tree, 0, &cursor); more; more = cursor_next(&cursor)) {
-        const bool is_in_order = large_append(&t->to->nodes, type, own, cursor.element);
-        assert(is_in_order);
-        (void)is_in_order;
-    }
-    while (type->order.mark == NULL && tree_update_sums(&own->tree) > 0) {
-    }
-    assert(own->tree.digest == shared->tree.digest);
-    memcpy(key_value(key).iov_base, &own, sizeof(struct large *));
-    large_drop(&t->from->nodes, shared);
-}
-
 /* An idempotency record that lacks the full name of its first key is copied to all shards. */
 static void take_idmp_record(void *ctx, struct key *key)
 {
@@ -77,10 +58,10 @@ static void take_key(void *ctx, struct key *key)
         const struct key *opened = tier_open(t->from, key);
         keyspace_import(t->to, opened, false);
         handover_count_key(t->to, opened, 1);
-        tier_close(t->from, key, opened);
-        if (key_large(key) != NULL) {
-            own_tree(t, keyspace_find_any(t->to, name));
+        if (key_large(opened) != NULL) {
+            keyspace_own_tree(t->to, name, t->from);
         }
+        tier_close(t->from, key, opened);
         if (t->to->tier != NULL) {
             tier_command_ended(t->to);
         }

@@ -18,6 +18,7 @@
 #include "store/snapshot/slots.h"
 #include "store/snapshot/tokens.h"
 #include "store/keyspace/state.h"
+#include "store/tier/fetch.h"
 #include "store/value/value.h"
 
 /* Records of the walk are buffered up to this size before they are emitted. */
@@ -299,6 +300,10 @@ static void large_begin(struct store_snapshot *snapshot, struct view_large *larg
     struct snapshot_record record;
     snapshot_record_of(&record, SNAPSHOT_LARGE, large->key, &view);
     record.database = large->database;
+    if (large->n_flat > 0) {
+        record.type |= SNAPSHOT_COLLECTION;
+        record.value_len = 0;
+    }
     uint8_t *at = buffer_reserve(snapshot);
     buffer_commit(snapshot, (size_t)(snapshot_record_encode(at, &record) - at));
     snapshot->open = large;
@@ -436,6 +441,28 @@ static void run_emit(struct store_snapshot *snapshot)
     }
 }
 
+/* As run_emit, for a cold collection, whose tree need not be built. */
+static void flat_emit(struct store_snapshot *snapshot)
+{
+    const struct view_large *open = snapshot->open;
+    struct key_view view;
+    key_view(open->key, &view);
+    if (snapshot->open_at < view.name_len) {
+        (void)emit_next_chunk(snapshot, view.name + snapshot->open_at, view.name_len - snapshot->open_at);
+    } else if (snapshot->open_at == view.name_len) {
+        uint8_t count[8];
+        entry_store64(count, open->n_flat);
+        (void)emit_next_chunk(snapshot, count, sizeof count);
+        snapshot->open_at = view.name_len + 1;
+    } else {
+        (void)emit_next_chunk(snapshot, view.name + snapshot->open_at,
+                              view.name_len + view.value_len - snapshot->open_at);
+    }
+    if (snapshot->open_at == view.name_len + view.value_len) {
+        large_end(snapshot, digest_key_summed(open->key, open->flat_sum));
+    }
+}
+
 static void small_emit(struct store_snapshot *snapshot, const struct key *key, unsigned database)
 {
     uint8_t *at = buffer_reserve(snapshot);
@@ -454,10 +481,11 @@ static void cold_emit(struct store_snapshot *snapshot)
         snapshot->waits = true;
         return;
     }
-    const struct key *key = read_ahead_peek(&cut->cold, &database);
+    struct tier_fetch *fetch = read_ahead_peek(&cut->cold, &database);
+    const struct key *key = tier_fetch_raw(fetch);
     key_view(key, &view);
-    if (view.bytes > MEMORY_SMALL_MAX) {
-        view_remember_copy(cut, key, database);
+    if (view.bytes > MEMORY_SMALL_MAX || fetch->stub.n_elements > 0) {
+        view_remember_copy(cut, fetch, database);
     } else {
         small_emit(snapshot, key, database);
     }
@@ -545,6 +573,8 @@ static void emit_next(struct store_snapshot *snapshot)
         chunk_emit(snapshot);
     } else if (snapshot->open != NULL && snapshot->open->tree != NULL) {
         run_emit(snapshot);
+    } else if (snapshot->open != NULL && snapshot->open->n_flat > 0) {
+        flat_emit(snapshot);
     } else if (snapshot->open != NULL) {
         large_chunk_emit(snapshot);
     } else if (large != NULL) {

@@ -8,6 +8,7 @@
 #include "store/plant.h"
 #include "store/snapshot/format.h"
 #include "store/snapshot/shared_string.h"
+#include "store/tier/fetch.h"
 #include "store/tier/hooks.h"
 #include "store/value/value.h"
 
@@ -137,20 +138,27 @@ static bool saving_is_off(void)
     return STORE_PLANT(STORE_PLANT_INCONSISTENT_VIEW);
 }
 
-bool view_has(const struct snapshot_view *cut, uint32_t table_id, const struct key *key)
+/* The link to the key's exclusion. NULL: it has none. */
+static struct view_excluded **exclusion_of(const struct snapshot_view *cut, uint32_t table_id, const struct key *key)
 {
     const uint64_t revision = key_revision_get(key);
     if (revision > cut->revision || cut->excluded == NULL) {
-        return revision <= cut->revision;
+        return NULL;
     }
     const struct iovec name = key_name(key);
-    for (const struct view_excluded *e = cut->excluded[revision % cut->n_excluded_buckets]; e != NULL; e = e->next) {
-        if (e->table_id == table_id && e->name_len == name.iov_len &&
-            memcmp(e->name, name.iov_base, e->name_len) == 0) {
-            return false;
+    for (struct view_excluded **e = &cut->excluded[revision % cut->n_excluded_buckets]; *e != NULL; e = &(*e)->next) {
+        if ((*e)->table_id == table_id && (*e)->name_len == name.iov_len &&
+            memcmp((*e)->name, name.iov_base, name.iov_len) == 0) {
+            return e;
         }
     }
-    return true;
+    return NULL;
+}
+
+bool view_has(const struct snapshot_view *cut, uint32_t table_id, const struct key *key)
+{
+    return key_revision_get(key) <= cut->revision &&
+           (cut->excluded == NULL || exclusion_of(cut, table_id, key) == NULL);
 }
 
 /* True if the key, of the selected database, is in the view and the walk has not reached it yet. */
@@ -231,9 +239,25 @@ static void saved_add(struct snapshot_view *cut, struct view_large *large)
     cut->side_bytes += large->bytes;
 }
 
+/* True if the key was saved already. Its exclusion ends: the write gives it a new revision, or excludes it again. */
+static bool end_exclusion(struct snapshot_view *cut, const struct key *key)
+{
+    struct view_excluded **link = key_large(key) != NULL ? exclusion_of(cut, cut->store->table.id, key) : NULL;
+    if (link == NULL) {
+        return false;
+    }
+    struct view_excluded *e = *link;
+    *link = e->next;
+    cut->n_excluded--;
+    cut->side_bytes -= sizeof *e + e->name_len;
+    cut->excluded_bytes -= sizeof *e + e->name_len;
+    free(e);
+    return true;
+}
+
 void view_save(struct snapshot_view *cut, const struct key *key, uint64_t digest)
 {
-    if (is_large(key) || !is_ahead(cut, key)) {
+    if (is_large(key) || (cut->excluded != NULL && end_exclusion(cut, key)) || !is_ahead(cut, key)) {
         return;
     }
     if (key_is_cold(key)) {
@@ -309,6 +333,12 @@ void view_exclude(struct snapshot_view *cut, const struct key *key)
         .revision = key_revision_get(key), .table_id = cut->store->table.id, .name_len = name.iov_len};
     memcpy(e->name, name.iov_base, name.iov_len);
     excluded_link(cut, e);
+}
+
+void view_save_early(struct snapshot_view *cut, const struct key *stub)
+{
+    view_save(cut, stub, 0);
+    view_exclude(cut, stub);
 }
 
 static struct view_large *walked_find(const struct snapshot_view *cut, const struct key *key)
@@ -419,9 +449,11 @@ void view_remember(struct snapshot_view *cut, struct key *key, size_t bytes, uns
     cut->walked = large;
 }
 
-void view_remember_copy(struct snapshot_view *cut, const struct key *key, unsigned database)
+void view_remember_copy(struct snapshot_view *cut, struct tier_fetch *fetch, unsigned database)
 {
-    struct view_large *large = copy_new(key, database);
+    struct view_large *large = copy_new(tier_fetch_raw(fetch), database);
+    large->n_flat = fetch->stub.n_elements;
+    large->flat_sum = fetch->stub.sum;
     large->next = cut->walked;
     cut->walked = large;
 }

@@ -41,6 +41,7 @@ struct view_large {
     unsigned database;            /* its number when the snapshot began */
     bool owned;                   /* no longer part of the keyspace */
     struct large *tree;           /* a collection's tree, co-owned by the view; `key` is a copy after this struct */
+    uint64_t n_flat, flat_sum;    /* the elements of a collection of which `key` has the flat form, and their sum */
     struct shared_string *string; /* after view_share; `key` is its head */
 };
 
@@ -83,6 +84,8 @@ uint64_t view_limit_deleted(struct snapshot_view *cut, uint64_t bytes_max);
 void view_save(struct snapshot_view *cut, const struct key *key, uint64_t digest);
 /* Exclude a key of the selected database that has changed after view_save, but kept its revision. */
 void view_exclude(struct snapshot_view *cut, const struct key *key);
+/* Call before a write loads a cold tree. The snapshot gets the stub, since it would keep a shared tree in memory. */
+void view_save_early(struct snapshot_view *cut, const struct key *stub);
 /* True if this key, which the walk has not passed yet, is unchanged since the snapshot began. */
 bool view_has(const struct snapshot_view *cut, uint32_t table_id, const struct key *key);
 /* True if this block must not be modified, and must go to view_take_block instead of being freed. */
@@ -103,8 +106,8 @@ bool view_take_dataset(struct snapshot_view *cut);
 const struct table *view_table(const struct snapshot_view *cut, uint32_t id);
 /* Queue a large key or collection that the walk has reached, to be emitted later. */
 void view_remember(struct snapshot_view *cut, struct key *key, size_t bytes, unsigned database);
-/* As view_remember, for the copy of a cold key, which is copied again. */
-void view_remember_copy(struct snapshot_view *cut, const struct key *key, unsigned database);
+/* As view_remember, for the value of a cold key, which is copied again. */
+void view_remember_copy(struct snapshot_view *cut, struct tier_fetch *fetch, unsigned database);
 /* Count a key of the database that has been emitted, or copied to be emitted. */
 void view_count(struct snapshot_view *cut, unsigned database, uint64_t digest);
 /* The next large block to be emitted, NULL if there is none; it stays in its list until view_drop. */

@@ -57,7 +57,8 @@ static void note_command(struct visit *v, bool keeps_replies)
     const struct store_request r = store_request_at(v->transaction, v->at);
     /* Most reads don't run, and EXPIRE adds less than its own record, whether or not it finds the key. A flush needs no
      * key that no later command names. */
-    const bool is_skipped = (r.command->flags & COMMAND_READ) != 0 ? !keeps_replies && !growth_reads_many(&r)
+    const bool is_skipped = (r.command->flags & COMMAND_READ) != 0
+                                ? !keeps_replies && !growth_reads_many(v->overlay->beneath, &r)
                             : uses->is_by_key ? store_command_has(r.command, TRAIT_BULK_DELETE) && uses->n_links == 0
                                               : !keeps_replies && r.command->growth == growth_deadline;
 

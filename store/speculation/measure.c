@@ -29,7 +29,8 @@ static bool stores_result(const struct store_command *command)
 static void run_command(struct store_scripts *s, const struct store_request *r, bool has_idmp,
                         struct store_reply *reply)
 {
-    if (has_idmp || (r->command->flags & COMMAND_READ) == 0 || (s->store->tier != NULL && growth_reads_many(r))) {
+    if (has_idmp || (r->command->flags & COMMAND_READ) == 0 ||
+        (s->store->tier != NULL && growth_reads_many(s->store, r))) {
         speculation_command(s, r->command, &(struct store_queued){r->argv, r->argc, r->database},
                             reply != NULL ? reply : &(struct store_reply){.ops = &reply_discard_ops});
         speculation_check_database(s, r);

@@ -202,7 +202,7 @@ static bool is_paged(const struct key *key)
 static bool can_map(struct overlay *o, const struct key *key)
 {
     const bool is_free = !key_is_cold(key) && is_paged(key) && memory_limit(o->store->memory) == 0;
-    o->unreserved += is_free ? 0 : key_stored_bytes(key) * (key_is_cold(key) ? 2 : 1);
+    o->unreserved += is_free ? 0 : key_is_cold(key) ? 2 * tier_fetch_bytes(key) : key_stored_bytes(key);
     if (o->reserve_mapping == NULL || o->unreserved < SCRIPT_RESERVE_BYTES_MIN) {
         return true;
     }
@@ -243,7 +243,12 @@ static struct overlay_name *take_over(struct overlay *o, struct iovec name)
             touched->pages = pages_new(key_value(key));
             o->has_pages = true;
         }
+        const uint64_t shared = o->shared;
         copy_in(o, opened, touched->pages != NULL);
+        if (opened != key && key_large(opened) != NULL) { /* the tree of a cold value ends before the overlay */
+            keyspace_own_tree(o->store, name, o->beneath);
+            o->shared = shared;
+        }
         tier_close(o->beneath, key, opened);
         if (o->store->merge != NULL) {
             copy_cells(o, name);
@@ -414,7 +419,8 @@ static void touch_key_cb(void *ctx, struct iovec name, unsigned use)
     }
     const struct key *own = !borrows && (o->is_tiered || o->only_measures) ? keyspace_find(o->store, name) : NULL;
     if (own != NULL) {
-        o->source_bytes += o->is_tiered && !ignores ? stub_saving(own) : 0;
+        o->source_bytes +=
+            o->is_tiered && !ignores ? stub_saving(own) * (key_large(own) != NULL ? STUB_TREE_TIMES : 1) : 0;
         o->target_bytes += (use & KEY_RO) == 0 ? mutation_logical_bytes(own) : 0;
     }
     if ((use & KEY_ACCESS) != 0 && o->beneath->uses != NULL) { /* for LRU and LFU: the log won't have this read */

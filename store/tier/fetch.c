@@ -7,11 +7,14 @@
 #include "store/keyspace/digest/chunks.h"
 #include "store/keyspace/pause.h"
 #include "store/plant.h"
+#include "store/tier/replace.h"
 #include "store/tier/state.h"
+#include "store/value/flat.h"
 
 #define PREFETCHED_TICKS 3u
-/* Enough for the largest value, which a reply may borrow after its command has ended (COMMAND_LENDS). */
-#define UNUSED_BYTES_MAX (2 * (uint64_t)STUB_VALUE_BYTES_MAX)
+/* The newest fetch stays in any case, since a reply may borrow it after its command has ended (COMMAND_LENDS).
+ * Trees get more, so that a transaction can read two of any size in turn. */
+#define UNUSED_BYTES_MAX (2 * (uint64_t)STUB_EXTENT_BYTES_MAX)
 /* A read includes gaps between its values of up to GAP_BYTES, and takes no further value beyond READ_BYTES. */
 #define GAP_BYTES 8192u
 #define READ_BYTES (256u * 1024)
@@ -21,8 +24,17 @@ struct fetch_read {
     struct store_tier_io io; /* must be the first member */
     struct tier *tier;
     struct tier_fetch *first;
+    unsigned extent;         /* of each of its fetches */
     struct fetch_read *next; /* in its queue */
 };
+
+struct built_copy {
+    struct tier_fetch *fetch;
+    uint64_t discards; /* the store's, when the tree was built in its memory */
+    uint8_t key[];
+};
+
+static_assert(STUB_EXTENTS_MAX <= 32, "`missing` has a bit for each");
 
 void tier_fetches_init(struct tier_fetches *f, uint64_t n_buckets)
 {
@@ -37,6 +49,7 @@ void tier_fetches_fini(struct tier_fetches *f)
     for (uint64_t i = 0; i <= f->buckets_mask; i++) {
         for (struct tier_fetch *fetch = f->buckets[i], *next; fetch != NULL; fetch = next) {
             next = fetch->next_in_bucket;
+            free(fetch->built);
             free(fetch);
         }
     }
@@ -51,7 +64,7 @@ static struct tier_fetch **link_to(const struct tier_fetches *f, const struct st
 {
     struct tier_fetch **link = &f->buckets[stub->hash & f->buckets_mask];
 
-    while (*link != NULL && (*link)->stub.offset != stub->offset) {
+    while (*link != NULL && ((*link)->stub.offset != stub->offset || (*link)->stub.len != stub->len)) {
         link = &(*link)->next_in_bucket;
     }
     return link;
@@ -64,25 +77,91 @@ struct tier_fetch *tier_fetch_find(const struct tier *tier, const struct key *st
     return *link_to(&tier->fetches, &value);
 }
 
+/* Writes the header and the name of `like` for another value. */
+static struct key *key_like(uint8_t *to, const struct key *like, unsigned type, size_t value_len)
+{
+    const struct iovec name = key_name(like);
+    struct key *copy = (struct key *)to;
+
+    key_header_write(copy, type, name.iov_len, value_len, key_has_deadline(like));
+    key_revision_set(copy, key_revision_get(like));
+    if (key_has_deadline(like)) {
+        key_deadline_set(copy, key_deadline_get(like));
+    }
+    memcpy(key_name(copy).iov_base, name.iov_base, name.iov_len);
+    return copy;
+}
+
+static size_t block_bytes(const struct key *like, unsigned type, size_t value_len)
+{
+    const size_t name_len = key_name(like).iov_len;
+
+    return key_header_bytes(type, name_len, value_len, key_has_deadline(like)) + name_len + value_len;
+}
+
+uint64_t tier_fetch_bytes(const struct key *key)
+{
+    const struct stub stub = stub_of(key);
+
+    return sizeof(struct tier_fetch) + (uint64_t)stub.len * (stub.n_elements > 0 ? STUB_TREE_TIMES : 1);
+}
+
 static struct tier_fetch *fetch_new(struct tier *tier, const struct key *key)
 {
     const struct stub stub = stub_of(key);
-    const struct iovec name = key_name(key);
-    const unsigned type = key_block_type(key);
-    const size_t header = key_header_bytes(type, name.iov_len, stub.len, key_has_deadline(key));
-    const size_t bytes = offsetof(struct tier_fetch, copy) + header + name.iov_len + stub.len;
-    struct tier_fetch *fetch = must_malloc(sizeof *fetch + header + name.iov_len + stub.len);
-    *fetch = (struct tier_fetch){.stub = stub, .bytes = (uint32_t)bytes, .references = 1};
-    struct key *copy = tier_fetch_copy(fetch);
-    key_header_write(copy, type, name.iov_len, stub.len, key_has_deadline(key));
-    key_revision_set(copy, key_revision_get(key));
-    if (key_has_deadline(key)) {
-        key_deadline_set(copy, key_deadline_get(key));
-    }
-    memcpy(fetch->copy + header, name.iov_base, name.iov_len);
+    const size_t words = (sizeof(struct tier_fetch) + block_bytes(key, key_block_type(key), stub.len) + 7) / 8;
+    struct tier_fetch *fetch = must_malloc(8 * words + stub.n_extents * sizeof(struct stub_extent));
+
+    *fetch = (struct tier_fetch){.stub = stub,
+                                 .extents = (struct stub_extent *)((uint64_t *)(void *)fetch + words),
+                                 .missing = UINT32_MAX >> (32 - stub.n_extents),
+                                 .bytes = (uint32_t)(tier_fetch_bytes(key) + key_name(key).iov_len),
+                                 .references = 1};
+    (void)key_like(fetch->copy, key, key_block_type(key), stub.len);
     *link_to(&tier->fetches, &stub) = fetch;
-    tier_segments_pin(&tier->segments, stub.offset);
+    for (unsigned i = 0; i < stub.n_extents; i++) {
+        fetch->extents[i] = stub_extent_at(key, i);
+        tier_segments_pin(&tier->segments, fetch->extents[i].offset);
+    }
     return fetch;
+}
+
+/* A flush has freed the tree together with the store's memory. */
+static void drop_built(struct tier *tier, struct tier_fetch *fetch)
+{
+    if (fetch->built != NULL && fetch->built->discards == tier->store->discards) {
+        tier_drop_tree(tier->store, key_large((struct key *)fetch->built->key));
+    }
+    free(fetch->built);
+    fetch->built = NULL;
+}
+
+struct key *tier_fetch_copy(struct tier *tier, struct tier_fetch *fetch)
+{
+    struct key *raw = tier_fetch_raw(fetch);
+    struct store *store = tier->store;
+
+    assert(fetch->is_loaded);
+    if (fetch->stub.n_elements == 0) {
+        return raw;
+    }
+    if (fetch->built == NULL || fetch->built->discards != store->discards) {
+        const unsigned type = key_type_exact(raw) | KEY_LARGE;
+        struct large *large = flat_read(&store->nodes, key_type(raw), key_value(raw));
+        drop_built(tier, fetch);
+        fetch->built = must_malloc(sizeof *fetch->built + block_bytes(raw, type, sizeof(struct large *)));
+        *fetch->built = (struct built_copy){fetch, store->discards};
+        memcpy(key_value(key_like(fetch->built->key, raw, type, sizeof(struct large *))).iov_base, &large,
+               sizeof(struct large *));
+        store_add_work(store, fetch->stub.len + (uint64_t)fetch->stub.n_elements * KEYSPACE_WORK_KEY);
+    }
+    return (struct key *)fetch->built->key;
+}
+
+struct tier_fetch *tier_fetch_of(const struct key *copy)
+{
+    return key_large(copy) != NULL ? ((struct built_copy *)((uintptr_t)copy - offsetof(struct built_copy, key)))->fetch
+                                   : (struct tier_fetch *)((uintptr_t)copy - offsetof(struct tier_fetch, copy));
 }
 
 static void fetch_get(struct tier_fetches *f, struct tier_fetch *fetch)
@@ -101,7 +180,10 @@ static void free_oldest(struct tier *tier, struct link *list)
     fetch_get(&tier->fetches, fetch);
     tier_fetch_set_prefetched(tier, fetch, false);
     *link_to(&tier->fetches, &fetch->stub) = fetch->next_in_bucket;
-    tier_segments_unpin(&tier->segments, fetch->stub.offset);
+    for (unsigned i = 0; i < fetch->stub.n_extents; i++) {
+        tier_segments_unpin(&tier->segments, fetch->extents[i].offset);
+    }
+    drop_built(tier, fetch);
     free(fetch);
 }
 
@@ -116,7 +198,8 @@ void tier_fetch_put(struct tier *tier, struct tier_fetch *fetch)
     fetch->tick = tier->tick;
     list_add(fetch->is_prefetched ? &f->prefetched : &f->unused, &fetch->link);
     f->unused_bytes += fetch->is_prefetched ? 0 : fetch->bytes;
-    while (f->unused_bytes > UNUSED_BYTES_MAX) {
+    const uint64_t bytes_max = UNUSED_BYTES_MAX * (fetch->stub.n_elements > 0 ? STUB_TREE_TIMES : 1);
+    while (f->unused_bytes > bytes_max && f->unused.prev != f->unused.next) {
         free_oldest(tier, &f->unused);
     }
 }
@@ -197,28 +280,43 @@ static struct store_tier_io io_of(enum store_tier_io_kind kind, uint64_t from, u
     return (struct store_tier_io){.kind = kind, .offset = offset, .len = len};
 }
 
-/* Takes the value from a finished read. False: the read has failed, or has brought other bytes than were written. */
-static bool fill(struct tier_fetch *fetch, const struct store_tier_io *io)
+static bool is_missing(const struct tier_fetch *fetch, unsigned i)
 {
+    return (fetch->missing >> i & 1) != 0;
+}
+
+/* Takes extent `i` from a finished read. False: the read has failed, or has brought other bytes than were written. */
+static bool fill(struct tier_fetch *fetch, unsigned i, const struct store_tier_io *io)
+{
+    const struct stub_extent *extent = &fetch->extents[i];
     struct key_view view;
 
     if (io->error != 0) {
         return false;
     }
-    key_view(tier_fetch_copy(fetch), &view);
-    memcpy(view.value, (const uint8_t *)io->buf + (fetch->stub.offset - io->offset), view.value_len);
-    fetch->is_loaded = chunks_hash(view.name, view.name_len + view.value_len) == fetch->stub.hash ||
-                       STORE_PLANT(STORE_PLANT_TIER_UNVERIFIED);
-    return fetch->is_loaded;
+    key_view(tier_fetch_raw(fetch), &view);
+    uint8_t *to = view.value;
+    for (unsigned k = 0; k < i; k++) {
+        to += fetch->extents[k].len;
+    }
+    memcpy(to, (const uint8_t *)io->buf + (extent->offset - io->offset), extent->len);
+    const uint8_t *hashed = fetch->stub.is_wide ? to : view.name;
+    if (chunks_hash(hashed, (size_t)(to - hashed) + extent->len) == extent->hash ||
+        STORE_PLANT(STORE_PLANT_TIER_UNVERIFIED)) {
+        fetch->missing &= ~(1u << i);
+    }
+    fetch->is_loaded = fetch->missing == 0;
+    return !is_missing(fetch, i);
 }
 
-static void load_now(struct tier *tier, struct tier_fetch *fetch)
+static void load_now(struct tier *tier, struct tier_fetch *fetch, unsigned i)
 {
     struct store_tier_device *device = tier->config.device;
-    struct store_tier_io io = io_of(STORE_TIER_READ, fetch->stub.offset, fetch->stub.offset + fetch->stub.len);
+    const struct stub_extent *extent = &fetch->extents[i];
+    struct store_tier_io io = io_of(STORE_TIER_READ, extent->offset, extent->offset + extent->len);
 
     io.buf = tier_io_buffer(io.len);
-    for (device->run(device, &io); !fill(fetch, &io); device->run(device, &io)) {
+    for (device->run(device, &io); !fill(fetch, i, &io); device->run(device, &io)) {
         device->fail(device, STORE_TIER_UNREADABLE, io.error);
     }
     free(io.buf);
@@ -254,8 +352,8 @@ static void read_done_cb(struct store_tier_io *io)
 
     for (struct tier_fetch *fetch = read->first, *next; fetch != NULL && tier->store != NULL; fetch = next) {
         next = fetch->next_in_read;
-        if (!fetch->is_loaded && !fill(fetch, io)) {
-            load_now(tier, fetch);
+        if (is_missing(fetch, read->extent) && !fill(fetch, read->extent, io)) {
+            load_now(tier, fetch, read->extent);
         }
         tier_fetch_put(tier, fetch);
     }
@@ -288,36 +386,59 @@ static int by_offset(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
+static struct fetch_read *read_new(struct tier *tier, enum store_tier_io_kind kind, uint64_t from, uint64_t to)
+{
+    struct fetch_queue *queue = queue_of(tier, kind);
+    struct fetch_read *read = must_calloc(1, sizeof *read);
+
+    *read = (struct fetch_read){.io = io_of(kind, from, to), .tier = tier};
+    read->io.done = read_done_cb;
+    *(queue->first != NULL ? &queue->last->next : &queue->first) = read;
+    queue->last = read;
+    return read;
+}
+
+/* Each extent gets a read of its own, with a reference. */
+static void read_extents(struct tier *tier, enum store_tier_io_kind kind, struct tier_fetch *fetch)
+{
+    fetch->references += fetch->stub.n_extents - 1;
+    for (unsigned i = 0; i < fetch->stub.n_extents; i++) {
+        struct fetch_read *read =
+            read_new(tier, kind, fetch->extents[i].offset, fetch->extents[i].offset + fetch->extents[i].len);
+        read->first = fetch;
+        read->extent = i;
+    }
+}
+
 void tier_fetches_start(struct tier *tier, enum store_tier_io_kind kind)
 {
     struct buffer *starting = &tier->fetches.starting;
     struct tier_fetch **all = (void *)starting->data;
     const size_t n = starting->len / sizeof(struct tier_fetch *);
     const uint64_t segment_bytes = tier->config.device->segment_bytes;
-    struct fetch_queue *queue = queue_of(tier, kind);
 
     if (n > 1) {
         qsort((void *)all, n, sizeof(struct tier_fetch *), by_offset);
     }
     for (size_t i = 0; i < n;) {
-        struct fetch_read *read = must_calloc(1, sizeof *read);
         const uint64_t from = all[i]->stub.offset;
+        struct tier_fetch *first = NULL;
         uint64_t to = from;
-        for (; i < n && all[i]->stub.offset <= to + GAP_BYTES && to - from < READ_BYTES &&
-               all[i]->stub.offset / segment_bytes == from / segment_bytes;
+        for (; i < n && all[i]->stub.n_extents == 1 && all[i]->stub.offset <= to + GAP_BYTES &&
+               to - from < READ_BYTES && all[i]->stub.offset / segment_bytes == from / segment_bytes;
              i++) {
             to = all[i]->stub.offset + all[i]->stub.len;
-            all[i]->next_in_read = read->first;
-            read->first = all[i];
+            all[i]->next_in_read = first;
+            first = all[i];
         }
-        read->tier = tier;
-        read->io = io_of(kind, from, to);
-        read->io.done = read_done_cb;
-        *(queue->first != NULL ? &queue->last->next : &queue->first) = read;
-        queue->last = read;
+        if (first != NULL) {
+            read_new(tier, kind, from, to)->first = first;
+        } else {
+            read_extents(tier, kind, all[i++]);
+        }
     }
     buffer_clear(starting);
-    submit_reads(tier, queue);
+    submit_reads(tier, queue_of(tier, kind));
 }
 
 struct tier_fetch *tier_fetch_load(struct tier *tier, const struct key *stub)
@@ -330,7 +451,11 @@ struct tier_fetch *tier_fetch_load(struct tier *tier, const struct key *stub)
         fetch = fetch_new(tier, stub);
     }
     if (!fetch->is_loaded) {
-        load_now(tier, fetch);
+        for (unsigned i = 0; i < fetch->stub.n_extents; i++) {
+            if (is_missing(fetch, i)) {
+                load_now(tier, fetch, i);
+            }
+        }
         tier->stats.blocking_reads++;
         store_add_work(tier->store, PAUSE_EVERY);
     }

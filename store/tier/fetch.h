@@ -1,5 +1,5 @@
 /* Inside store/tier/: reads cold values into *copies* of their keys. A copy is an ordinary key that is in no table, and
- * must not be changed. Copies are found by the value's offset, and pin its segment, so a copy is never outdated.
+ * must not be changed. Copies are found by the value's offset, and pin its segments, so a copy is never outdated.
  *
  * A fetch without references is in one of two lists. A prefetched one waits for its command for a few ticks. Any other
  * is kept only until the next tick, or until newer ones displace it. */
@@ -19,9 +19,12 @@ struct tier_fetch {
     struct tier_fetch *next_in_bucket, *next_in_read, *next_held;
     uint32_t bytes, references, tick;
     bool is_held;
+    uint32_t missing;         /* a bit for each extent that is not loaded */
+    struct built_copy *built; /* the tree of a large collection; NULL: nobody has needed it */
     /* public, read only */
     bool is_loaded, is_prefetched;
     struct stub stub;
+    struct stub_extent *extents;
     /* public: the value is to come back into memory, in this database */
     bool is_promoted;
     uint8_t database;
@@ -56,10 +59,18 @@ void tier_fetches_tick(struct tier *tier);
 /* Frees all fetches. No read may be in flight, and no walk may use one. */
 void tier_fetches_clear(struct tier *tier);
 
-static inline struct key *tier_fetch_copy(struct tier_fetch *fetch)
+/* The key with the bytes of the scratch file. Those of a large collection are its flat form (value/flat.h). */
+static inline struct key *tier_fetch_raw(struct tier_fetch *fetch)
 {
     return (struct key *)fetch->copy;
 }
+
+/* The copy of a loaded fetch. Builds the tree of a large collection, which counts as work of the store. */
+struct key *tier_fetch_copy(struct tier *tier, struct tier_fetch *fetch);
+/* The fetch of a result of the last two functions. */
+struct tier_fetch *tier_fetch_of(const struct key *copy);
+/* The memory that the fetch of a stub takes with its copy. */
+uint64_t tier_fetch_bytes(const struct key *stub);
 
 /* The fetch of a stub; NULL: there is none. */
 struct tier_fetch *tier_fetch_find(const struct tier *tier, const struct key *stub);

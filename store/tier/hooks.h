@@ -9,7 +9,7 @@ void tier_key_written(struct store *store, const struct key *key);
 /* Call it between commands, where nobody holds a key. Waits for the device if memory is far above its limit, since one
  * entry may bring any number of values into memory. Replaces keys, and may pause. */
 void tier_command_ended(struct store *store);
-/* A snapshot of `logical_bytes` has brought this key into the selected database. Replaces earlier keys. */
+/* A snapshot of `logical_bytes` has brought this key into the selected database. Replaces keys, also this one. */
 void tier_key_loaded(struct store *store, const struct key *key, uint64_t logical_bytes);
 void tier_load_ended(struct store *store);
 /* All keys are gone. `are_in_snapshot`: the running snapshot has taken them, and calls tier_snapshot_ended. */

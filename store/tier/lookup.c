@@ -3,23 +3,19 @@
 #include "store/commands/call.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/pause.h"
+#include "store/snapshot/view.h"
 #include "store/tier/replace.h"
 
 const struct store_call tier_no_call = {0};
 
-static struct tier_fetch *fetch_of(const struct key *copy)
-{
-    return (struct tier_fetch *)((uintptr_t)copy - offsetof(struct tier_fetch, copy));
-}
-
 const struct key *tier_open_stub(const struct store *store, const struct key *stub)
 {
-    return tier_fetch_copy(tier_fetch_load(store->tier, stub));
+    return tier_fetch_copy(store->tier, tier_fetch_load(store->tier, stub));
 }
 
 void tier_close_copy(const struct store *store, const struct key *copy)
 {
-    tier_fetch_put(store->tier, fetch_of(copy));
+    tier_fetch_put(store->tier, tier_fetch_of(copy));
 }
 
 /* A promotion costs a write later. So while memory is full, only a second read in a short time earns one. */
@@ -57,7 +53,7 @@ const struct key *tier_open_used(const struct store *store, unsigned database, u
 {
     store->tier->stats.uses++;
     tier_mark(store->tier, hash);
-    return key_is_cold(key) ? tier_fetch_copy(use(store->tier, database, key)) : key;
+    return key_is_cold(key) ? tier_fetch_copy(store->tier, use(store->tier, database, key)) : key;
 }
 
 /* A query may update its index, where a key that seems absent would do harm. */
@@ -82,6 +78,21 @@ static bool aborts(struct tier *tier, const struct store_call *call, const struc
     return true;
 }
 
+/* Takes the reference. */
+static struct key *promote_to_write(struct tier *tier, struct key *stub, struct tier_fetch *fetch)
+{
+    const uint64_t hash = keyspace_hash(tier->store, key_name(stub));
+
+    if (tier->store->cut != NULL && fetch->stub.n_elements > 0) {
+        view_save_early(tier->store->cut, stub);
+    }
+    struct key *key = tier_replace_by_value(tier->store, hash, stub, tier_fetch_copy(tier, fetch));
+    tier_sweep_note_change(tier, hash, fetch->stub.len);
+    fetch->is_promoted = false;
+    tier_fetch_put(tier, fetch);
+    return key;
+}
+
 struct key *tier_resolve(const struct store *store, unsigned database, struct key *stub, bool may_promote)
 {
     struct tier *tier = store->tier;
@@ -99,13 +110,14 @@ struct key *tier_resolve(const struct store *store, unsigned database, struct ke
     struct tier_fetch *fetch = is_command ? use(tier, database, stub) : tier_fetch_load(tier, stub);
     if (!is_command || !may_promote || (call->command->flags & COMMAND_WRITE) == 0) {
         tier_fetch_hold(tier, fetch);
-        return tier_fetch_copy(fetch);
+        return tier_fetch_copy(tier, fetch);
     }
-    struct key *key = tier_replace_by_value(tier->store, keyspace_hash(store, key_name(stub)), stub,
-                                            key_value(tier_fetch_copy(fetch)));
-    fetch->is_promoted = false;
-    tier_fetch_put(tier, fetch);
-    return key;
+    return promote_to_write(tier, stub, fetch);
+}
+
+struct key *tier_promote_now(struct store *store, struct key *stub)
+{
+    return promote_to_write(store->tier, stub, tier_fetch_load(store->tier, stub));
 }
 
 void tier_read(struct store_call *call)
@@ -132,13 +144,13 @@ void tier_promote(struct tier *tier)
         if (!fetch->is_promoted) {
             continue;
         }
-        const struct iovec name = key_name(tier_fetch_copy(fetch));
+        const struct iovec name = key_name(tier_fetch_raw(fetch));
         const uint64_t hash = keyspace_hash(store, name);
         fetch->is_promoted = false;
         database_select(store, fetch->database);
         struct key *key = table_find(&store->table, hash, name.iov_base, name.iov_len);
         if (key != NULL && key_is_cold(key) && stub_of(key).offset == fetch->stub.offset) {
-            (void)tier_replace_by_value(store, hash, key, key_value(tier_fetch_copy(fetch)));
+            (void)tier_replace_by_value(store, hash, key, tier_fetch_copy(tier, fetch));
         }
     }
     tier->has_promotions = false;

@@ -58,6 +58,8 @@ static inline void tier_close(const struct store *store, const struct key *key, 
 /* As tier_open, for a client's command that runs on an overlay of the store. */
 const struct key *tier_open_used(const struct store *store, unsigned database, uint64_t hash, const struct key *key);
 
+/* Promotes a stub of the selected database, to change it outside a command. Returns the new block. */
+struct key *tier_promote_now(struct store *store, struct key *stub);
 /* Brings the values back into memory that reads have found hot. */
 void tier_promote(struct tier *tier);
 

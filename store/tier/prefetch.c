@@ -45,7 +45,7 @@ static void prefetch_key_cb(void *ctx, struct iovec name, unsigned use)
         tier_mark(tier, keyspace_hash(tier->store, name));
         return;
     }
-    const uint64_t bytes = sizeof(struct tier_fetch) + stub_of(key).len;
+    const uint64_t bytes = tier_fetch_bytes(key);
     const bool exists = tier_fetch_find(tier, key) != NULL, fits = p->bytes < tier->config.limits.buffer_bytes;
     p->bytes += bytes;
     p->command_bytes += bytes;

@@ -33,7 +33,9 @@ void read_ahead_push(struct read_ahead *queue, struct store *store, const struct
     item->bytes = (uint16_t)(sizeof *item + view.bytes);
     item->database = (uint8_t)database;
     memcpy(item->stub, stub, view.bytes);
-    tier_segments_pin(&store->tier->segments, stub_of(stub).offset);
+    for (unsigned i = stub_of(stub).n_extents; i-- > 0;) {
+        tier_segments_pin(&store->tier->segments, stub_extent_at(stub, i).offset);
+    }
     *(queue->first != NULL ? &queue->last->next : &queue->first) = item;
     queue->last = item;
     queue->memory_bytes += item->bytes;
@@ -70,7 +72,7 @@ bool read_ahead_start(struct read_ahead *queue, struct store *store)
     return queue->first != NULL && queue->first->fetch->is_loaded;
 }
 
-const struct key *read_ahead_peek(const struct read_ahead *queue, unsigned *database)
+struct tier_fetch *read_ahead_peek(const struct read_ahead *queue, unsigned *database)
 {
     const struct read_ahead_item *item = queue->first;
 
@@ -78,7 +80,7 @@ const struct key *read_ahead_peek(const struct read_ahead *queue, unsigned *data
         return NULL;
     }
     *database = item->database;
-    return tier_fetch_copy(item->fetch);
+    return item->fetch;
 }
 
 void read_ahead_pop(struct read_ahead *queue, struct store *store)
@@ -91,7 +93,9 @@ void read_ahead_pop(struct read_ahead *queue, struct store *store)
     if (item->fetch != NULL) {
         tier_fetch_put(store->tier, item->fetch);
     }
-    tier_segments_unpin(&store->tier->segments, stub_of(stub_in(item)).offset);
+    for (unsigned i = stub_of(stub_in(item)).n_extents; i-- > 0;) {
+        tier_segments_unpin(&store->tier->segments, stub_extent_at(stub_in(item), i).offset);
+    }
     free(item);
 }
 

@@ -26,8 +26,8 @@ size_t read_ahead_excess(const struct read_ahead *queue, const struct store *sto
 bool read_ahead_has_begun(const struct read_ahead *queue);
 /* Reads the first values, as many as fill the queue, unless that has begun. True: the first one has arrived. */
 bool read_ahead_start(struct read_ahead *queue, struct store *store);
-/* The first key with its value, and its database. Borrowed until read_ahead_pop. NULL: it is not there yet. */
-const struct key *read_ahead_peek(const struct read_ahead *queue, unsigned *database);
+/* The finished fetch of the first key, and its database. Borrowed until read_ahead_pop. NULL: it is not there yet. */
+struct tier_fetch *read_ahead_peek(const struct read_ahead *queue, unsigned *database);
 void read_ahead_pop(struct read_ahead *queue, struct store *store);
 void read_ahead_clear(struct read_ahead *queue, struct store *store);
 

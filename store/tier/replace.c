@@ -1,6 +1,10 @@
 #include "store/tier/replace.h"
 
 #include "store/tier/state.h"
+#include "store/value/flat.h"
+
+/* More than the trees of one value have that can be spilled. */
+#define TREE_INNER_NODES_MAX 512u
 
 void tier_count_stub(struct tier *tier, const struct key *key, uint64_t by)
 {
@@ -11,9 +15,12 @@ void tier_count_stub(struct tier *tier, const struct key *key, uint64_t by)
     }
     tier->stats.cold_keys += by;
     tier->stats.cold_bytes += by * stub.len;
-    tier->cold_memory += by * (stub_saving(key) + stub_small_saving(stub.len));
-    tier->small_memory += by * stub_small_saving(stub.len);
-    tier_segments_count(&tier->segments, stub.offset, stub.len, by);
+    tier->cold_memory += by * (stub_saving(key) + stub_extra_saving(key));
+    tier->extra_memory += by * stub_extra_saving(key);
+    for (unsigned i = 0; i < stub.n_extents; i++) {
+        const struct stub_extent extent = stub_extent_at(key, i);
+        tier_segments_count(&tier->segments, extent.offset, extent.len, by);
+    }
 }
 
 /* `type` is as for key_header_write. */
@@ -38,18 +45,36 @@ static struct key *replace(struct store *store, uint64_t hash, struct key *old, 
     return key;
 }
 
-void tier_replace_by_stub(struct store *store, uint64_t hash, struct key *key, uint64_t offset)
+void tier_replace_by_stub(struct store *store, uint64_t hash, struct key *key, const struct stub_extent *extents,
+                          unsigned n)
 {
     uint8_t bytes[STUB_BYTES_MAX];
-    const struct iovec stub = {bytes, stub_encode(bytes, key, offset)};
+    const struct iovec stub = {bytes, stub_encode(bytes, key, extents, n)};
+    struct large *large = key_large(key);
+    const unsigned type = large != NULL ? key_type_exact(key) : key_block_type(key);
 
-    tier_count_stub(store->tier, replace(store, hash, key, key_block_type(key) | KEY_COLD, stub), 1);
+    tier_count_stub(store->tier, replace(store, hash, key, type | KEY_COLD, stub), 1);
+    if (large != NULL) {
+        tier_drop_tree(store, large);
+    }
 }
 
-struct key *tier_replace_by_value(struct store *store, uint64_t hash, struct key *stub, struct iovec value)
+struct key *tier_replace_by_value(struct store *store, uint64_t hash, struct key *stub, const struct key *copy)
 {
+    struct large *large = key_large(copy);
+
+    if (large != NULL) {
+        large->owners++;
+        store->derived_bytes += large_derived_bytes(large) - stub_of(stub).derived_bytes;
+    }
     tier_count_stub(store->tier, stub, UINT64_MAX);
     store->tier->stats.promotions++;
     tier_sweep_note_value(store->tier, hash);
-    return replace(store, hash, stub, key_block_type(stub), value);
+    return replace(store, hash, stub, key_block_type(copy), key_value(copy));
+}
+
+void tier_drop_tree(struct store *store, struct large *large)
+{
+    large_drop(&store->nodes, large);
+    (void)nodes_free_dead(&store->nodes, TREE_INNER_NODES_MAX);
 }

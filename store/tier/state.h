@@ -19,7 +19,7 @@ struct tier {
     struct store *store; /* NULL: it is freed, and the tier only waits for its requests */
     struct store_tier_config config;
     uint64_t cold_memory;         /* store_cold_memory */
-    uint64_t small_memory;        /* the part of it that small values make up: stub_small_saving */
+    uint64_t extra_memory;        /* the part of it that small and oversized values make up: stub_extra_saving */
     uint64_t load_overhead_bytes; /* real less logical memory, while a snapshot is loaded and no tick allows for it */
     uint64_t events;              /* store_tier_events */
     uint32_t tick;
@@ -27,6 +27,7 @@ struct tier {
     /* Tags of cold keys that were read recently. A second read brings the value back into memory. */
     uint16_t *ghosts;
     uint64_t ghosts_mask;
+    uint8_t *changed;    /* as many second marks, for large values that are changed often (sweep.c) */
     bool has_promotions; /* some fetches have is_promoted */
     bool (*aborts)(void *ctx);
     void *aborts_ctx;
@@ -50,7 +51,7 @@ static inline void tier_mark(struct tier *tier, uint64_t hash)
 /* The part of store_spillable_memory that is in memory. */
 static inline uint64_t tier_warm_bytes(const struct tier *tier)
 {
-    return tier->store->spillable_bytes + tier->small_memory - tier->cold_memory;
+    return tier->store->spillable_bytes + tier->extra_memory - tier->cold_memory;
 }
 
 /* As aligned_alloc, but it ends the process if memory is exhausted. */

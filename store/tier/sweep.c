@@ -18,6 +18,11 @@
 /* After a turn that has found few small values, the next waits until the data in memory has grown by this part. */
 #define FUTILE_PART 32u
 
+/* A value of this size that a write has had to load is spilled again only after so many turns without a use. Its second
+ * mark counts them in its low bits. */
+#define CHANGED_BYTES_MIN 16384u
+#define CHANGED_TURNS 7u
+
 /* One run of the walk. */
 struct visit {
     struct tier *tier;
@@ -33,6 +38,18 @@ void tier_sweep_note_value(struct tier *tier, uint64_t hash)
         tier->sweep.progress_turn = tier->sweep.turns;
     } else {
         tier_mark(tier, hash);
+    }
+}
+
+static uint8_t *second_mark(const struct tier *tier, uint64_t hash)
+{
+    return &tier->changed[hash & tier->ghosts_mask];
+}
+
+void tier_sweep_note_change(struct tier *tier, uint64_t hash, size_t len)
+{
+    if (len >= CHANGED_BYTES_MIN) {
+        *second_mark(tier, hash) = tier_mark_of(hash) | CHANGED_TURNS;
     }
 }
 
@@ -132,7 +149,20 @@ static bool wants_walk(const struct visit *v)
 static bool is_spillable(const struct tier *tier, const struct key *key)
 {
     return (tier->config.spills_all ? stub_is_possible(key) : stub_saving(key) > 0) &&
-           key_value(key).iov_len <= tier_batch_value_bytes_max(tier);
+           stub_value_bytes(key) <= tier_batch_value_bytes_max(tier);
+}
+
+/* Counts a turn. */
+static bool is_changed_often(const struct tier *tier, const struct key *key, uint64_t hash, bool is_used)
+{
+    uint8_t *mark = second_mark(tier, hash);
+    const uint8_t full = tier_mark_of(hash) | CHANGED_TURNS;
+
+    if ((*mark | CHANGED_TURNS) != full || (*mark & CHANGED_TURNS) == 0 || stub_value_bytes(key) < CHANGED_BYTES_MIN) {
+        return false;
+    }
+    *mark = is_used ? full : *mark - 1;
+    return true;
 }
 
 /* Queries read documents without declaring them. So indexed ones stay, while they take less than half of the room. */
@@ -142,11 +172,36 @@ static bool is_spared(struct tier *tier, const struct key *key, unsigned databas
     const uint64_t hash = keyspace_hash(tier->store, key_name(key));
     uint8_t *mark = &tier->marks[hash & tier->marks_mask];
     const bool is_used = *mark == tier_mark_of(hash), is_indexed = database == 0 && search_covers(tier->store, key);
+    const bool is_changed = is_changed_often(tier, key, hash, is_used);
 
     *mark = is_used ? 0 : *mark;
     s->indexed_bytes += is_indexed ? stub_saving(key) : 0;
     return !tier->config.spills_all && s->turns - s->progress_turn < TURNS_TO_FORCE &&
-           (is_used || (is_indexed && s->last_indexed_bytes < tier->config.limits.keep_bytes / 2));
+           (is_used || is_changed || (is_indexed && s->last_indexed_bytes < tier->config.limits.keep_bytes / 2));
+}
+
+/* Queues the extents that lie in sparse segments. Those of a wide stub are read and moved one by one. */
+static void collect(struct tier *tier, const struct key *key)
+{
+    const struct stub stub = stub_of(key);
+    const struct iovec name = key_name(key);
+    uint8_t block[sizeof(struct key) + KEY_LONG_NAME_BYTES + 1 + STUB_NAME_BYTES_MAX + STUB_BYTES_MAX];
+    struct key *alone = (struct key *)block;
+
+    for (unsigned i = 0; i < stub.n_extents; i++) {
+        const struct stub_extent extent = stub_extent_at(key, i);
+        if (!tier_segments_is_sparse(&tier->segments, extent.offset, live_percent(tier))) {
+            continue;
+        }
+        if (stub.n_extents > 1) {
+            const size_t header = key_header_bytes(KEYSPACE_STRING | KEY_COLD, name.iov_len, 1, false);
+            const size_t len = stub_encode_extent(block + header + name.iov_len, extent);
+            key_header_write(alone, KEYSPACE_STRING | KEY_COLD, name.iov_len, len, false);
+            key_revision_set(alone, 0);
+            memcpy(block + header, name.iov_base, name.iov_len);
+        }
+        read_ahead_push(&tier->sweep.moves, tier->store, stub.n_extents > 1 ? alone : key, tier->sweep.database);
+    }
 }
 
 static bool visit_cb(void *ctx, struct key *key)
@@ -156,16 +211,15 @@ static bool visit_cb(void *ctx, struct key *key)
     struct tier_sweep *s = &tier->sweep;
 
     v->budget -= v->budget > 0;
+    if (key_is_cold(key) && (!v->collects || !s->collects)) {
+        return v->budget > 0;
+    }
     if (key_is_cold(key)) {
-        if (!v->collects || !s->collects ||
-            !tier_segments_is_sparse(&tier->segments, stub_of(key).offset, live_percent(tier))) {
-            return v->budget > 0;
-        }
-        read_ahead_push(&s->moves, tier->store, key, s->database);
-    } else if (v->takes_small && stub_small_saving(key_stored_bytes(key)) > 0 && stub_is_possible(key)) {
-        s->small_bytes += tier_batch_add(tier, key, s->database, false) ? stub_small_saving(key_stored_bytes(key)) : 0;
+        collect(tier, key);
+    } else if (v->takes_small && stub_extra_saving(key) > 0) {
+        s->small_bytes += tier_batch_add(tier, key, s->database) ? stub_extra_saving(key) : 0;
     } else if (is_spillable(tier, key) && wants_spill(v) && !is_spared(tier, key, s->database) &&
-               tier_batch_add(tier, key, s->database, false)) {
+               tier_batch_add(tier, key, s->database)) {
         s->progress_turn = s->turns;
     }
     return v->budget > 0 && wants_walk(v);
@@ -208,8 +262,8 @@ static void add_moves(struct tier *tier)
     struct read_ahead *moves = &tier->sweep.moves;
     unsigned database;
 
-    for (const struct key *copy; (copy = read_ahead_peek(moves, &database)) != NULL;) {
-        if (!tier_batch_add(tier, copy, database, true)) {
+    for (struct tier_fetch *fetch; (fetch = read_ahead_peek(moves, &database)) != NULL;) {
+        if (!tier_batch_add_move(tier, fetch, database)) {
             return;
         }
         read_ahead_pop(moves, tier->store);
@@ -224,9 +278,10 @@ static bool advance(struct visit *v, bool blocks)
 
     if (!tier_batch_can_write(tier) || merges(tier->store)) {
         read_ahead_clear(moves, tier->store);
+        tier_batch_abort_long(tier);
         return false;
     }
-    if (v->collects) {
+    if (!tier_batch_continue_long(tier) && v->collects) {
         add_moves(tier);
     }
     v->takes_small = wants_small(tier);
@@ -257,6 +312,9 @@ void tier_sweep_until(struct tier *tier, uint64_t bytes)
     struct visit v = {.tier = tier, .keep_bytes = bytes, .collects = tier->config.is_blocking};
 
     tier_batch_poll(tier);
+    if (tier->batches.writing != NULL) { /* its extents must be committed in their order */
+        tier_batch_abort_long(tier);
+    }
     while (advance(&v, true)) {
         (void)pause_after(tier->store, PAUSE_EVERY);
     }
@@ -272,8 +330,11 @@ void tier_sweep_spill(struct tier *tier, const struct key *key)
     if (stays || !fits || database_is_internal(store->selected) || !is_spillable(tier, key) || merges(store)) {
         return;
     }
-    if (!tier_batch_add(tier, key, store->selected, false) && tier->batches.is_full) {
+    if (!tier_batch_add(tier, key, store->selected) && tier->batches.is_full) {
         tier_batch_write(tier, true);
-        (void)tier_batch_add(tier, key, store->selected, false);
+        (void)tier_batch_add(tier, key, store->selected);
+    }
+    while (tier_batch_continue_long(tier)) {
+        tier_batch_write(tier, true);
     }
 }

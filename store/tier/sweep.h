@@ -28,6 +28,8 @@ struct tier_sweep {
 
 /* A key with this hash has got a value in memory. */
 void tier_sweep_note_value(struct tier *tier, uint64_t hash);
+/* A write has had to load the value of this key, which has `len` bytes. */
+void tier_sweep_note_change(struct tier *tier, uint64_t hash, size_t len);
 /* Decides whether to collect garbage. Visits every segment. */
 void tier_sweep_plan(struct tier *tier);
 /* By how much store_fixed_memory is above its limit, as far as spilling small values may help. Negative: below. */

@@ -8,6 +8,7 @@
 #include "store/commands/call.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/shortage/exhausted.h"
+#include "store/levels.h"
 #include "store/plant.h"
 #include "store/tier/hooks.h"
 #include "store/tier/lookup.h"
@@ -59,6 +60,7 @@ void store_tier_attach(struct store *store, const struct store_tier_config *conf
                           .marks_mask = places_for(keep_bytes / BYTES_PER_MARK) - 1,
                           .ghosts_mask = places_for(keep_bytes / BYTES_PER_GHOST) - 1};
     tier->marks = must_calloc(tier->marks_mask + 1, sizeof *tier->marks);
+    tier->changed = must_calloc(tier->ghosts_mask + 1, sizeof *tier->changed);
     tier->ghosts = must_calloc(tier->ghosts_mask + 1, sizeof *tier->ghosts);
     tier_segments_init(&tier->segments, config->device);
     tier_fetches_init(&tier->fetches, places_for(config->limits.buffer_bytes / BYTES_PER_BUCKET));
@@ -72,6 +74,7 @@ static void free_if_done(struct tier *tier)
         tier_batches_fini(&tier->batches);
         tier_segments_fini(&tier->segments);
         free(tier->marks);
+        free(tier->changed);
         free(tier->ghosts);
         free(tier);
     }
@@ -223,8 +226,9 @@ void tier_keys_discarded(struct store *store, bool are_in_snapshot)
     struct tier *tier = store->tier;
 
     read_ahead_clear(&tier->sweep.moves, store);
+    tier_batch_abort_long(tier);
     tier_segments_flush(&tier->segments, are_in_snapshot && !STORE_PLANT(STORE_PLANT_TIER_REUSED_EARLY));
-    tier->cold_memory = tier->small_memory = tier->stats.cold_keys = tier->stats.cold_bytes = 0;
+    tier->cold_memory = tier->extra_memory = tier->stats.cold_keys = tier->stats.cold_bytes = 0;
 }
 
 void tier_snapshot_ended(struct store *store)
@@ -240,7 +244,7 @@ void tier_keys_taken(struct store *store, struct store *loaded)
     tier_fetches_clear(from);
     tier_segments_take(&tier->segments, &from->segments);
     tier->cold_memory = from->cold_memory;
-    tier->small_memory = from->small_memory;
+    tier->extra_memory = from->extra_memory;
     tier->stats.cold_keys = from->stats.cold_keys;
     tier->stats.cold_bytes = from->stats.cold_bytes;
     tier->stats.spilled_bytes += from->stats.spilled_bytes;
@@ -248,9 +252,17 @@ void tier_keys_taken(struct store *store, struct store *loaded)
 
 /* --- Statistics --------------------------------------------------------------------------------------------------- */
 
-uint64_t store_spillable_memory(const struct store *store)
+static uint64_t spillable_here(const struct store *store)
 {
     return store->merge == NULL ? store->spillable_bytes : 0;
+}
+
+/* A store that was just loaded knows no level. Too low a result would make its leader evict cold keys. */
+uint64_t store_spillable_memory(const struct store *store)
+{
+    const bool has_older = store->level != 0 && store->level < STORE_LEVEL_WIDE_STUBS && store->merge == NULL;
+
+    return spillable_here(store) - (has_older ? store->wide_bytes : 0);
 }
 
 uint64_t store_cold_memory(const struct store *store)
@@ -265,7 +277,7 @@ uint64_t store_warm_memory(const struct store *store)
 
 uint64_t store_fixed_memory(const struct store *store)
 {
-    return store_memory(store) - store_spillable_memory(store) - (store->tier != NULL ? store->tier->small_memory : 0);
+    return store_memory(store) - spillable_here(store) - (store->tier != NULL ? store->tier->extra_memory : 0);
 }
 
 void store_tier_stats(const struct store *store, struct store_tier_stats *stats)

@@ -42,7 +42,7 @@ struct delta_sender {
     /* What the receiver has after the round. Owns its root; NULL: nothing was sent. */
     enum keyspace_type type;
     struct tree tree;
-    uint64_t churn;
+    uint64_t churn, revision;
     struct round *round; /* NULL: none is running */
 };
 
@@ -110,10 +110,13 @@ static bool is_related(const struct delta_sender *sender, const struct key *key)
     return sender->tree.root != NULL && !is_discarded(sender) && delta_is_for(key) && key_type(key) == sender->type;
 }
 
-/* Comparing roots suffices: the sender co-owns its root, so any change of the key has to copy it. */
+/* The sender co-owns its root, so any change of the key has to copy it. A value that was spilled has got another root
+ * without a change, which its revision shows. That of a stream would not: a poll keeps it. */
 static bool is_unchanged(const struct delta_sender *sender, const struct key *key)
 {
-    return is_related(sender, key) && key_large(key)->tree.root == sender->tree.root;
+    return is_related(sender, key) && (key_large(key)->tree.root == sender->tree.root ||
+                                       (sender->type != KEYSPACE_STREAM && key_revision(key) == sender->revision &&
+                                        key_large(key)->tree.digest == sender->tree.digest));
 }
 
 /* Estimates the bytes that the next round will send. */
@@ -149,6 +152,7 @@ static bool round_begin(struct delta_sender *sender, const struct key *key)
     sender->tree = large->tree;
     sender->type = key_type(key);
     sender->churn = large->churn;
+    sender->revision = key_revision(key);
     sender->discards = sender->store->discards;
     sender->round = round;
     diff_init(&round->diff, &round->old, &sender->tree, value_type_of(sender->type)->want);

@@ -6,6 +6,7 @@
 #include "store/keyspace/put.h"
 #include "store/keyspace/state.h"
 #include "store/merge/hooks.h"
+#include "store/tier/lookup.h"
 #include "store/value/tree/sum.h"
 #include "store/value/types.h"
 
@@ -111,8 +112,11 @@ uint64_t value_next_deadline(const struct key *key)
 {
     const struct large *large = key_large(key);
     struct value value;
-    if (large != NULL || key_type(key) == KEYSPACE_STRING || key_is_cold(key)) {
+    if (large != NULL || key_type(key) == KEYSPACE_STRING) {
         return large != NULL ? large->deadline_ms : KEYSPACE_NO_DEADLINE;
+    }
+    if (key_is_cold(key)) {
+        return stub_of(key).due_ms;
     }
     value_open(&value, key, key_type(key));
     return value_deadline(&value);
@@ -882,6 +886,7 @@ unsigned value_expire(struct store *store, struct key *key, unsigned budget)
 {
     const struct store_call *running = store->running;
     struct value_change change;
+    key = key_is_cold(key) ? tier_promote_now(store, key) : key;
     store->running = NULL; /* observers must not attribute the expiry to the running command */
     value_change_begin(&change, store, key_name(key), key, key_type(key));
     const unsigned n = change.value.type->expire(&change, store_time_ms(store), budget);

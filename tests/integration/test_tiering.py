@@ -303,3 +303,38 @@ def sort_takes_more_cold_weights_than_fit_into_memory():
             client.call("SET", "v:%d" % n, value(n, 1000000))
         order = [b"%d" % n for n in sorted(range(240), key=lambda n: alike[n] if n < 20 else value(n, 16))]
         expect_equal(client.call("SORT", "list", "BY", "v:*", "ALPHA"), order, "the order of weights that begin alike")
+
+
+@test
+def sessions_histories_and_blobs_of_twice_the_memory_outlive_a_failover():
+    def shapes(n):
+        fields = [part for i in range(150) for part in ("f%d" % i, value(n + i, 500))]
+        return [("HSET", "session:%d" % n, *fields), ("HPEXPIRE", "session:%d" % n, 3600000, "FIELDS", 1, "f0"),
+                ("RPUSH", "history:%d" % n, *fields), ("SET", "blob:%d" % n, value(n, 3 * MIB))]
+
+    with tiered(3, limits=LIMITS) as cluster:
+        leader = cluster.wait_leader()
+        with leader.client() as client:
+            for n in range(50):
+                expect_equal(client.pipeline(shapes(n)), [150, [1], 300, "OK"], "the replies to a set of values")
+        leader.kill()
+        with cluster.wait_leader(other_than=leader).client() as client:
+            for n in range(0, 50, 7):
+                expect_equal(client.call("HGET", "session:%d" % n, "f9"), value(n + 9, 500), "a field")
+                expect_equal(client.call("LINDEX", "history:%d" % n, -1), value(n + 149, 500), "an element")
+                expect(client.call("GET", "blob:%d" % n) == value(n, 3 * MIB), "a blob has changed")
+        leader.start()
+        expect_same_content(cluster)
+
+
+@test
+def a_transaction_that_would_make_cold_values_too_large_to_spill_is_refused():
+    with tiered(1, limits=LIMITS) as cluster, cluster.nodes[0].client() as client:
+        names = ["list:%d" % n for n in range(200)]
+        for name in names:
+            client.call("RPUSH", name, value(0, MIB - 500))
+        for writes in ([("LMOVE", name, "all", "LEFT", "RIGHT") for name in names],
+                       [("RPUSH", name, value(1, 1000)) for name in names]):
+            reply = client.pipeline([("MULTI",), *writes, ("EXEC",)])[-1]
+            expect("OOM" in str(reply), "the reply to EXEC is %.100r", reply)
+            expect_equal(client.call("SET", "k", "v"), "OK", "a later write")
