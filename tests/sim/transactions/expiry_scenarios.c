@@ -1,4 +1,5 @@
 /* Scenarios in which trials meet an expiry backlog, or differ from their effects (docs/internals/EXPIRY.md). */
+#include <limits.h>
 #include <stdio.h>
 
 #include "tests/sim/groups/knob_taps.h"
@@ -23,6 +24,13 @@ static void with_level_9(struct sim_cluster *cluster)
     with_tiny_budgets(cluster);
     for (unsigned i = 0; i < cluster->n_nodes; i++) {
         cluster->nodes[i].config.replica.feature_level_max = 9;
+    }
+}
+
+static void with_level_11(struct sim_cluster *cluster)
+{
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        cluster->nodes[i].config.replica.feature_level_max = STORE_LEVEL_ONE_SHOT - 1;
     }
 }
 
@@ -165,13 +173,21 @@ static void mismatch_across(struct sim_cluster *first)
     shard_step_require(s, store_mismatches(shard_step_leader(s, SHARD_B)->groups[0].node->store) == 1,
                        "the participant has counted the mismatch");
 
-    /* The coordinator's own effects differ, and it keeps the idempotency record. */
-    sim_mismatch_inject(1);
+    /* The coordinator's own effects differ, and it keeps the idempotency record. It may speculate several
+     * times, so all of its effects are changed until it has replied. */
+    sim_mismatch_inject(UINT_MAX);
     cross_step_expect(s, SHARD_C, once, "UNKNOWN");
+    sim_mismatch_inject(0);
     cross_step_expect(s, SHARD_C, "MGET {a}k {b}k", "1001 2");
     cross_step_expect(s, SHARD_C, once, "UNKNOWN");
+}
 
-    /* The same while a participant keeps the record. Later batches keep their replies. */
+/* Only in an interactive batch can a participant keep the record. Later batches keep their replies. */
+static void mismatch_interactive(struct sim_cluster *first)
+{
+    struct sharded *s = sharded_of(first);
+
+    mismatch_across(first);
     sim_mismatch_inject(1);
     for (unsigned i = 0; i < 2; i++) {
         cross_step_expect(s, SHARD_C, "MULTI ; IDMP p 2 ; INCR {b}k ; INCRBY {a}k 1 ; EXEC", "UNKNOWN");
@@ -188,11 +204,13 @@ const struct sim_scenario sim_scenarios_cross_expiry[] = {
      mismatch_failover},
     {"mismatch-across", "the effects of a participant or of the coordinator differ from their trial", 1, 2,
      mismatch_across},
+    {"mismatch-across-level-11", "the same with interactive batches", 1, 2, mismatch_interactive},
     {0},
 };
 
 const struct sim_scenario_options sim_scenario_options_expiry[] = {
     {"cross-backlog", with_tiny_budgets},
     {"cross-backlog-level-9", with_level_9},
+    {"mismatch-across-level-11", with_level_11},
     {0},
 };
