@@ -233,7 +233,7 @@ def a_node_that_missed_the_removal_of_its_shard_is_named():
 def a_host_is_not_empty_while_a_shard_is_silent():
     with Pool(7, 1) as pool:
         pool.run("init", "--shards", 2)
-        wait_for(lambda: len(pool.counts("members")) == 6, what="all members")
+        wait_for(lambda: len(pool.counts("members")) == 6 and not pool.overview()["silent"], what="all members")
         second = [host for host in pool.counts("members") if host > 3]
         (free,) = pool.counts("free")
         for host in second:
