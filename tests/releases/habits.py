@@ -81,9 +81,10 @@ def a_later_delete_overtakes_no_write_of_a_closed_connection(cluster: Cluster) -
 
 
 def relay(source: socket.socket, target: socket.socket) -> None:
-    """Copies with splice(2), as proxies written in Go do, and passes the end of the input on."""
+    """Copies with splice(2), as proxies written in Go do, and passes the end of the input on. Closes both sockets: if
+    another thread did, this one could read from the next socket that gets the same descriptor."""
     out_of_pipe, into_pipe = os.pipe()
-    with contextlib.suppress(OSError):
+    with source, target, contextlib.suppress(OSError):
         while count := os.splice(source.fileno(), into_pipe, 1 << 16):
             target.sendall(os.read(out_of_pipe, count))
         target.shutdown(socket.SHUT_WR)
@@ -95,7 +96,7 @@ def relay(source: socket.socket, target: socket.socket) -> None:
 def behind_proxy(node: Node) -> Iterator[Client]:
     with socket.create_server((HOST, 0)) as proxy, Client(proxy.getsockname()[1], timeout=PATIENCE / 3) as client, \
             proxy.accept()[0] as near, socket.create_connection((HOST, node.port)) as far:
-        for ends in (near, far), (far, near):
+        for ends in (near.dup(), far.dup()), (far.dup(), near.dup()):
             threading.Thread(target=relay, args=ends, daemon=True).start()
         yield client
 
@@ -108,9 +109,12 @@ def send_and_half_close(client: Client, commands: list[tuple]) -> None:
 
 def gets_replies(client: Client, count: int) -> bool:
     try:
-        return not any(isinstance(client.read(), RespError) for _ in range(count))
-    except (EOFError, OSError):
-        return False
+        failure: object = next((r for r in (client.read() for _ in range(count)) if isinstance(r, RespError)), None)
+    except (EOFError, OSError) as error:
+        failure = error
+    if failure is not None:
+        print(f"in place of a reply: {failure!r}")
+    return failure is None
 
 
 def a_half_closed_client_gets_all_replies(cluster: Cluster) -> bool:
