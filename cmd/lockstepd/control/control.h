@@ -10,7 +10,7 @@
 
 struct control {
     /* public, read only */
-    struct mover *movers[CONFIG_GROUPS_MAX]; /* of each group: move/move.h */
+    struct mover *movers[CONFIG_GROUPS_MAX]; /* one for each group (move/move.h) */
     struct balancer *balancer;               /* balancer/balancer.h */
     struct job_runner *jobs;                 /* jobs/runner.h */
     /* public */
@@ -23,9 +23,9 @@ struct control {
     struct openings openings;
 };
 
-/* The node's shards stop and free all parts. NULL: out of memory. */
+/* Attaches all parts to the node's shards, which stop and free them. Returns NULL if memory runs out. */
 struct control *control_attach(struct sessions *sessions);
-/* At the end of each loop iteration, before the groups merge and propose. */
+/* Call it at the end of each loop iteration, before the groups merge and propose. */
 void control_iteration_end(struct control *control);
 /* Call every second. If this node's region was lost, restarts the node so that it replicates the new groups. */
 void control_follow_new_groups(struct sessions *sessions);

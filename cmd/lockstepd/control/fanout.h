@@ -10,22 +10,22 @@ enum fanout_outcome {
     FANOUT_REPLIED,
     FANOUT_FAILED, /* with an error reply */
     FANOUT_LOST,   /* there is no reply, and the call may have been executed */
-    FANOUT_STALE   /* the call is of an earlier round */
+    FANOUT_STALE   /* the call belongs to an earlier round */
 };
 
-/* Borrowed until the callback returns. */
+/* The result of one call. It is borrowed until the callback returns. */
 struct fanout_result {
     struct shards *via;
     unsigned shard;
     enum fanout_outcome outcome;
-    struct reply_element first; /* REPLY_NULL if it is lost or stale */
+    struct reply_element first; /* the reply's first element, or REPLY_NULL if the call is lost or stale */
     struct reply_reader *rest;
 };
 
-/* Embedded by its owner. Starts as zeros, with the callback set. */
+/* The owner embeds this struct, zeroes it and sets the callback. */
 struct fanout {
     /* public */
-    void (*ended)(void *ctx, const struct fanout_result *result); /* as shard_call_cb */
+    void (*ended)(void *ctx, const struct fanout_result *result); /* the rules of shard_call_cb apply */
     void *ctx;
     uint64_t round; /* changing it makes the calls in flight stale */
     /* private */
@@ -36,7 +36,7 @@ static inline uint64_t fanout_bit(unsigned shard)
 {
     return UINT64_C(1) << shard;
 }
-/* The shards that are listed, and those of them that have a leader. */
+/* These return the set of listed shards, and the subset that has a leader. */
 uint64_t fanout_listed(const struct shards *via);
 uint64_t fanout_led(const struct shards *via);
 /* The listed shards that are known to have this feature level. */
@@ -51,7 +51,7 @@ bool fanout_is_done(const struct fanout *fanout);
 /* Abandons the calls in flight. Shard modules need not call this: all calls end before the modules stop. */
 void fanout_fini(struct fanout *fanout);
 
-/* False: the reply is no array of `n` integers that are not negative. */
+/* Reads a reply that is an array of `n` non-negative integers. Returns false for any other reply. */
 bool fanout_read_numbers(const struct fanout_result *result, uint64_t *numbers, unsigned n);
 
 #endif

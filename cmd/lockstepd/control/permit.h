@@ -15,23 +15,23 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Long enough for a peer that has hung to count as silent. */
+/* A node asks for this long, which is enough for a hung peer to count as silent. */
 #define PERMIT_ASK_MS 4000u
 
 struct sessions;
 
 enum permit_state { PERMIT_NONE, PERMIT_ASKING, PERMIT_HELD };
 
-/* Starts as zeros. */
+/* The struct starts zeroed. */
 struct permit {
     /* public, read only */
     enum permit_state state;
     /* private */
     uint64_t until_ms;
     uint64_t held_ms;    /* when the permit was granted */
-    uint64_t rest_ms;    /* permit_is_overused holds until then */
+    uint64_t rest_ms;    /* permit_is_overused returns true until then */
     uint64_t again_ms;   /* the flag is down until then; 0: it is up */
-    bool restarts;       /* once the permit is held */
+    bool restarts;       /* the node restarts once the permit is held */
     bool uses_installed; /* it restarts into the installed program (jobs/program.h) */
 };
 

@@ -6,7 +6,7 @@
 
 #include "cmd/lockstepd/node/shards/shards.h"
 
-/* For the group of `shards`, which free it. False: out of memory. */
+/* Attaches this module to the group's `shards`, which owns and frees it. Returns false if memory runs out. */
 bool reconcile_attach(struct shards *shards);
 
 #endif

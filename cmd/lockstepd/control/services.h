@@ -10,13 +10,13 @@
 
 struct services {
     struct control *control;
-    struct gate *gate;                     /* join/gate.h. NULL: there is no peer port, as in the simulator */
+    struct gate *gate;                     /* join/gate.h; NULL if there is no peer port, as in the simulator */
     struct pool *pool;                     /* pool/pool.h. NULL without a gate */
-    struct notices *notices;               /* from backup services: node/backups/notices.h */
-    struct overview *overview;             /* of all nodes: console/overview.h */
+    struct notices *notices;               /* the notices from backup services (node/backups/notices.h) */
+    struct overview *overview;             /* the overview of all nodes (console/overview.h) */
     struct snapshot_pins *snapshot_pins;   /* snapshots that are pinned while clients read them */
-    struct hotkeys_collection *collection; /* of HOTKEYS. NULL: there is none */
-    /* Gives (free) the text of /ready if that fails, else NULL. NULL: there is no health port. */
+    struct hotkeys_collection *collection; /* the collection of HOTKEYS, or NULL if there is none */
+    /* Returns the text of a failing /ready, which the caller frees, or NULL if ready. Only a health port sets it. */
     char *(*not_ready)(void *ctx);
     void *not_ready_ctx;
     bool is_syncing; /* SYNC is sending an RDB file to a client */

@@ -15,10 +15,10 @@ enum refusal_bit { REFUSED_MAXMEMORY = 1u << 16, REFUSED_IDMP = 1u << 17, REFUSE
 struct error_counts {
     uint64_t total;
     uint64_t polls;    /* -TRYAGAIN for an operator's tool that waits for a change */
-    unsigned refusals; /* enum refusal_bit, since the reader has cleared them */
+    unsigned refusals; /* bits of enum refusal_bit that were set since the reader cleared them */
     unsigned n;
     struct {
-        char code[ERROR_CODE_BYTES_MAX]; /* with its NUL */
+        char code[ERROR_CODE_BYTES_MAX]; /* NUL-terminated */
         uint64_t count;
     } rows[ERROR_COUNTS_MAX];
 };

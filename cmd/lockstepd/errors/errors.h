@@ -1,6 +1,6 @@
 /* The errors that Lockstep itself gives to clients, in one table (errors.def): the text, whether the command was
- * executed, and what to do. docs/reference/errors.md is made from the same table. Most errors that begin with ERR or
- * with a code of Redis need no explanation, and are not in the table. Only those of the executor are. Any thread. */
+ * executed, and what to do. docs/reference/errors.md is made from the same table. Errors that begin with ERR or with a
+ * code of Redis are mostly left out, as they need no explanation; the executor's are included. Any thread. */
 #ifndef LOCKSTEP_LOCKSTEPD_ERRORS_ERRORS_H
 #define LOCKSTEP_LOCKSTEPD_ERRORS_ERRORS_H
 
@@ -41,11 +41,11 @@ struct client_error {
     bool admin;         /* true for an error of a LOCKSTEP command */
 };
 
-/* Row `i` of the table, NULL after the last. */
+/* Returns row `i` of the table, or NULL after the last row. */
 const struct client_error *client_error_at(unsigned i);
 /* The static text of an error. `code` must not be ERROR_NONE. */
 const char *error_code_text(enum error_code code);
-/* For an error from the store, which knows only texts. Returns ERROR_NONE if the table has no such text. */
+/* Returns the code of an error text, such as one from the store, or ERROR_NONE if the table has no such text. */
 enum error_code error_code_find(const char *text);
 /* True if the error says that the command may or may not have been executed. */
 bool error_is_unknown(const char *text);

@@ -39,9 +39,9 @@ struct executor_settings {
 struct executor_config {
     struct env *env;
     struct store *store;
-    struct account *account;              /* borrowed; NULL: memory is never short */
-    const struct store_tier_config *tier; /* for the store, which has no keys yet; NULL: no tiering */
-    uint64_t id;                          /* of this node */
+    struct account *account;              /* borrowed; if NULL, memory is never short */
+    const struct store_tier_config *tier; /* the tiering of the store, which must have no keys yet; NULL turns it off */
+    uint64_t id;                          /* this node's id */
     uint32_t batch_bytes_max;             /* a log entry takes no further command above this size */
     uint32_t entry_bytes_max;             /* limit on a log entry, which only a single big command can reach */
     /* Limit on commands that wait to be proposed, and the sum of the users' budgets (fairness/budget.h). */
@@ -53,19 +53,20 @@ struct executor_config {
     /* Limit on the replies queued for one other node; a single frame is always allowed. Above the limit, or if the
      * memory account refuses them, replies are dropped and that node is notified. 0: only the account limits them. */
     uint64_t replies_bytes_max;
-    /* Bytes sent to a node that the network has not taken yet. NULL: always none. */
+    /* Returns the bytes sent to a node that the network has not taken yet. If this is NULL, they count as 0. */
     uint64_t (*link_bytes)(void *ctx, uint64_t peer);
-    uint64_t (*cpu_us)(void); /* the CPU time of the calling thread; NULL: costs are taken by the wall clock */
+    /* Returns the CPU time of the calling thread. If this is NULL, costs are measured by the wall clock. */
+    uint64_t (*cpu_us)(void);
     /* Finds a key's group. If it returns EXECUTOR_HERE while this group's own prefixes disagree (store/prefixes.h), the
-     * prefix is migrating to this group, which will open it soon. NULL: the node has one group. */
+     * prefix is migrating to this group, which will open it soon. The member is NULL if the node has one group. */
     enum executor_key_location (*find_key)(void *ctx, struct iovec key);
-    const struct store_script_node *script_node; /* borrowed; NULL: scripts reach only the store */
-    struct meter *meter;                         /* borrowed; NULL: nobody counts and times commands */
+    const struct store_script_node *script_node; /* borrowed; if NULL, scripts reach only the store */
+    struct meter *meter;                         /* borrowed; if NULL, commands are neither counted nor timed */
     /* Checks that a request's user (exec_session.user) may call this command from a script. Returns NULL or an error
      * text. The member is NULL where users have no ACL rules. */
     const char *(*check_user)(void *ctx, uint64_t user, const struct store_queued *call);
-    /* Compare this node's ACL rules for a user with the version `mark` (struct exec_user), which another node sent at
-     * or before `since_us`. NULL: the rules are always the same. */
+    /* Compares this node's ACL rules for a user with the version `mark` (struct exec_user), which another node sent at
+     * or before `since_us`. If the member is NULL, the rules are always the same. */
     enum executor_rules (*compare_user)(void *ctx, uint64_t user, uint16_t mark, uint64_t since_us);
     void *ctx;
 };
@@ -77,34 +78,34 @@ struct executor_stats {
     /* Reads from this node's own memory: answered at once, after waiting for an entry, in session mode, in stale mode,
      * and refused because the copy was too old. */
     uint64_t reads_local, reads_waited, reads_session, reads_stale, reads_too_stale;
-    uint64_t reads_diverted;                /* forwarded, because that is quicker than waiting for an entry */
-    uint64_t reads_confirmed;               /* confirmed by a round of heartbeats */
-    uint64_t reads_riding;                  /* executed together with a log entry */
+    uint64_t reads_diverted;  /* reads that were forwarded, because that is quicker than waiting for an entry */
+    uint64_t reads_confirmed; /* reads that a round of heartbeats has confirmed */
+    uint64_t reads_riding;    /* piggybacked reads, which are executed with a log entry */
     uint64_t early_trials, early_conflicts; /* pipelined speculations, and their conflicts (writes/pipelining.h) */
     uint64_t measured, overruns;            /* runs of measured writes; entries that added more than was admitted */
     uint64_t forwarded_out, forwarded_in;
-    uint64_t writes_retried;    /* lost with a leader or a link before they were executed, and routed again */
+    uint64_t writes_retried;    /* writes that were lost unexecuted with a leader or a link, and routed again */
     uint64_t unknown, tryagain; /* -UNKNOWN and -TRYAGAIN replies to clients */
-    /* Of the coordinator of transactions across shards: committed batches, their requests, aborted batches, and round
-     * trips to participants. */
+    /* As the coordinator of transactions across shards, a node counts committed batches, their requests, aborted
+     * batches, and round trips to participants. */
     uint64_t cross_batches, cross_requests, cross_aborts, cross_round_trips;
     uint64_t cross_script_us; /* run time of long cross-shard scripts, during which other writes wait */
     uint64_t request_bytes;   /* gauge: requests that wait for the log, are parked, or were forwarded */
     uint64_t reply_bytes;     /* gauge: replies that are queued or kept for other nodes */
 };
 
-/* The executor tells so many users apart. Those that have not written for longest are forgotten. */
+/* The executor tracks at most this many users. It forgets those that have not written for the longest time. */
 #define EXECUTOR_USERS_MAX 256u
 
-/* What one user's writes have got of this node's time while it led. */
+/* How much of this node's time one user's writes have used while the node was the leader. */
 struct executor_usage {
-    uint64_t user;      /* exec_user.id. 0: `default` while it has no stored rules; later it has a second row */
+    uint64_t user;      /* exec_user.id, or 0 for `default` while it has no stored rules; later it has a second row */
     uint64_t work_ns;   /* estimated CPU time */
-    uint64_t waited_ns; /* how long they have waited for their turn, or for the work of other users */
+    uint64_t waited_ns; /* how long the writes have waited in the fair queue, or for other users' work */
     bool delays_others; /* in 3 of the last 10 seconds, a write of another user has waited 10 ms for this one */
 };
 
-/* NULL: out of memory. */
+/* Returns a new executor, or NULL if memory runs out. */
 struct executor *executor_new(const struct executor_config *config);
 /* The replica starts after the executor, because the executor is part of its state machine. */
 void executor_attach(struct executor *executor, struct replica *replica);
@@ -113,17 +114,17 @@ void executor_free(struct executor *executor);
 
 /* --- Events ------------------------------------------------------------------------------------------------------- */
 
-/* Apply a committed entry (replica_fsm.apply). False: applying has paused or not begun, and finishes later. */
+/* Applies a committed entry (replica_fsm.apply). Returns false if it has paused or not begun, and finishes later. */
 bool executor_apply(struct executor *executor, uint64_t index, const void *data, size_t len, struct proposal *proposal);
-/* False while a pipelined speculation pauses; for replica_fsm.may_apply. */
+/* Implements replica_fsm.may_apply: returns true unless a pipelined speculation is paused. */
 bool executor_may_apply(const struct executor *executor);
-/* False if the next entry has to wait for the scratch disk: for its cold values, or until memory is spilled. */
+/* Returns true unless the next entry must wait for the scratch disk, to read cold values or to spill memory. */
 bool executor_entry_is_ready(struct executor *executor, const void *data, size_t len);
-/* True if asking that again is pointless until the scratch disk has finished a request. */
+/* True if calling executor_entry_is_ready again is pointless until the scratch disk has finished a request. */
 bool executor_awaits_disk(const struct executor *executor);
 /* True while an entry is half applied or a read is paused. The dataset must not be moved or replaced meanwhile. */
 bool executor_uses_store(const struct executor *executor);
-/* The index of the entry that is being applied, or is half applied. 0: there is none. */
+/* Returns the index of the entry that is being applied or is half applied, or 0 if there is none. */
 uint64_t executor_applying(const struct executor *executor);
 /* Call when an uncommitted entry has arrived from the leader (replica_fsm.received). */
 void executor_received(struct executor *executor, uint64_t index, const void *data, size_t len);
@@ -131,9 +132,9 @@ void executor_received(struct executor *executor, uint64_t index, const void *da
 void executor_installed(struct executor *executor, uint64_t index);
 /* Call after this node's role, its term or the leader has changed. */
 void executor_changed(struct executor *executor);
-/* A frame of EXECUTOR_CHANNEL from another node. False: the frame is malformed. */
+/* Handles a frame of EXECUTOR_CHANNEL from another node. Returns false if the frame is malformed. */
 bool executor_receive(struct executor *executor, uint64_t from, const void *frame, size_t len);
-/* The link to a node came up or went down. */
+/* Call when the link to a node has come up or gone down. */
 void executor_peer_state(struct executor *executor, uint64_t peer, bool connected);
 /* Call when part of a large frame has arrived from `peer`: it may be delaying requests or replies. */
 void executor_frame_arriving(struct executor *executor, uint64_t peer);
@@ -154,7 +155,7 @@ void executor_flush(struct executor *executor);
 void executor_work(struct executor *executor);
 /* Call when output buffers of clients or links have drained. Schedules a loop iteration if requests waited for that. */
 void executor_check_buffers(struct executor *executor);
-/* Set how long the store may work in one loop iteration before it pauses; 0: 5 ms. */
+/* Sets how long the store may work in one loop iteration before it pauses. 0 selects the default of 5 ms. */
 void executor_set_time_slice_us(struct executor *executor, uint64_t turn_us);
 /* Schedule another loop iteration at once: the event loop must not sleep after this one. */
 void executor_schedule(struct executor *executor);
@@ -168,24 +169,23 @@ enum executor_if_moved {
     EXECUTOR_DROP,  /* it is dropped: only a leader issues it, as with an eviction */
     EXECUTOR_FOLLOW /* it is forwarded to the leader, like a client's command */
 };
-/* Submit a store command whose reply is not needed. It is queued in order with the commands of clients. False: this
- * node is stopping, or out of memory. */
+/* Submits a store command whose reply is not needed. It is queued in order with the commands of clients. Returns false
+ * if this node is stopping or memory runs out. */
 bool executor_command(struct executor *executor, const struct iovec *argv, unsigned argc,
                       enum executor_if_moved if_moved);
 
-/* The reply to a change of prefixes: a revision, OK or an error. Borrowed until return. */
+/* Receives the reply to a change of prefixes: a revision, OK or an error. The reply is borrowed until return. */
 struct reply_element;
 typedef void executor_prefix_cb(void *ctx, const struct reply_element *reply);
-/* Change the prefixes of this group (store/prefixes.h). Only the leader does it. While the change is in flight,
- * requests of clients wait. False: this node is stopping, or out of memory. */
+/* Changes the prefixes of this group (store/prefixes.h). Only the leader does it. While the change is in flight,
+ * requests of clients wait. Returns false if this node is stopping or memory runs out. */
 bool executor_change_prefixes(struct executor *executor, const struct iovec *argv, unsigned argc,
                               executor_prefix_cb *done, void *ctx);
-/* Like executor_change_prefixes, for any store command. `reply` is the first element of its reply. Clients wait only if
- * the command changes the state of slots (store/slots.h). If this node does not lead, the reply is an error. */
+/* Submits a command that imports idempotency records. It behaves exactly like executor_call. */
 bool executor_import_idmp_records(struct executor *executor, const struct iovec *argv, unsigned argc,
                                   executor_prefix_cb *done, void *ctx);
-/* Likewise for any store command. `reply` is the first element of its reply. Clients wait only if the command
- * changes the state of slots (store/slots.h). If this node does not lead, the reply is an error. */
+/* Like executor_change_prefixes, for any store command. `reply` is the first element of its reply. Clients wait only if
+ * the command changes the state of slots (store/slots.h). If this node does not lead, the reply is an error. */
 bool executor_call(struct executor *executor, const struct iovec *argv, unsigned argc, executor_prefix_cb *done,
                    void *ctx);
 
@@ -199,10 +199,10 @@ bool executor_accepts_merges(const struct executor *executor);
 
 /* --- Shards ------------------------------------------------------------------------------------------------------- */
 
-/* Call when owners of slots have changed: parked requests are checked again. From now on requests are counted in `load`
- * (NULL: not at all), which has a counter for each slot, and is borrowed until the next call. */
+/* Call when owners of slots have changed: parked requests are checked again. From now on requests are counted in
+ * `load`, unless it is NULL. It has a counter for each slot, and is borrowed until the next call. */
 void executor_follow_shards(struct executor *executor, uint32_t *load);
-/* While this node leads, defer new writes of clients to these slots (copied). NULL: resume them. */
+/* While this node leads, defers clients' new writes to these slots. The set is copied. Pass NULL to resume. */
 struct slot_set;
 void executor_slow_slots(struct executor *executor, const struct slot_set *slots);
 
@@ -216,7 +216,7 @@ void executor_drain(struct executor *executor);
 bool executor_is_draining(const struct executor *executor);
 /* Like executor_drain, but permanent: this group was lost, and a new one has replaced it. */
 void executor_retire(struct executor *executor);
-/* Requests that have not ended, also those of other nodes. */
+/* Returns the number of requests that have not ended, including those of other nodes. */
 uint64_t executor_outstanding(const struct executor *executor);
 /* End all requests with an error. Proposed requests, and those queued after them, end when the replica is closed or
  * in executor_free. */
@@ -224,23 +224,23 @@ void executor_stop(struct executor *executor);
 
 /* --- Settings and metrics ----------------------------------------------------------------------------------------- */
 
-/* `bytes` 0: no limit. admission/admission.h says which writes may exceed the limit by `grace_bytes`. */
+/* Sets the memory limit; 0 means none. admission/admission.h says which writes may exceed it by `grace_bytes`. */
 void executor_set_maxmemory(struct executor *executor, uint64_t bytes, uint64_t grace_bytes, enum store_policy policy);
-/* What fits into the memory of all voters, as store_resident_memory counts: for good, and while a command runs. */
+/* What fits into all voters' memory, as store_resident_memory counts it: permanently, and while a command runs. */
 struct executor_capacity {
     uint64_t resident_bytes, peak_bytes; /* 0: no limit */
     bool is_tiered;
     uint64_t cold_bytes; /* by how much further spillable data can raise maxmemory */
 };
 void executor_set_capacity(struct executor *executor, const struct executor_capacity *capacity);
-/* In a merge group with a limit: writes that may add data wait while the data is above `bytes`. 0: they don't. */
+/* In a merge group with a limit, writes that may add data wait while the data is above `bytes`, unless that is 0. */
 void executor_pause_above(struct executor *executor, uint64_t bytes);
 void executor_configure(struct executor *executor, const struct executor_settings *settings);
 void executor_set_batch_bytes(struct executor *executor, uint32_t bytes); /* executor_config.batch_bytes_max */
 /* Set forward_timeout_ms, and the group's election timeout, from which the timeouts of requests are derived. */
 void executor_set_timeouts(struct executor *executor, uint32_t election_timeout_ms, uint32_t forward_timeout_ms);
 void executor_stats(const struct executor *executor, struct executor_stats *stats);
-/* The usage of user number `i`, counted from 0. False: there are no more users. */
+/* Gets the usage of user number `i`, counted from 0. Returns false if there are no more users. */
 bool executor_usage(const struct executor *executor, unsigned i, struct executor_usage *usage);
 void executor_stats_reset(struct executor *executor);
 

@@ -74,7 +74,7 @@ struct executor {
     struct recovery recovery;
     struct stops stops;
     struct long_script long_script;
-    struct exec_session own; /* for commands of the node itself */
+    struct exec_session own; /* the session for commands of the node itself */
     struct proxies proxies;
     struct env_timer timer; /* wakes the event loop at the next deadline */
     uint64_t timer_us;      /* that deadline; UINT64_MAX: none */
@@ -150,7 +150,7 @@ void exec_switch_stack(struct executor *ex, struct coroutine *coroutine);
 
 /* --- Requests ----------------------------------------------------------------------------------------------------- */
 
-/* The first request of a list, NULL if there is none. */
+/* Returns the first request of a list, or NULL if there is none. */
 static inline struct exec_request *exec_first(const struct list *list)
 {
     return list_empty(list) ? NULL : LIST_OWNER(list->next, struct exec_request, link);
@@ -199,11 +199,11 @@ static inline uint64_t exec_now_us(const struct executor *ex)
 
 /* Call after an entry was applied or a snapshot installed. */
 void exec_dataset_changed(struct executor *ex);
-/* Give the request a record of this length, whose bytes the caller fills. False: out of memory. */
+/* Gives the request a record of this length, whose bytes the caller fills. Returns false if memory runs out. */
 bool exec_new_record(struct exec_request *request, size_t len);
-/* Copy the submitted command into `request->record`, unless it is there already. False: out of memory. */
+/* Copies the submitted command into `request->record`, unless it is there already. Returns false if memory runs out. */
 bool exec_keep_record(struct exec_request *request, const struct store_request *input);
-/* Check the ACL rules again, which may have changed while the request waited. False: the request has been refused. */
+/* Checks the ACL rules again, as they may have changed during a wait. Returns false if it has refused the request. */
 bool exec_is_permitted(struct exec_request *request, const struct store_request *input);
 
 /* Free the request's copy of its command, if it has one. */

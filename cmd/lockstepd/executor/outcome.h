@@ -5,11 +5,11 @@
 #include <stdbool.h>
 
 enum exec_outcome {
-    EXEC_UNDECIDED, /* nothing stands in the way so far */
+    EXEC_UNDECIDED, /* no check has stopped the request so far */
     EXEC_TAKEN,     /* a step of routing has handed the request on, or has ended it */
     EXEC_EXECUTED,
     EXEC_NOT_KNOWN, /* a write may have been executed */
-    /* Not executed, and that is final: */
+    /* With these outcomes the request was not executed, and that is final. */
     EXEC_REFUSED,        /* refused, for example for lack of memory */
     EXEC_DISPUTED,       /* the replicas differ, and this one may be wrong */
     EXEC_LEVEL_TOO_LOW,  /* some nodes may not know the command */
@@ -21,7 +21,7 @@ enum exec_outcome {
     EXEC_ONE_SHARD,      /* it concerns all keys, and arrived before this node knew of other shards */
     EXEC_SEVERAL_SHARDS, /* it needs the first shard as its coordinator: submit it with EXEC_REACH_CLUSTER */
     EXEC_TOO_COLD,       /* its cold values don't fit into memory together */
-    /* Not executed, for a transient reason: */
+    /* With these outcomes the request was not executed, for a transient reason. */
     EXEC_BEHIND,            /* earlier requests of the session are parked, or take another route */
     EXEC_QUEUED,            /* the write waits for its session's turn at the leader (fairness/scheduler.h) */
     EXEC_AFTER_CLOSED,      /* a closed connection has an earlier write to one of its keys (fairness/closed.h) */
@@ -58,7 +58,7 @@ enum exec_timeout {
 
 /* Properties of the reasons to park a request. */
 enum exec_trait {
-    EXEC_DEFERS = 1u << 0, /* the request waits because of load, so it is executed even if its client goes */
+    EXEC_DEFERS = 1u << 0, /* the request waits because of load, so it is executed even if its client disconnects */
     EXEC_LASTS = 1u << 1,  /* the leader may do nothing for long, and must keep the client's node from timing out */
     EXEC_POLLS = 1u << 2   /* no event announces the end of the reason, so it is checked in each loop iteration */
 };
@@ -71,7 +71,7 @@ struct exec_attempt {
     bool is_late;      /* its deadline has passed */
 };
 
-/* True: the request is parked, and routed again later. False: it fails. */
+/* Returns true if the request is parked and routed again later, or false if it fails. */
 bool exec_outcome_parks(enum exec_outcome outcome, const struct exec_attempt *facts);
 /* True if the leader returns a forwarded request with this outcome to the client's node. */
 bool exec_outcome_declines(enum exec_outcome outcome);

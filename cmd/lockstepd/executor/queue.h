@@ -18,7 +18,7 @@
 #include "cmd/lockstepd/executor/outcome.h"
 #include "cmd/lockstepd/executor/request.h"
 
-/* In parentheses: the list that the `link` of the request is in. */
+/* The parentheses name the list that the request's `link` is in. */
 enum exec_state {
     EXEC_NEW,
     EXEC_PARKED,      /* waits to be routed again; `outcome` says why */
@@ -27,7 +27,7 @@ enum exec_state {
     EXEC_PIGGYBACKED, /* a read between the records of an entry (batch.requests) */
     EXEC_READ,        /* waits for confirmation (session.reads) */
     EXEC_LOCAL,       /* waits for the local replica (session.reads) */
-    EXEC_REMOTE,      /* another node has it, or the log will show what became of it */
+    EXEC_REMOTE,      /* another node has the request, or the log will show its outcome */
     EXEC_STATES
 };
 
@@ -37,7 +37,7 @@ struct queues {
     uint64_t wake_us;            /* the earliest deadline of a parked request; UINT64_MAX: none */
     uint64_t parked_bytes;       /* size of the records of parked requests */
     uint64_t remote_bytes;       /* size of the records of forwarded requests */
-    uint64_t large_remote_bytes; /* of those above BUDGET_SMALL_BYTES */
+    uint64_t large_remote_bytes; /* the part of `remote_bytes` in records above BUDGET_SMALL_BYTES */
     uint64_t outstanding;        /* requests in all queues */
     uint64_t arrivals;           /* the newest exec_request.arrival */
 };
@@ -52,7 +52,7 @@ static inline struct exec_request *queue_head(const struct exec_session *s)
     return list_empty(&s->queue) ? NULL : LIST_OWNER(s->queue.next, struct exec_request, queue_link);
 }
 
-/* The request before this one; NULL: it is the head. */
+/* Returns the request before this one, or NULL if this one is the head. */
 static inline struct exec_request *queue_before(const struct exec_request *request)
 {
     struct list *before = request->queue_link.prev;
@@ -78,10 +78,10 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome);
 void queue_refuse(struct exec_request *request, const char *error);
 /* Like queue_refuse, during routing: the outcome is EXEC_OTHER_SHARD, and `error` is copied. */
 void queue_redirect(struct exec_request *request, const char *error);
-/* Special values for `error`: reply +OK; reply as EXEC does after a watched key has changed. */
+/* These special values of `error` reply +OK, and reply as EXEC does after a watched key has changed. */
 extern const char exec_ok[], exec_watch_failed[];
 
-/* Call before executing the request. Returns the sink for its reply (NULL: discard it). May end earlier requests. */
+/* Call before executing the request. Returns the reply's sink, or NULL to discard it. May end earlier requests. */
 struct store_reply *queue_reply(struct exec_request *request);
 /* Like queue_reply, but runs no callback: the reply is buffered in the request. */
 struct store_reply *queue_keep_reply(struct exec_request *request);
@@ -100,7 +100,7 @@ void queue_replace_reply(struct exec_request *request, const char *error);
 /* Call before routing a session's parked requests again, when none of its requests is away. A parked request fails if a
  * later write has taken effect. Reads that were answered after a parked request are parked again. */
 void queue_restore_order(struct exec_session *s);
-/* End the requests at the head that are done. False: none is left, and the owner may have freed the session. */
+/* Ends the finished requests at the head. Returns true if any remain; else the owner may have freed the session. */
 bool queue_deliver(struct exec_session *s);
 /* Schedule the session for route_advance at the end of this loop iteration. */
 void queue_make_due(struct exec_session *s);

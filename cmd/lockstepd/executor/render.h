@@ -12,8 +12,8 @@ struct render {
     struct resp_buffer *out;     /* borrowed */
     int proto;                   /* 2 or 3 */
     struct error_counts *errors; /* optional: errors are counted there. NULL after render_init */
-    /* Optional, for a reply that is one string which outlives the call: a long string is referenced here, not
-     * copied. */
+    /* If this is set, a long string is referenced here instead of copied. Set it only for a reply that is one string
+     * which outlives the call. */
     struct iovec *long_string;
     /* private */
     unsigned n_open;
@@ -39,20 +39,20 @@ static inline void render_init(struct render *render, struct resp_buffer *out, i
 /* Continue the reply in the buffer `out`, which starts with the old buffer's bytes from offset `begin` on. No open
  * aggregate may start before `begin`. */
 void render_move(struct render *render, struct resp_buffer *out, size_t begin);
-/* The length of a sink's buffer, including bytes that were moved away. 0 if the sink is NULL or not a renderer. */
+/* Returns the length of a sink's buffer, including bytes moved away, or 0 if the sink is NULL or not a renderer. */
 static inline size_t render_bytes(const struct store_reply *reply)
 {
     const struct render *render = (const struct render *)reply;
     return reply != NULL && reply->ops == &render_ops ? render->moved + render->out->len : 0;
 }
 
-/* Bytes of this reply so far. */
+/* Returns how many bytes of this reply have been written. */
 size_t render_written(const struct render *render);
 /* Remove the partial reply, so that another can be written. A buffer that has failed stays failed. */
 void render_take_back(struct render *render);
 
-/* The reverse of rendering: record one whole reply that was written as RESP, of either version. A verbatim string
- * becomes a bulk string. False: malformed, or out of memory. */
+/* Reverses rendering: records one whole reply that was written as RESP, of either version. A verbatim string becomes a
+ * bulk string. Returns false if the reply is malformed or memory runs out. */
 bool render_read(struct reply_record *record, const void *bytes, size_t len);
 
 #endif

@@ -27,7 +27,7 @@ struct trace;
  * writes, and of reads between in-flight writes, can't be deferred and may exceed the limit. */
 #define EXEC_BACKLOG_BYTES ((uint64_t)1024 * 1024)
 
-/* Which keys a request may use in a cluster with several shards. Part of frames between nodes. */
+/* Which keys a request may use in a cluster with several shards. The values are sent between nodes. */
 enum exec_reach {
     EXEC_REACH_SLOT,    /* keys of one slot */
     EXEC_REACH_SHARD,   /* keys of this shard. Outside the first shard, a script that needs more is declined */
@@ -45,7 +45,7 @@ enum exec_clears { EXEC_FLUSHALL = 1u << 0, EXEC_FLUSHDB = 1u << 1, EXEC_SWAPDB 
 
 /* The ACL user against whose rules the session's owner has checked a request. */
 struct exec_user {
-    uint64_t id;   /* 0: not a user of the cluster; everything is permitted */
+    uint64_t id;   /* the user's id; 0 is no user of the cluster, and may do everything */
     uint16_t mark; /* version of the user's ACL rules, up to EXEC_USER_MARK_MAX; 0: the leader need not compare it */
     bool is_restricted; /* commands of scripts are checked: executor_config.check_user */
 };
@@ -55,16 +55,16 @@ struct exec_user {
 
 /* Callbacks to the owner of a session, mostly about requests that have waited. They must not submit requests. */
 struct exec_owner {
-    /* The session's user, or its rules, have changed since the request of `*user` was submitted. Sets `*user` to the
-     * present rules of that user. NULL: the request is still allowed. Otherwise a static text for the error. */
+    /* Called if the session's user or its rules have changed since the request of `*user` was submitted. Sets `*user`
+     * to that user's present rules. Returns NULL if the request is still allowed, and otherwise a static error text. */
     const char *(*check_again)(struct exec_session *session, const struct store_request *request,
                                struct exec_user *user);
     /* Called if another shard owns the request's slot. Writes the -MOVED error, or returns false if no owner is known,
      * and then the request waits. If this member is NULL, the error names no address. */
     bool (*find_shard)(struct exec_session *session, unsigned slot, char error[EXEC_MOVED_BYTES]);
-    /* True if the request is about all keys, and would leave out a group. NULL: never. */
+    /* Returns true if the request is about all keys, and would leave out a group. A NULL member counts as false. */
     bool (*misses_group)(const struct exec_session *session, const struct store_request *request);
-    /* With exec_session.reports: send this report to the client's node (remote/calls.h). Borrowed. */
+    /* With exec_session.reports, sends this report to the client's node (remote/calls.h). The report is borrowed. */
     void (*report)(const struct exec_session *session, struct iovec report);
 };
 
@@ -77,11 +77,11 @@ struct exec_route {
     uint16_t mark;     /* version of the user's ACL rules (exec_user.mark) */
 };
 
-/* One per session of this node; embedded by its owner, and set up by exec_session_init. */
+/* The owner of a session embeds this struct, and sets it up with exec_session_init. */
 struct exec_session {
     /* public: set after exec_session_init */
-    const struct exec_owner *owner; /* NULL: users don't change, and only `declines_later` declines */
-    /* Returns the bytes of replies that the client has not read yet. NULL: always 0. */
+    const struct exec_owner *owner; /* if NULL, users don't change, and only `declines_later` declines */
+    /* Returns the bytes of replies that the client has not read yet. If the member is NULL, they count as 0. */
     uint64_t (*backlog)(const struct exec_session *session);
     /* Optional. Called when a request has ended, before its `end` callback. `revision` is that of the newest change
      * that the request made, or 0 if it changed nothing or the outcome is unknown. */
@@ -95,10 +95,10 @@ struct exec_session {
     bool declines_later;
     bool has_declined;
     bool has_long_query; /* one of the waiting reads may be a long query */
-    /* read only: the slot of the request that set `has_declined`. KEY_SLOTS: its keys belong to another group.
-     * STORE_SEVERAL_SLOTS: it ended with EXEC_SEVERAL_SHARDS */
+    /* read only: the slot of the request that set `has_declined`. It is KEY_SLOTS if the keys belong to another group,
+     * and STORE_SEVERAL_SLOTS if the request ended with EXEC_SEVERAL_SHARDS. */
     uint16_t declined_slot;
-    /* public: for requests that are submitted from now on. All zero at first */
+    /* public: these apply to requests that are submitted from now on, and start zeroed */
     enum exec_read_mode mode;
     uint64_t stale_max_us; /* for EXEC_STALE; 0: no bound */
     unsigned database;     /* selected database, for commands outside transactions */
@@ -130,12 +130,12 @@ struct exec_session {
     /* The leader may have deferred a write for the sake of others. So the requests outlive the owner, while
      * scheduler.failovers is below this. */
     uint64_t kept_until;
-    uint64_t queued_us; /* since when it waits */
+    uint64_t queued_us; /* when the session began to wait */
     struct fair_flow flow;
     uint64_t lane_batch; /* transactions/one_shot/lanes.c: the number of the last batch that it has joined there */
     /* fairness/budget.c */
-    struct share *share;   /* where its requests count; NULL: none has */
-    uint64_t budget_bytes; /* of its requests */
+    struct share *share;   /* the share in which its requests count, or NULL if none has counted yet */
+    uint64_t budget_bytes; /* what its requests count against the budget */
     /* fairness/closed.c */
     struct key_holder holder; /* its numbers are those of exec_request.arrival */
     /* reads/read.c */
@@ -143,7 +143,7 @@ struct exec_session {
     struct list reads_link; /* in reads.sessions */
     /* work/cold.c */
     bool has_cold_read;   /* one of the waiting reads may wait for a cold value */
-    uint64_t cold_us;     /* since when the oldest one does; 0: it does not */
+    uint64_t cold_us;     /* when the oldest read began to wait for one, or 0 if it does not wait */
     uint64_t cold_events; /* store_tier_events when that was last found */
     /* remote/forward.c */
     uint64_t alive_us; /* when the leader last answered, or was last sent a GO */
@@ -156,7 +156,7 @@ struct exec_request;
 /* The estimated cost of a request (fairness/costs.h). */
 struct exec_cost {
     uint32_t ns;
-    uint16_t slot;  /* of the estimate, which the real cost will update */
+    uint16_t slot;  /* the slot of the estimate, which the real cost will update */
     bool is_exempt; /* the write has passed the leader's window, and does not count in it */
 };
 static inline uint32_t exec_cost_in_window_ns(struct exec_cost cost)
@@ -178,8 +178,8 @@ struct exec_request_ops {
     /* The request has ended, and its memory is the owner's again. Called exactly once, in the order in which the
      * session submitted, and never from inside executor_submit. */
     void (*end)(struct exec_request *request);
-    /* The request was declined. Called instead of `begin`, with what was submitted, borrowed until return. NULL: it
-     * gets an error reply. */
+    /* Called instead of `begin` if the request was declined. `input` is what was submitted, borrowed until return. If
+     * the member is NULL, the request gets an error reply. */
     void (*declined)(struct exec_request *request, const struct store_request *input);
 };
 
@@ -191,13 +191,13 @@ struct exec_write {
     bool is_answered;          /* its script has run speculatively: the record holds only the effects */
 };
 
-/* What a request keeps from one attempt to the next. Starts as zeros. */
+/* What a request keeps from one attempt to the next. It starts zeroed. */
 struct exec_history {
     uint64_t parked_until_us;  /* until when it may be parked for prefixes or users; 0: it never was */
     uint64_t expires_us;       /* with IDMP: not executed after this, as an earlier try may be forgotten. 0: none */
     uint64_t overdue_ms;       /* a read waits for the holds that are due by this cluster time; 0: it has met none */
     uint64_t since;            /* a query's argument `since` for store_search_prepare */
-    uint64_t needed_bytes;     /* of a measured write: what it would have added when it last lacked memory */
+    uint64_t needed_bytes;     /* what a measured write would have added when it last lacked memory */
     uint32_t calls_counted;    /* calls of its scripts that are counted already; a rerun skips them */
     uint16_t slot;             /* with has_slot: its hash slot, cached by routing/sharding.c */
     uint16_t awaited;          /* the slot or shard that it waits for (transactions/blocked_writes.c); 0: none */
@@ -206,7 +206,7 @@ struct exec_history {
     bool asks_leader;     /* a read that timed out waiting for this node's replica */
     bool may_be_executed; /* an earlier attempt may have run, and this node's log can't tell */
     bool has_had_turn;    /* it has left its batch at the end of a coordinator's round, which sets its place */
-    uint32_t ticket;      /* since it has met a lock (transactions/one_shot/reservations.h); else 0 */
+    uint32_t ticket;      /* its ticket once it has met a lock (transactions/one_shot/reservations.h), or 0 */
     bool is_metered;      /* a pass has counted it as a command (transactions/one_shot/attempt.h) */
     bool is_prefetched;   /* the reads of its cold values have been started (work/cold.h) */
     bool has_met_backlog; /* its last speculation met overdue expiry work (writes/reclaim.h) */
@@ -217,8 +217,8 @@ struct exec_request {
     /* public: set after exec_request_init */
     const struct exec_request_ops *ops;
     void *data;
-    const struct store_tag *tag; /* of a write that came through a tunnel (remote/in_doubt.h); borrowed. NULL: none */
-    struct trace *trace;         /* of a sampled request (observe/trace.h); borrowed. NULL: none */
+    const struct store_tag *tag; /* the borrowed tag of a write from a tunnel (remote/in_doubt.h), or NULL */
+    struct trace *trace;         /* the borrowed trace of a sampled request (observe/trace.h), or NULL */
     /* The owner inspects the reply, so it is always given to the sink of `begin`. Otherwise another node that
      * executes the request renders the reply, for `raw`: that costs less. */
     bool reads_reply;
@@ -231,14 +231,14 @@ struct exec_request {
     uint8_t clears; /* read only, when it ends: what scripts of the request have called, as bits of enum exec_clears */
     /* private */
     struct exec_session *session;
-    const struct store_command *command; /* NULL: a transaction */
+    const struct store_command *command; /* the command, or NULL for a transaction */
     struct exec_user user;               /* the session's user at submission */
     uint64_t stale_max_us;               /* the session's value at submission */
     uint64_t arrival;                    /* numbers the requests of all sessions, from 1 */
     struct list queue_link;
     struct list link;            /* in the list that belongs to the state */
     uint8_t state;               /* enum exec_state */
-    uint8_t outcome;             /* enum exec_outcome, of the last attempt. The owner may read it in `end` */
+    uint8_t outcome;             /* the last attempt's enum exec_outcome, which the owner may read in `end` */
     uint8_t mode;                /* enum exec_read_mode: the session's mode at submission */
     bool is_counted;             /* a remote request needs no count when its reply comes (remote/calls.h) */
     uint32_t budget_bytes;       /* what it counts against its user's budget */
@@ -259,7 +259,7 @@ struct exec_request {
             uint32_t record; /* the index of its record, or of the one that it precedes */
         } claimed;           /* EXEC_WRITE or EXEC_PIGGYBACKED in another leader's entry (remote/recovery.h) */
     };
-    struct exec_cost cost; /* at the leader */
+    struct exec_cost cost; /* only the leader sets this */
     struct exec_write write;
     struct exec_history history;
 };
@@ -283,7 +283,7 @@ void exec_session_detach(struct executor *executor, struct exec_session *session
 /* Call this when the client has sent its last request. What it has sent is executed even if it has gone, and
  * before later writes to the same keys (fairness/closed.h). */
 void exec_session_hang_up(struct executor *executor, struct exec_session *session);
-/* Asserts what holds for the session and its oldest requests between two events. For the simulator. */
+/* Asserts the invariants of the session and its oldest requests. The simulator calls it between two events. */
 void exec_session_check(const struct exec_session *session);
 /* A request that its owner took back from the executor before it ended. Zero-initialise it; it is reusable. */
 struct exec_taken {
@@ -296,7 +296,8 @@ struct exec_taken {
 /* True if the session has requests, and all are parked, surely not executed, and of its present user. An internal
  * command must have one slot. */
 bool exec_session_can_take_back(const struct exec_session *session);
-/* If exec_session_can_take_back: return the oldest request to the owner, without a callback. False: out of memory. */
+/* Hands the oldest request back to the owner, without a callback. Requires exec_session_can_take_back. Returns false if
+ * memory runs out. */
 bool exec_session_take_back(struct exec_session *session, struct exec_taken *taken);
 void exec_taken_fini(struct exec_taken *taken);
 
@@ -308,15 +309,15 @@ static inline void exec_session_saw(struct exec_session *session, uint64_t revis
     }
 }
 
-/* Answer a read at once from this node's memory, if the session's read mode allows that and none of its requests is
- * unfinished. False: nothing was written to `reply`, and the command must be submitted. */
+/* Answers a read at once from this node's memory, if the session's read mode allows that and none of its requests is
+ * unfinished. Otherwise returns false and writes nothing to `reply`; the caller must then submit the command. */
 bool executor_read_local(struct executor *executor, struct exec_session *session, const struct store_command *command,
                          const struct iovec *argv, unsigned argc, struct store_reply *reply);
 /* Like executor_read_local, for an internal read, which is not counted in the command statistics. */
 bool executor_read_internal(struct executor *executor, struct exec_session *session,
                             const struct store_command *command, const struct iovec *argv, unsigned argc,
                             struct store_reply *reply);
-/* These keys may be needed soon: fetch them into the CPU's cache. */
+/* Prefetches keys that may be needed soon into the CPU's cache. */
 void executor_prefetch(struct executor *executor, unsigned database, const struct iovec *keys, unsigned n);
 /* Submit one command of the store, whose arity the caller has checked. Arguments are copied as needed. */
 void executor_submit(struct executor *executor, struct exec_session *session, struct exec_request *request,
@@ -349,8 +350,8 @@ bool executor_is_full_for(struct executor *executor, const struct store_command 
 enum exec_script { EXEC_NO_SCRIPT, EXEC_SCRIPT, EXEC_FUNCTION };
 /* The kind of script that the leader has been running for at least `ms`, as far as this node knows. */
 enum exec_script executor_long_script(const struct executor *executor, uint64_t ms);
-/* Backpressure (fairness/budget.h). True if the owner should submit nothing more. It asks again, with `is_paused`, when
- * one of the session's requests has ended. A session without requests never has to pause. */
+/* Returns true if the owner should submit nothing more (fairness/budget.h). The owner asks again, with `is_paused`,
+ * when one of the session's requests has ended. A session without requests never has to pause. */
 bool exec_session_must_pause(const struct exec_session *session, bool is_paused);
 bool exec_user_is_over_budget(const struct executor *executor, struct exec_user user);
 /* True if clients of the user have gone and left so many requests that its new connections should wait. */

@@ -15,10 +15,10 @@
 struct exec_batch;
 
 struct timing {
-    /* Lists of traces. */
+    /* These are lists of traces. */
     struct list unproposed;
-    struct list unstored, uncommitted; /* by the index of their entry */
-    struct list forwarded;             /* by the number of their request */
+    struct list unstored, uncommitted; /* ordered by the index of their entry */
+    struct list forwarded;             /* ordered by the number of their request */
     enum phase unproposed_phase;
     uint64_t write_ns;  /* start time of the last log write that was seen in flight */
     uint64_t script_us; /* executor_stats.cross_script_us counts up to this instant */
@@ -27,9 +27,8 @@ struct timing {
 void timing_init(struct timing *timing);
 void timing_fini(struct timing *timing);
 
-/* False: timing_committed has nothing to do, nor has timing_iteration_end unless a speculation is open. Saves their
- * calls.
- */
+/* Returns true if timing_committed or timing_iteration_end may have work. Otherwise callers can skip both, except that
+ * timing_iteration_end is still needed while a speculation is open. */
 static inline bool timing_is_busy(const struct timing *timing)
 {
     return !list_empty(&timing->unstored) || !list_empty(&timing->uncommitted) ||

@@ -16,7 +16,7 @@
  * revision, and are its parts 0 and 1. */
 struct feed_position {
     uint64_t revision;
-    uint64_t part; /* FEED_ALL_PARTS: it knows all events of the revision */
+    uint64_t part; /* the last part seen, or FEED_ALL_PARTS if the client has seen the whole revision */
 };
 #define FEED_ALL_PARTS UINT64_MAX
 
@@ -31,24 +31,26 @@ void feed_event_end(struct resp_buffer *events, size_t at);
 /* True if these bytes, which were read from a file, are whole transactions. */
 bool feed_events_are_valid(const void *events, size_t len);
 
-/* Looks for events under some prefixes, and writes them as entries of a stream. Begins with zeros, but for the public
- * fields and an initialised buffer. */
+/* Searches for events under some prefixes, and writes them as entries of a stream. The owner zeroes it, sets the public
+ * fields and initialises the buffer. */
 struct feed_search {
     /* public */
-    const struct iovec *prefixes; /* borrowed. An empty one: everything, also what changes no key of a client */
+    /* The prefixes are borrowed. An empty prefix matches all events, even those that change no client's key. */
+    const struct iovec *prefixes;
     unsigned n_prefixes;
-    /* A bit for each database whose keys are left out. If any is set, so are the events that change no key. */
+    /* A bit for each database whose keys are left out. If any is set, events that change no key are left out, too. */
     uint32_t hidden_databases;
-    /* If set, gets each changed key's name instead of an entry. iov_base NULL: any key may have changed. Any thread. */
+    /* If set, this gets each changed key's name instead of an entry, on any thread. iov_base is NULL if any key may
+     * have changed. */
     void (*take)(struct feed_search *search, struct iovec name);
-    struct feed_position position; /* searched up to here. Initially the client's position */
+    struct feed_position position; /* how far the search has come; initially the client's position */
     uint64_t count_max;            /* events wanted. A transaction is returned whole or not at all */
     size_t bytes_max;              /* limit of `entries`. The first transaction may exceed both limits */
     struct resp_buffer entries;    /* each is an array of its id and its fields */
     /* public, read only */
-    uint64_t count; /* of entries */
+    uint64_t count; /* the number of entries */
 };
-/* Continue the search in these events, which are whole transactions, in order. False: enough was found. */
+/* Continues the search in these events, which are whole transactions, in order. Returns true if more are wanted. */
 bool feed_search_in(struct feed_search *search, const void *events, size_t len);
 
 #endif

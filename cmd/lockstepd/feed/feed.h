@@ -23,13 +23,13 @@ struct feed;
 struct feed_config {
     uv_loop_t *loop;
     struct store *store; /* borrowed until feed_close */
-    const char *dir;     /* of the group; copied */
+    const char *dir;     /* the group's folder; copied */
     const uint8_t *group;
     uint64_t bytes_max; /* size limit of the files; 0: this node has no feed */
     struct log *log;    /* borrowed until `closed` of feed_close */
 };
 
-/* NULL: out of memory. */
+/* Returns a new feed, or NULL if memory runs out. */
 struct feed *feed_new(const struct feed_config *config);
 /* `closed` may be called before this function returns. */
 void feed_close(struct feed *feed, void (*closed)(void *ctx), void *ctx);
@@ -44,7 +44,7 @@ void feed_forget_unapplied(struct feed *feed);
 struct feed_status {
     bool is_on;
     uint64_t begin, end; /* the feed has all revisions above `begin`, up to `end` */
-    uint64_t bytes;      /* of its files */
+    uint64_t bytes;      /* the size of the feed's files */
     bool is_behind;      /* after a start, the node has not yet applied all changes that the feed had recorded */
 };
 /* `feed` may be NULL, for a group without a feed in tests. */
@@ -55,7 +55,7 @@ void feed_status(const struct feed *feed, struct feed_status *figures);
 void feed_sync(struct feed *feed);
 bool feed_is_durable(const struct feed *feed, uint64_t revision);
 
-/* Embedded by whoever waits for further events. `ready` is called once, while an entry is applied. */
+/* Whoever waits for further events embeds this struct. `ready` is called once, while an entry is applied. */
 struct feed_listener {
     void (*ready)(struct feed_listener *listener);
     struct list link; /* list_remove cancels the wait */

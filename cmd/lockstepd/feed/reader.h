@@ -8,11 +8,11 @@
 #include "cmd/lockstepd/feed/feed.h"
 #include "cmd/lockstepd/util/disk_work.h"
 
-/* Embedded by its owner. Begins with zeros, but for the public fields. */
+/* The owner embeds this struct, zeroes it, and sets the public fields. */
 struct feed_reader {
     /* public: set before the first feed_reader_go */
     struct feed_search search;
-    /* The other thread is done. Call feed_reader_go again, or release the memory after feed_reader_stop. */
+    /* Called when the other thread is done. Call feed_reader_go again, or release the memory after feed_reader_stop. */
     void (*ready)(struct feed_reader *reader);
     /* private */
     struct disk_work work;
@@ -23,12 +23,12 @@ struct feed_reader {
     unsigned n_places, n_read;
 };
 
-/* As feed_search. FEED_IN_FILES: another thread searches, and `ready` will be called. `dir` is the folder of the group.
- * If memory is exhausted, search.entries has failed. */
+/* Searches like feed_search. If it returns FEED_IN_FILES, another thread is searching, and `ready` will be called.
+ * `dir` is the folder of the group. If memory runs out, search.entries is marked as failed. */
 enum feed_outcome feed_reader_go(struct feed_reader *reader, uv_loop_t *loop, struct feed *feed, const char *dir);
 bool feed_reader_is_busy(const struct feed_reader *reader);
-/* False: the other thread still uses the reader and all that `search` borrows, until `ready` is called. Otherwise the
- * reader holds nothing any more, but for search.entries. */
+/* Releases all that the reader holds except search.entries, and returns true. Returns false instead while the other
+ * thread still uses the reader and all that `search` borrows, which lasts until `ready` is called. */
 bool feed_reader_stop(struct feed_reader *reader);
 
 #endif

@@ -16,15 +16,15 @@
 
 struct feed_ring;
 
-/* Opens what an earlier process has left. Blocking. `dir` and `log` are borrowed; `group` is the id of the group: files
- * of another one are removed. NULL: out of memory. */
+/* Opens the files that an earlier process has left. Blocking. `dir` and `log` are borrowed. `group` is the id of the
+ * group: files of another group are removed. Returns NULL if memory runs out. */
 struct feed_ring *feed_ring_open(uv_loop_t *loop, const char *dir, const uint8_t group[FEED_RING_UUID_BYTES],
                                  uint64_t bytes_max, struct log *log);
 /* `closed` is called when the other thread is done; that may be before this function returns. */
 void feed_ring_close(struct feed_ring *ring, void (*closed)(void *ctx), void *ctx);
 void feed_ring_resize(struct feed_ring *ring, uint64_t bytes_max);
 
-/* The ring has all events above `begin`, up to `end`. Equal: it has none. */
+/* The ring has all events above `begin`, up to `end`. It is empty if the two are equal. */
 uint64_t feed_ring_begin(const struct feed_ring *ring);
 uint64_t feed_ring_end(const struct feed_ring *ring);
 uint64_t feed_ring_bytes(const struct feed_ring *ring);
@@ -43,11 +43,11 @@ struct feed_location {
     uint64_t begin, end; /* revisions, as above */
     uint64_t file;
     uint32_t at, len;
-    const char *events; /* if in memory; valid for this loop iteration. NULL: use feed_ring_read */
+    const char *events; /* The events, valid for this loop iteration, or NULL if they need feed_ring_read. */
 };
-/* The first blocks with events above `revision`, at most `max`. Returns their number. */
+/* Finds the first blocks with events above `revision`, at most `max`. Returns their number. */
 unsigned feed_ring_find(const struct feed_ring *ring, uint64_t revision, struct feed_location *places, unsigned max);
-/* Read the block into `events`. Any thread: needs no ring. False: it is gone or damaged. */
+/* Reads a block into `events`, on any thread and without the ring. Returns false if the block is gone or damaged. */
 bool feed_ring_read(const char *dir, const struct feed_location *place, struct resp_buffer *events);
 /* Drop a block that was damaged (and not just overwritten), and all blocks before it. */
 void feed_ring_drop(struct feed_ring *ring, const struct feed_location *place);

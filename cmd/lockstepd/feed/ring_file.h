@@ -13,7 +13,7 @@ struct ring_file {
     /* private */
     const char *dir;
     uint8_t group[FEED_RING_UUID_BYTES];
-    int fd; /* -1: none */
+    int fd; /* -1 if no file is open */
     bool is_new;
 };
 void ring_file_init(struct ring_file *file, const char *dir, const uint8_t group[FEED_RING_UUID_BYTES]);
@@ -29,13 +29,13 @@ bool ring_file_read(const char *dir, const struct feed_location *place, struct r
 
 /* A scan of the files that an earlier process has left. */
 struct ring_files {
-    /* public: called for each whole block, the oldest first. False: out of memory */
+    /* public: called for each whole block, the oldest first. It returns false if memory runs out. */
     bool (*found)(void *ctx, const struct feed_location *place);
     void *ctx;
     /* public, read only */
-    uint64_t last; /* number of a file; 0: there is none */
+    uint64_t last; /* the number of the newest file, or 0 if there is none */
 };
-/* Scan the files in `dir`, and call `found` for each block. False: out of memory. */
+/* Scans the files in `dir`, and calls `found` for each block. Returns false if memory runs out. */
 bool ring_files_scan(struct ring_files *files, const char *dir, const uint8_t group[FEED_RING_UUID_BYTES]);
 
 #endif

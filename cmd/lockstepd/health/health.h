@@ -13,10 +13,10 @@ struct sessions;
  * the log says what to do, and `*health` is NULL, which health_leave and health_close allow. */
 enum start_error health_open(struct node *node, struct sessions *sessions, uv_loop_t *loop,
                              struct health_port **health);
-/* For a port that closes while clients had better use another node. Returns why the node can't serve, as /ready would,
- * or NULL if it can. An interruption counts once it has outlasted an election. Unlike /ready, this has no delay when
- * the node recovers, since no client could be served meanwhile if all nodes recover together. Call it in each
- * loop iteration. */
+/* Returns why the node can't serve, as /ready would, or NULL if it can. It serves a port that closes while clients
+ * should use another node. An interruption counts once it has outlasted an election. Unlike /ready, this has no delay
+ * when the node recovers, since no client could be served meanwhile if all nodes recover together. Call it in each loop
+ * iteration. */
 const char *health_outage(void *health);
 /* Call when the node begins to stop: it then reports that it is not ready. */
 void health_leave(struct health_port *health);

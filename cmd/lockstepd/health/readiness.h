@@ -7,16 +7,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define READINESS_DOWN_MS 3000u /* not ready after this time without service */
-#define READINESS_UP_MS 5000u   /* ready again after this time of service */
+#define READINESS_DOWN_MS 3000u /* a node is not ready after this time without service */
+#define READINESS_UP_MS 5000u   /* a node is ready again after this time of service */
 
-/* Begins as zeros. */
+/* The struct starts zeroed. */
 struct readiness {
-    /* public: to be read */
+    /* public, read only */
     bool ready;
     bool serves;       /* as last observed */
     uint64_t since_ms; /* when `serves` last changed */
-    bool has_served;   /* false: the first observed service makes it ready at once */
+    bool has_served;   /* until this is set, the first observed service makes the node ready at once */
 };
 
 /* Call it every 100 ms or so with what was observed. */

@@ -7,7 +7,8 @@
 
 struct health_startup;
 
-/* NULL: there is no health port, or it can't be opened. The node starts all the same, and health_open says why. */
+/* Opens the health port. Returns NULL if there is none or it can't be opened; the node still starts, and health_open
+ * says why. */
 struct health_startup *health_startup_open(const struct config *config);
 /* Call before health_open. Frees the port and the memory, and sets `*startup` to NULL; it may be NULL already. */
 void health_startup_close(struct health_startup **startup);

@@ -37,7 +37,7 @@ struct gate {
     char logged_refusal[PROFILE_REFUSAL_BYTES]; /* the last logged reason why this node was refused */
 };
 
-/* The caller releases the gate with gate_close and then free. NULL: out of memory. */
+/* Returns a new gate, or NULL if memory runs out. The caller releases it with gate_close and then free. */
 struct gate *gate_open(struct sessions *sessions);
 /* Does nothing if `gate` is NULL. The loop must run once more before the memory is released. */
 void gate_close(struct gate *gate);
@@ -58,9 +58,9 @@ struct gate_candidate {
     enum credential credential;             /* as seen by the caller; gate_check adds what the node has proved */
     bool is_expected;                       /* as in struct applicant */
     bool is_old;                            /* as in struct applicant, as far as the caller knows */
-    const char *key;                        /* of its certificate; "": not known */
+    const char *key;                        /* the key of the node's certificate, or "" if it is not known */
     const struct join_probe_result *result; /* borrowed */
-    char refusal[PROFILE_REFUSAL_BYTES];    /* set by gate_check; "": it may join */
+    char refusal[PROFILE_REFUSAL_BYTES];    /* gate_check sets this to the reason, or to "" if the node may join */
 };
 /* True if the node may join. Has no side effects, since a spare is checked again with each offer. */
 bool gate_check(struct gate *gate, struct gate_candidate *c);
@@ -73,12 +73,12 @@ void gate_notify(struct gate *gate, const struct gate_candidate *c);
 struct gate_request {
     enum applicant_kind kind;
     struct config_member nodes[REPLICA_SERVERS_MAX];
-    unsigned n;        /* 0: there is nothing to check, and `gate` may be NULL */
+    unsigned n;        /* the number of nodes; with 0 there is nothing to check, and `gate` may be NULL */
     uint64_t since_ms; /* set by gate_begin */
 };
 void gate_begin(struct gate *gate, struct gate_request *request);
 bool gate_is_ready(struct gate *gate, const struct gate_request *request);
-/* Checks the nodes, logs the decision, and sends it to the node. False: the command has been answered with an error. */
+/* Checks the nodes, logs and sends the decision. Returns true if they may join; else it answers with an error. */
 bool gate_admit(struct gate *gate, struct call *call, const struct gate_request *request);
 
 #endif

@@ -8,14 +8,14 @@
 
 struct gate;
 
-/* Embedded by the gate. */
+/* The gate embeds this struct. */
 struct learners {
     /* private */
     struct learner {
         uint64_t id;
         uint64_t since_ms; /* probes that began earlier have been evaluated */
         uint64_t process;  /* the node's process at the last decision */
-        bool is_refused;   /* the last decision */
+        bool is_refused;   /* the last decision was a refusal */
     } list[REPLICA_SERVERS_MAX];
 };
 

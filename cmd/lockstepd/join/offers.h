@@ -11,7 +11,7 @@
 struct gate;
 struct session;
 
-/* Embedded by the gate. */
+/* The gate embeds this struct. */
 struct offers {
     /* private */
     struct offering_spare {
@@ -31,7 +31,7 @@ struct refused_spare {
     struct config_member node;
     char why[PROFILE_REFUSAL_BYTES];
 };
-/* The spares that still offer themselves, and are refused. Returns their number. `gate` may be NULL. */
+/* Lists the spares that still offer themselves and are refused. Returns their number. `gate` may be NULL. */
 unsigned offers_refused(const struct gate *gate, struct refused_spare refused[REPLACEMENT_SPARES_MAX]);
 /* Logs that the spare at `address` (node/address.h) was chosen to replace a member, by `session` unless it is NULL. */
 void offers_report_choice(struct gate *gate, struct session *session, const char *address);

@@ -22,25 +22,25 @@ enum join_probe_outcome {
 
 struct join_probe_result {
     enum join_probe_outcome outcome;
-    uint64_t begun_ms; /* scale of uv_now */
+    uint64_t begun_ms; /* when the probe began, on the clock of uv_now */
     uint8_t nonce[PROOF_BYTES];
     struct profile profile;
-    struct place place;         /* of a spare; its host is "" unless it has the option host-name */
-    char key[TLS_KEY_ID_BYTES]; /* of its certificate; "": not known */
+    struct place place;         /* a spare's place; its host is "" unless it has the option host-name */
+    char key[TLS_KEY_ID_BYTES]; /* the key of the node's certificate, or "" if it is not known */
     char failure[128];
 };
 
-/* Embedded by its owner. */
+/* The owner embeds this struct. */
 struct join_probes {
     /* private */
     uv_loop_t *loop;
     const struct config *config;
     unsigned n_groups;
     bool is_closed;
-    struct peers *peers;        /* NULL: not needed yet */
-    char key[TLS_KEY_ID_BYTES]; /* of the node whose answer is being read */
+    struct peers *peers;        /* NULL until it is first needed */
+    char key[TLS_KEY_ID_BYTES]; /* the key of the node whose answer is being read */
     struct join_probe {
-        struct config_member node; /* no host: this entry is free */
+        struct config_member node; /* the entry is free if this has no host */
         enum { JOIN_PROBE_IDLE, JOIN_PROBE_DIALS, JOIN_PROBE_ENDS } state;
         bool has_result;
         struct join_probe_result result, next;
@@ -59,7 +59,7 @@ void probes_tick(struct join_probes *probes);
  * NULL. */
 void probes_begin(struct join_probes *probes, const struct config_member *node, const struct join_decision *verdict);
 bool probes_is_under_way(struct join_probes *probes, const struct config_member *node);
-/* The newest result, if its probe began at `since_ms` or later; else NULL. Borrowed until the next event. */
+/* Returns the newest result, valid until the next event, if its probe began at `since_ms` or later; else NULL. */
 const struct join_probe_result *probes_result(struct join_probes *probes, const struct config_member *node,
                                               uint64_t since_ms);
 

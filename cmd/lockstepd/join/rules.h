@@ -12,8 +12,8 @@ struct join_requirements {
     bool needs_credential;
     uint32_t safeguards;  /* enum profile_safeguard. SAFEGUARD_PASSWORD: the password is only in config files */
     bool passes_password; /* a node without a password would inherit the cluster's */
-    const char *password; /* the cluster's, hashed (config/password.h); NULL: `requirepass` has no effect */
-    /* Of all groups together: */
+    const char *password; /* the cluster's password hash (config/password.h); NULL if `requirepass` has no effect */
+    /* These sizes cover all groups. */
     uint64_t data_bytes, limit_bytes; /* the limit as far as all voters can hold it */
     uint64_t disk_bytes;
 };
@@ -30,7 +30,7 @@ enum applicant_kind {
 struct applicant {
     enum applicant_kind kind;
     enum credential credential;
-    const struct profile *profile; /* NULL: it does not answer, or runs a version before 0.5.0 */
+    const struct profile *profile; /* NULL if the node does not answer, or runs a version before 0.5.0 */
     const char *failure;           /* why the node refused the probe, or TLS failed; otherwise NULL */
     const char *removed_node;      /* the removed node that had the same TLS key; NULL: none */
     bool is_old;                   /* the node is known to run a version before 0.5.0 */
@@ -38,12 +38,12 @@ struct applicant {
     bool is_expected; /* an operator has named it, or its replacement of a member has begun */
 };
 
-/* False: `why` has the reason and the remedy. */
+/* Returns true if the node may join. Otherwise `why` gets the reason and the remedy. */
 bool rules_admit(const struct join_requirements *terms, const struct applicant *applicant,
                  char why[PROFILE_REFUSAL_BYTES]);
 /* True if two refusal texts are equal except for their numbers, which keep changing. */
 bool rules_is_same_reason(const char *a, const char *b);
-/* NULL for CREDENTIAL_NONE. */
+/* Returns the credential's name, or NULL for CREDENTIAL_NONE. */
 const char *credential_name(enum credential credential);
 
 #endif

@@ -11,7 +11,8 @@
 /* True if the token with this public key, in hexadecimal, is valid. */
 bool tokens_has(struct group *first, const char *key);
 bool tokens_are_revoked(struct group *first);
-/* Both submit a change; poll tokens_has or tokens_are_revoked for its effect. False: TOKENS_MAX are valid already. */
+/* Both submit a change; poll tokens_has or tokens_are_revoked for its effect. tokens_add fails at TOKENS_MAX valid
+ * tokens. */
 bool tokens_add(struct group *first, const char *key, uint64_t seconds);
 void tokens_revoke(struct group *first);
 

@@ -32,7 +32,7 @@ struct pending {
                   struct resp_buffer *out);
     union {
         uint32_t opaque;   /* binary: as the client sent it */
-        uint32_t data_len; /* of `ms` */
+        uint32_t data_len; /* the length of the data block of `ms` */
     };
     uint16_t context_len;
     uint8_t opcode;    /* binary: as the client sent it; otherwise an enum verb */
@@ -108,8 +108,7 @@ enum verb {
     VERB_DECR
 };
 
-/* A request about one item, in any protocol. store/item.h explains the fields; those that its verb lacks are ignored.
- */
+/* A request about one item, in any protocol. store/item.h explains the fields; its verb ignores those it lacks. */
 struct request {
     enum verb verb;
     struct iovec key, value;
@@ -119,13 +118,14 @@ struct request {
     uint32_t flags;
 };
 
-/* As translator_submit. */
+/* Submits the command for a request, as translator_submit does. */
 bool command_submit(struct translator *t, const struct request *request, const struct pending *pending,
                     struct iovec context);
 /* True if Memcached, with the same limit, would refuse to store a value of this length. */
 bool command_is_too_large(const struct translator *t, const struct request *request, uint64_t value_len);
-/* For an item that is too large. A `set` deletes the old value, as in Memcached, lest it be read for the new one; then
- * `pending` gets the reply, with is_too_large. False: the request is no `set`, and nothing was submitted. */
+/* Handles an item that is too large. As in Memcached, a `set` deletes the old value, so that no client takes it for the
+ * new one; `pending` then gets the reply, with is_too_large. For other requests, or with CAS, it submits nothing and
+ * returns false. */
 bool command_refuse_large(struct translator *t, const struct request *request, struct pending *pending);
 void command_login(struct translator *t, struct iovec user, struct iovec password, const struct pending *pending);
 void command_flush(struct translator *t, const struct pending *pending);
@@ -134,10 +134,10 @@ void command_flush(struct translator *t, const struct pending *pending);
 
 /* --- Protocols ---------------------------------------------------------------------------------------------------- */
 
-/* As translator_decode. */
+/* These implement translator_decode for each protocol. */
 bool text_decode(struct translator *t, struct iovec input, size_t *used);
 bool binary_decode(struct translator *t, struct iovec input, size_t *used);
-/* As translator_guess_key. */
+/* These implement translator_guess_key for each protocol. */
 struct iovec text_guess_key(struct iovec input);
 struct iovec binary_guess_key(struct iovec input);
 #define BINARY_REQUEST_MAGIC 0x80
@@ -150,7 +150,7 @@ void binary_write_failure(const struct pending *p, const struct answer *answer, 
 
 enum stats_group { STATS_UNKNOWN, STATS_GENERAL, STATS_SETTINGS, STATS_EMPTY, STATS_RESET };
 
-/* Submits the command that `stats ARGUMENT` needs. Its `context` is for stats_each. False: there is no such group. */
+/* Submits the command for `stats ARGUMENT`, with a `context` for stats_each. Returns false for an unknown group. */
 bool stats_submit(struct translator *t, struct iovec argument, const struct pending *pending);
 static inline enum stats_group stats_group_of(struct iovec context)
 {

@@ -13,18 +13,18 @@
 
 struct line {
     struct translator *t;
-    struct iovec text;  /* without its end */
+    struct iovec text;  /* the line without its terminator */
     struct iovec after; /* the input after the line */
     struct iovec words[LINE_WORDS_MAX];
-    unsigned n_words; /* LINE_WORDS_MAX: so many or more */
-    bool is_quiet;    /* by `noreply`: it gets no reply, not even an error */
-    /* Results */
-    size_t data_bytes;  /* of `after`, which belong to the request */
+    unsigned n_words; /* the number of words; LINE_WORDS_MAX means that many or more */
+    bool is_quiet;    /* the request has `noreply`, so it gets no reply, not even an error */
+    /* The handler sets these results. */
+    size_t data_bytes;  /* how many bytes of `after` belong to the request */
     bool is_unfinished; /* the line must be offered again */
-    bool needs_input;   /* ... when more bytes have arrived */
+    bool needs_input;   /* the line is offered again only when more bytes have arrived */
 };
 
-/* Takes the next word from `*rest`. It is empty at the end. */
+/* Takes the next word from `*rest`. Returns an empty word at the end. */
 struct iovec line_take_word(struct iovec *rest);
 /* Finds up to `n_max` words in the first LINE_BYTES_MAX bytes. */
 void line_split(struct line *line, unsigned n_max);
@@ -39,13 +39,13 @@ bool line_parse_length(struct iovec word, uint64_t *len);
 void line_reply(const struct line *line, const char *text);
 /* Replies `error`, and skips the request's data block of `len` bytes. */
 void line_refuse(const struct line *line, const char *error, uint64_t len);
-/* Takes the data block. False: it has not arrived, or it is malformed and the error has been replied. */
+/* Takes the data block. Returns false if it has not arrived, or if it is malformed and the client got an error. */
 bool line_take_data(struct line *line, uint64_t len, struct iovec *data);
 /* Takes the data block of `len` bytes as the value of `request`, and submits that, unless the item is too large. */
 void line_store(struct line *line, struct request *request, uint64_t len, struct pending *pending,
                 struct iovec context);
 
-/* meta.c */
+/* meta.c defines these. */
 void meta_get(struct line *line);
 void meta_set(struct line *line);
 void meta_delete(struct line *line);

@@ -14,7 +14,7 @@ struct metric_value damage_scrub_age_s(const struct group_sample *g, unsigned n)
 
 /* The damaged files of the whole node, including its small files. */
 uint64_t damage_files(const struct sample *s);
-/* Describes the damage of one of those files; "": there is none. Valid until the sample's next value. */
+/* Returns a text on one damaged file, valid until the sample's next value, or "" if no file is damaged. */
 const char *damage_text(struct sample *s);
 
 #endif

@@ -5,7 +5,7 @@
 
 #include "cmd/lockstepd/metrics/table.h"
 
-/* The fields with a line for each of several things, for table.def. */
+/* These write the fields of table.def that have a line for each of several things. */
 metric_writer info_slaves_write, info_calls_write, info_percentiles_write, info_errors_write, info_peers_write,
     info_groups_write, info_modules_write, info_account_write;
 

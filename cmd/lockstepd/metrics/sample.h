@@ -30,18 +30,18 @@ struct group_sample {
 
 struct sample {
     struct sessions *owner;
-    bool is_cluster_mode; /* for the client that asks */
+    bool is_cluster_mode; /* the client that asks is in cluster mode */
     uint64_t now_us;      /* since 1970 */
     uint64_t uptime_ms;
     struct node_stats node;
     struct server_stats server;
-    struct member members[REPLICA_SERVERS_MAX]; /* of the first group */
+    struct member members[REPLICA_SERVERS_MAX]; /* the members of the first group */
     unsigned n_members, n_groups;
-    struct replica_handover handover; /* the last one in any group; zeros: there was none */
+    struct replica_handover handover; /* the last handover in any group, or zeros if there was none */
     struct group *handover_group;
     struct merging_status merge;
     size_t resident; /* bytes; read from the system on first use */
-    char text[256];  /* of the last value that was formatted */
+    char text[256];  /* the text of the last value that was formatted */
     struct group_sample groups[CONFIG_GROUPS_MAX];
 };
 

@@ -30,7 +30,7 @@ struct shard_locks {
     uint64_t age_s;
     const char *coordinator; /* the name of the shard that decides the oldest batch; "": there is none */
 };
-/* The locked slots of the group with this number. Zeros while it has no leader, since its replica may be stale. */
+/* Returns this group's locked slots, or zeros while it has no leader, since its replica may then be stale. */
 struct shard_locks shard_group_locks(struct sessions *owner, unsigned number);
 /* The locked slots of all groups: their sum, and the highest age. */
 struct shard_locks shard_locks(struct sessions *owner);

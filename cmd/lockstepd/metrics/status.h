@@ -4,7 +4,7 @@
 
 #include "cmd/lockstepd/metrics/table.h"
 
-/* Its members that are more than one plain value, for table.def. */
+/* These write the object's members that are more than one plain value, for table.def. */
 metric_writer status_address_write, status_not_ready_write, status_members_write, status_handover_write,
     status_groups_write, status_prefix_modes_write, status_successor_write, status_group_members_write,
     status_spares_write, status_replacement_write, status_history_write, status_founding_write,

@@ -23,9 +23,9 @@ enum metric_view { VIEW_PROMETHEUS, VIEW_PROMETHEUS_GROUP, VIEW_STATUS, VIEW_STA
 #define VIEW_ROWS_MAX 128u
 
 struct metric {
-    const char *name;    /* in INFO */
+    const char *name;    /* the name in INFO */
     unsigned row;        /* private */
-    const char *meaning; /* NULL: this row is the title of a section of INFO */
+    const char *meaning; /* what the metric means, or NULL if this row is the title of a section of INFO */
     bool is_default;     /* for a title: INFO without arguments shows the section */
     enum info_condition when;
     bool is_other; /* INFO does not show it */
@@ -38,7 +38,7 @@ struct metric {
     } views[VIEWS];
 };
 
-/* Ends with a row that has no name. */
+/* The table ends with a row that has no name. */
 extern const struct metric metrics[];
 
 /* Writes what is more than one value: lines of INFO, or a JSON value. If it writes nothing, the row is left out. */
@@ -55,11 +55,11 @@ struct metric_value {
     };
 };
 
-/* The value of a row for one group of the sample; for the whole node if `g` is NULL. */
+/* Returns a row's value for one group of the sample, or for the whole node if `g` is NULL. */
 struct metric_value metric_read(const struct metric *row, struct sample *s, const struct group_sample *g);
-/* As plain text: flags are 0 or 1, and reals have two decimals. Not for a writer. */
+/* Writes a value as plain text: flags are 0 or 1, and reals have two decimals. The value must not be a writer. */
 void metric_value_write(struct resp_buffer *out, struct metric_value value);
-/* The rows of a view, in its order: those that apply to `s`, or with NULL all. Returns their number. */
+/* Lists the rows of a view that apply to `s`, or all if `s` is NULL, in the view's order. Returns their number. */
 unsigned metrics_of_view(enum metric_view view, const struct sample *s, const struct metric *rows[VIEW_ROWS_MAX]);
 
 #endif

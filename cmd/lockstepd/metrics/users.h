@@ -18,25 +18,25 @@ struct user_metrics {
     const char *name; /* borrowed until the next loop event */
     uint64_t id;
     uint64_t connections, rejected_connections, requests, cpu_us, throttled_us;
-    uint64_t work_us, waited_us; /* as a leader */
+    uint64_t work_us, waited_us; /* these count only while this node leads */
 };
 
 /* The users that have used most of this node, the heaviest first. */
 struct users_sample {
     struct user_metrics at[USERS_SHOWN_MAX];
     unsigned n;
-    unsigned n_left_out; /* further users that have used it */
+    unsigned n_left_out; /* further users that have used this node */
 };
-/* Out of memory, the sample is empty. */
+/* Takes a sample. If memory runs out, the sample is empty. */
 void users_sample_take(struct users_sample *sample, struct sessions *owner);
 
-/* The section Userstats of INFO. */
+/* Writes the section Userstats of INFO. */
 metric_writer users_write_info;
 
-/* The *code* of a user that keeps others waiting for this node as a leader: its id, shortened to what a number of JSON
- * holds exactly. 0: there is none. */
+/* Returns the *code* of a user that delays other users at this leader, or 0 if there is none. The code is the user's
+ * id, shortened to what a JSON number holds exactly. */
 uint64_t users_find_delaying(const struct sessions *owner);
-/* Borrowed until the next loop event. NULL: no user has this code. */
+/* Returns the name of the user with this code, or NULL if there is none. It is borrowed until the next loop event. */
 const char *users_name_of_code(const struct sessions *owner, uint64_t code);
 
 #endif

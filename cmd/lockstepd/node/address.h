@@ -7,7 +7,7 @@
 #include "cmd/lockstepd/config/config.h"
 
 void address_format(const struct config_member *member, char text[REPLICA_ADDRESS_MAX + 1]);
-/* Fills in host, ports and region. False: the text is malformed, and `member` is as it was. */
+/* Fills in host, ports and region. If the text is malformed, returns false and leaves `member` unchanged. */
 bool address_parse(const char *text, struct config_member *member);
 /* True if machines outside private networks can connect to `host`. False for a private address and for a name. */
 bool address_is_public(const char *host);

@@ -8,8 +8,8 @@
 
 struct certificates;
 
-/* The configuration is borrowed, and names the files. NULL: `error` (CONFIG_ERROR_MAX bytes) says what is wrong with
- * them. */
+/* Loads the files that the configuration, which is borrowed, names. On failure it returns NULL, and `error`
+ * (CONFIG_ERROR_MAX bytes) says what is wrong with them. */
 struct certificates *certificates_new(const struct config *config, char *error);
 void certificates_free(struct certificates *certificates);
 
@@ -19,24 +19,24 @@ static inline bool certificates_are_compulsory(const struct config *config)
     return config->port == 0 && config->tls_auth_clients == TLS_AUTH_YES;
 }
 
-/* The TLS keys for tls-port and for the peer port. NULL: nodes don't use TLS, or `certificates` is NULL. */
+/* These return the TLS keys for tls-port and the peer port, or NULL without TLS or if `certificates` is NULL. */
 struct tls_keys *certificates_for_clients(const struct certificates *certificates);
 struct tls_keys *certificates_for_nodes(const struct certificates *certificates);
-/* Copy the peer port's TLS keys for another thread. Free them with tls_keys_free. NULL: `error` says why. */
+/* Copies the peer port's TLS keys for another thread; free them with tls_keys_free. Fails with NULL and `error`. */
 struct tls_keys *certificates_copy_for_nodes(const struct certificates *certificates, char error[TLS_ERROR_MAX]);
-/* When this node's certificate expires, in seconds since 1970; 0: it has none. */
+/* Returns when this node's certificate expires, in seconds since 1970, or 0 if it has no certificate. */
 uint64_t certificates_end_s(const struct certificates *certificates);
-/* A higher number each time a new certificate was read. */
+/* Returns a number that rises each time a new certificate was read. */
 unsigned certificates_version(const struct certificates *certificates);
 
-/* Check the TLS files and options of this configuration without applying them. False: `error` (CONFIG_ERROR_MAX bytes)
- * says what is wrong. */
+/* Checks the TLS files and options of this configuration without applying them. On failure it returns false, and
+ * `error` (CONFIG_ERROR_MAX bytes) says what is wrong. */
 bool certificates_try(const struct config *config, char *error);
 /* Call it after the configuration's TLS files or TLS options have changed. */
 void certificates_change(struct certificates *certificates);
 /* Read the files again. Does nothing if `certificates` is NULL. */
 void certificates_reload(struct certificates *certificates);
-/* Call it often. Once a minute it looks for changed files. */
+/* Call it often. Once a minute it checks for changed files. */
 void certificates_tick(struct certificates *certificates, uint64_t now_ms);
 
 #endif

@@ -20,7 +20,7 @@
 #define CLUSTER_OPTIONS_MAX 32u
 #define CLUSTER_OPTION_VALUE_MAX CONFIG_USER_LIMITS_BYTES /* bytes of a value as text, with its NUL */
 
-/* Embedded by the node. */
+/* The node embeds this struct. */
 struct cluster_options {
     /* private */
     struct config *config;
@@ -35,7 +35,7 @@ struct cluster_options {
 
 /* `config` is borrowed, and has the values of file and flags. */
 void cluster_options_init(struct cluster_options *options, struct config *config);
-/* The replicated settings may have changed: bring the configuration up to date. */
+/* Brings the configuration up to date. Call it when the replicated settings may have changed. */
 void cluster_options_follow(struct cluster_options *options, struct group *group);
 /* Call it every 100 ms or so. */
 void cluster_options_tick(struct cluster_options *options, struct group *group);
@@ -46,9 +46,9 @@ bool cluster_options_are_in(struct group *first, struct group *group);
 
 /* True if the values are replicated. False while the cluster still has nodes of feature level 1. */
 bool cluster_options_are_shared(struct group *group);
-/* The name of an option that this node has set, but the cluster can't store at its feature level. NULL: none. */
+/* Returns the name of an option that this node has set, but the cluster's feature level can't store, or NULL. */
 const char *cluster_options_dormant(const struct config *config, struct group *group);
-/* Name, type and value of an option, as the arguments of STORE_SETTINGS_COMMAND. `value` is borrowed. */
+/* Writes an option's name, type and value as the arguments of STORE_SETTINGS_COMMAND. `value` is borrowed. */
 void cluster_option_args(const struct config_option *option, const char *value, struct iovec words[3]);
 
 #endif

@@ -12,7 +12,7 @@
 
 #define DIR_FIRST_GROUP 1u /* the number of a new directory's first folder */
 
-/* On failure the log says what to do. In any case, pass `*lock_fd` to dir_release. */
+/* Claims the directory. On failure the log says what to do. In any case, pass `*lock_fd` to dir_release. */
 enum start_error dir_claim(const char *path, struct log *log, int *lock_fd);
 void dir_release(int lock_fd);
 

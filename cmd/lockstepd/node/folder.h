@@ -8,10 +8,10 @@
 
 #include "consensus/env/data_dir.h"
 
-/* Create a folder durably, if it is missing. False: errno says why. */
+/* Creates a folder durably, if it is missing. Returns false and sets errno on failure. */
 bool folder_make(const char *path);
-/* Remove a folder with its files. True also if there is none. False: errno says why; ENOTEMPTY if there is a folder in
- * it. */
+/* Removes a folder with its files, if it exists. Returns false and sets errno on failure: ENOTEMPTY if it has a
+ * subfolder. */
 bool folder_remove(const char *path);
 /* The numbers of the groups' folders in the data directory `path`, as data_dir_groups returns them. */
 unsigned folder_groups(const char *path, unsigned numbers[DATA_DIR_GROUPS_MAX]);
@@ -19,7 +19,7 @@ unsigned folder_groups(const char *path, unsigned numbers[DATA_DIR_GROUPS_MAX]);
 void folder_read_record(const char *path, const char *name, void *record, size_t bytes);
 /* Write the first `bytes` of a file in place, without a sync. Creates a missing file. Async-signal-safe. */
 bool folder_write_record(const char *path, const char *name, const void *record, size_t bytes);
-/* Gives (munmap) a shared mapping of the first `bytes` of a file, which is extended with zeros. NULL: that failed. */
+/* Maps a file's first `bytes`, shared, and extends it with zeros. The caller unmaps it. Returns NULL on failure. */
 void *folder_map_record(const char *path, const char *name, size_t bytes);
 
 #endif

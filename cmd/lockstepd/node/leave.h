@@ -20,7 +20,7 @@ struct leave {
     struct node *node;
     uv_prepare_t turn;
     uv_timer_t timer;
-    uint64_t deadline_ms;    /* of this stage, uv_now scale */
+    uint64_t deadline_ms;    /* when this stage ends, on the clock of uv_now */
     uint64_t to[GROUPS_MAX]; /* the nodes that become the leaders of the groups; 0: no transfer */
     bool draining, shards_are_busy;
     uint64_t seen, quiet_since_ms; /* number of commands so far, and when the newest one came */

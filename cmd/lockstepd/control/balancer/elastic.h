@@ -15,24 +15,24 @@
 /* A shard with less load than this, which is a tenth of a core, needs no relief. */
 #define ELASTIC_LITTLE_LOAD ((uint64_t)50000 * REPORT_LOAD_SECONDS)
 
-/* Each is true if it holds for the groups of any name. Starts as zeros. */
+/* Each flag is true if its condition holds for the groups of any name. The struct starts zeroed. */
 struct elastic_findings {
-    bool has_full_shard;    /* and a plan by memory would relieve it */
-    bool has_busy_shard;    /* a plan by load would relieve one */
-    bool has_empty_shard;   /* it has no slots */
-    bool fills_empty_shard; /* a plan by memory would give slots to one that has none */
-    bool is_uneven;         /* by memory */
+    bool has_full_shard;    /* a shard is nearly full, and a plan by memory would relieve it */
+    bool has_busy_shard;    /* a shard is busy, and a plan by load would relieve it */
+    bool has_empty_shard;   /* a shard has no slots */
+    bool fills_empty_shard; /* a plan by memory would give slots to a shard that has none */
+    bool is_uneven;         /* the shards use uneven amounts of memory */
     bool load_forbids;      /* a plan by memory would make a shard busy */
-    bool load_is_unsettled; /* slots have moved so lately that their load is too low */
+    bool load_is_unsettled; /* slots have moved so recently that their measured load is too low */
 };
 
 /* Adds the findings for the groups of one name. `plans` has a plan for each aim. `memory` is by shard. */
 void elastic_examine(struct elastic_findings *findings, const struct balance_input *input,
                      const struct plan plans[GOAL_AIMS], const uint64_t memory[STORE_SHARDS_MAX]);
-/* False: no slots should move. */
+/* Returns true and sets `*aim` if slots should move. */
 bool elastic_choose(const struct elastic_findings *findings, enum goal_aim *aim);
 
-/* Sums over the groups of one name in all shards. Starts as zeros. */
+/* The totals over the groups of one name in all shards. The struct starts zeroed. */
 struct elastic_usage {
     uint64_t memory, maxmemory, busy_percent;
     unsigned n_shards;

@@ -15,10 +15,10 @@ enum goal_kind {
     GOAL_DONE,
     GOAL_STOPPED,
     GOAL_FAILED,
-    /* Active goals */
+    /* The remaining kinds are active goals. */
     GOAL_MEMORY,
     GOAL_LOAD,
-    GOAL_AUTO, /* begun by the balancer itself */
+    GOAL_AUTO, /* the balancer has set this goal itself */
     GOAL_MOVE,
     GOAL_REMOVE,
     GOAL_KINDS
@@ -26,19 +26,19 @@ enum goal_kind {
 
 /* What GOAL_AUTO evens out. */
 enum goal_aim {
-    AIM_MEMORY, /* slots that were moved lately stay */
-    AIM_LOAD,   /* the same, unless a shard has no slots */
-    AIM_SPACE,  /* memory, with all slots */
+    AIM_MEMORY, /* balance memory, but leave recently moved slots in place */
+    AIM_LOAD,   /* balance load; recently moved slots stay, unless a shard has no slots */
+    AIM_SPACE,  /* balance memory, and move any slot */
     GOAL_AIMS
 };
 
 struct goal {
     enum goal_kind kind;
-    enum goal_aim aim;                /* of GOAL_AUTO */
+    enum goal_aim aim;                /* GOAL_AUTO: what to balance */
     unsigned target;                  /* GOAL_MOVE: the destination shard */
     struct slot_set slots;            /* GOAL_MOVE: the slots to move */
     uint64_t leaving;                 /* GOAL_REMOVE: a mask of the secondary shards to remove; otherwise 0 */
-    char message[GOAL_MESSAGE_BYTES]; /* of GOAL_FAILED */
+    char message[GOAL_MESSAGE_BYTES]; /* GOAL_FAILED: the reason */
 };
 
 static inline bool goal_is_active(const struct goal *goal)
@@ -47,9 +47,9 @@ static inline bool goal_is_active(const struct goal *goal)
 }
 
 const char *goal_name(enum goal_kind kind);
-/* False: the text would be too long. */
+/* Writes the goal as text. Returns false if the text would be too long. */
 bool goal_format(const struct goal *goal, char text[GOAL_TEXT_BYTES]);
-/* A text that is not understood gives GOAL_NONE. */
+/* Parses a goal. A text that is not understood gives GOAL_NONE. */
 void goal_parse(struct goal *goal, struct iovec text);
 
 #endif

@@ -16,7 +16,7 @@ struct job_attempt {
     bool is_called; /* the call is outstanding */
     unsigned target, slot;
     uint64_t round;      /* only later poll rounds show the move's outcome */
-    uint64_t epoch;      /* of the move; 0: the move is not known to have begun */
+    uint64_t epoch;      /* the move's epoch, or 0 if the move is not known to have begun */
     unsigned failures;   /* consecutive failed moves */
     uint64_t failing_ms; /* when the first of those failures occurred */
     uint64_t next_ms;    /* back-off after a failure */
@@ -25,8 +25,8 @@ struct job_attempt {
 
 struct job {
     /* public, read only */
-    struct job *next; /* of the next group, as shards_next */
-    /* For a merge group: the first merge group's job, which plans and starts the moves of all. Otherwise NULL. */
+    struct job *next; /* the job of the next group, in the order of shards_next */
+    /* In a merge group this is the first merge group's job, which plans and starts all moves. Otherwise it is NULL. */
     struct job *pilot;
     struct shards *shards;
     struct shard_poll *shard_poll;
@@ -56,9 +56,9 @@ static inline bool job_follows(const struct job *job)
     return job->pilot != NULL && job->pilot != job;
 }
 
-/* Records the outcomes of moves, for alignment.h. True if the last poll round shows no move in progress. */
+/* Records the outcomes of moves, for alignment.h. Returns true if the last poll round shows no move in progress. */
 bool job_has_ended_moves(struct job *job, uint64_t now_ms);
-/* The number of consecutive failed moves from this shard, if the last one failed for lack of memory. */
+/* Returns the number of consecutive failed moves from this shard if the last one lacked memory, and otherwise 0. */
 unsigned job_memory_failures(const struct job *job, unsigned source);
 /* Starts moves towards the plan in this job's groups alone. It never gives up. */
 void job_align(struct job *job, const struct plan *plan, uint64_t now_ms);

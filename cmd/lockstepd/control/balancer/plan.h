@@ -17,7 +17,7 @@ struct plan_shard {
     bool is_present;
     bool is_draining;   /* all its slots must go */
     bool evicts;        /* it may be given more than fits, if a draining shard has to be emptied */
-    uint64_t maxmemory; /* 0: no limit. A plan fills nine tenths of it at most */
+    uint64_t maxmemory; /* the memory limit, or 0 for none; a plan fills at most nine tenths of it */
 };
 
 /* The planner's input. Every slot's owner must be present. A slot's bytes and load must be below 2^40. */
@@ -40,16 +40,16 @@ struct plan {
 };
 
 /* Balances the shards by `measure`, moving few slots and creating few ranges. Ignores differences below 2 %, unless a
- * shard has no slots. False: the slots of the draining shards don't fit into the other shards. */
+ * shard has no slots. Returns false if the slots of the draining shards don't fit into the other shards. */
 bool plan_balance(const struct balance_input *input, enum plan_measure measure, struct plan *plan);
-/* Plans to move only these slots to `target`. False: they don't fit there. */
+/* Plans to move only these slots to `target`. Returns false if they don't fit there. */
 bool plan_give(const struct balance_input *input, const struct slot_set *slots, unsigned target, struct plan *plan);
 
 struct plan_move {
     unsigned source, target;
     struct slot_set slots;
 };
-/* The next move towards the plan between two shards that are not in the mask `busy`. False: there is none. */
+/* Finds the plan's next move between two shards that are not in the mask `busy`. Returns false if there is none. */
 bool plan_next_move(const struct balance_input *input, const struct plan *plan, uint64_t busy, struct plan_move *move);
 
 /* The slots and bytes that the plan has yet to move. */

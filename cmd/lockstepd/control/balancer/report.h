@@ -7,17 +7,16 @@
 #include "cmd/lockstepd/control/move/move.h"
 #include "net/resp.h"
 
-/* Load is execution time, in units of about one GET (shards_load). It decays so that it covers about this many seconds.
- */
+/* Load is execution time, in units of about one GET (shards_load). It decays to cover about this many seconds. */
 #define REPORT_LOAD_SECONDS 10u
 
-/* Part of the wire format. Append new numbers at the end: readers skip those that they don't know. */
+/* These numbers are part of the wire format. Append new numbers at the end: readers skip those that they don't know. */
 enum report_number {
     REPORT_IS_JOINED, /* the store has a table of slots, and has counted its keys */
     REPORT_MEMORY,
     REPORT_MAXMEMORY,
-    REPORT_EVICTS, /* 0: no; 2: only keys with a TTL; else 1 */
-    REPORT_KEYS,   /* in the slots that it owns */
+    REPORT_EVICTS, /* 0 if the shard evicts no keys, 2 if only keys with a TTL, else 1 */
+    REPORT_KEYS,   /* the number of keys in the slots that the shard owns */
     REPORT_LEFTOVER_KEYS,
     REPORT_SHARED_VERSION,
     REPORT_MOVE_STAGE,
@@ -27,7 +26,7 @@ enum report_number {
     REPORT_MOVE_BYTES_SENT,
     REPORT_ABORTED_EPOCH,
     REPORT_IS_RESYNCING,    /* a merge group has yet to compare with other regions after a move */
-    REPORT_BUSY_PERCENT,    /* the CPU time of the leader's event loop, lately */
+    REPORT_BUSY_PERCENT,    /* the recent CPU usage of the leader's event loop */
     REPORT_OLDEST_BATCH_MS, /* transactions_oldest_ms */
     REPORT_NUMBERS
 };
@@ -39,7 +38,7 @@ struct shard_report {
 
 struct report_row {
     unsigned slot;
-    uint64_t bytes, load; /* larger values than 2^40 - 1 are read as that */
+    uint64_t bytes, load; /* values above 2^40 - 1 are read as 2^40 - 1 */
 };
 
 /* Writes rows in ascending order of their slots. Zero-initialize it, and set `out`. */
@@ -56,7 +55,7 @@ struct report_reader {
 /* A report is its head, and then rows. A node's load is rows alone. */
 void report_write_head(struct report_writer *writer, const struct shard_report *report);
 void report_write_row(struct report_writer *writer, const struct report_row *row);
-/* False: malformed, or there is no further row. */
+/* These read the head and the next row. They return false if the input is malformed or has no further row. */
 bool report_read_head(struct report_reader *reader, struct shard_report *report);
 bool report_read_row(struct report_reader *reader, struct report_row *row);
 /* True if the rest of the reader's input consists of complete rows. */

@@ -7,10 +7,10 @@
 
 #define REPORT_SERVICE "shard.report"
 
-/* Attaches itself to `shards`, which free it. False: out of memory. */
+/* Attaches a reporter to `shards`, which owns and frees it. Returns false if memory runs out. */
 bool reporter_attach(struct shards *shards, const struct mover *mover);
 
-/* Measures how busy this node's event loop is. Starts as zeros. */
+/* Measures how busy this node's event loop is. It starts zeroed. */
 struct busy_gauge {
     uint64_t at_us, cpu_us, percent;
 };

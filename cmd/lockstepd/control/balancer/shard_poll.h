@@ -10,7 +10,7 @@
 struct polled_shard {
     /* public, read only */
     struct shard_report report;
-    struct slot_set slots; /* owned by the shard */
+    struct slot_set slots; /* the slots that the shard owns */
     uint64_t bytes, load;  /* totals of those slots */
     /* private */
     uint64_t answered_in; /* the round of the shard's last answer */
@@ -31,13 +31,13 @@ struct shard_poll {
     void *ctx;
 };
 
-/* `survey` must be zeroed. `heard` is called whenever a call to a shard has ended. */
+/* `shard_poll` must be zeroed. `call_ended` is called whenever a call to a shard has ended. */
 void shard_poll_init(struct shard_poll *shard_poll, struct shards *shards, void (*call_ended)(void *ctx), void *ctx);
 void shard_poll_begin(struct shard_poll *shard_poll, uint64_t now_ms);
-/* End the round if all shards have answered, or if `is_late`. False: it is still open. */
+/* Ends the round if all shards have answered, or if `is_late`. Returns true if the round has ended. */
 bool shard_poll_end(struct shard_poll *shard_poll, bool is_late);
 
-/* NULL: the shard has not answered in the last round. */
+/* Returns the shard's answer in the last round, or NULL if the shard has not answered. */
 const struct polled_shard *shard_poll_of(const struct shard_poll *shard_poll, unsigned shard);
 /* True if the shard answered in the last round, and has joined the cluster. */
 bool shard_poll_is_up(const struct shard_poll *shard_poll, unsigned shard);

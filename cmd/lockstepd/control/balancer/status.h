@@ -7,7 +7,8 @@
 struct status_source {
     struct node *node;
     const struct goal *goal;
-    const struct job *job; /* of the first group, after a round. NULL: there is only this node's directory */
+    /* The first group's job after a poll round, or NULL if only this node's directory is available. */
+    const struct job *job;
     uint64_t now_ms;
     bool is_unconfirmed; /* the directory may be stale */
 };

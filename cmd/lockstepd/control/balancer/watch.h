@@ -6,20 +6,20 @@
 #include "cmd/lockstepd/control/balancer/job.h"
 #include "cmd/lockstepd/control/balancer/reporter.h"
 
-/* Starts as zeros. */
+/* The struct starts zeroed. */
 struct balance_watch {
     /* private */
     uint64_t checked_ms;
     uint64_t uneven_ms, crowded_ms; /* for plan_has_lasted */
-    unsigned n_shards;              /* at the last check */
+    unsigned n_shards;              /* the number of shards at the last check */
     bool wants_shard;
-    struct busy_gauge gauge; /* while this is the only shard */
+    struct busy_gauge gauge; /* measures the load while this is the only shard */
 };
 
 /* In all functions, `first` is the job of the first group. */
 bool balance_watch_is_due(const struct balance_watch *watch, const struct job *first, uint64_t now_ms);
-/* Call it when due: after a poll round, or at any time while sharding is off. `goal` has the outcome of the last goal.
- * True: it has been replaced by a goal to store. */
+/* Call it when a check is due: after a poll round, or at any time while sharding is off. `goal` has the outcome of the
+ * last goal. Returns true if it has replaced `*goal` with a new goal, which the caller must store. */
 bool balance_watch_check(struct balance_watch *watch, const struct job *first, uint64_t now_ms, struct goal *goal);
 bool balance_watch_wants_shard(const struct balance_watch *watch, const struct job *first);
 

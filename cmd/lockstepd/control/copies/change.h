@@ -13,15 +13,15 @@ struct copies_change;
 struct session;
 struct shards;
 
-/* Borrowed until the change is freed. */
+/* The outcome of a change. It is borrowed until the change is freed. */
 struct copies_outcome {
     bool is_made;      /* the first shard has committed the change; there may still be an error */
-    const char *error; /* NULL: all shards have the change */
-    const char *name;  /* of the library that FUNCTION LOAD has loaded; NULL: the reply was OK */
+    const char *error; /* the error, or NULL if all shards have the change */
+    const char *name;  /* the library that FUNCTION LOAD has loaded, or NULL if the reply was OK */
 };
 
-/* `argv` is STORE_USERS_COMMAND with this shard's revisions, STORE_SETTINGS_COMMAND or FUNCTION; it is copied. The
- * session's earlier requests have ended. NULL: out of memory. */
+/* Starts a change, or returns NULL if memory runs out. The session's earlier requests must have ended. `argv` is
+ * copied. It is STORE_USERS_COMMAND with this shard's revisions, STORE_SETTINGS_COMMAND or FUNCTION. */
 struct copies_change *copies_change_new(struct session *session, const struct iovec *argv, unsigned argc);
 /* Advances the change; call it from wait.answer. Returns NULL until the change has ended, which it always does. */
 const struct copies_outcome *copies_change_poll(struct copies_change *change);

@@ -19,15 +19,15 @@
 
 struct sessions;
 
-/* Arguments HAVE NEED. Replies with the state, or with null if its version is at most HAVE. The first shard raises its
- * version to NEED. */
+/* This service takes HAVE NEED. It replies with the state, or with null if its version is at most HAVE. The first shard
+ * raises its version to NEED. */
 #define COPIES_GET "shared.get"
-/* Argument VERSION. Replies OK when this shard has committed that version. */
+/* This service takes VERSION, and replies OK when this shard has committed that version. */
 #define COPIES_AWAIT "shared.await"
-/* Arguments USER RULES once|repeat COMMAND... Replies with the store's revision and the command's reply. */
+/* This service takes USER RULES once|repeat COMMAND..., and returns the store's revision and the command's reply. */
 #define COPIES_CHANGE "shared.change"
 
-/* Attaches a module to the shards of every group, which free it. False: out of memory. */
+/* Attaches a module to the `shards` of every group, which owns and frees it. Returns false if memory runs out. */
 bool copies_attach(struct sessions *sessions);
 
 #endif

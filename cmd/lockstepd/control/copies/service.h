@@ -9,7 +9,7 @@
 /* The number of arguments of a COPIES_CHANGE call that precede the command. */
 #define COPIES_CHANGE_ARGS 4u
 
-/* Embedded by its owner. */
+/* The owner embeds this struct. */
 struct copies_service {
     /* private */
     struct shards *shards;

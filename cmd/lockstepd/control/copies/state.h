@@ -18,7 +18,7 @@ struct copies_mark {
     uint64_t newest, n;
 };
 struct copies_mark copies_state_mark(const struct store *store);
-/* The version of a secondary shard's copy; 0: it has none. */
+/* Returns the version of a secondary shard's copy, or 0 if the shard has no copy. */
 uint64_t copies_state_version(const struct store *store);
 void copies_state_write(const struct store *store, uint64_t version, struct store_reply *reply);
 
@@ -32,11 +32,11 @@ struct copies_state {
     size_t n;
     uint8_t bytes[];
 };
-/* Parses and copies a reply of copies_state_write. NULL: the reply is malformed, or memory is exhausted. */
+/* Parses and copies a reply of copies_state_write. Returns NULL if the reply is malformed or memory runs out. */
 struct copies_state *copies_state_new(const struct reply_reader *reply);
 /* Drops users and options from the state: only the first group of a shard stores those. */
 void copies_state_keep_libraries(struct copies_state *state);
-void copies_state_free(struct copies_state *state); /* NULL is fine */
+void copies_state_free(struct copies_state *state); /* accepts NULL */
 
 /* A command whose arguments point into this struct, the state and the store. */
 struct copies_command {
@@ -46,10 +46,11 @@ struct copies_command {
     char numbers[COPIES_ITEMS_PER_COMMAND][24];
     size_t bytes;
 };
-/* The next command that brings the store closer to the state: users first, the version last. False: there is none. */
+/* Finds the next command that brings the store closer to the state: users come first, and the version last. Returns
+ * false if no command is needed. */
 bool copies_state_next(const struct copies_state *state, const struct store *store, struct copies_command *command);
 
-/* The setting of a user. False: there is none, and `setting` has revision 0 and an empty value. */
+/* Finds a user's setting. If there is none, returns false, and gives `setting` revision 0 and an empty value. */
 bool copies_find_user(const struct store *store, struct iovec name, struct store_setting *setting);
 
 #endif

@@ -9,18 +9,18 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* A yes is good for 20 s. In the rest of the time, the node stops, and jobs notice that. */
+/* A promise lasts this long. The operator has 20 s to act on it; the rest lets the node stop, and jobs notice that. */
 #define HOLD_MS 30000u
 /* A job that waits repeats its request within this time. */
 #define HOLD_RETRY_MS 10000u
 
-/* Starts as zeros. */
+/* The struct starts zeroed. */
 struct hold {
     uint64_t until_ms;
     uint64_t job_waits_until_ms;
 };
 
-/* False: a job comes first. */
+/* Gives a promise and returns true, unless a job is waiting to restart the node. */
 static inline bool hold_promise(struct hold *hold, uint64_t now_ms)
 {
     if (now_ms < hold->job_waits_until_ms) {
@@ -30,7 +30,7 @@ static inline bool hold_promise(struct hold *hold, uint64_t now_ms)
     return true;
 }
 
-/* Call when a job asks for a restart. True: it must wait. */
+/* Call it when a job asks for a restart. Returns true if the restart must wait. */
 static inline bool hold_defers_restart(struct hold *hold, uint64_t now_ms)
 {
     if (now_ms >= hold->until_ms) {

@@ -11,18 +11,18 @@ struct job_runner {
     /* public */
     struct job_table table;
     struct job_calls calls;
-    struct hold hold; /* on the restarts of this node, whoever runs the job */
+    struct hold hold; /* defers restarts of this node, whichever node runs the job */
     /* The token of the last LOCKSTEP RECOVER CLAIM. */
     char claim[NODE_GROUP_UUID_BYTES];
     /* private */
-    struct list rounds;   /* those under way, at most one of each job */
-    uint64_t last_id;     /* of the job that had the last round */
+    struct list rounds;   /* the rounds under way, at most one for each job */
+    uint64_t last_id;     /* the id of the job that had the last round */
     uint64_t next_number; /* the number of the next call */
     uint64_t next_round_ms;
     struct shards_module module;
 };
 
-/* The node frees it. NULL: out of memory. */
+/* Attaches a runner, which the node frees. Returns NULL if memory runs out. */
 struct job_runner *job_runner_attach(struct sessions *sessions);
 
 #endif

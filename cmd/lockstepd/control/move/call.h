@@ -25,13 +25,13 @@ struct move_call;
 /* `reply` is the first element, borrowed until return. A reply that was lost is an error, too. */
 typedef void move_call_cb(const struct move_call *call, const struct reply_element *reply);
 
-/* The context that the reply's callback gets. By then the move may have ended long ago. */
+/* The context that the reply's callback gets. The move may have ended long before the callback runs. */
 struct move_call {
     move_call_cb *done;
     void *ctx;
-    uint64_t epoch;   /* of its move */
-    uint64_t number;  /* for `done` */
-    uint64_t sent_us; /* for `done`; 0: the call is not timed */
+    uint64_t epoch;   /* the epoch of the call's move */
+    uint64_t number;  /* a value that is passed on to `done` */
+    uint64_t sent_us; /* when the call was sent, for `done`; 0 if it is not timed */
 };
 
 /* Send a command to this shard (executed only while this node leads) or to another one. Both copy `call`. Its `done` is

@@ -10,11 +10,11 @@
 /* From this feature level on, every target of a move polls its source. */
 #define MOVE_INQUIRY_LEVEL 9u
 
-/* Private. Embedded by the mover. */
+/* The mover embeds this struct. All members are private. */
 struct move_inquiry {
     struct shards *shards;
     struct shard_service service;
-    unsigned ticks; /* since the move began, or since the last question */
+    unsigned ticks; /* ticks since the move began, or since the source was last asked */
     bool is_calling;
 };
 

@@ -18,16 +18,16 @@ struct mover;
 
 /* Statistics of the moves that this node has run as a leader. For the current move, see store_move. */
 struct move_stats {
-    uint64_t given, aborted, bytes_sent; /* since the start */
-    uint64_t pause_us;                   /* of the last move: from `freeze` to `open` */
-    /* Of the move that this node is sending; else 0 */
+    uint64_t given, aborted, bytes_sent; /* totals since the node started */
+    uint64_t pause_us;                   /* the time from `freeze` to `open` in the last move */
+    /* The size and progress of the move that this node is sending, or 0 if there is none. */
     uint64_t move_bytes, move_bytes_sent;
-    /* Of the last move that was aborted */
+    /* The epoch and the reason of the last move that was aborted. */
     uint64_t aborted_epoch;
     char aborted_why[MOVE_REASON_BYTES];
 };
 
-/* For the group of `shards`, which free it. NULL: out of memory. */
+/* Attaches a mover to the group's `shards`, which owns and frees it. Returns NULL if memory runs out. */
 struct mover *mover_attach(struct shards *shards);
 const struct move_stats *mover_stats(const struct mover *mover);
 

@@ -7,10 +7,10 @@
 
 struct move_peers {
     bool may_freeze;
-    struct group *missed; /* a merge group that is out of reach or lacks the move; NULL: none that matters */
+    struct group *missed; /* a merge group that is unreachable or lacks the move, or NULL if none matters */
 };
 
-/* For the move that the group of `shards` sends. A group that does not merge may always freeze. */
+/* Checks the other regions for the move that the group of `shards` sends. Only a merge group has to wait for them. */
 struct move_peers move_peers_check(struct shards *shards);
 
 #endif

@@ -13,7 +13,7 @@
 #include "cmd/lockstepd/control/move/window.h"
 #include "store/migration.h"
 
-/* Replies the cluster time of the leader. */
+/* This service replies with the leader's cluster time. */
 #define MOVE_TIME_SERVICE "shard.time"
 
 enum move_step {
@@ -27,7 +27,7 @@ enum move_step {
     MOVE_FAILED
 };
 
-/* Embedded by the mover. Starts as zeros, but for `shards` and `stats`. */
+/* The mover embeds this struct, zeroes it, and sets `shards` and `stats`. */
 struct move_sender {
     struct shards *shards;
     struct move_stats *stats;
@@ -40,19 +40,20 @@ struct move_sender {
     struct store_migration *migration;
     struct move_window window;
     uint64_t resend_us;    /* when the window is sent again; 0: no batch has failed */
-    uint64_t resent_us;    /* when it was last */
+    uint64_t resent_us;    /* when the window was last sent again */
     uint64_t failing_us;   /* since when batches fail; 0: the last reply was good */
     uint64_t walk_batches; /* the value of `window.sent` when the scan of the keys ended */
     uint64_t last_batch_bytes, last_batch_us;
-    unsigned replies_due; /* before the next step */
+    unsigned replies_due; /* the replies that must arrive before the next step */
     uint64_t walked_us;
     uint64_t peers_us;   /* when all regions were last seen to take part (peers.h) */
     uint64_t batch_us;   /* the round trip of the last batch */
     uint64_t slowest_us; /* the longest round trip of any call to the target */
     struct move_throttle {
-        uint64_t held_us;         /* for how long writers are held each time; 0: they are not throttled */
-        uint64_t switch_us;       /* when they are held or released next */
-        uint64_t review_us, left; /* when `held_us` may double, unless fewer bytes than these are left */
+        uint64_t held_us;   /* for how long writers are held each time; 0: they are not throttled */
+        uint64_t switch_us; /* when they are held or released next */
+        /* At `review_us`, `held_us` doubles unless fewer than `left` bytes remain to be sent. */
+        uint64_t review_us, left;
     } throttle;
     bool has_logged_walk, holds_writers;
 };

@@ -13,14 +13,14 @@ struct move_batch {
     char bytes[];
 };
 
-/* Starts as zeros. Read only. */
+/* A window starts zeroed. Its members are read only. */
 struct move_window {
     struct move_batch *first, *last;
-    uint64_t sent, applied; /* the highest numbers */
+    uint64_t sent, applied; /* the highest batch numbers that were sent and confirmed */
     uint64_t bytes;
 };
 
-/* Copies the bytes as the next batch. NULL: out of memory. */
+/* Appends a copy of the bytes as the next batch, and returns it. Returns NULL if memory runs out. */
 const struct move_batch *move_window_add(struct move_window *window, struct iovec bytes);
 /* Frees the batches up to this number, since the target applies them in order. */
 void move_window_confirm(struct move_window *window, uint64_t number);

@@ -13,11 +13,12 @@
 struct assignment;
 struct shards;
 
-/* `from` is the owner, which this node leads. `to` is the name of another group, the rules of a merge prefix, or "" to
- * check only whether there are keys. Only two fields of `row` are used: the prefix, and the group that it was assigned
- * to if the cluster has no such group. In that case `from` takes the prefix back first, and may itself be `to`. If the
- * handover takes longer than freeze_ms, the prefix stays. `shards` is that of `from`, or NULL if the cluster can't be
- * sharded. Release the result with assignment_release. NULL: out of memory, or this node is stopping. */
+/* Starts an assignment, which the caller releases with assignment_release. Returns NULL if memory runs out or this node
+ * is stopping. `from` is the owner, which this node leads. `shards` belongs to `from`, or is NULL if the cluster can't
+ * be sharded. `to` is the name of another group, the rules of a merge prefix, or "" to check only whether there are
+ * keys. Only two fields of `row` are used: the prefix, and the group that it was assigned to if the cluster has no such
+ * group. In that case `from` takes the prefix back first, and may itself be `to`. If the handover takes longer than
+ * freeze_ms, the prefix stays. */
 struct assignment *assignment_start(struct group *from, struct shards *shards, const struct store_prefix *row,
                                     const char *to, uint32_t freeze_ms);
 /* Like assignment_start, for a prefix whose keys a conversion copies to the merge group `row->group`. It pauses when
@@ -26,7 +27,7 @@ struct assignment *assignment_start_held(struct group *from, struct shards *shar
                                          const char *to, uint32_t freeze_ms);
 bool assignment_is_held(const struct assignment *assignment);
 void assignment_resume(struct assignment *assignment);
-/* False: not done yet. `*error` is "" if the prefix was given away, and borrowed until assignment_release. */
+/* Returns true once the assignment has ended. `*error` is then "" on success, and borrowed until assignment_release. */
 bool assignment_is_done(const struct assignment *assignment, const char **error);
 void assignment_release(struct assignment *assignment);
 

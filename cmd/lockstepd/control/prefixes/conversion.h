@@ -8,11 +8,11 @@
 #include "cmd/lockstepd/node/shards/shards.h"
 #include "store/conversion.h"
 
-/* For the group of `shards`, which frees it. False: out of memory. */
+/* Attaches this module to the group's `shards`, which owns and frees it. Returns false if memory runs out. */
 bool conversion_attach(struct shards *shards);
 struct conversion *conversion_of(const struct shards *shards);
 
-/* Borrowed until return. */
+/* A request is borrowed until the call returns. */
 struct conversion_request {
     struct iovec prefix;
     const char *to;   /* the name of a group, or the word for the rules of a merge prefix (store/merge.h) */
@@ -23,7 +23,7 @@ struct conversion_request {
 const char *conversion_start(struct conversion *conversion, const struct conversion_request *request);
 /* True if this request is running, or has just ended with an outcome that nobody has fetched yet. */
 bool conversion_knows(const struct conversion *conversion, const struct conversion_request *request);
-/* True: the request has ended, and `text` is its error, or "". False: `text` says how far it has come. */
+/* Returns true if the request has ended; `text` is then its error, or "". Otherwise `text` describes its progress. */
 bool conversion_take_outcome(struct conversion *conversion, const struct conversion_request *request,
                              char text[STORE_CONVERSION_ERROR_MAX]);
 /* True if a group of this node may have hidden keys under the prefix, which must then not be reassigned. */

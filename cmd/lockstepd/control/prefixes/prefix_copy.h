@@ -8,7 +8,7 @@
 
 #define PREFIX_COPY_ERROR_MAX 200u
 
-/* For the group of `shards`, which frees it. False: out of memory. */
+/* Attaches this module to the group's `shards`, which owns and frees it. Returns false if memory runs out. */
 bool prefix_copy_attach(struct shards *shards);
 /* True if a shard that seems to own slots of this group has no leader. `error` then says so. */
 bool prefix_copy_lacks_shard(const struct shards *shards, char error[PREFIX_COPY_ERROR_MAX]);

@@ -15,7 +15,7 @@
 
 #define WORKER_SERVICE "shard.convert"
 
-/* In their order; the numbers are part of the call. Workers have no part in those marked with a star. */
+/* The phases in their order. Their numbers are sent in calls. Workers have no part in the phases marked (*). */
 enum conversion_phase {
     PHASE_IDLE,
     PHASE_CHECK,   /* check that all keys can be merged */
@@ -25,7 +25,7 @@ enum conversion_phase {
     PHASE_CLEARED, /* all regions merge those deletions, or the clocks are compared */
     PHASE_COPY,    /* the keys are staged in the target, and from now on their changes */
     PHASE_COPIED,  /* all regions merge the staged keys */
-    PHASE_FREEZE,  /* (*) */
+    PHASE_FREEZE,  /* (*) the prefix is frozen */
     PHASE_DRAIN,   /* the last changes are staged */
     PHASE_DRAINED, /* all regions merge the last changes, or the target records that it has all */
     PHASE_GIVE,    /* (*) the commit point */
@@ -70,7 +70,7 @@ static inline struct iovec job_prefix(const struct conversion_job *job)
     return (struct iovec){.iov_base = (void *)(uintptr_t)job->prefix, .iov_len = job->prefix_len};
 }
 
-/* For the group of `shards`, which frees it. NULL: out of memory. */
+/* Attaches a worker to the group's `shards`, which owns and frees it. Returns NULL if memory runs out. */
 struct worker *worker_attach(struct shards *shards);
 void worker_iteration_end(struct worker *worker);
 

@@ -21,7 +21,7 @@ bool ending_is_merged(struct group *from, struct group *into);
 
 /* Returns a group that has ended and whose replica this node may drop, or node_groups() if there is none. */
 unsigned ending_find(struct node *node);
-/* Take group `i` off the node's list; its folder stays. Then restart the node. False: errno says why. */
+/* Unlists group `i`, but keeps its folder. Restart the node next. Returns false and sets errno on failure. */
 bool ending_drop(struct node *node, unsigned i);
 
 #endif

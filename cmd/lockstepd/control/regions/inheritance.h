@@ -17,8 +17,8 @@ void inheritance_write(FILE *order, struct node *node, unsigned i);
 /* Like inheritance_write, for an added group that starts without keys. It may replace a group that had a prefix and had
  * assigned a part of it to another group: such parts are `away`. */
 void inheritance_write_parts(FILE *order, struct node *node, const char *name);
-/* Read the lines up to "end", and adapt the copy with which the new group of this name begins. False: a line is
- * damaged, there are too many prefixes, or memory is exhausted. */
+/* Reads the lines up to "end", and adapts the copy with which the new group of this name begins. Returns false if a
+ * line is damaged, there are too many prefixes, or memory runs out. */
 bool inheritance_take(FILE *order, const char *group, struct store *store);
 
 #endif

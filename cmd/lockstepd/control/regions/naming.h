@@ -7,7 +7,7 @@
 
 #include "cmd/lockstepd/node/groups/region_name.h"
 
-/* Starts as zeros. */
+/* The struct starts zeroed. */
 struct naming {
     /* private */
     bool lacks_file, has_warned;

@@ -19,7 +19,7 @@ enum renewal_begun {
 /* Writes the order for the replica that is to be created next. */
 enum renewal_begun renewal_begin(struct node *node, const char **waits);
 /* Writes the order to replace the replica of group `i` by an empty one, numbered `copy`. This node must not be a voter
- * of the group, since it loses its Raft state. Restart the node afterwards. False: errno says why. */
+ * of the group, since it loses its Raft state. Restart the node afterwards. Returns false and sets errno on failure. */
 bool renewal_begin_copy(struct node *node, unsigned i, unsigned copy);
 /* True if this node may restart automatically to join a new group: it votes in no group that still exists, and it is
  * next among the nodes of its region. */

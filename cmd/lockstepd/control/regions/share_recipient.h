@@ -9,7 +9,7 @@
 
 #include "cmd/lockstepd/node/node.h"
 
-/* Finds the recipient of the shares of `origin`. False: this node's replicas have no decision yet. */
+/* Finds the recipient of the shares of `origin`. Returns false if this node's replicas have no decision yet. */
 bool share_recipient_find(struct node *node, uint32_t origin, uint32_t *heir);
 /* Asks the first group to record the decision, unless it has one. share_recipient_find shows the outcome later. */
 void share_recipient_propose(struct node *node, uint32_t origin, uint32_t heir);

@@ -29,7 +29,7 @@ struct admission {
     struct executor_capacity capacity;
     uint64_t limit_bytes;          /* limit on store_memory; 0: none */
     uint64_t grace_bytes;          /* by how much the dataset may exceed the limit */
-    uint64_t loose_resident_bytes; /* how much of the capacity worst cases may reserve */
+    uint64_t loose_resident_bytes; /* how much of the capacity may be reserved for worst-case estimates */
     uint64_t pause_bytes;          /* writes that may add data wait above this size (executor_pause_above) */
     uint64_t reserve_from;         /* smallest dataset at which the reserve was used, under this limit; 0: none */
     uint64_t evicting_bytes;       /* size of the keys whose eviction is not applied yet */
@@ -51,30 +51,30 @@ struct admitted {
     uint64_t needed_bytes; /* the caller sets this to exec_history.needed_bytes, and zeroes the rest */
     struct store_added growth;
     bool is_measured;
-    const char *refusal; /* with ERROR_DATABASE_OOM: its text, which names the database */
+    const char *refusal; /* with ERROR_DATABASE_OOM: the error's text, which names the database */
 };
 static inline const char *admission_error_text(enum error_code error, const struct admitted *admitted)
 {
     return error == ERROR_CODE(ERROR_DATABASE_OOM) ? admitted->refusal : error_code_text(error);
 }
-/* ERROR_NONE: the write may go into the log, and `*admitted` is set. ERROR_TRYAGAIN: check again after entries were
- * applied. Any other code is the error for the client. */
+/* Returns ERROR_NONE and sets `*admitted` if the write may go into the log. Returns ERROR_TRYAGAIN if the caller should
+ * check again after entries were applied. Any other code is the error for the client. */
 enum error_code admission_check(struct executor *ex, const struct store_request *input, struct admitted *admitted);
-/* The same rules for requests across shards, in their speculation. The context is the executor. */
+/* Applies the same rules to requests across shards, in their speculation. The context is the executor. */
 extern const struct store_cross_admission admission_across;
 
 /* Sets the limits on memory of a speculation that begins now. */
 void admission_limit_speculation(const struct executor *ex, struct store_speculation *speculation);
-/* The limits of a write without scripts that is about to run in that speculation. */
+/* Returns the memory limits of a write without scripts that is about to run in a speculation. */
 struct store_measure admission_measure(const struct executor *ex, const struct exec_request *write,
                                        const struct store_request *in);
-/* These add to the growth that is reserved for a batch, and take from it. */
+/* These increase and decrease the growth that is reserved for a batch. */
 void admission_reserve(struct exec_batch *batch, struct store_added growth);
 void admission_release(struct exec_batch *batch, struct store_added growth);
-/* The most that store_memory may be after the batch, which is applied next. Merge groups have only estimates. */
+/* Returns an upper bound on store_memory after the batch, which is applied next. In merge groups it is an estimate. */
 uint64_t admission_size_after(const struct exec_batch *batch);
 
-/* By how much the dataset would exceed the limit if it grew by `bytes`. */
+/* Returns by how many bytes the dataset would exceed the limit if it grew by `bytes`. */
 uint64_t admission_excess(const struct executor *ex, uint64_t bytes);
 /* True if, without eviction, the write would use memory that a planned growth by `bytes` needs. */
 bool admission_competes(const struct executor *ex, const struct store_request *in, uint64_t bytes);

@@ -15,13 +15,13 @@ struct database_limits {
     /* public, read only */
     unsigned limited; /* the databases that have a limit */
     /* public, for eviction.c */
-    unsigned exhausted;                       /* those above their limit in which the last search found no victim */
+    unsigned exhausted; /* the databases above their limit in which the last search found no victim */
     uint64_t evicting_bytes[STORE_DATABASES]; /* size of the keys whose eviction is not applied yet */
 };
 
 /* Call when executor_config.settings has changed. */
 void database_limits_configure(struct executor *ex);
-/* By how much the database is above its limit after the evictions in flight. */
+/* Returns by how many bytes the database exceeds its limit after the evictions in flight. */
 uint64_t database_limits_excess(const struct executor *ex, unsigned database);
 /* The databases that are above their limit and can't be evicted from. */
 unsigned database_limits_full(const struct executor *ex);

@@ -37,9 +37,9 @@ bool eviction_applies_to(const struct executor *ex, unsigned database);
 bool eviction_spares_databases(const struct executor *ex);
 /* True if there is an eviction policy, and it has found as many keys as were needed. */
 bool eviction_finds_keys(const struct executor *ex);
-/* Log the removal of keys with `bytes` in all, first of databases that are above their limits. */
+/* Logs the removal of keys that total `bytes`, starting with the databases that are above their limits. */
 enum eviction_result eviction_free_memory(struct executor *ex, uint64_t bytes);
-/* Log the removal of what the database has above its limit, but of no more keys than free `bytes_max`. */
+/* Logs the removal of keys until the database is within its limit, or `bytes_max` bytes are freed. */
 void eviction_trim_database(struct executor *ex, unsigned database, uint64_t bytes_max);
 /* Call when a batch with evictions was applied, or never will be. */
 void eviction_end(struct executor *ex, const struct exec_batch *batch);

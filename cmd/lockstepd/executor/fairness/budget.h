@@ -11,7 +11,7 @@
 
 #include "cmd/lockstepd/executor/request.h"
 
-/* A request up to this size is always forwarded. Above the budget, each connection has only one. */
+/* A request up to this size is always forwarded. Above the budget, each connection has only one such request. */
 #define BUDGET_SMALL_BYTES 4096u
 
 /* Counts a request whose record has `len` bytes, unless it is counted already. */

@@ -19,7 +19,7 @@ void closed_fini(struct closed *closed);
 void closed_hold(const struct exec_request *write);
 /* Call when such a session has no parked request left. Wakes the sessions that wait for it. */
 void closed_release(struct exec_session *session);
-/* Returns EXEC_AFTER_CLOSED if the write must be parked, and arranges its wake-up. Otherwise EXEC_UNDECIDED. */
+/* Returns EXEC_AFTER_CLOSED and arranges a wake-up if the write must be parked, and otherwise EXEC_UNDECIDED. */
 enum exec_outcome closed_check(const struct exec_request *write, const struct store_request *input);
 
 #endif

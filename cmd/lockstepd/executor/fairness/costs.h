@@ -15,9 +15,9 @@
 /* A write that costs the store less than this is *trivial*. Its estimate is COST_TRIVIAL. */
 #define COST_TRIVIAL_NS 2048u
 #define COST_TRIVIAL 1u
-/* What a measured write counts more. So few enough are queued that a refusal, which rebuilds the queue, is quick. */
+/* A measured write counts this much more, so few are queued, and a refusal, which rebuilds the queue, is quick. */
 #define COST_MEASURED_NS 10000u
-/* Smaller bounds on growth say nothing about the cost. */
+/* A bound on growth below this size says nothing about the cost. */
 #define COST_GROWTH_BYTES 16384u
 
 #define COST_COMMANDS 768u /* at least the number of the store's commands */
@@ -43,7 +43,7 @@ static inline uint32_t costs_saturate(uint64_t ns)
 {
     return ns < UINT32_MAX / 2 ? (uint32_t)ns : UINT32_MAX / 2;
 }
-/* A request with this exec_cost.slot has cost `ns`. */
+/* Records that a request with this exec_cost.slot has cost `ns`. */
 void costs_learn(struct costs *costs, unsigned slot, uint64_t ns);
 
 #endif

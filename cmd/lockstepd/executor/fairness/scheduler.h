@@ -19,7 +19,7 @@
 #include "cmd/lockstepd/executor/fairness/shares.h"
 #include "cmd/lockstepd/executor/queue.h"
 
-/* Who has written lately. The more contention, the smaller the window. */
+/* Says who has written recently. The higher the contention, the smaller the window. */
 enum contention {
     CONTENTION_NONE,
     CONTENTION_SESSIONS,
@@ -37,24 +37,24 @@ struct scheduler {
     /* private */
     bool leads;
     bool has_replies; /* an entry was applied in this loop iteration. Its replies go out before further turns begin */
-    bool has_yielded; /* that was so in the last iteration, so it does not count in this one */
+    bool has_yielded; /* `has_replies` was set in the last iteration, so it is not set in this one */
     uint64_t window_ns, commit_us;
     enum contention contention;
     uint64_t until_us[CONTENTIONS]; /* when each kind of contention ends */
     uint64_t writer_id;             /* exec_user.id of the last write */
-    struct share *writer;           /* its share */
-    uint64_t session_id;            /* of the last write; 0: there was none */
+    struct share *writer;           /* the share of that user */
+    uint64_t session_id;            /* the session of the last write, or 0 if there was none */
     uint64_t other_session;         /* not 0 if `session_id` has changed since the window was set */
     struct share *costly;           /* the share of the last write that was not cheap */
     struct fair_queue users;        /* the lanes in which sessions wait */
     struct exec_session *turn;      /* the session that is being served */
-    uint64_t turn_ns;               /* the work that it has got */
+    uint64_t turn_ns;               /* the work that this session has been given */
     uint64_t served_us;             /* when a session last had a turn */
     struct shares shares;
     uint64_t cpu_us, cpu_read_us; /* the thread's CPU time, and when that was read */
 };
 
-/* False: out of memory. */
+/* Returns true on success, or false if memory runs out. */
 bool scheduler_init(struct executor *ex);
 void scheduler_fini(struct executor *ex);
 
@@ -80,13 +80,13 @@ static inline bool scheduler_passes(struct scheduler *scheduler, struct exec_req
 /* Sets the write's cost, given the bound on its growth. Returns why to park it, or EXEC_UNDECIDED. */
 enum exec_outcome scheduler_admit(struct executor *ex, struct exec_request *write, const struct store_request *input,
                                   uint64_t growth);
-/* The estimated work from which on a batch is full. One batch is replicated while another is applied. */
+/* Returns the estimated work at which a batch is full. One batch is replicated while another is applied. */
 static inline uint64_t scheduler_batch_ns(const struct scheduler *scheduler)
 {
     return scheduler->window_ns / 2;
 }
-/* Call when a request has run at the leader, with what it has cost by a count of its work and by the clock (0: not
- * timed). */
+/* Call when a request has run at the leader. `counted_ns` is its cost by a count of its work, and `timed_ns` its cost
+ * by the clock, or 0 if it was not timed. */
 void scheduler_learn(struct executor *ex, const struct exec_request *request, uint64_t counted_ns, uint64_t timed_ns);
 /* The thread's CPU time, given the time on the executor's clock. */
 uint64_t scheduler_cpu_us(struct executor *ex, uint64_t now_us);
@@ -99,13 +99,13 @@ void scheduler_measure(struct executor *ex, const struct exec_request *request, 
 /* Sets the cost of a read that is about to wait at the leader. */
 void scheduler_estimate_read(const struct scheduler *scheduler, struct exec_request *read);
 
-/* For queue.c: the session waits for a turn with this request, or no longer waits. */
+/* queue.c calls these when a session begins to wait for a turn with this request, and when it stops waiting. */
 void scheduler_enter(struct exec_request *write, uint64_t now_us);
 void scheduler_leave(struct exec_session *session);
 
 /* Call after this node's role has changed. */
 void scheduler_role_changed(struct executor *ex);
-/* Once in each loop iteration. */
+/* Call it once in each loop iteration. */
 void scheduler_poll(struct executor *ex);
 /* Call after an entry of this leader was applied, and when the replies of the loop iteration have been sent. */
 static inline void scheduler_applied(struct scheduler *scheduler)

@@ -23,7 +23,7 @@ static inline enum store_readiness indexes_prepare(struct executor *ex, const st
     return indexes_concern(in) ? indexes_check(ex, in, since) : STORE_QUERY_READY;
 }
 
-/* Why the request should be parked, or EXEC_UNDECIDED. A query that has not begun goes on to indexes_check_answer. */
+/* Returns why to park the request, or EXEC_UNDECIDED. A query that has not begun goes on to indexes_check_answer. */
 static inline enum exec_outcome indexes_park_reason(enum store_readiness readiness)
 {
     return readiness == STORE_QUERY_RUNS   ? EXEC_QUERY_RUNS

@@ -22,11 +22,11 @@ struct local_reads {
     uint64_t trip_us, trip_at_us; /* the shortest recent round trip of a forwarded read, and when it ended */
 };
 
-/* Accept a read that this node's replica can answer, now or soon. False: it can't, and nothing was done. */
+/* Accepts a read if this node's replica can answer it, now or soon. Otherwise does nothing, and returns false. */
 bool local_read_submit(struct executor *ex, struct exec_request *request, const struct store_request *input);
 /* Record the round trip of a forwarded read that was sent at `sent_us`. */
 void local_reads_note_trip(struct local_reads *reads, uint64_t sent_us, uint64_t now_us);
-/* At the end of a loop iteration: if somebody waits for received entries, ask the leader whether they are committed. */
+/* Call at the end of a loop iteration. If anyone waits for received entries, asks the leader if they are committed. */
 void local_reads_ask_for_newest(struct executor *ex);
 
 #endif

@@ -23,7 +23,7 @@ struct lock_ages {
 
 /* Call after an entry was applied or a snapshot installed. */
 void lock_age_update(struct executor *ex);
-/* The age of the oldest prepared batch. NULL: no slot is locked. Borrowed until the next entry is applied. */
+/* Returns the oldest prepared batch's age, valid until the next entry is applied, or NULL if no slot is locked. */
 const struct lock_age *lock_age_get(const struct executor *ex);
 /* True if a `stale` read with this bound (0: none) meets a lock, and may miss a write that is older than the bound. */
 bool lock_age_exceeds(const struct executor *ex, const struct store_request *read, uint64_t max_us);

@@ -13,7 +13,7 @@
 struct pending_keys {
     /* private */
     uint64_t checked_from, checked_to;    /* range of entries that were parsed here and are well-formed */
-    uint64_t time_ms;                     /* cluster time of the newest one */
+    uint64_t time_ms;                     /* the cluster time of the newest entry */
     uint64_t touched_all;                 /* the newest entry that may touch any key */
     uint64_t touched[PENDING_KEYS_SLOTS]; /* by hash: the newest entry that touches such a key */
 };

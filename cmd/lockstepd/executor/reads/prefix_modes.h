@@ -12,7 +12,7 @@ struct store_command;
 #define PREFIX_MODES_MAX 32u
 
 struct prefix_modes {
-    unsigned n; /* 0: every read has the mode of its connection */
+    unsigned n; /* the number of prefixes; with 0, every read has the mode of its connection */
     /* private */
     struct {
         struct iovec prefix; /* points into the option's text */
@@ -20,10 +20,10 @@ struct prefix_modes {
     } at[PREFIX_MODES_MAX];
 };
 
-/* Borrows `text`; NULL: there are no prefixes. False: it is malformed, or has too many prefixes. */
+/* Parses and borrows `text`, which is NULL for no prefixes. Returns false if it is malformed or has too many. */
 bool prefix_modes_parse(const char *text, struct prefix_modes *modes);
-/* The mode of a read, whose arity is checked already: that of the longest prefix of its key, or `otherwise` if there is
- * none. Linearizable if the keys have different modes. */
+/* Returns the mode of the longest prefix of the read's key, or `otherwise` if no prefix matches. If the keys have
+ * different modes, the read is linearizable. The caller must have checked the arity. */
 const struct read_mode *prefix_modes_find(const struct prefix_modes *modes, const struct store_command *command,
                                           const struct iovec *argv, unsigned argc, const struct read_mode *otherwise);
 

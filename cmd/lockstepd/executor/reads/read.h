@@ -40,8 +40,8 @@ void reads_confirm(struct executor *ex);
 /* Report `outcome` for the reads in `state`. Confirmed reads of this node's clients stay, unless the node stops. */
 void reads_give_back(struct executor *ex, enum exec_state state, enum exec_outcome outcome);
 
-/* Execute a read on the store as it is now. `is_internal_read`: exec_request.is_internal_read. False: the read was
- * given up, and its reply is incomplete. */
+/* Executes a read on the store as it is now. `is_internal_read` is as in struct exec_request. Returns false if the read
+ * was abandoned, so that its reply is incomplete. */
 bool read_execute(struct executor *ex, struct exec_session *session, const struct store_request *in,
                   struct store_reply *reply, bool is_internal_read);
 /* Answer a read that has waited. */

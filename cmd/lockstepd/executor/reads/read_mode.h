@@ -10,9 +10,9 @@
 #define READ_MODE_STALE_MS_MAX 86400000u /* a day */
 
 enum exec_read_mode {
-    EXEC_LINEARIZABLE, /* everything acknowledged anywhere before the read began */
-    EXEC_SESSION,      /* at least what this session has seen or written */
-    EXEC_STALE         /* this node's copy, if it is not older than a bound */
+    EXEC_LINEARIZABLE, /* a read sees everything that was acknowledged anywhere before it began */
+    EXEC_SESSION,      /* a read sees at least what this session has seen or written */
+    EXEC_STALE         /* a read sees this node's copy, if that is not older than a bound */
 };
 
 struct read_mode {
@@ -23,9 +23,9 @@ struct read_mode {
 };
 
 const char *read_mode_name(enum exec_read_mode mode);
-/* Parse `linearizable`, `session [revision]` or `stale [max-ms]` at the front of argv. A revision may also be a token.
- * Returns the number of arguments that were read. 0: they name no mode, or a number is out of bounds, and `*error` says
- * what is allowed. If the next argument is neither a number nor a token, it is left for the caller. */
+/* Parses `linearizable`, `session [revision]` or `stale [max-ms]` at the front of argv. A revision may also be a token.
+ * Returns the number of arguments read, or 0 if they name no mode or a number is out of bounds; `*error` then says what
+ * is allowed. If the next argument is neither a number nor a token, it is left for the caller. */
 unsigned read_mode_parse(const struct iovec *argv, unsigned argc, struct read_mode *mode, const char **error);
 /* Like read_mode_parse, from one string that holds nothing else. It can't name a session's revision. */
 bool read_mode_parse_text(const char *text, struct read_mode *mode);

@@ -19,7 +19,7 @@ struct read_token_part {
 
 /* True if `text` is a well-formed token of at most READ_TOKEN_GROUPS_MAX groups. */
 bool read_token_check(struct iovec text);
-/* Take the first part of a checked token off its text. False: nothing is left. */
+/* Takes the first part of a checked token off its text. Returns false if nothing is left. */
 bool read_token_next(struct iovec *text, struct read_token_part *part);
 /* Write a part to `text`, NUL-terminated, with a comma before it unless it is the first. Returns its length. */
 unsigned read_token_write(const struct read_token_part *part, bool first, char text[READ_TOKEN_PART_BYTES + 1]);

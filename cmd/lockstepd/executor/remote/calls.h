@@ -13,7 +13,7 @@
 
 /* --- At the leader ------------------------------------------------------------------------------------------------ */
 
-/* Report a call of a session with `reports`, unless the client's node can do without. `request` is as for
+/* Report a call of a session with `reports`, unless the client's node does not need it. `request` is as for
  * exec_meter_end. `call.number` is set here. */
 void calls_report(const struct exec_session *session, const struct exec_request *request, struct wire_call call,
                   const struct iovec *argv, unsigned argc);
@@ -22,7 +22,7 @@ void calls_report(const struct exec_session *session, const struct exec_request 
 
 /* The details that the leader should report for this request: bits of enum wire_wants. */
 unsigned calls_wanted(const struct exec_session *session, const struct store_request *input);
-/* Handle a frame of reports. False: it is malformed. */
+/* Handles a frame of reports. Returns false if it is malformed. */
 bool calls_receive(struct executor *ex, uint64_t from, struct wire_reader *reader);
 /* Count a forwarded request that the leader has executed or refused. */
 void calls_answered(struct executor *ex, const struct exec_request *request, const struct wire_reply *reply);
@@ -31,7 +31,7 @@ void calls_answered(struct executor *ex, const struct exec_request *request, con
 
 /* From now on, calls of the session go to exec_owner.report. `wants` is from calls_wanted at the client's node. */
 void calls_relay(struct exec_session *session, unsigned wants);
-/* Count such a report for the client's session. False: malformed. */
+/* Counts a relayed report for the client's session. Returns false if the report is malformed. */
 bool calls_take_report(struct exec_session *session, struct iovec report);
 /* Count a single command by its reply, which is RESP. Its arguments may be missing unless calls_need_args. */
 void calls_take_reply(struct exec_session *session, const struct store_request *input, enum exec_outcome outcome,

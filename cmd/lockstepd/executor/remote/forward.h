@@ -36,9 +36,9 @@ void forward_submit(struct executor *ex, struct exec_request *request, const str
 void forward_hang_up(struct executor *ex, struct exec_session *s);
 /* Extend the deadlines of requests at `peer`, which is busy with long work or with a large frame. */
 void forward_peer_works(struct executor *ex, uint64_t peer);
-/* Handle a frame of replies. False: it is malformed. */
+/* Handles a frame of replies. Returns false if it is malformed. */
 bool forward_receive_replies(struct executor *ex, uint64_t from, struct wire_reader *reader);
-/* Find a request that was forwarded to `peer`. NULL: its outcome is known already, or it was given up. */
+/* Returns the request that was forwarded to `peer`, or NULL if its outcome is known already or it was abandoned. */
 struct exec_request *forward_find(struct executor *ex, uint64_t peer, uint64_t number);
 /* Call when replies from `peer` may have been lost. */
 void forward_replies_lost(struct executor *ex, uint64_t peer);

@@ -12,9 +12,9 @@
 #include "store/reply_record.h"
 #include "store/request_ids.h"
 
-/* Limit on all outcomes of a group. Above it, those of the tunnel that has been idle longest are dropped. */
+/* This limits all outcomes of a group. Above it, those of the tunnel that has been idle longest are dropped. */
 #define IN_DOUBT_BYTES_MAX ((size_t)32 * 1024 * 1024)
-/* For a longer reply, only the fact that the write was executed is kept. */
+/* Replies up to this size are kept. For a longer reply, only the fact that the write was executed is kept. */
 #define IN_DOUBT_REPLY_BYTES_MAX ((size_t)8 * 1024 * 1024)
 
 static inline bool in_doubt_is_barrier(const struct exec_request *request)
@@ -34,7 +34,7 @@ struct in_doubt_report {
     const uint8_t *at, *end;
 };
 
-/* Borrows the whole reply to a barrier, as RESP. False: it is an error, or malformed. */
+/* Parses and borrows the whole RESP reply to a barrier. Returns false if the reply is an error or malformed. */
 bool in_doubt_report_read(struct in_doubt_report *report, struct iovec reply);
 /* True if this write was executed. `*reply` is then its recorded reply, or empty if lost. Ask in ascending order. */
 bool in_doubt_report_find(struct in_doubt_report *report, uint64_t number, struct iovec *reply);
@@ -55,7 +55,7 @@ void in_doubt_init(struct executor *ex);
 void in_doubt_fini(struct executor *ex);
 /* Call after a snapshot was installed. */
 void in_doubt_installed(struct executor *ex);
-/* Call on the leader before a tagged write enters a batch. False: a barrier has closed its tunnel. */
+/* Call on the leader before a tagged write enters a batch. Returns true unless a barrier has closed its tunnel. */
 bool in_doubt_admit(struct executor *ex, const struct store_tag *tag);
 
 /* Follows the tags of an entry while it is applied. */
@@ -65,7 +65,7 @@ struct in_doubt_entry {
     struct store_request_id stamp; /* the entry's next request id with a tag; `count` 0: there is none */
     uint64_t now_us;
 };
-/* Borrows the entry. False: it has no tags. */
+/* Borrows the entry. Returns true if it has tags. */
 bool in_doubt_entry_init(struct in_doubt_entry *entry, struct executor *ex, const void *data, size_t len);
 /* Call before a record is executed. `to` is the sink of its request, if any. Returns the sink for the store. */
 struct store_reply *in_doubt_record_begins(struct in_doubt_entry *entry, unsigned record, struct store_reply *to);

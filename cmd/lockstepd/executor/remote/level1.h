@@ -11,15 +11,16 @@
 
 #define LEVEL1_RECORDS_FROM 2u /* the feature level from which on requests travel as records */
 
-/* Append the arguments of a record. False: out of memory. */
+/* Appends the arguments of a record. Returns false if memory runs out. */
 bool level1_write(struct resp_buffer *to, const struct store_record *record);
-/* Parse the output of level1_write into a malloc'd record, checking every length. NULL: malformed, or out of memory. */
+/* Parses the output of level1_write into a malloc'd record, checking every length. Returns NULL if the bytes are
+ * malformed or memory runs out. */
 struct store_record *level1_read(const uint8_t *bytes, size_t len, bool transaction);
 
 /* As wire_request_append, in the form of level 1. */
 void level1_request_append(struct resp_buffer *items, const struct wire_request *request,
                            const struct store_record *record, bool transaction);
-/* Give a rendered reply to a sink; or `error`, if it is malformed. */
+/* Writes a rendered reply to a sink. If the reply is malformed, writes `error` instead. */
 void level1_play_reply(const struct wire_reply *reply, const char *error, struct store_reply *to);
 
 #endif

@@ -7,17 +7,17 @@
 #include "cmd/lockstepd/executor/remote/wire.h"
 
 struct long_script {
-    /* At the leader. */
+    /* The leader uses these. */
     uint64_t notified_since_us; /* start of the script that the others were notified of; 0: none */
     uint64_t notified_us;
-    /* At the followers. */
+    /* The followers use these. */
     enum exec_script kind;
     uint64_t leader, received_us, ran_ms;
 };
 
 /* Send the notifications that are due. Call it before sending replies: a client with its reply must not get -BUSY. */
 void long_script_notify(struct executor *ex);
-/* Handle such a notification. False: it is malformed. */
+/* Handles the leader's notification. Returns false if it is malformed. */
 bool long_script_receive(struct executor *ex, uint64_t from, const struct wire_reader *reader);
 
 #endif

@@ -30,7 +30,7 @@ struct proxies {
 
 void proxies_fini(struct executor *ex);
 
-/* Execute the requests of a frame. False: malformed. */
+/* Executes the requests of a frame. Returns false if the frame is malformed. */
 bool proxies_receive_requests(struct executor *ex, uint64_t from, struct wire_reader *reader);
 /* Returns why this node can't execute a proxy's request now, or EXEC_UNDECIDED. */
 enum exec_outcome proxy_check(struct executor *ex, struct exec_request *request, const struct store_request *input,
@@ -51,7 +51,7 @@ void proxies_hang_up(struct executor *ex, uint64_t peer, uint64_t session);
 void proxies_stop(struct executor *ex, uint64_t peer, uint64_t session, bool stop);
 /* Resume all sessions of `peer`: their STOPs were for requests that they have since given up. */
 void proxies_go(struct executor *ex, uint64_t peer);
-/* The link to that node came up or went down. */
+/* Call when the link to `peer` has come up or gone down. */
 void proxies_peer_state(struct executor *ex, uint64_t peer);
 /* Call when part of a large frame has arrived from `peer`: the requests after it are delayed, not lost. */
 void proxies_frame_arriving(struct executor *ex, uint64_t peer);

@@ -14,14 +14,14 @@
 
 #include "cmd/lockstepd/executor/remote/ring.h"
 
-/* Set in the numbers of the node session, and in no other numbers of requests. */
+/* This bit is set in the numbers of the node session, and in no other numbers of requests. */
 #define RECOVERY_NUMBERED ((uint64_t)1 << 63)
 /* A write may stay in doubt for this many election timeouts. Then its client gets -UNKNOWN. */
 #define RECOVERY_TIMEOUTS 30u
 
 struct recovery {
     /* public, read only */
-    uint64_t session; /* random, not 0 */
+    uint64_t session; /* the session's id, which is random and not 0 */
     uint64_t floor;
     struct ring open; /* the writes that still wait for their outcome */
     /* private */
@@ -43,7 +43,7 @@ static inline bool recovery_has_doubts(const struct recovery *recovery)
     return !ring_is_empty(&recovery->open) && recovery->open.first < recovery->floor;
 }
 
-/* Track a write, which must have a number and a record, as open and EXEC_REMOTE. False: out of memory. */
+/* Tracks a write, which needs a number and a record, as open and EXEC_REMOTE. Returns false if memory runs out. */
 bool recovery_open(struct executor *ex, struct exec_request *write);
 /* Call when replies may have been lost: puts all open writes in doubt. */
 void recovery_doubt(struct executor *ex);

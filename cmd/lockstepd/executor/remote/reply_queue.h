@@ -29,7 +29,7 @@ void reply_queue_fini(struct reply_queue *queue);
 void reply_queue_send_calls(struct reply_queue *queue, const struct executor_config *config);
 /* Send the reports, complete the current frame, and pass as many frames to the link as it takes now. */
 void reply_queue_flush(struct reply_queue *queue, const struct executor_config *config);
-/* The link broke or is new: drop the complete frames. The peer need not be notified. */
+/* Drops the complete frames, when the link has broken or is new. The peer need not be notified. */
 void reply_queue_drop(struct reply_queue *queue);
 /* True if complete frames wait for the link. */
 bool reply_queue_waits(const struct reply_queue *queue);

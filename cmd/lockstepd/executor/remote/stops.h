@@ -22,9 +22,9 @@ bool stops_apply_to(const struct exec_session *session);
 /* Send each GO that is due. */
 void stops_iteration_end(struct executor *ex);
 bool stops_are_due(const struct executor *ex);
-/* The owner of the session is gone. */
+/* Call when the owner of the session is gone. */
 void stops_session_ends(struct executor *ex, struct exec_session *session);
-/* The link to that node broke, or is new. */
+/* Call when the link to `peer` has broken, or is new. */
 void stops_forget(struct executor *ex, uint64_t peer);
 
 #endif

@@ -13,12 +13,12 @@
 
 /* A frame of reported calls is sent early when it has grown above this size. */
 #define WIRE_FRAME_BYTES (1024u * 1024)
-/* A larger reply does not fit into a frame. */
+/* This is the largest reply that fits into a frame. */
 #define WIRE_REPLY_BYTES_MAX (72u * 1024 * 1024)
 
 /* From this feature level on, all nodes know wire_request.is_timed. */
 #define WIRE_TIMED_LEVEL 10u
-/* Likewise for WIRE_HUNG_UP. */
+/* From this feature level on, all nodes know WIRE_HUNG_UP. */
 #define WIRE_HUNG_UP_LEVEL 11u
 
 enum wire_type {
@@ -76,8 +76,8 @@ struct wire_request {
 };
 
 struct wire_reply {
-    uint64_t number;   /* of the request */
-    uint64_t revision; /* of the leader's dataset when it answered */
+    uint64_t number;   /* the request's number */
+    uint64_t revision; /* the revision of the leader's dataset when it answered */
     /* EXEC_EXECUTED, EXEC_NOT_KNOWN, EXEC_REFUSED, or one of exec_outcome_declines. */
     enum exec_outcome outcome;
     bool has_written; /* the request itself produced `revision` */
@@ -86,21 +86,21 @@ struct wire_reply {
     const uint8_t *bytes;
     uint32_t len;
     const void *phases; /* the bytes of a struct trace_report; NULL: none */
-    bool has_scratch;   /* they are its long form. Since WIRE_SCRATCH_LEVEL */
+    bool has_scratch;   /* `phases` has the long form. Since WIRE_SCRATCH_LEVEL */
 };
 #define WIRE_SCRATCH_LEVEL 11u
 size_t wire_phases_bytes(const struct wire_reply *reply);
 
 struct wire_call {
-    uint64_t number; /* of the request */
-    uint64_t ns;     /* 0: it was not timed */
+    uint64_t number; /* the request's number */
+    uint64_t ns;     /* the call's duration, or 0 if it was not timed */
     bool is_sample;  /* meter_call.is_sample */
     bool failed;
     bool is_scripted;  /* a script made the call */
     uint8_t database;  /* the database of a script's call */
     bool is_cut;       /* the arguments are truncated */
     bool is_uncounted; /* in a tunnel: only the time is reported, since the reply counts the call */
-    /* Set only by the receiver. 0: the call is the request itself. */
+    /* Only the receiver sets the arguments. `argc` is 0 if the call is the request itself. */
     uint32_t argc;
     const uint8_t *words; /* for wire_call_args */
 };
@@ -119,7 +119,7 @@ void wire_reply_clear(struct resp_buffer *items, size_t item);
 
 void wire_call_append(struct resp_buffer *items, const struct wire_call *call, const struct iovec *argv, unsigned argc);
 
-/* `subject` is the term or the session in the head; `items` may be NULL. False: nothing was given to the link. */
+/* Sends a frame, and returns true if the link took it. `subject` is the head's term or session. `items` may be NULL. */
 bool wire_send(struct env *env, uint64_t peer, enum wire_type type, uint64_t subject, uint32_t count,
                const struct resp_buffer *items);
 /* Like wire_send, for requests. Uses the oldest frame type that can express the route. */
@@ -132,7 +132,7 @@ struct wire_reader {
     /* public, read only */
     enum wire_type type;
     uint64_t subject;
-    struct wire_route route; /* of requests */
+    struct wire_route route; /* set in a frame of requests */
     const uint8_t *at;       /* the bytes that are not read yet */
     size_t left;
     /* private */
@@ -140,9 +140,9 @@ struct wire_reader {
     bool malformed;
 };
 
-/* Borrows the frame. False: malformed. */
+/* Borrows the frame, and reads its head. Returns false if the frame is malformed. */
 bool wire_reader_init(struct wire_reader *reader, const void *frame, size_t len);
-/* The next item; its bytes are borrowed from the frame. False: there is none, or the frame is malformed. */
+/* These read the next item, which borrows from the frame. They return false at the end, or if it is malformed. */
 bool wire_next_request(struct wire_reader *reader, struct wire_request *request);
 bool wire_next_reply(struct wire_reader *reader, struct wire_reply *reply);
 bool wire_next_call(struct wire_reader *reader, struct wire_call *call);

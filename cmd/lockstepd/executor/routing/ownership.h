@@ -15,10 +15,10 @@
 #include "cmd/lockstepd/executor/queue.h"
 
 struct ownership {
-    /* public, read only. All as of the newest entry */
+    /* public, read only: the state as of the newest entry */
     bool needs_check; /* requests must be checked; false on a node with one group, in a cluster with one shard */
     bool is_sharded;  /* the store has a table of slots */
-    uint64_t digest;  /* of the store's prefixes and slots; 0: there are none */
+    uint64_t digest;  /* the digest of the store's prefixes and slots, or 0 if there are none */
     /* private */
     unsigned changes; /* changes of prefixes or slots that were submitted here and have not ended */
     bool was_sharded; /* a session may still have declined a request */

@@ -10,7 +10,7 @@
 #include "cmd/lockstepd/executor/request.h"
 
 struct route {
-    uint64_t leaderless_us;              /* since when no leader is known; 0: one is */
+    uint64_t leaderless_us;              /* when the leader was lost, or 0 while a leader is known */
     uint64_t declined_id, declined_term; /* a node that has said that it no longer leads in that term */
     /* A request waits for something of which the executor gets no notice, such as the users of another group. The event
      * still wakes the loop, so the request is routed again in the next iteration. */
@@ -21,11 +21,11 @@ struct route {
 void route_init(struct executor *ex);
 void route_fini(struct executor *ex);
 
-/* The node that executes requests; 0: none is known. */
+/* Returns the node that executes requests, or 0 if none is known. */
 uint64_t route_leader(const struct executor *ex);
-/* For how long requests wait for a leader. */
+/* Returns how long requests wait for a leader. */
 uint64_t route_timeout_us(const struct executor *ex);
-/* While no leader is known: the time until which requests wait for one. */
+/* Returns the time until which requests wait for a leader. Call it only while none is known. */
 uint64_t route_leaderless_deadline_us(const struct executor *ex);
 /* On a leader: true if unapplied entries may change users or prefixes. Another node may already have acknowledged those
  * changes. */
@@ -37,11 +37,11 @@ void route_request(struct executor *ex, struct exec_request *request, const stru
 /* Route the parked requests of a session, from `first` on, until one is parked again. None before it may be parked. */
 void route_from(struct executor *ex, struct exec_request *first);
 
-/* The node that led in `term` has declined a request, because it does not lead any more. */
+/* Call when the node that led in `term` has declined a request, because it does not lead any more. */
 void route_declined(struct executor *ex, uint64_t leader, uint64_t term);
-/* The replica knows a leader, or lost it; or a link came up or went down. */
+/* Call when the replica has found or lost a leader, or when a link has come up or gone down. */
 void route_leader_changed(struct executor *ex);
-/* Once in each loop iteration: wake the sessions whose deadline has come. */
+/* Wakes the sessions whose deadline has come. Call it once in each loop iteration. */
 void route_poll(struct executor *ex);
 /* For each session that is due, deliver finished replies and route parked requests again. */
 void route_advance(struct executor *ex);

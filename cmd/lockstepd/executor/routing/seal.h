@@ -12,10 +12,10 @@ struct store_request;
 
 /* Set whether this shard is being removed. */
 void seal_set_leaving(struct executor *executor, bool is_leaving);
-/* The log is sealed from this instant of the env's clock on. 0: it needs no lease. */
+/* Sets the time, on the env's clock, from which the log is sealed. Pass 0 if the log needs no lease. */
 void seal_set_lease(struct executor *executor, uint64_t until_us);
-/* For a request without keys: the slot whose owner should execute it, if it may publish and this shard is being
- * removed or its lease has ended. Otherwise STORE_NO_SLOT. */
+/* Returns the slot whose owner should execute a request without keys, if the request may publish and this shard is
+ * being removed or its lease has ended. Otherwise returns STORE_NO_SLOT. */
 unsigned seal_slot_for(const struct executor *executor, const struct store_request *input);
 /* True if this shard is being removed, and this node's copy has no slots left; or if the lease has ended. */
 bool seal_is_on(const struct executor *executor);

@@ -36,7 +36,7 @@ enum exec_outcome sharding_check(struct executor *ex, struct exec_request *reque
 /* Write the -MOVED error for a request with the outcome EXEC_OTHER_SHARD, as exec_owner.find_shard does. */
 bool sharding_find_owner(const struct exec_request *request, char error[EXEC_MOVED_BYTES]);
 
-/* store_request_slot; STORE_NO_SLOT in a cluster with one shard. */
+/* Returns store_request_slot, or STORE_NO_SLOT in a cluster with one shard. */
 unsigned sharding_find_slot(const struct executor *ex, const struct store_request *input);
 /* Like sharding_find_slot, but cached in the request. */
 unsigned sharding_slot_of(const struct executor *ex, struct exec_request *request, const struct store_request *input);
@@ -48,9 +48,9 @@ bool sharding_is_locked(const struct executor *ex, const struct exec_session *se
 /* True if the request needs all shards but would run only on this one: it concerns all keys
  * (exec_session.wants_all_shards), or changes users, options or functions. */
 bool sharding_is_partial(const struct executor *ex, const struct exec_session *session, const struct store_request *in);
-/* Adds the least that a client's request costs to the load of its slots. */
+/* Adds the minimum cost of a client's request to the load of its slots. */
 void sharding_count(const struct executor *ex, const struct store_request *input, unsigned slot);
-/* Adds the rest, for a command that has taken `ns`. It is a sample that stands for so many `calls`. */
+/* Adds the remaining cost of a command that has taken `ns`. The command is a sample that stands for `calls` calls. */
 void sharding_count_time(const struct executor *ex, const struct store_request *input, uint64_t ns, uint64_t calls);
 
 #endif

@@ -27,7 +27,7 @@ enum exec_outcome blocked_writes_check(struct executor *ex, const struct exec_re
                                        const struct store_request *input);
 bool blocked_writes_is_unreachable(const struct executor *ex, unsigned shard);
 
-/* Call when a request's speculation failed for want of this slot (may be STORE_NO_SLOT) or shard. The request remembers
+/* Call when a request's speculation failed for lack of this slot (may be STORE_NO_SLOT) or shard. The request remembers
  * it, since a script need not declare its keys. Both return the reason to park the request. */
 enum exec_outcome blocked_writes_await_slot(struct executor *ex, struct exec_request *request, unsigned slot);
 enum exec_outcome blocked_writes_await_shard(struct executor *ex, struct exec_request *request, unsigned shard);

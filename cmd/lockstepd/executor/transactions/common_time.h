@@ -28,17 +28,17 @@ struct common_time {
 void common_time_begin(struct executor *ex, struct common_time *state);
 /* True if a speculation has found something expired at a time that its shard has not logged. */
 bool common_time_is_unlogged(const struct executor *ex, const struct common_time *state);
-/* Call after all answers. False: the batch has seen no single instant, and must run again. */
+/* Call after all answers. Returns true if the batch has seen a single instant; otherwise it must run again. */
 bool common_time_accepts(struct executor *ex, struct common_time *state, uint64_t participants);
 
 /* --- A participant ------------------------------------------------------------------------------------------------ */
 
-/* When a frame arrives: the time from which TTLs count. 0: the shard's own, since the clocks of the two shards differ
- * by more than an election timeout. */
+/* Call when a frame arrives. Returns the time from which TTLs count, or 0 to use the shard's own time if the clocks of
+ * the two shards differ by more than an election timeout. */
 uint64_t common_time_origin_ms(struct executor *ex, struct txn_clock clock);
-/* The time of its speculation: as near to the origin as its own log and its cluster time `now_ms` allow. */
+/* Returns the speculation's time: as near to the origin as this shard's log and its cluster time `now_ms` allow. */
 uint64_t common_time_speculation_ms(const struct executor *ex, uint64_t origin_ms, uint64_t now_ms);
-/* On the scripts' stack, after an invitation: moves the speculation to the origin. False: it must be dropped. */
+/* After an invitation, on the scripts' stack, moves the speculation to the origin. Returns false to drop it. */
 bool common_time_follow(struct executor *ex, uint64_t origin_ms, bool logs_time);
 
 #endif

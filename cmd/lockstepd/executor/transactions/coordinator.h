@@ -29,9 +29,9 @@ struct coordinator_part {
 struct coordinator {
     uint64_t decided;         /* batches that this process has decided */
     uint64_t doubtful_term;   /* a commit of this term was proposed, and its outcome is unknown */
-    struct exec_batch *batch; /* the undecided batch that has participants; NULL: there is none */
+    struct exec_batch *batch; /* the undecided batch that has participants, or NULL if there is none */
     struct store_batch_id id;
-    /* Sets of shards. */
+    /* These are sets of shards. */
     uint64_t participants, awaited, voted;
     uint64_t failed;
     uint64_t writers, holding_up; /* shards that write, and shards where other work waits (TXN_BLOCKS_WORK) */
@@ -47,13 +47,13 @@ struct coordinator {
 
 /* The host of a speculation that this node coordinates. */
 struct store_cross_host coordinator_host(struct executor *ex);
-/* After store_speculation_begin. False: this node is no coordinator, and the next two must not be called. Otherwise the
- * speculation may have failed already (common_time.h). */
+/* Call after store_speculation_begin. Returns true if this node is a coordinator; the speculation may then have failed
+ * already (common_time.h). Otherwise coordinator_is_full and coordinator_finish must not be called. */
 bool coordinator_begin(struct executor *ex);
 /* True if the speculation should take no further request. */
 bool coordinator_is_full(const struct executor *ex);
-/* After the last request. Unless the speculation has failed, or fails now (scripts_fail), this collects the votes, and
- * adds the commit record if the participants have prepared. */
+/* Call after the last request. Unless the speculation has failed, or fails now (scripts_fail), this collects the votes,
+ * and adds the commit record if the participants have prepared. */
 void coordinator_finish(struct executor *ex, struct store_batch *effects);
 
 /* --- Events (state.h) --------------------------------------------------------------------------------------------- */
@@ -63,7 +63,7 @@ void coordinator_receive(struct executor *ex, unsigned shard, uint64_t node, con
 void coordinator_link_lost(struct executor *ex, unsigned shard, uint64_t node);
 void coordinator_poll(struct executor *ex);
 void coordinator_batch_ends(struct executor *ex);
-/* Call between two batches. True, once, if the round is over and a backlog is left. */
+/* Call between two batches. Returns true, once, if the round is over and a backlog is left. */
 bool coordinator_ends_round(struct executor *ex);
 /* Sends an enum txn_reservation. */
 void coordinator_send_reservation(struct executor *ex, unsigned shard, unsigned what);

@@ -29,21 +29,22 @@ enum participant_state {
 struct participant {
     enum participant_state state;
     uint64_t node;                /* the coordinator */
-    struct txn_head head;         /* of the last frame that was accepted; ids only rise */
-    uint64_t frame_us;            /* when it arrived */
+    struct txn_head head;         /* the head of the last frame that was accepted; ids only rise */
+    uint64_t frame_us;            /* when that frame arrived */
     uint64_t origin_ms;           /* common_time_origin_ms of the batch */
     bool began_empty;             /* frame 0 was an invitation, so frame 1 brings the time (common_time.h) */
-    struct lifespan lifespan;     /* of the speculation, as of the last frame that has run */
+    struct lifespan lifespan;     /* the speculation's lifespan, as of the last frame that has run */
     uint8_t flags;                /* enum txn_flags, as of that frame */
     bool may_pass;                /* `batch` has its entry, so writes that avoid `locks` may follow */
     const struct slot_set *locks; /* the slots that the batch will lock; NULL: none */
     struct resp_buffer frame;
     struct reply_record reply;
-    struct exec_batch *batch; /* NULL: there is none. One that is being proposed outlives a dropped speculation */
+    /* The speculation's batch, or NULL. A batch that is being proposed outlives a dropped speculation. */
+    struct exec_batch *batch;
     uint64_t deadline_us, working_us;
     uint64_t prober;        /* the node that waits for TXN_READY; 0: none does */
     uint64_t dropped_index; /* the applied index when the last speculation was dropped */
-    /* Finishing */
+    /* These members serve to finish a prepared batch. */
     struct store_batch_id horizon, committed; /* the highest horizon that has arrived, with its outcome */
     bool is_doubted;                          /* as in txn_head */
     struct store_batch_id prepared;           /* the prepared batch, as of the last entry */
@@ -52,11 +53,11 @@ struct participant {
     bool holds_merges;      /* participant_accepts_merges has last returned false */
 };
 
-/* On the scripts' stack, after store_speculation_begin: run the frames, and add `prepare` to `entry`. False: the
- * speculation was dropped. */
+/* Runs the frames, and adds `prepare` to `entry`. Call it on the scripts' stack, after store_speculation_begin. Returns
+ * false if the speculation was dropped. */
 bool participant_run(struct executor *ex, struct store_batch *entry);
-/* On the scripts' stack, after the last frame of any batch: seals `effects`, and adds `prepare`. False: it is too
- * large. */
+/* Seals `effects`, and adds `prepare` to `entry`. Call it on the scripts' stack, after the last frame of any batch.
+ * Returns false if the result is too large, or memory runs out. */
 bool participant_add_prepare(struct executor *ex, struct store_batch_id id, struct store_batch *effects,
                              struct store_batch *entry);
 
@@ -71,14 +72,14 @@ void participant_link_lost(struct executor *ex, uint64_t node);
 void participant_poll(struct executor *ex);
 /* Sends TXN_READY to the first shard as soon as a speculation could begin. */
 void participant_report_ready(struct executor *ex);
-/* On the stack that applies entries: the batch's `prepare` is applied. Pauses. */
+/* Call on the stack that applies entries, when the batch's `prepare` is applied. The call pauses. */
 void participant_vote(struct executor *ex);
 void participant_batch_ends(struct executor *ex);
 /* Call after an entry was applied or a snapshot installed. */
 void participant_dataset_changed(struct executor *ex);
 /* Leave gaps between batches for a while. A change of settings or an eviction may fail while one is prepared. */
 void participant_leave_gaps(struct executor *ex);
-/* False from the beginning of a speculation until `finish`. */
+/* Returns true if merges may be submitted, which they may not from the beginning of a speculation until `finish`. */
 bool participant_accepts_merges(struct executor *ex);
 
 #endif

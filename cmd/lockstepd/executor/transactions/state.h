@@ -57,19 +57,19 @@ static inline uint64_t txn_timeout_us(const struct executor *ex)
 
 /* The time at which a peer times out that has to receive, run and log `bytes` from now on. */
 uint64_t txn_deadline_us(const struct executor *ex, size_t bytes);
-/* True TXN_REPEATS times per election timeout, and at once if `*next_us` is 0. Sets a wake-up for the next time. */
+/* Returns true TXN_REPEATS times per election timeout, and at once if `*next_us` is 0. Sets the next wake-up. */
 bool txn_repeat_is_due(struct executor *ex, uint64_t *next_us);
 /* True if other clients' writes or a move wait for this shard's open speculation. */
 bool txn_blocks_work(const struct executor *ex);
-/* As in struct transaction_links. Sending to node 0 fails. */
+/* Calls transaction_links.leader. If that returns 0, sending to the result fails. */
 uint64_t txn_leader(const struct executor *ex, unsigned shard);
 struct shard_node {
     unsigned shard;
     uint64_t node;
 };
 struct txn_body {
-    union txn_times times; /* with txn_head.has_times */
-    struct iovec slots;    /* of a one-shot batch */
+    union txn_times times; /* sent only with txn_head.has_times */
+    struct iovec slots;    /* the slots of a one-shot batch */
     struct iovec bytes;
 };
 bool txn_send(struct executor *ex, unsigned shard, uint64_t node, struct txn_head head, struct txn_body body);
@@ -85,7 +85,7 @@ void transactions_poll(struct executor *ex);
 void transactions_dataset_changed(struct executor *ex);
 /* These two are for a batch with exec_batch.is_shared. The first runs on the stack that applies entries, and pauses. */
 void transactions_batch_applied(struct exec_batch *batch);
-/* The batch is about to be freed, or else its speculation is void. */
+/* Call when the batch is about to be freed (`is_freed`), or when its speculation is void. */
 void transactions_batch_ends(struct exec_batch *batch, bool is_freed);
 void transactions_free(struct executor *ex);
 

@@ -23,28 +23,28 @@ struct executor;
 struct transaction_links {
     uint64_t (*shards)(void *ctx);               /* a bit for each shard of the cluster */
     unsigned (*owner)(void *ctx, unsigned slot); /* the shard that owns the slot; only a hint */
-    /* The shard's leader. 0: there is no link to one, or the shard is below the feature level of transactions. */
+    /* Returns the shard's leader, or 0 if there is no link to one or the shard's feature level lacks transactions. */
     uint64_t (*leader)(void *ctx, unsigned shard);
-    unsigned (*level)(void *ctx, unsigned shard); /* its feature level; 0: unknown */
-    /* Frames to one node keep their order. False: the frame was dropped. */
+    unsigned (*level)(void *ctx, unsigned shard); /* the shard's feature level, or 0 if it is unknown */
+    /* Sends a frame, or returns false if it was dropped. Frames to one node keep their order. */
     bool (*send)(void *ctx, unsigned shard, uint64_t node, const struct iovec *pieces, unsigned n);
     void *ctx;
 };
 
-/* Copies `links`, which must work until transactions_stop. False: out of memory. */
+/* Enables transactions. Copies `links`, which must work until transactions_stop. Returns false if memory runs out. */
 bool transactions_open(struct executor *executor, const struct transaction_links *links);
 void transactions_stop(struct executor *executor);
 
-/* Borrows the frame until return. False: it is malformed. */
+/* Handles a frame, which it borrows until return. Returns false if the frame is malformed. */
 bool transactions_receive(struct executor *executor, unsigned shard, uint64_t node, struct iovec frame);
-/* Frames to or from this node may be lost. */
+/* Call when frames to or from this node may have been lost. */
 void transactions_link_lost(struct executor *executor, unsigned shard, uint64_t node);
-/* The list of shards, a leader or an owner has changed. */
+/* Call when the list of shards, a leader or an owner has changed. */
 void transactions_directory_changed(struct executor *executor);
-/* Commands of the merger must wait while this leader takes part in a batch. After false, the next batch waits for
- * another call. */
+/* Returns true if the merger may submit commands, or false while this leader takes part in a batch. After it has
+ * returned false, the next batch waits for another call. */
 bool transactions_accept_merges(struct executor *executor);
-/* For how long this leader has had its oldest unfinished batch of another shard. 0: it has none. */
+/* Returns how long this leader has had its oldest unfinished batch of another shard, or 0 if it has none. */
 uint64_t transactions_oldest_ms(const struct executor *executor);
 
 #endif

@@ -21,10 +21,10 @@ void cold_init(struct executor *ex);
 
 /* Starts the reads of a request that has to wait for something else. */
 void cold_prefetch(struct executor *ex, struct exec_request *request, const struct store_request *in);
-/* For a read that could otherwise be answered: EXEC_COLD if it has to wait, since exec_session.cold_us; EXEC_TOO_COLD;
- * or EXEC_UNDECIDED. */
+/* Checks a read that could otherwise be answered. Returns EXEC_UNDECIDED if it can go on, EXEC_COLD if it must wait
+ * (exec_session.cold_us says since when), or EXEC_TOO_COLD if its values don't fit into memory. */
 enum exec_outcome cold_check_read(struct executor *ex, struct exec_request *read);
-/* At the leader: why a write can't join the open batch yet, or EXEC_UNDECIDED. */
+/* Returns why a write can't join the leader's open batch yet, or EXEC_UNDECIDED. */
 enum exec_outcome cold_check_write(struct executor *ex, struct exec_request *write, const struct store_request *in);
 
 /* Call them when a request has run speculatively or has ended, and when an entry has been applied: each may have left

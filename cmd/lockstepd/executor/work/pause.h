@@ -1,4 +1,4 @@
-/* For code outside the executor that inspects the store directly. Loop thread only. */
+/* Tells code outside the executor whether it may inspect the store directly. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_WORK_PAUSE_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_WORK_PAUSE_H
 

@@ -14,7 +14,7 @@ struct shed {
     const struct store_reply_ops *ops; /* the sink's real ops while it discards; NULL: the reply was not shed */
 };
 
-/* Call it while work.request takes long. True: its reply was shed, now or before. */
+/* Call it while work.request takes long. Returns true if the request's reply was shed, now or before. */
 bool shed_check(struct executor *ex, uint64_t now_us);
 void shed_finish(struct executor *ex, const struct exec_request *request);
 /* Call after the request was executed. If its reply was shed, the sink gets an error instead. */

@@ -35,7 +35,7 @@ struct work {
     uint64_t paused_us; /* the CPU time that the thread has used in all pauses */
     /* public */
     struct exec_request *request;       /* the request whose reply is being written; NULL: none */
-    volatile struct apply_point *point; /* the replica's: notes how far the entry is applied */
+    volatile struct apply_point *point; /* the replica's record of how far the entry is applied */
     struct shed shed;                   /* sheds the reply of `request` if memory is short */
     bool gave_up;                       /* the current read was aborted; read_execute clears this */
     /* private */
@@ -58,7 +58,7 @@ static inline bool work_is_paused(const struct work *work)
 {
     return work->kind != WORK_NOTHING;
 }
-/* The node stops: finish what is paused, and don't pause any more. */
+/* Call when the node stops. Finishes the paused work, and lets no further work pause. */
 void work_stop_pausing(struct executor *ex);
 
 #endif

@@ -27,8 +27,8 @@ struct exec_batch {
     struct store_added growth;             /* what the commands may add to the dataset beyond `bytes` */
     uint64_t work_ns;                      /* what the batch adds to scheduler.flying_ns */
     uint64_t evicting;                     /* size of the keys that the batch evicts */
-    uint64_t evicting_in[STORE_DATABASES]; /* the same, by database */
-    unsigned count;                        /* commands; known when the batch is sealed */
+    uint64_t evicting_in[STORE_DATABASES]; /* `evicting` for each database */
+    unsigned count;                        /* the number of commands, known when the batch is sealed */
     unsigned clients;                      /* the commands among them whose clients may soon send the next one */
     unsigned tags;                         /* number of commands with exec_request.tag */
     uint64_t expires_us;                   /* the earliest exec_history.expires_us; 0: there is none */
@@ -36,7 +36,7 @@ struct exec_batch {
     size_t entry_len;                      /* length of the proposed entry, with its request ids */
     bool proposed, is_applied;
     bool is_shared;        /* part of a two-phase commit with other shards (transactions/state.h) */
-    struct txn_lane *lane; /* the lane of a one-shot batch that this node coordinates; NULL: it is none */
+    struct txn_lane *lane; /* the lane if this is a one-shot batch that this node coordinates, else NULL */
     bool changes_users;
     bool changes_slots; /* requests of clients wait until the batch is freed (routing/ownership.h) */
     /* For a batch with scripts, the log gets `effects` instead of `data` (scripts.h). */
@@ -49,7 +49,7 @@ struct exec_batch {
     struct reply_record replies; /* the replies of the commands that have run, in order */
 };
 
-/* The next request that has a record in the entry; `write` NULL gives the first. NULL: there is no further one. */
+/* Returns the next request that has a record in the entry, or NULL after the last. Pass NULL to get the first. */
 static inline struct exec_request *batch_next_write(const struct exec_batch *batch, const struct exec_request *write)
 {
     for (struct list *l = write != NULL ? write->link.next : batch->requests.next; l != &batch->requests; l = l->next) {
@@ -66,22 +66,23 @@ static inline bool batch_needs_speculation(const struct exec_request *request, c
     return exec_reach_crosses(request->reach) || request->write.is_measured || store_request_has_script(input);
 }
 
-/* NULL: out of memory. */
+/* Returns a new batch, or NULL if memory runs out. */
 struct exec_batch *batch_new(struct executor *ex);
-/* The batch must have no requests left. */
+/* Frees a batch, which must have no requests left. */
 void batch_free(struct exec_batch *batch);
 
-/* Add a write with its command. STORE_FULL: the entry takes no more. After an error the request is untouched. */
+/* Adds a write and its command. Returns STORE_FULL if the entry is full. After an error the request is untouched. */
 enum store_status batch_add(struct exec_batch *batch, struct exec_request *request, const struct store_request *input)
     __attribute__((warn_unused_result));
-/* Seal the entry. If it is sealed already, only its time is updated: followers set their cluster time from new entries,
- * so the time of a refused proposal must not stay. False: out of memory. */
+/* Seals the entry. If it is sealed already, only its time is updated: followers set their cluster time from new
+ * entries, so the time of a refused proposal must not stay. Returns false if memory runs out. */
 bool batch_seal(struct exec_batch *batch, uint64_t time_ms, unsigned feature_level);
 /* An IDMP command may have waited so long that the idempotency record of an earlier run has expired, so it could run
- * twice. Replace such commands with a lookup of the earlier reply, which gives -UNKNOWN if there is none. The batch
- * must be out of the queue, and its scripts not begun. False: out of memory, and nothing has changed. */
+ * twice. This replaces such commands with a lookup of the earlier reply, which gives -UNKNOWN if there is none. The
+ * batch must be out of the queue, and its scripts not begun. If memory runs out, it returns false and changes
+ * nothing. */
 bool batch_replace_expired_idmp(struct exec_batch *batch);
-/* Take so much of the estimated work out of the batch, and out of the window. */
+/* Takes `ns` of the estimated work out of the batch, and out of the window. */
 void batch_drop_work(struct exec_batch *batch, uint64_t ns);
 /* Discard the effects and replies of the batch's scripts, which will run again. */
 void batch_forget_effects(struct exec_batch *batch);
@@ -93,11 +94,11 @@ void batch_move_rest(struct exec_batch *batch, unsigned n, struct exec_batch *to
 void batch_give_back(const struct exec_batch *batch, unsigned i, struct exec_request *write);
 
 /* These three end a batch that is not applied, and free it. */
-/* For a batch that was never proposed: its commands get `error`, and its reads are routed again. */
+/* Ends a batch that was never proposed: its commands get `error`, and its reads are routed again. */
 void batch_fail(struct exec_batch *batch, enum error_code error);
-/* For a batch that was never proposed: all its requests are routed again. */
+/* Ends a batch that was never proposed: all its requests are routed again. */
 void batch_route_again(struct exec_batch *batch);
-/* For a proposed batch that may or may not be committed. */
+/* Ends a proposed batch that may or may not be committed. */
 void batch_lose(struct exec_batch *batch);
 
 #endif

@@ -30,7 +30,7 @@
 
 struct group_commit {
     /* public, read only */
-    unsigned entries;  /* proposed and not applied yet */
+    unsigned entries;  /* the entries that are proposed and not applied yet */
     unsigned commands; /* commands of clients in these entries */
     /* private */
     uint64_t since_us;          /* when the last entry was proposed, or applied */
@@ -48,11 +48,11 @@ void group_commit_init(struct group_commit *group_commit);
  * group_commit_until_us. */
 bool group_commit_is_due(struct group_commit *group_commit, unsigned count, uint64_t now_us);
 uint64_t group_commit_until_us(const struct group_commit *group_commit);
-/* An entry of `count` commands was proposed. */
+/* Call when an entry of `count` commands was proposed. */
 void group_commit_proposed(struct group_commit *group_commit, unsigned count, uint64_t now_us);
-/* An entry of `count` commands is about to be applied; the open batch has `open_count` commands. */
+/* Call when an entry of `count` commands is about to be applied. The open batch has `open_count` commands. */
 void group_commit_applied(struct group_commit *group_commit, unsigned count, unsigned open_count, uint64_t now_us);
-/* An entry of `count` commands is no longer in flight, and its outcome is unknown. */
+/* Call when an entry of `count` commands is no longer in flight, and its outcome is unknown. */
 void group_commit_lost(struct group_commit *group_commit, unsigned count);
 
 #endif

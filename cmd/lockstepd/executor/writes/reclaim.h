@@ -13,7 +13,7 @@
 
 struct reclaims {
     /* public, read only */
-    bool is_needed;       /* false: no request has to wait, so the next four functions need not be called */
+    bool is_needed;       /* requests may have to wait; unless this is set, callers can skip the next four functions */
     struct list keys;     /* keys that requests wait for; the first gets the next expiry ops */
     uint64_t progress_us; /* when expiry ops were last applied, or the first key was added */
     /* private */
@@ -22,25 +22,25 @@ struct reclaims {
     uint64_t batch_ms; /* cluster time of the batch that was checked last; 0: an entry was applied since */
 };
 
-/* At the leader: EXEC_BACKLOG, or EXEC_UNDECIDED if the request may go on. */
+/* Checks a request at the leader. Returns EXEC_BACKLOG if it must wait, or EXEC_UNDECIDED if it may go on. */
 enum exec_outcome reclaims_check(struct executor *ex, struct exec_request *request, const struct store_request *in);
-/* At any node: true if a linearizable read must go to the leader's reclaims_check. */
+/* True if a linearizable read must go to the leader's reclaims_check. Any node may call it. */
 bool reclaims_block_read(struct executor *ex, const struct store_request *in);
-/* At any node: check a waiting read again, since entries may have advanced the time. EXEC_UNDECIDED: answer it. */
+/* Rechecks a waiting read at any node, as entries may have advanced the time. Returns EXEC_UNDECIDED to answer it. */
 enum exec_outcome reclaims_check_answer(struct executor *ex, struct exec_request *read, const struct store_request *in);
 /* True if a piggybacked read must leave its batch. It can't wait after the proposal, so the entry's time counts. */
 bool reclaims_block_piggybacked(struct executor *ex, struct exec_request *piggybacked);
 
-/* Check the batch that is proposed next, which this may seal. True: expiry work has become due since one of its
- * requests was checked, and the batch must be rebuilt (rerun.h). */
+/* Checks the batch that is proposed next, and may seal it. Returns true if expiry work has become due since one of its
+ * requests was checked; the batch must then be rebuilt (rerun.h). */
 bool reclaims_block_batch(struct executor *ex, struct exec_batch *batch);
-/* As store_script_host.has_backlog. `request` is NULL at a participant. */
+/* Implements store_script_host.has_backlog. `request` is NULL at a participant. */
 bool reclaims_take_backlog(struct executor *ex, const struct exec_request *request, unsigned database,
                            struct iovec name);
 
 /* Call in each loop iteration while `keys` is not empty, before proposing. */
 void reclaims_poll(struct executor *ex);
-/* An entry was applied, or a snapshot installed. */
+/* Call after an entry was applied or a snapshot installed. */
 void reclaims_dataset_changed(struct executor *ex);
 void reclaims_fini(struct executor *ex);
 

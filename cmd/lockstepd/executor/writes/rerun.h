@@ -17,7 +17,7 @@ enum rerun_scope { RERUN_CROSS_SHARD, RERUN_ALL, RERUN_LANE };
  * so they queue up after the other writes and are checked against their effects. Sessions keep their order, except
  * that those with an entry in flight come last. */
 void rerun_requeue(struct executor *ex, enum rerun_scope scope);
-/* The same for all requests of a one-shot batch, which is out of the queue. Frees the batch. */
+/* Like rerun_requeue, for all requests of a one-shot batch, which is out of the queue. Frees the batch. */
 void rerun_dissolve(struct exec_batch *batch);
 
 #endif

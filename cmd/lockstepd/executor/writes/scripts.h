@@ -14,7 +14,7 @@
 
 /* A script that exceeds this time is aborted without any effect. */
 #define SCRIPT_TIME_MAX_MS 10000u
-#define LOAD_TIME_MAX_MS 500u /* FUNCTION LOAD */
+#define LOAD_TIME_MAX_MS 500u /* the time limit of FUNCTION LOAD */
 
 struct coroutine;
 
@@ -38,16 +38,16 @@ struct scripts {
     uint64_t began_us;   /* when the coroutine was last resumed */
     uint64_t request_us; /* when the request that runs began */
     uint64_t resumed_us; /* when that request began, or the coroutine was last resumed, whichever is later */
-    uint64_t cpu_us;     /* the thread's CPU time then */
+    uint64_t cpu_us;     /* the thread's CPU time at `resumed_us` */
     uint64_t ran_us;     /* the CPU time that the request had used by then */
     uint64_t spent_ns;   /* what the earlier requests of the speculation have cost */
-    bool loads;          /* that request is a FUNCTION LOAD */
+    bool loads;          /* the running request is a FUNCTION LOAD */
     struct exec_request *request;
-    const struct exec_session *session; /* of the last request begun in this speculation; NULL: none yet */
+    const struct exec_session *session; /* the session of the speculation's latest request, or NULL before the first */
     bool has_crossed;                   /* that request has needed an answer of another shard */
     unsigned n_calls;                   /* commands called by that request's scripts */
     unsigned n_run;                     /* requests that have run */
-    uint64_t reserved_bytes;            /* the memory that admission_check has reserved for the measured ones */
+    uint64_t reserved_bytes;            /* the memory that admission_check has reserved for the measured requests */
     uint64_t time_ms;                   /* cluster time of the entry */
     unsigned level;
     struct proposal part; /* proposal for each part but the last; nothing waits for it */
@@ -58,10 +58,10 @@ void scripts_fini(struct executor *ex);
 
 /* True if the scripts of the next batch may run now. Otherwise an entry has to be applied first. */
 bool scripts_may_run(const struct exec_batch *batch);
-/* Run the scripts of the oldest batch. True: their effects can be proposed. False: ask again later. */
+/* Runs the oldest batch's scripts. Returns true if their effects can be proposed; otherwise call it again later. */
 bool scripts_run(struct executor *ex, struct exec_batch *batch);
-/* Propose the next parts of effects that are too large for one entry, and have `len` bytes with their request ids.
- * REPLICA_OK: the last part is proposed, with the batch's proposal. */
+/* Proposes the next parts of effects that are too large for one entry, and have `len` bytes with their request ids.
+ * Returns REPLICA_OK once the last part is proposed, with the batch's proposal. */
 enum replica_status scripts_propose_parts(struct executor *ex, struct exec_batch *batch, size_t len);
 /* Resume scripts that have paused at the end of their time slice. */
 void scripts_resume(struct executor *ex);
@@ -69,11 +69,11 @@ void scripts_resume(struct executor *ex);
  * frame if that is NULL. The second function returns what the speculation adds to the dataset. */
 void scripts_begin_speculation(struct executor *ex, const struct exec_batch *batch, uint64_t origin_ms);
 struct store_added scripts_end_speculation(struct executor *ex);
-/* On the scripts' stack: pause until scripts_wake. False: the speculation is being aborted. */
+/* Pauses the scripts' stack until scripts_wake. Returns true to go on, or false if the speculation is being aborted. */
 bool scripts_wait(struct executor *ex);
-/* On the scripts' stack, before the speculation has used a key: log its time in an empty entry, and wait until that is
- * applied. store_speculation_set_time must follow. False: the speculation is being aborted, or the deadline has passed.
- */
+/* Logs the speculation's time in an empty entry, and waits until that is applied. Call it on the scripts' stack, before
+ * the speculation has used a key; store_speculation_set_time must follow. Returns false if the speculation is being
+ * aborted, or the deadline has passed. */
 bool scripts_log_time(struct executor *ex, uint64_t deadline_us);
 /* Call before an entry is applied (`is_own`: this leader proposed it). Aborts a speculation that this invalidates. */
 void scripts_before_apply(struct executor *ex, bool is_own);
@@ -85,11 +85,10 @@ void scripts_fail(struct executor *ex, const struct store_failure *failure);
 bool scripts_take_failure(struct executor *ex, struct store_failure *failure);
 /* Abort the running speculation, which leaves no effect. */
 void scripts_abort(struct executor *ex);
-/* SCRIPT KILL and FUNCTION KILL don't queue behind the script that they are to end, nor does FUNCTION
- * STATS wait for the function that it is to show. A tenant sees only its own user's script. True: the request is one
- * of these, and is answered. */
+/* Answers SCRIPT KILL, FUNCTION KILL and FUNCTION STATS at once, so that they don't queue behind the script that they
+ * are to end or show. A tenant sees only its own user's script. Returns true if it has answered the request. */
 bool scripts_answer_immediately(struct executor *ex, struct exec_request *request, const struct store_request *input);
-/* The kind of script that is running and has not been killed. `*since_us`: when its request began, or 0. */
+/* Returns the kind of script that is running and not killed. Sets `*since_us` to when its request began, or 0. */
 enum exec_script scripts_running(const struct executor *ex, uint64_t *since_us);
 /* True while a speculation is unfinished, and so uses the store. */
 bool scripts_are_running(const struct executor *ex);

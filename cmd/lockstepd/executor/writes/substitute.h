@@ -11,7 +11,7 @@ union substitute {
     struct item_removal removal;
 };
 
-/* Returns the substitute's request, which borrows from the arguments. NULL: the write needs none. */
+/* Returns the substitute's request, which borrows from the arguments, or NULL if the write needs none. */
 static inline const struct store_request *substitute_init(union substitute *substitute,
                                                           const struct store_request *refused, const char *error,
                                                           unsigned feature_level)

@@ -10,23 +10,23 @@
 #include "store/request_ids.h"
 
 struct writes {
-    struct exec_batch *open;          /* takes further commands; NULL: there is none */
+    struct exec_batch *open;          /* the batch that takes further commands, or NULL if there is none */
     struct list queue;                /* full batches, oldest first */
-    uint64_t queue_bytes;             /* of the open batch and those in the queue */
-    struct admission admission;       /* size of the open batch and the queued ones */
+    uint64_t queue_bytes;             /* the size of the open batch and the queued ones */
+    struct admission admission;       /* decides whether a write may go into the log */
     struct group_commit group_commit; /* when the open batch is to be proposed */
     struct store_request_ids stamps;  /* scratch for request_ids.c */
     uint64_t tick_ms;                 /* the timer will fire by this key expiry time; 0: none */
     uint64_t paused_until_us;         /* end of the pause set by executor_pause_writes; 0: none */
     unsigned user_changes;            /* proposed batches that change users */
-    uint64_t user_changes_ever;       /* the same, with those that have ended */
+    uint64_t user_changes_ever;       /* all batches that have changed users, including those that have ended */
 };
 
 void writes_init(struct executor *ex);
 void writes_fini(struct executor *ex);
 
-/* Add a request to the log: a command that writes, or a transaction. Any result but EXEC_TAKEN is the reason why
- * the request, which is untouched, can't proceed. EXEC_NOT_READY: it waits for memory. */
+/* Adds a write command or a transaction to the log, and returns EXEC_TAKEN. Any other result is the reason why the
+ * request, which is untouched, can't proceed; with EXEC_NOT_READY it waits for memory. */
 enum exec_outcome write_submit(struct executor *ex, struct exec_request *request, const struct store_request *input);
 /* Propose the batches that are ready, or an empty entry if keys are due to expire. */
 void writes_propose(struct executor *ex);
@@ -34,9 +34,9 @@ void writes_propose(struct executor *ex);
 void writes_route_again(struct executor *ex);
 /* Split a batch that has left the queue: it keeps its first `n` commands, and the others become the next batch. */
 void writes_split(struct executor *ex, struct exec_batch *batch, unsigned n);
-/* Queue a batch for a participant's speculation, after all others. NULL: out of memory. */
+/* Queues and returns a batch for a participant's speculation, after all others. Returns NULL if memory runs out. */
 struct exec_batch *writes_add_speculation(struct executor *ex);
-/* Puts a batch into the queue, in front of `before`. NULL: behind all writes that were accepted so far. */
+/* Puts a batch into the queue in front of `before`, or after all writes accepted so far if `before` is NULL. */
 void writes_insert(struct executor *ex, struct exec_batch *batch, struct exec_batch *before);
 /* Takes a batch that is not running out of the queue. */
 void writes_take_back(struct executor *ex, struct exec_batch *batch);

@@ -12,11 +12,11 @@
 struct node;
 struct notices;
 
-/* Load the list from its file. The caller calls free() on the result after the loop has ended. NULL: out of memory. */
+/* Loads the list from its file, or returns NULL if memory runs out. The caller frees it after the loop has ended. */
 struct notices *notices_new(struct node *node, uv_loop_t *loop);
 /* Call it every second. */
 void notices_tick(struct notices *notices);
-/* A frame of REPOSITORIES_CHANNEL or REHEARSALS_CHANNEL from a member. False: it is malformed. */
+/* Handles a member's frame of REPOSITORIES_CHANNEL or REHEARSALS_CHANNEL. Returns false if it is malformed. */
 bool notices_receive(struct notices *notices, const void *frame, size_t len);
 
 /* The known repositories. Borrowed until the caller returns to the event loop. */
@@ -30,9 +30,9 @@ bool notices_write_has_ended(const struct notices *notices, uint64_t change);
 
 /* In a secondary shard: record the times that the first shard has reported. */
 void notices_set_reported(struct notices *notices, uint64_t point_s, uint64_t rehearsal_s);
-/* The newest restore point, in seconds since 1970; 0: none is known. */
+/* Returns the newest restore point, in seconds since 1970, or 0 if none is known. */
 uint64_t notices_point_s(struct notices *notices);
-/* The restore point of the last successful restore rehearsal, in seconds since 1970; 0: none is known. */
+/* Returns the restore point of the last successful rehearsal, in seconds since 1970, or 0 if none is known. */
 uint64_t notices_rehearsal_s(struct notices *notices);
 
 #endif

@@ -17,8 +17,8 @@
 
 struct known_repository {
     uint64_t version;               /* ms since 1970, or above all earlier versions */
-    uint64_t point_ms;              /* since 1970; 0: it has no restore point */
-    uint64_t age_ms_max;            /* 0: the next point is never overdue */
+    uint64_t point_ms;              /* the newest restore point, in ms since 1970, or 0 if there is none */
+    uint64_t age_ms_max;            /* the age at which the next point is overdue, or 0 if it never is */
     uint64_t rehearsal_ms;          /* the point of its last good rehearsal; 0: none */
     uint64_t rehearsal_deadline_ms; /* when the next rehearsal is due, since 1970; 0: none is expected */
     bool is_forgotten;              /* a tombstone, for nodes that are down */
@@ -35,23 +35,23 @@ struct repositories {
 void repositories_set(struct repositories *list, const struct known_repository *change, uint64_t now_ms);
 /* Merge `other` into `list`. Returns true if `list` has changed. A list with another history id is ignored. */
 bool repositories_merge(struct repositories *list, const struct repositories *other);
-/* Returns NULL if the repository at this location is unknown or was forgotten. */
+/* Returns the repository at this location, or NULL if it is unknown or was forgotten. */
 const struct known_repository *repositories_find(const struct repositories *list, const char *place);
-/* The one with the newest restore point. NULL: no repository is known. */
+/* Returns the repository with the newest restore point, or NULL if no repository is known. */
 const struct known_repository *repositories_newest(const struct repositories *list);
-/* The lowest age limit of all repositories, so that a rare backup elsewhere can't hide a dead service. 0: no limit. */
+/* Returns the lowest age limit of all repositories, or 0 for none. So a rare backup can't hide a dead service. */
 uint64_t repositories_age_ms_max(const struct repositories *list);
 
-/* The newest good rehearsal of all; 0: none. */
+/* Returns the newest good rehearsal of all repositories, or 0 if there is none. */
 uint64_t repositories_rehearsal_ms(const struct repositories *list);
-/* The earliest deadline of a rehearsal; 0: none has one. */
+/* Returns the earliest deadline of a rehearsal, or 0 if no repository has one. */
 uint64_t repositories_rehearsal_deadline_ms(const struct repositories *list);
 
 /* The lowest version of the text that holds the whole list: 2 with rehearsals, else 1, which release 0.5.0 reads. */
 unsigned repositories_version(const struct repositories *list);
-/* Returns the length, without the NUL. */
+/* Writes the list as text, and returns the length without the NUL. */
 size_t repositories_format(const struct repositories *list, unsigned version, char text[REPOSITORIES_TEXT_BYTES]);
-/* False: the text is malformed, and the list is empty. */
+/* Parses a list. If the text is malformed, returns false and leaves the list empty. */
 bool repositories_parse(struct repositories *list, const char *text);
 
 #endif

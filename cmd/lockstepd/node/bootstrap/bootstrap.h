@@ -33,10 +33,10 @@ enum bootstrap_stage {
     BOOTSTRAP_OVER /* no group of this node is empty */
 };
 
-/* What the links of one group have seen. Each field is the id of a member that it describes; 0: there is none. */
+/* What the links of one group have seen. Each field is the id of a member that it describes, or 0 if there is none. */
 struct bootstrap_links {
-    uint64_t objects;   /* it refuses this node, and may have the group's data */
-    uint64_t is_silent; /* it has neither accepted nor refused this node since the start */
+    uint64_t objects;   /* the member refuses this node, and may have the group's data */
+    uint64_t is_silent; /* the member has neither accepted nor refused this node since the start */
     uint64_t is_unlinked;
 };
 
@@ -81,7 +81,7 @@ bool bootstrap_needs_init(const struct bootstrap_state *founding);
 enum bootstrap_stage bootstrap_stage(const struct bootstrap_state *founding, const struct bootstrap_links *links);
 enum replica_founding bootstrap_rule(enum bootstrap_stage stage);
 const char *bootstrap_stage_name(enum bootstrap_stage stage);
-/* For operators: what the node waits for, and what to do. */
+/* Writes a text for operators: what the node waits for, and what to do. */
 void bootstrap_explain(const struct bootstrap_state *founding, const struct bootstrap_links *links,
                        char text[BOOTSTRAP_TEXT_BYTES]);
 

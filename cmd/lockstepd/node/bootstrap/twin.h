@@ -10,16 +10,17 @@
 struct twin_witness {
     uint64_t id;
     uint64_t history;
-    bool has_same_initial_members; /* its group began with the name, ids and addresses that this node's group began with
-                                    */
-    bool claims_this_node;         /* it knows a disk at this node's address, or this node's id as removed */
-    bool was_met;                  /* this node knows a disk under the witness's id, so that the claims may be mutual */
+    /* The witness's group began with the same name, ids and addresses as this node's group. */
+    bool has_same_initial_members;
+    bool claims_this_node; /* the witness knows a disk at this node's address, or this node's id as removed */
+    bool was_met;          /* this node knows a disk under the witness's id, so that the claims may be mutual */
 };
 
 /* True if the witness shows that this node's group, whose history is `own`, is a twin of the witness's group. Pure. */
 bool twin_is_detected(const struct history_id *own, const struct twin_witness *witness);
 
-/* These block. `dir` is the folder of the first group; `text` gets CONFIG_ERROR_MAX bytes that say what to do. */
+/* These write and check the file `twin`, and block. `dir` is the folder of the first group. `text` gets
+ * CONFIG_ERROR_MAX bytes that say what to do. */
 void twin_mark(const char *dir, const struct twin_witness *witness, char *text);
 bool twin_is_marked(const char *dir, char *text);
 

@@ -24,12 +24,12 @@ struct addition {
     char name[CONFIG_REGION_MAX + 1];
     uint8_t uuid[16];
     char home[CONFIG_REGION_MAX + 1];
-    uint64_t source; /* the node on which it begins; 0: not decided */
+    uint64_t source; /* the node on which the group begins, or 0 if that is not decided */
     bool runs;
     uint64_t given_up; /* for addition_record: this node is lost for good, with the keys that only it has; 0: none is */
 };
 
-/* Find a recorded group that this node lacks, preferably one that it can start or follow now. False: there is none. */
+/* Returns true if it finds a recorded group that this node lacks. It prefers one that it can start or follow now. */
 bool addition_find(struct node *node, struct addition *addition);
 /* List all recorded groups that this node lacks, in log order. Returns their number. */
 unsigned additions_missing(struct node *node, struct addition missing[CONFIG_GROUPS_MAX]);
@@ -45,8 +45,8 @@ enum addition_status {
     ADDITION_KEPT,    /* only the node `*obstacle` has the keys, and the operator has not given it up */
     ADDITION_MAY_RUN  /* the node `*obstacle` is silent, too, and may form a majority with partitioned nodes */
 };
-/* Record a new group in the first group, which this node leads. One of the same name that is recorded already stays as
- * it is, unless the node on which it began does not answer, and there is no leader. */
+/* Records a new group in the first group, which this node leads. A recorded group of the same name stays as it is,
+ * unless the node on which it began does not answer, and there is no leader. */
 enum addition_status addition_record(struct node *node, const struct addition *addition, uint64_t *obstacle);
 /* Give the uuid of a new merge group the first 12 bytes that all merge groups of this shard have. The first 8 are
  * equal in all shards. */

@@ -7,10 +7,10 @@
 #include "consensus/replica.h"
 #include "store/store.h"
 
-/* Filled in by its owner, who keeps it until the replica is closed. */
+/* The owner fills in this struct, and keeps it until the replica is closed. */
 struct fsm_snapshot {
-    struct store *store;        /* the live one */
-    struct store_config config; /* of the live store: new ones get the same */
+    struct store *store;        /* the live store */
+    struct store_config config; /* the live store's configuration, which new stores get, too */
     /* Memory that this process may use; 0: not known. A larger snapshot is not loaded, since the system could kill the
      * process without a message. */
     uint64_t memory_bytes;

@@ -31,7 +31,7 @@ struct group_settings {
     struct executor_settings executor;
     struct account *account;              /* executor_config.account */
     const struct store_tier_config *tier; /* borrowed; NULL: no tiering */
-    uint64_t memory_bytes;                /* that this process may use; 0: not known */
+    uint64_t memory_bytes;                /* the memory that this process may use, or 0 if it is not known */
     uint32_t batch_bytes_max, entry_bytes_max;
     uint64_t inflight_bytes_max, replies_bytes_max;
     uint64_t log_tail_bytes, wal_segment_bytes, space_reserve_bytes;
@@ -42,25 +42,25 @@ struct group_settings {
 /* What a group needs from its node. */
 struct group_hooks {
     void *ctx;
-    /* Send a frame to the replica of this group on node `peer`. False: the frame was dropped. */
+    /* Sends a frame to the replica of this group on node `peer`. Returns false if the frame was dropped. */
     bool (*send)(void *ctx, uint64_t peer, const struct iovec *pieces, unsigned n);
     /* Bytes sent to `peer` that the network has not taken yet. */
     uint64_t (*link_bytes)(void *ctx, uint64_t peer);
     /* Send all queued frames now: the group is about to be busy for a while. */
     void (*flush)(void *ctx);
-    /* The group's role, term or leader changed. */
+    /* Called when the group's role, term or leader has changed. */
     void (*changed)(void *ctx);
-    /* The group's members or their addresses changed. May be called while a frame is being received. */
+    /* Called when the group's members or their addresses have changed, perhaps while a frame is being received. */
     void (*servers_changed)(void *ctx);
-    /* Settings of the whole cluster have changed: store/settings.h. */
+    /* Called when settings of the whole cluster have changed (store/settings.h). */
     void (*settings_changed)(void *ctx);
-    /* Where a key belongs, seen from this group. NULL: it is the only group. */
+    /* Returns where a key belongs, seen from this group. The member is NULL if this is the only group. */
     enum executor_key_location (*find_key)(void *ctx, struct iovec key);
     const struct store_script_node *script_node; /* as in executor_config */
-    struct meter *meter; /* counts and times the commands of all groups; borrowed. NULL: nobody does */
+    struct meter *meter; /* counts and times the commands of all groups; borrowed, and may be NULL */
     /* Check whether this user (acl/user.h) may call the command from a script. Returns NULL, or the error text. */
     const char *(*check_user)(void *ctx, uint64_t user, const struct store_queued *call);
-    /* executor_config.compare_user */
+    /* Implements executor_config.compare_user. */
     enum executor_rules (*compare_user)(void *ctx, uint64_t user, uint16_t mark, uint64_t since_us);
 };
 
@@ -74,7 +74,7 @@ struct group_config {
      * does for damaged files. */
     bool gives_up;
     struct identity_config identity;
-    enum replica_founding founding; /* until replica_set_founding */
+    enum replica_founding founding; /* applies until replica_set_founding changes it */
     bool bootstraps_implicitly;     /* with an empty folder, this node does not wait for `lockstep init` */
     struct config_member self;      /* this node, and where it listens */
     struct group_settings settings;
@@ -90,7 +90,7 @@ void group_stop(struct group *group);
  * function returns. */
 void group_close(struct group *group, void (*closed)(void *ctx), void *ctx);
 
-/* A frame from another node. False: it is malformed. */
+/* Handles a frame from another node. Returns false if the frame is malformed. */
 bool group_receive(struct group *group, uint64_t from, uint64_t connection, const void *frame, size_t len);
 /* True if the group has used up its CPU share of this loop iteration, so that its frames should wait. */
 bool group_is_busy(const struct group *group);
@@ -137,14 +137,14 @@ struct executor *group_executor(struct group *group);
 struct replica *group_replica(struct group *group);
 struct known_nodes *group_known_nodes(struct group *group);
 struct feed *group_feed(struct group *group);
-const char *group_dir(const struct group *group);     /* its folder */
-const char *group_name(const struct group *group);    /* "": the cluster has no regions */
+const char *group_dir(const struct group *group);     /* the group's folder */
+const char *group_name(const struct group *group);    /* "" if the cluster has no regions */
 const uint8_t *group_uuid(const struct group *group); /* 16 bytes */
-/* The history id is 0 until this node knows it to be committed, and while below HISTORY_FEATURE_LEVEL. */
+/* Returns the history. Its id is 0 until this node knows it to be committed, and below HISTORY_FEATURE_LEVEL. */
 const struct history_id *group_history_id(const struct group *group);
 /* True if this node did not bootstrap the group, but learns from a leader who the members are. */
 bool group_is_joined(const struct group *group);
-/* 0 until the replica is open, and for NULL. */
+/* Returns the Raft term, or 0 if the replica is not open yet or `group` is NULL. */
 uint64_t group_term(const struct group *group);
 /* Name the group when a cluster without regions gets its first region (control/regions/naming.h). */
 void group_take_name(struct group *group, const char *name);

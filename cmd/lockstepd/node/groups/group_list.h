@@ -10,7 +10,7 @@
 
 struct group_list {
     struct {
-        unsigned number; /* of its folder, from 1 */
+        unsigned number; /* the number of the group's folder, from 1 */
         char name[CONFIG_REGION_MAX + 1];
     } groups[GROUPS_MAX]; /* the first group first */
     unsigned n;
@@ -25,7 +25,7 @@ enum group_list_status {
 };
 
 enum group_list_status group_list_read(const char *dir, struct group_list *list);
-/* Durable when it returns true. False: errno says why, and the old list is still there. */
+/* Writes the list durably. On failure it returns false and sets errno, and the old list is still there. */
 bool group_list_write(const char *dir, const struct group_list *list);
 /* True if the text `after` is the list `before`, but with other folders of `dir` for some groups. That is how an
  * operator puts back an older copy of a group. */

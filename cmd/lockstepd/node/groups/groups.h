@@ -15,19 +15,19 @@ struct groups_config {
     const struct config *config;
     struct log *log; /* all pointers are borrowed until the groups are closed */
     const struct node_dir *dir;
-    struct group_settings settings; /* of each group */
+    struct group_settings settings; /* the settings of each group */
     void *ctx;
-    /* A group's role, term, leader, members or their addresses changed. */
+    /* Called when a group's role, term, leader, members or their addresses have changed. */
     void (*changed)(void *ctx);
-    /* Settings of the whole cluster have changed; they are those of the first group. */
+    /* Called when settings of the whole cluster, which are those of the first group, have changed. */
     void (*settings_changed)(void *ctx);
-    /* Where a key belongs, seen from this group. Only asked if there are several. */
+    /* Returns where a key belongs, seen from this group. It is called only if there are several groups. */
     enum executor_key_location (*find_key)(void *ctx, const struct group *group, struct iovec key);
     const struct store_script_node *script_node; /* as in executor_config */
     struct meter *meter;                         /* as in group_hooks */
     /* Check whether this user (acl/user.h) may call the command from a script. Returns NULL, or the error text. */
     const char *(*check_user)(void *ctx, uint64_t user, const struct store_queued *call);
-    /* executor_config.compare_user */
+    /* Implements executor_config.compare_user. */
     enum executor_rules (*compare_user)(void *ctx, uint64_t user, uint16_t mark, uint64_t since_us);
     /* The next four are as in struct node_sessions. Node metrics travel on the links of the first group. */
     bool (*figures)(void *ctx, uint64_t peer, const void *frame, size_t len);

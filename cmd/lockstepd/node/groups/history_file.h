@@ -6,9 +6,9 @@
 
 #include "consensus/members/history_id.h"
 
-/* The result's id is 0 if the file is missing or damaged. */
+/* Returns the stored history. Its id is 0 if the file is missing or damaged. */
 struct history_id history_file_read(const char *dir);
-/* False: errno says why. */
+/* Stores the history. Returns false and sets errno on failure. */
 bool history_file_write(const char *dir, const struct history_id *history);
 
 #endif

@@ -12,7 +12,7 @@ struct read_barrier {
     uint64_t index; /* it is enough to apply this entry; UINT64_MAX: none is known yet */
 };
 
-/* A barrier for the present instant. */
+/* Returns a barrier for the present instant. */
 struct read_barrier read_barrier_begin(struct group *group);
 /* Poll this after each event. Without a quorum the result stays false. */
 bool read_barrier_is_passed(struct read_barrier *barrier, struct group *group);

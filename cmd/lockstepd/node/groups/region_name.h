@@ -7,9 +7,9 @@
 
 #define NAMING_LEVEL 9u
 
-/* Record the region's name, unless one exists. This node must lead. False: it is stopping, or out of memory. */
+/* Records the region's name, unless it has one. This node must lead. Returns false if stopping or out of memory. */
 bool naming_record(struct group *first, const char *region);
-/* False: the cluster has no regions, or began with them. */
+/* Finds the recorded name. Returns false if the cluster has no regions, or began with them. */
 bool naming_find(struct group *first, char region[REGION_NAME_MAX + 1]);
 
 #endif

@@ -13,9 +13,9 @@ unsigned routing_find(struct node *node, struct iovec key);
 unsigned routing_find_with_rules(struct node *node, struct iovec key, unsigned *rules);
 /* Whether the key belongs to `group`, to another group, or to a group that this node does not have. */
 enum executor_key_location routing_locate(struct node *node, const struct group *group, struct iovec key);
-/* The rules (store/merge.h) and the length of the merge prefix that the key belongs to; 0: it belongs to none. */
+/* Returns the rules (store/merge.h) of the key's merge prefix, and sets its length. Returns 0 if the key has none. */
 unsigned routing_merge_rules(struct node *node, struct iovec key, size_t *prefix_len);
-/* Find a region's merge group that has not opened this merge prefix, by this node's replica. NULL: all have. */
+/* Returns a merge group that has not opened this merge prefix, by this node's replica, or NULL if all have. */
 struct group *routing_find_unopened(struct node *node, struct iovec prefix);
 
 enum routing_state {
@@ -30,7 +30,7 @@ struct routing_row {
     const char *group;   /* the owner's name, or the word for the rules; borrowed until `each` returns */
     enum routing_state state;
 };
-/* The row of group `from` that decides about a key, if it names a group that the cluster does not have. */
+/* Finds the row of group `from` that decides about a key. Returns true if it names a group that the cluster lacks. */
 bool routing_find_missing(struct node *node, struct group *from, struct iovec key, struct store_prefix *row);
 /* True if this node refuses the keys of some prefix, since it lacks their group. False while its copies lag. */
 bool routing_lacks_group(struct node *node);

@@ -21,19 +21,19 @@ struct share {
      * applying gets two thirds of an iteration. Otherwise they would lag for as long as all regions are busy. */
     bool keeps_up;
     /* public, read only */
-    uint64_t taken_us[SHARE_KINDS]; /* since the start */
+    uint64_t taken_us[SHARE_KINDS]; /* the time used since the start */
     uint64_t turn_us_max;           /* the most taken in one iteration, of both kinds together, since share_reset */
     /* private */
-    uint64_t reset_us;            /* taken before share_reset */
-    int64_t left_us[SHARE_KINDS]; /* in this iteration; below 0: the last unit of work overran the share */
-    uint64_t turn_us;             /* taken in this iteration */
+    uint64_t reset_us;            /* the time used before share_reset */
+    int64_t left_us[SHARE_KINDS]; /* the time left in this iteration; negative if the last unit of work overran */
+    uint64_t turn_us;             /* the time used in this iteration */
 };
 
 /* Begin a loop iteration. Each kind gets a quarter of the previous one's `busy_us`, unless `keeps_up` is set. */
 void share_renew(struct share *share, uint64_t busy_us);
 bool share_is_left(const struct share *share, enum share_kind kind);
 void share_take(struct share *share, enum share_kind kind, uint64_t us);
-/* Taken since share_reset. */
+/* Returns the time used since share_reset. */
 uint64_t share_taken_us(const struct share *share);
 void share_reset(struct share *share);
 

@@ -6,9 +6,9 @@
 
 #include "cmd/lockstepd/node/inherited/lines.h"
 
-/* `text` is "" if there is no file, or if it can't be understood. */
+/* Reads the file into `text`, which is "" if there is no file, or if it can't be understood. */
 void inherited_cache_read(const char *folder, char text[LINES_BYTES]);
-/* False: errno says why. */
+/* Writes the file. Returns false and sets errno on failure. */
 bool inherited_cache_write(const char *folder, const char *text);
 /* Gives `config` the cached value of each setting that it does not name. Call it once, before the loop runs. */
 void inherited_cache_apply(struct config *config, const char *folder);

@@ -18,7 +18,7 @@
 #define INHERITED_LEVEL 12u
 #define INHERITED_RECORD_PREFIX "options-of-node-"
 
-/* Embedded by the node. */
+/* The node embeds this struct. */
 struct inherited {
     /* private */
     struct config *config;
@@ -27,18 +27,18 @@ struct inherited {
     char cached[LINES_BYTES];             /* what cache.h holds */
     uint64_t fresh_us, keeps_up_until_ms; /* the latest replica_fresh_us, and for how long its advance counts */
     bool keeps_defaults, has_ticked;
-    bool cache_is_stale;       /* its last write has failed */
-    uint64_t next_cache_ms;    /* when that is tried again */
-    unsigned n_rewrites;       /* of the configuration, when `named` was made */
-    uint64_t digest;           /* of the settings and members, when there was last nothing to do */
-    uint64_t next_ms;          /* no write is submitted again before */
-    uint64_t differs_since_ms; /* 0: no member differs */
+    bool cache_is_stale;       /* the last write of the cache has failed */
+    uint64_t next_cache_ms;    /* when that write is retried */
+    unsigned n_rewrites;       /* how often the configuration had been rewritten when `named` was made */
+    uint64_t digest;           /* the digest of the settings and members when there was last nothing to do */
+    uint64_t next_ms;          /* no write is submitted again before this time */
+    uint64_t differs_since_ms; /* since when a member differs, or 0 if none does */
     struct config_difference found;
 };
 
 /* `config` and `folder`, that of the first group, are borrowed. */
 void inherited_init(struct inherited *inherited, struct config *config, const char *folder);
-/* Call it every 100 ms or so. True: the configuration has changed. */
+/* Call it every 100 ms or so. Returns true if the configuration has changed. */
 bool inherited_tick(struct inherited *inherited, struct group *first, uint64_t now_ms);
 /* True if the node's copy of the first group follows the leader's, so that a tick takes the cluster's settings. */
 bool inherited_keeps_up(struct inherited *inherited, struct group *first, uint64_t now_ms);

@@ -26,7 +26,7 @@ enum lines_mark {
 /* The flag with the members' hosts and client ports, all separated by blanks. It comes with inherited ports. */
 #define LINES_MEMBERS "members"
 
-/* False: there is no such line. `value` may be NULL. */
+/* Finds the line with this mark and name, or returns false if there is none. `value` may be NULL. */
 bool lines_find(struct iovec text, enum lines_mark mark, const char *name, char value[LINES_VALUE_BYTES]);
 void lines_add(char text[LINES_BYTES], enum lines_mark mark, const char *name, const char *value);
 
@@ -34,7 +34,7 @@ void lines_add(char text[LINES_BYTES], enum lines_mark mark, const char *name, c
 const struct config_option *lines_next_option(const struct config_option *option);
 /* The name of the replicated setting that has the cluster's value of the option. */
 void lines_setting_name(const struct config_option *option, char name[STORE_SETTING_NAME_MAX]);
-/* The cluster's value, and "" if it has none or the default. */
+/* Gets the cluster's value of the option, or "" if the cluster has none or the default. */
 void lines_stored_value(const struct store *store, const struct config_option *option, char value[LINES_VALUE_BYTES]);
 /* Adds the flag LINES_MEMBERS, without the member of this id. */
 void lines_add_members(char text[LINES_BYTES], const struct replica_info *info, uint64_t except);

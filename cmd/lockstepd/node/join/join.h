@@ -18,18 +18,18 @@
 /* Format a member's answer to a joining node, with the first group first. Returns its length. */
 size_t join_format(const struct config *config, const struct config_group *groups, unsigned n,
                    char text[JOIN_TEXT_MAX]);
-/* Copy the values of a member's answer into `config`. False: the answer is malformed. */
+/* Copies the values of a member's answer into `config`. Returns false if the answer is malformed. */
 bool join_parse(const char *text, struct config *config);
-/* Fill in the cluster's groups and settings, if this node has joined before or is told to join now; or
- * the id of the cluster, if it begins a secondary shard. Asks for up to
- * `patience_s` seconds. False: `error` (CONFIG_ERROR_MAX bytes) says what to do. */
+/* Fills in the cluster's groups and settings if this node has joined before or is told to join now, or the cluster's id
+ * if it begins a secondary shard. Asks for up to `patience_s` seconds. On failure it returns false, and `error`
+ * (CONFIG_ERROR_MAX bytes) says what to do. */
 bool join_prepare(struct config *config, struct node_dir *dir, unsigned patience_s, char *error);
-/* For spares: join through the member at this HOST:PORT. This and the next ask once, and fail like join_prepare. */
+/* Joins a spare through the member at HOST:PORT. This and join_ask_settings ask once, and fail like join_prepare. */
 bool join_at(struct config *config, struct node_dir *dir, const char *address, char *error);
-/* Asks the node that `join` or `shard-of` names for the settings that this one inherits (node/inherited/lines.h).
- * One of the two must be set. False: `error` says why there is no answer. */
+/* Asks the node that `join` or `shard-of` names for the settings that this one inherits (node/inherited/lines.h). One
+ * of the two must be set. Without an answer it returns false, and `error` says why. */
 bool join_ask_settings(const struct config *config, char *text, size_t capacity, char *error);
-/* The peer port of the node that the option join names. */
+/* Asks the node that the option `join` names for its peer port. */
 bool join_ask_peer_port(const struct config *config, unsigned *port, char *error);
 
 #endif

@@ -18,7 +18,7 @@
 /* The prefix of a command's error reply if the cluster refuses to admit the node. */
 #define PROFILE_NOT_ADMITTED "ERR not admitted: "
 
-/* The cluster's decision on the profile that the node sent earlier. All zero: there is no decision yet. */
+/* The cluster's decision on the profile that the node sent earlier. It is all zero until there is a decision. */
 struct join_decision {
     uint64_t admitted;                   /* this process may link to the members (joining_node.h) */
     char refusal[PROFILE_REFUSAL_BYTES]; /* for the node's log */
@@ -44,28 +44,28 @@ enum profile_safeguard {
 
 struct profile {
     char magic[8];
-    uint64_t id;            /* 0: it is a spare */
+    uint64_t id;            /* the node's id, or 0 for a spare */
     uint64_t process;       /* as profile_process gives it */
     uint64_t waits;         /* 1: the node waits to be admitted (joining_node.h); else 0 */
     uint64_t data_bytes;    /* how much data the node can hold, in all groups together */
-    uint64_t disk_bytes;    /* free, above its disk-reserve */
-    uint32_t feature_level; /* the highest that it understands */
+    uint64_t disk_bytes;    /* the free disk space above the node's disk-reserve */
+    uint32_t feature_level; /* the highest level that the node understands */
     uint32_t safeguards;
-    char cluster_name[72];          /* "": its configuration leaves that to the cluster */
+    char cluster_name[72];          /* "" if the node's configuration leaves the name to the cluster */
     uint8_t token_key[PROOF_BYTES]; /* this key and the proofs are zero if the node lacks the secret */
     uint8_t password_proof[PROOF_BYTES];
     uint8_t token_proof[PROOF_SIGNATURE_BYTES];
 };
 
-/* Both return false if the bytes are not a message of that kind. */
+/* These decode a message, or return false if the bytes are not a message of that kind. */
 bool challenge_decode(const void *bytes, size_t len, struct challenge *challenge);
 bool profile_decode(const void *bytes, size_t len, struct profile *profile);
 
 /* A random number that distinguishes this process from others at its address. Its lowest byte is not 0. */
 uint64_t profile_process(void);
-/* Bits of enum profile_safeguard. */
+/* Returns this node's safeguards, as bits of enum profile_safeguard. */
 uint32_t profile_safeguards(const struct config *config);
-/* Returns "" if the configuration names no cluster, so that the node adopts the cluster's name. */
+/* Returns the configured cluster name, or "" if there is none, so that the node adopts the cluster's name. */
 const char *profile_cluster_name(const struct config *config);
 /* Returns this node's profile, without proofs. `budget` was filled in by capacity_measure. */
 struct profile profile_describe(const struct config *config, const struct memory_budget *budget);

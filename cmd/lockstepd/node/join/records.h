@@ -13,9 +13,9 @@
 /* The `requirepass` of the first shard's members (join/protection.h), as config/password.h has it. */
 #define RECORD_PASSWORD RECORD_SHARED "password"
 
-#define RECORD_BYTES 128u /* of a name or a text, with its NUL */
+#define RECORD_BYTES 128u /* the size of a name or a text, with its NUL */
 
-/* Returns false, and "" in `text`, if there is no such record. */
+/* Reads a record into `text`. If there is no such record, returns false and sets `text` to "". */
 bool records_read(struct group *first, const char *name, char text[RECORD_BYTES]);
 bool records_is(struct group *first, const char *name, const char *text);
 /* Submit a write of the record unless it has this text. Any node may call it. The write may be lost: poll

@@ -11,8 +11,7 @@
 #include "cmd/lockstepd/node/join/records.h"
 #include "net/tls/tls.h"
 
-/* Prefixes of record names; the TLS key's id follows. The value is the removed node's name, or REMOVED_CERTS_ALLOWED.
- */
+/* These prefixes and a TLS key's id name a record. Its value is the removed node's name, or REMOVED_CERTS_ALLOWED. */
 #define REMOVED_CERTS_PENDING "pending-key-"
 #define REMOVED_CERTS_SHARED RECORD_SHARED "key-"
 #define REMOVED_CERTS_ALLOWED "allowed"
@@ -20,7 +19,7 @@
 #define REMOVED_CERTS_REFUSAL                                                                                          \
     "its certificate is that of a removed node: run `lockstep member allow`, or make a new key"
 
-/* Get the TLS key id that a current or former member has recorded. False: it has recorded none. */
+/* Gets the TLS key id that a current or former member has recorded. Returns false if it has recorded none. */
 bool removed_certs_of_node(struct group *first, uint64_t id, char key[TLS_KEY_ID_BYTES]);
 /* Record this node's TLS key and allow it, since an operator has admitted the node with it. Call it periodically. */
 void removed_certs_tick(struct group *first, const struct config *config);

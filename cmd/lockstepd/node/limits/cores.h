@@ -6,7 +6,7 @@
 
 /* The cores that this process may use, by its affinity and its cgroups. */
 uint64_t cores_available(void);
-/* The default of `io-threads`, which counts the executing thread. */
+/* Returns the default of `io-threads`, which counts the executing thread. */
 uint32_t cores_io_threads(uint64_t cores);
 
 #endif

@@ -10,8 +10,8 @@
  * snapshots that are written, read and sent, and those of the event loop and of DESCRIPTORS_INCLUDED_THREADS threads
  * for clients. */
 #define DESCRIPTORS_OWN 320u
-/* What each further group adds: a connection to and one from at most 30 nodes (node/linked.h), and files. Unknown nodes
- * on the peer port count for the first group only. */
+/* What each further group adds: a connection to and one from at most 30 nodes (node/links/linked.h), and files. Unknown
+ * nodes on the peer port count for the first group only. */
 #define DESCRIPTORS_GROUP 96u
 #define DESCRIPTORS_INCLUDED_THREADS 8u
 #define DESCRIPTORS_PER_THREAD 5u /* for each thread beyond DESCRIPTORS_INCLUDED_THREADS */
@@ -19,12 +19,12 @@
 
 /* What a node with this number of groups needs for itself. */
 uint32_t descriptors_own(unsigned n_groups);
-/* How many clients fit under a limit of open files; at most `wanted`. 0: fewer than DESCRIPTORS_CLIENTS_MIN. */
+/* Returns how many clients fit under the limit, at most `wanted`, or 0 if fewer than DESCRIPTORS_CLIENTS_MIN do. */
 uint32_t descriptors_clients(uint64_t limit, uint32_t own, uint32_t wanted);
-/* Raises the limit of this process as far as the system allows, and lowers config->maxclients to what fits. Says in the
- * log what it has lowered. False: the limit is too low for a node, which the log says. */
+/* Raises the limit of this process as far as the system allows, and lowers config->maxclients to what fits. Logs what
+ * it has lowered. If the limit is too low for a node, logs that and returns false. */
 bool descriptors_prepare(struct config *config, unsigned n_groups);
-/* After descriptors_prepare: the descriptors missing for maxclients plus `further` connections to other shards. */
+/* Returns how many descriptors are missing for maxclients and `further` links to shards, after descriptors_prepare. */
 uint64_t descriptors_lacking(const struct config *config, uint32_t further);
 
 #endif

@@ -4,14 +4,14 @@
 
 #include "cmd/lockstepd/node/limits/memory_budget.h"
 
-/* The smallest of the machine's memory, the limits of the process's cgroup and of those above it (versions 1 and 2),
- * and the process's resource limits. Call it at the start: what the process uses already is left out of resource
+/* Finds the smallest of the machine's memory, the limits of the process's cgroup and of those above it (versions 1 and
+ * 2), and the process's resource limits. Call it at the start: what the process uses already is left out of resource
  * limits. */
 void machine_memory_find(struct memory_budget *budget);
-/* Read the limits again, in case the container or machine was resized. `root`: see cgroup.h. True: `bytes` changed. */
+/* Reads the limits again, in case of a resize. `root` is as in cgroup.h. Returns true if `bytes` has changed. */
 bool machine_memory_refresh(struct memory_budget *budget, const char *root);
-/* Bytes of the process that count against the budget now. Without /proc, or a free file descriptor: `data_bytes` and
- * the C library's heap. */
+/* Returns the bytes of the process that count against the budget now. Without /proc or a free file descriptor, it
+ * returns `data_bytes` plus the C library's heap. */
 uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t data_bytes);
 /* Bytes that count against the budget although they are not resident, such as most of each thread's stack. */
 uint64_t machine_memory_untouched(const struct memory_budget *budget);

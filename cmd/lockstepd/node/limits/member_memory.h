@@ -15,8 +15,8 @@
 
 struct member_bound {
     uint64_t id;
-    uint64_t bytes;      /* of memory, for each group */
-    uint64_t tier_bytes; /* of cold values, for all groups; 0: it has no tiering */
+    uint64_t bytes;      /* the member's memory for each group */
+    uint64_t tier_bytes; /* its space for cold values of all groups, or 0 without tiering */
 };
 
 /* The datasets of all groups together. */
@@ -36,7 +36,7 @@ struct member_least {
 };
 #define MEMBER_LEAST_NONE ((struct member_least){.resident_free = INT64_MAX, .peak_free = INT64_MAX})
 
-/* Embedded by the node. */
+/* The node embeds this struct. */
 struct member_memory {
     /* public */
     struct member_bound own;
@@ -45,7 +45,7 @@ struct member_memory {
     uint64_t next_ms; /* the bound is not stored again before this time */
 };
 
-/* This node can hold `bytes` of data in each group (memory_budget_data). */
+/* Initialises `m` for a node that can hold `bytes` of data in each group (memory_budget_data). */
 void member_memory_init(struct member_memory *m, uint64_t id, uint64_t bytes);
 /* `first` is the first group, which has the cluster's settings. Lowers `*least` to the voters of `voting`; it starts
  * as MEMBER_LEAST_NONE. */

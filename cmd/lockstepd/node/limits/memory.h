@@ -11,7 +11,7 @@
 
 struct node;
 
-/* Embedded by the node. */
+/* The node embeds this struct. */
 struct node_memory {
     /* public */
     struct account account;
@@ -28,8 +28,7 @@ struct node_memory {
     struct group_memory {
         bool is_known;        /* this node receives the group's writes */
         uint64_t claim_bytes; /* the group's limit when is_known was last true; 0: it never was */
-        /* The group's part of least.credit_bytes. All other amounts here leave it out, so they are amounts of memory.
-         */
+        /* The group's part of least.credit_bytes. All other amounts here leave it out, and count only memory. */
         uint64_t credit_bytes;
         uint64_t limit_bytes;
         /* The next seven were measured when the group last had a dataset. */
@@ -47,7 +46,7 @@ struct node_memory {
     uint64_t refresh_ms;             /* when the budget is read again */
     struct member_least least;       /* the voter that can hold the least data */
     uint64_t told_limit, told_least; /* the values that were logged last */
-    bool lacks_space;                /* see node_memory_start */
+    bool lacks_space; /* a resource limit leaves no room for data beside the stacks (node_memory_start) */
 };
 
 void node_memory_init(struct node_memory *memory, struct node *node, unsigned n_groups);
@@ -66,7 +65,7 @@ void node_memory_enforce(struct node_memory *memory);
 void node_memory_iteration_end(struct node_memory *memory);
 /* Version 0.1.0 had no default limit, and stored no settings. If its data exceeds today's default, `maxmemory` becomes
  * what fits into memory at all, and the cluster keeps that value when its feature level is raised. Call it before
- * writes are admitted. True: the configuration has changed. */
+ * writes are admitted. Returns true if the configuration has changed. */
 bool node_memory_inherit(struct node_memory *memory);
 /* Log the limit for data, unless the same limit was logged before. */
 void node_memory_log_limit(struct node_memory *memory);

@@ -7,18 +7,18 @@
 
 struct memory_budget {
     uint64_t bytes;
-    const char *from;      /* what sets it, for the log: "this machine", "the cgroup", "ulimit -v", "ulimit -d" */
-    bool counts_mappings;  /* it is a resource limit: memory counts also if it was never touched */
+    const char *from; /* what sets the budget, for the log: "this machine", "the cgroup", "ulimit -v", "ulimit -d" */
+    bool counts_mappings;  /* the budget is a resource limit, so even untouched memory counts */
     uint64_t rlimit_bytes; /* what the resource limits left at the start; UINT64_MAX: there are none */
     const char *rlimit_name;
-    bool rlimit_is_data;  /* it is ulimit -d */
+    bool rlimit_is_data;  /* the resource limit is ulimit -d */
     uint64_t rlimit_used; /* bytes that counted against the limit at the start */
     /* The owner sets the remaining fields. */
-    unsigned n_sharing; /* nodes that share the machine or the cgroup equally; 0: one */
+    unsigned n_sharing; /* the nodes that share the machine or the cgroup equally; 0 counts as 1 */
     unsigned n_groups;
     unsigned n_io_threads; /* not counting the thread that executes commands */
     uint64_t buffer_bytes; /* the most memory that one group's log takes */
-    uint64_t entry_bytes;  /* of the largest entry */
+    uint64_t entry_bytes;  /* the size of the largest entry */
 };
 
 /* The parts of the budget. Limits of data are as store_memory

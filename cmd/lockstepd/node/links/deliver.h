@@ -8,9 +8,9 @@
 /* The channel for job commands (control/jobs/calls.h). They concern the node, so a retired group carries them, too. */
 #define JOBS_CHANNEL 11u
 
-/* Dispatch a frame, which must not be empty, by the channel in its first byte. False: the frame is malformed. */
+/* Dispatches a frame, which must not be empty, by the channel in its first byte. Returns false if it is malformed. */
 bool deliver_frame(const struct node_links_config *to, uint64_t peer, uint64_t connection, struct iovec frame);
-/* A part of a large frame has arrived. */
+/* Call when a part of a large frame has arrived. */
 void deliver_arriving(const struct node_links_config *to, uint64_t peer);
 void deliver_state(const struct node_links_config *to, uint64_t peer, bool connected);
 

@@ -13,7 +13,7 @@ struct handover_frame {
 };
 
 struct handover_frame handover_request(uint64_t term);
-/* False: the frame is malformed. */
+/* Handles a member's request. Returns false if the frame is malformed. */
 bool handover_receive(struct replica *replica, const void *frame, size_t len);
 
 #endif

@@ -44,11 +44,10 @@ struct link_handshake {
 /* The prefix of the refusal sent to a node that comes back without its data. */
 #define HANDSHAKE_LOST_DATA "its data directory is not the one it had"
 
-/* The hello that this node sends to node `peer`; 0: to any node. */
+/* Returns the hello that this node sends to node `peer`, or to any node if `peer` is 0. */
 struct hello handshake_own_hello(const struct link_handshake *handshake, uint64_t peer);
-/* Check the bytes of a hello. `expected_id` is the node that was dialled, 0 if the other node dialled. Returns NULL and
- * fills in `hello`, or returns why it is refused: a sentence for the other node's operator, valid until the next call.
- */
+/* Checks the bytes of a hello. `expected_id` is the node that was dialled, or 0 if the other node dialled. Returns NULL
+ * and fills in `hello`, or returns a refusal for the other node's operator, valid until the next call. */
 const char *handshake_check_hello(struct link_handshake *handshake, uint64_t expected_id, const void *bytes, size_t len,
                                   struct hello *hello);
 /* Check that the TLS certificate belongs to the node that this hello names. It must be for "node-ID",
@@ -63,8 +62,8 @@ bool handshake_is_member(const struct link_handshake *handshake, uint64_t id);
  * now. `answer` is the node that answered at the member's address (copy 0: none yet). */
 bool handshake_verify_caller(struct link_handshake *handshake, const struct known_node *caller,
                              const struct known_node *answer);
-/* Node `id` has refused this node with the text `why`. Returns true if it has proved its identity and says that this
- * node was removed. `*words` gets the part of the text that is meant for operators. */
+/* Reads the text `why` with which node `id` has refused this node. Returns true if that node has proved its identity
+ * and says that this node was removed. `*words` gets the part of the text that is meant for operators. */
 bool handshake_says_removed(const struct link_handshake *handshake, uint64_t id, const char *why, const char **words);
 /* Refuse a node because its group was lost. `witness` has recorded that. The text is valid until the next call. */
 const char *handshake_refuse_lost(struct link_handshake *handshake, struct group *witness);
@@ -75,13 +74,12 @@ bool handshake_says_lost(const char *why, struct known_node *by, const char **wo
 enum bootstrap_claim handshake_claim(const struct link_handshake *handshake, const struct hello *hello);
 /* What the hello of a node that has dialled reveals about its group's history (twin.h). */
 struct twin_witness handshake_witness(const struct link_handshake *handshake, const struct hello *hello);
-/* Like handshake_witness for a refusal by node `id`. For other kinds of refusal, history is 0 and `*words` unchanged.
- */
+/* Like handshake_witness, for a refusal by node `id`. Other kinds of refusal give history 0, and leave `*words`. */
 struct twin_witness handshake_witness_of_refusal(const struct link_handshake *handshake, uint64_t id, const char *why,
                                                  const char **words);
-/* The address at which a server accepts connections of other nodes. If the configuration file names the server, the
- * address in the file is used, so that an address can change. Otherwise it is the one in the replicated configuration.
- * False: that one is malformed. */
+/* Finds the address at which a server accepts connections of other nodes. If the configuration file names the server,
+ * the file's address is used, so that an address can change. Otherwise the address in the replicated configuration is
+ * used; if that is malformed, this returns false. */
 bool handshake_address(const struct link_handshake *handshake, const struct replica_server *server,
                        struct config_member *member);
 

@@ -24,33 +24,33 @@ struct known_nodes;
 enum known_nodes_status {
     KNOWN_NODES_OK,
     KNOWN_NODES_NEW,      /* this node or this copy was not met before */
-    KNOWN_NODES_OTHER,    /* it had another disk */
+    KNOWN_NODES_OTHER,    /* the node had another disk */
     KNOWN_NODES_REPLACED, /* a newer copy was met before */
     KNOWN_NODES_DAMAGED,  /* the file can't be trusted, or has a newer format */
-    KNOWN_NODES_IO,       /* it can't be read or written: errno */
+    KNOWN_NODES_IO,       /* the file can't be read or written; errno says why */
     KNOWN_NODES_NO_MEMORY
 };
 
-/* Read the file of `dir`, which is borrowed; without one nobody is known. Not OK: `error` (KNOWN_NODES_ERROR_MAX bytes)
- * says what to do. */
+/* Reads the file of `dir`, which is borrowed. Without a file no node is known. On failure, `error`
+ * (KNOWN_NODES_ERROR_MAX bytes) says what to do. */
 enum known_nodes_status known_nodes_open(struct known_nodes **known, const char *dir, const uint8_t cluster[16],
                                          char *error);
 void known_nodes_free(struct known_nodes *known);
 struct known_node {
     uint64_t id;
-    uint32_t copy; /* of the group on that node: 1, 2, ... */
+    uint32_t copy; /* the number of that node's copy of the group: 1, 2, ... */
     uint64_t incarnation;
 };
 /* Compare a node's claimed identity with the record. Returns OK, NEW, OTHER or REPLACED, and changes nothing. */
 enum known_nodes_status known_nodes_check(const struct known_nodes *known, const struct known_node *node);
-/* Like known_nodes_check, but records a NEW node. OK: its disk is the recorded one, also on stable storage. If the
- * table is full, it drops ids for which `is_needed` is false. NO_MEMORY: there are more than KNOWN_NODES_MAX others.
- * IO with EINPROGRESS: the record is still being written, so call it again later. */
+/* Like known_nodes_check, but records a NEW node. Returns OK if the node's disk is the recorded one, also on stable
+ * storage. A full table drops ids for which `is_needed` is false; with more than KNOWN_NODES_MAX others the result is
+ * NO_MEMORY. Returns IO with EINPROGRESS while the record is being written: call it again later. */
 enum known_nodes_status known_nodes_meet(struct known_nodes *known, const struct known_node *node,
                                          bool (*is_needed)(void *ctx, uint64_t id), void *ctx);
 /* True if no other node was ever met. This node may then have the only replica. */
 bool known_nodes_is_empty(const struct known_nodes *known);
-/* The newest copy of a node that was met; 0: none. */
+/* Returns the newest copy of a node that was met, or 0 if none was. */
 uint32_t known_nodes_copy(const struct known_nodes *known, uint64_t id);
 
 #endif

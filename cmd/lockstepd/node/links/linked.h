@@ -11,10 +11,10 @@
 
 #define LINKED_MAX (2u * REPLICA_SERVERS_MAX)
 
-/* A node has come back under its old id without the data that it had. */
+/* Says which node has come back under its old id without the data that it had. */
 enum lost_data {
     LOST_DATA_NONE,
-    LOST_DATA_HERE, /* this node: the other one says so */
+    LOST_DATA_HERE, /* this node, as the other node reports */
     LOST_DATA_THERE /* the other node */
 };
 
@@ -22,22 +22,22 @@ struct linked {
     uint64_t id;
     bool is_stranger;
     bool is_dialled;
-    struct config_member address; /* of a stranger */
+    struct config_member address; /* a stranger's address */
     uint64_t until_ms;            /* the link is dropped then, or when it breaks; 0: it stays */
     struct known_node caller;     /* who connected to this node under this id; copy 0: nobody */
     struct known_node answer;     /* who answered at the node's address; copy 0: nobody */
     uint64_t history;             /* the history id in the hello of `caller`; 0: unknown */
-    uint32_t feature_level;       /* the highest that `answer` understands */
+    uint32_t feature_level;       /* the highest level that `answer` understands */
     uint32_t takes;               /* the channels that `answer` understands: enum hello_channels */
-    unsigned sentinel_port;       /* of `answer`; 0: none */
-    unsigned redirect_port;       /* of `answer`; 0: none */
-    uint32_t process;             /* of `answer`, while the link is up; 0: unknown */
-    uint64_t other_since_ms;      /* since when another process with its data has called again and again */
-    uint64_t other_ms;            /* when that last called; 0: never */
+    unsigned sentinel_port;       /* the Sentinel port of `answer`, or 0 if it has none */
+    unsigned redirect_port;       /* the redirect port of `answer`, or 0 if it has none */
+    uint32_t process;             /* the process of `answer` while the link is up, or 0 if it is unknown */
+    uint64_t other_since_ms;      /* since when another process with the node's data keeps connecting */
+    uint64_t other_ms;            /* when that process last connected, or 0 if it never has */
     bool counts;                  /* frames from `caller` are accepted */
-    bool says_lost;               /* it refuses this node, since the group was lost */
-    bool was_heard;               /* it has accepted or refused this node */
-    bool objects;                 /* it refuses this node, and may have data that this node has lost */
+    bool says_lost;               /* the node refuses this one, since the group was lost */
+    bool was_heard;               /* the node has accepted or refused this one */
+    bool objects;                 /* the node refuses this one, and may have data that this one has lost */
     enum lost_data lost_data;
     char refusal[HELLO_REASON_BYTES]; /* why the node refuses this one; "": it does not */
 };
@@ -47,9 +47,9 @@ struct linked_nodes {
     unsigned n;
 };
 
-/* NULL: there is no such node. */
+/* Returns the node's entry, or NULL if it has none. */
 struct linked *linked_find(struct linked_nodes *nodes, uint64_t id);
-/* Returns NULL if the table is full. */
+/* Adds an entry and returns it, or returns NULL if the table is full. */
 struct linked *linked_add(struct linked_nodes *nodes, uint64_t id);
 void linked_remove(struct linked_nodes *nodes, struct linked *linked);
 struct known_node linked_identity(const struct hello *hello);

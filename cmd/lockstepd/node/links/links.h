@@ -18,8 +18,8 @@ struct node_links;
 struct node_links_config {
     uv_loop_t *loop;
     const struct config *config;
-    struct group *group; /* whose frames the links carry */
-    struct group *first; /* of the node: it has the cluster's settings */
+    struct group *group; /* the group whose frames the links carry */
+    struct group *first; /* the node's first group, which has the cluster's settings */
     bool is_placeholder; /* `group` is only a placeholder (groups/lost/placeholder.h): no node may link to it */
     bool is_in_further_shard;
     struct restarts *restarts;        /* borrowed until node_links_free */
@@ -27,7 +27,7 @@ struct node_links_config {
     /* Links of several groups share the peer port. One of them listens, and passes a new connection on to the links of
      * the group that the connection is for; `links_of` returns NULL if this node has no such group. */
     bool shares_port;                                                  /* the links of another group listen */
-    struct node_links *(*links_of)(void *ctx, const uint8_t uuid[16]); /* NULL: there is one group */
+    struct node_links *(*links_of)(void *ctx, const uint8_t uuid[16]); /* NULL if there is only one group */
     /* If the group with this uuid was lost and replaced, returns a group that has recorded the loss; otherwise NULL.
      * Must be set if links_of is. */
     struct group *(*find_witness)(void *ctx, const uint8_t uuid[16]);
@@ -42,12 +42,12 @@ struct node_links_config {
     void (*log)(void *ctx, int level, const char *text);
     /* Called with a member's node metrics (observe/node_metrics.h). Returns false if the frame is malformed. */
     bool (*figures)(void *ctx, uint64_t peer, const void *frame, size_t len);
-    /* Called with a frame about blocked clients (waiter_message.h) or subscribers (node/subscriber_counts.h). False:
-     * malformed. */
+    /* Called with a frame about blocked clients (waiter_message.h) or subscribers (node/subscriber_counts.h). Returns
+     * false if the frame is malformed. */
     bool (*waiter)(void *ctx, uint64_t peer, const void *frame, size_t len);
     /* As peers_config.query. Optional. */
     size_t (*query)(void *ctx, const void *frame, size_t len, const struct tls *tls, void *answer);
-    /* The link to a node came up or went down. */
+    /* Called when the link to a node has come up or gone down. */
     void (*linked)(void *ctx, uint64_t peer, bool connected);
 };
 
@@ -62,16 +62,16 @@ void node_links_share_port(struct node_links *links, struct peers *(*owner)(void
 /* Call it at the end of a loop iteration. Dials nodes that have connected and are new here. If the replicated
  * configuration `changed`, adds and drops links, and dials members at their new addresses. */
 void node_links_update(struct node_links *links, bool changed);
-/* False: the frame was dropped. */
+/* Sends a frame to `peer`. Returns false if the frame was dropped. */
 bool node_links_send(struct node_links *links, uint64_t peer, const struct iovec *pieces, unsigned n);
 /* Send a frame of node metrics to all members whose version understands it. */
 void node_links_broadcast(struct node_links *links, const void *frame, size_t len);
-/* Send a frame about waiting clients, subscribers, a job or a handover. False: the member is not connected, or its
- * version takes no such frames. */
+/* Sends a frame about blocked clients, subscribers, a job or a handover. Returns false if the member is not connected,
+ * or its version takes no such frames. */
 bool node_links_send_waiter(struct node_links *links, uint64_t peer, struct iovec frame);
 /* Notify the members at once that this node restarts, and also those that are linked later. */
 void node_links_announce_restart(struct node_links *links);
-/* The port in the member's last hello. 0: it has no such port, or was not linked since this node started. */
+/* These return the port in the member's last hello, or 0 if it has none or was not linked since this node started. */
 unsigned node_links_sentinel_port(struct node_links *links, uint64_t peer);
 unsigned node_links_redirect_port(struct node_links *links, uint64_t peer);
 /* Bytes sent to `peer` that the network has not taken yet. */

@@ -23,7 +23,7 @@ enum attempt_stage { ATTEMPT_NEW, ATTEMPT_CLAIMING, ATTEMPT_DUE, ATTEMPT_VOTING,
 /* In ascending order of precedence. */
 enum attempt_course {
     ATTEMPT_GOES_ON,
-    ATTEMPT_RETRIES, /* with the same batch */
+    ATTEMPT_RETRIES, /* the same batch gets another attempt */
     ATTEMPT_REROUTES /* all requests are routed again, since some have to wait or to take another way */
 };
 enum part_state { PART_NONE, PART_CLAIMING, PART_GRANTED, PART_ASKED, PART_FAILED, PART_VOTED };
@@ -31,52 +31,52 @@ enum part_state { PART_NONE, PART_CLAIMING, PART_GRANTED, PART_ASKED, PART_FAILE
 /* What the coordinator knows of one participant. */
 struct attempt_part {
     enum part_state state;
-    unsigned slot; /* for which it waits; KEY_SLOTS: none */
+    unsigned slot; /* the slot for which the participant waits, or KEY_SLOTS for none */
     uint64_t node;
-    size_t bytes; /* that it was sent */
+    size_t bytes; /* the bytes that the participant was sent */
     uint64_t asked_us, deadline_us;
 };
 
 struct attempt {
-    /* Of the lane */
+    /* These members belong to the lane. */
     uint64_t decided;       /* attempts that this process has decided */
     uint64_t doubtful_term; /* a commit of this term was proposed, and its outcome is unknown */
     unsigned backoff;       /* batches that wait for their claims after the next conflict */
-    unsigned n_waiting;     /* so many batches still do, the present one included */
-    /* Of the batch */
+    unsigned n_waiting;     /* the batches that still wait for their claims, the present one included */
+    /* These members belong to the batch. */
     struct store_transcript transcript;
     uint64_t origin_ms; /* the time of the first pass, from which TTLs count; 0: the transcript is empty */
     unsigned misses;    /* attempts that ended with a wrong guess, or without a common time */
     bool is_queued;     /* the batch is in the queue of writes */
-    /* Of this attempt */
+    /* These members belong to this attempt. */
     enum attempt_stage stage;
     enum attempt_course course;
     struct store_batch_id id;
     bool waits, has_sent;
-    struct claim claim;               /* of this shard's slots */
-    uint8_t shards[STORE_SHARDS_MAX]; /* those with a part */
-    uint8_t order[STORE_SHARDS_MAX];  /* those that are to be claimed */
+    struct claim claim;               /* the claim on this shard's slots */
+    uint8_t shards[STORE_SHARDS_MAX]; /* the shards that have a part */
+    uint8_t order[STORE_SHARDS_MAX];  /* the shards whose slots are to be claimed */
     unsigned n_shards, n_order, n_claimed;
     struct attempt_part parts[STORE_SHARDS_MAX];
     struct lifespan answered;    /* the overlap of the votes */
-    uint64_t since_us, alive_us; /* when the present wait began; when the participants next hear of the attempt */
+    uint64_t since_us, alive_us; /* when the present wait began; when the participants are next notified */
 };
 
 struct txn_lane;
 
 /* Call it in each loop iteration while the lane runs a batch. May free the batch. */
 void attempt_advance(struct executor *ex, struct txn_lane *lane);
-/* The batch is about to be freed, or else its pass is void or has given no entry. */
+/* Call when the batch is about to be freed (`is_freed`), or when its pass is void or has produced no entry. */
 void attempt_batch_ends(struct executor *ex, struct txn_lane *lane, bool is_freed);
 
 /* --- On the scripts' stack ---------------------------------------------------------------------------------------- */
 
-/* After store_speculation_begin. */
+/* Call it after store_speculation_begin. */
 void attempt_begin_pass(struct executor *ex, struct txn_lane *lane);
-/* True if the pass should run this request, too. `is_late`: it has cost more than was estimated. */
+/* True if the pass should run this request, too. `is_late` says that the pass has cost more than was estimated. */
 bool attempt_takes(struct executor *ex, struct txn_lane *lane, const struct exec_request *request, bool is_late);
-/* After the last request. True: `effects` is the entry of the commit. Otherwise the speculation may have failed
- * (scripts_fail). */
+/* Call after the last request. Returns true if `effects` is the entry of the commit. Otherwise the speculation may have
+ * failed (scripts_fail). */
 bool attempt_end_pass(struct executor *ex, struct txn_lane *lane, struct store_batch *effects);
 
 /* --- Events (state.h) --------------------------------------------------------------------------------------------- */

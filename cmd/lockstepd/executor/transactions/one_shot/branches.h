@@ -13,7 +13,7 @@
 
 /* What a participant knows of one source (store/prepared.h). */
 struct source_outcome {
-    uint64_t term; /* this shard's, in which the report came. A shard's number may have been reused since another */
+    uint64_t term; /* this shard's term when the report came; a shard's number may be reused in a later term */
     struct store_batch_id horizon, committed;
     bool is_doubted;
     uint64_t reported_us;
@@ -24,7 +24,7 @@ struct source_outcome {
 
 struct branches {
     struct list all;
-    uint64_t held_digest;   /* of the ids of the prepared batches, as of the last entry */
+    uint64_t held_digest;   /* the digest of the ids of the prepared batches, as of the last entry */
     uint64_t dropped_index; /* the applied index when a branch has last timed out */
     struct source_outcome sources[STORE_BATCH_SOURCES];
 };
@@ -34,7 +34,7 @@ void branches_init(struct branches *branches);
 bool branches_is_decided(const struct executor *ex, struct store_batch_id id);
 /* True if batches of this source keep their locks for long, as far as this shard can tell. */
 bool branches_is_slow(const struct executor *ex, unsigned source);
-/* For how long the oldest frame has been waiting to be logged, or its batch to be finished. 0: there is none. */
+/* Returns how long the oldest frame has waited to be logged, or its batch to be finished, or 0 if there is none. */
 uint64_t branches_oldest_ms(const struct executor *ex);
 
 /* --- For rounds.h ------------------------------------------------------------------------------------------------- */
@@ -47,13 +47,13 @@ enum branches_work branches_work(const struct executor *ex);
 /* On the scripts' stack, between speculations: adds `finish` for the decided batches. If `runs_frames`, it then runs
  * the admitted frames, and adds their `prepare`. The entry is that of `carrier`. */
 void branches_fill(struct executor *ex, struct exec_batch *carrier, struct store_batch *entry, bool runs_frames);
-/* On the stack that applies entries: the carrier is applied. Pauses. */
+/* Call on the stack that applies entries, when the carrier is applied. The call pauses. */
 void branches_vote(struct executor *ex, const struct exec_batch *carrier);
 void branches_carrier_ends(struct executor *ex, const struct exec_batch *carrier);
 
 /* --- Events (state.h) --------------------------------------------------------------------------------------------- */
 
-/* False: the frame is malformed. */
+/* Handles a coordinator's frame. Returns false if the frame is malformed. */
 bool branches_receive(struct executor *ex, uint64_t node, const struct txn_head *head, struct iovec body);
 void branches_link_lost(struct executor *ex, unsigned shard, uint64_t node);
 void branches_directory_changed(struct executor *ex);

@@ -14,9 +14,9 @@ enum { LANE_FAST, LANE_SLOW, LANES };
 
 /* A batch with what is known of its requests. */
 struct lane_batch {
-    struct exec_batch *batch; /* NULL: there is none */
-    struct slot_set slots;    /* that its requests name, in all shards */
-    uint64_t rules;           /* lanes_rules when it began */
+    struct exec_batch *batch; /* the batch, or NULL if there is none */
+    struct slot_set slots;    /* the slots that the requests name, in all shards */
+    uint64_t rules;           /* the value of lanes_rules when the batch began */
 };
 
 struct txn_lane {
@@ -28,10 +28,10 @@ struct txn_lane {
 struct lanes {
     struct txn_lane at[LANES];
     uint64_t declines_until_us; /* until then, requests go to the first shard */
-    /* What has kept a lane waiting */
+    /* These record which shards and slots have kept a lane waiting. */
     bool is_slow[STORE_SHARDS_MAX];
-    struct slot_set slow_slots[2]; /* as marked during the slow lane's present batch, and during the one before */
-    uint64_t slow_until_us;        /* 0: nothing has */
+    struct slot_set slow_slots[2]; /* the marks of the slow lane's present batch, and of the one before */
+    uint64_t slow_until_us;        /* when the marks expire, or 0 if there are none */
     uint64_t n_marks;
 };
 
@@ -46,7 +46,8 @@ bool lanes_are_busy(const struct lanes *lanes);
 
 /* --- For attempt.h ------------------------------------------------------------------------------------------------ */
 
-/* Changes with all that the lane's requests were checked against, and that their speculation does not check. */
+/* Returns a number that changes with any state that the lane's requests were checked against, and that their
+ * speculation does not check. */
 uint64_t lanes_rules(const struct executor *ex, const struct txn_lane *lane);
 /* The shard that owns the slot, as far as this node knows. */
 unsigned lanes_owner(const struct executor *ex, unsigned slot);
@@ -61,7 +62,7 @@ void lanes_decline_for_a_while(struct executor *ex);
 
 void lanes_poll(struct executor *ex);
 void lanes_batch_ends(struct exec_batch *batch, bool is_freed);
-/* This node no longer leads, and its queue of writes is empty. */
+/* Call when this node no longer leads, and its queue of writes is empty. */
 void lanes_route_again(struct executor *ex);
 
 #endif

@@ -8,17 +8,17 @@
 #include "cmd/lockstepd/executor/request.h"
 #include "store/slots.h"
 
-/* Starts as zeros. */
+/* The struct starts zeroed. */
 struct reservations {
     uint32_t n_tickets;
     uint32_t oldest;
-    uint64_t oldest_until_us;   /* its request is taken to be gone if it meets no lock until then */
+    uint64_t oldest_until_us;   /* the oldest ticket's request counts as gone if it meets no lock until then */
     bool has[STORE_SHARDS_MAX]; /* the shard may have reserved slots */
 };
 
-/* The request's speculation has met a lock or a claim of this shard. */
+/* Call when the request's speculation has met a lock or a claim of this shard. */
 void reservations_meet_lock(struct executor *ex, struct exec_request *request, unsigned shard);
-/* The request with this ticket has got all its slots. */
+/* Call when the request with this ticket has got all its slots. */
 void reservations_end(struct executor *ex, uint32_t ticket);
 
 #endif

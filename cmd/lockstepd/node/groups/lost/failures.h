@@ -34,7 +34,7 @@ enum failures_copies {
     FAILURES_COPIES_HERE, /* only this node */
 };
 
-/* The file: docs/internals/FORMATS.md, section Data directory. Former versions know the first numbers only. */
+/* The layout is in docs/internals/FORMATS.md, section Data directory. Former versions know only the first numbers. */
 struct failures_record {
     uint32_t count;
     uint32_t unreadable_s;
@@ -45,19 +45,19 @@ struct failures_record {
 
 struct failures {
     /* private */
-    const char *dir; /* NULL: not open */
+    const char *dir; /* the group's folder, or NULL while the record is not open */
     struct failures_record record;
-    struct failures_file *file; /* mapped; NULL: it is not */
+    struct failures_file *file; /* the mapped file, or NULL if it is not mapped */
     struct apply_mark *mark;    /* in the page, or else in `file` */
     uint64_t page;              /* the number of the page (mark_page.h); 0: there is none */
-    struct list link;           /* among those with a mapping */
+    struct list link;           /* in the list of records that have a mapping */
 };
 
-/* Borrows `dir`, which exists, until failures_close. Without disk space nothing is counted. False: the file was
- * damaged, and counting begins anew. */
+/* Reads the record of `dir`, which must exist and is borrowed until failures_close. Without disk space nothing is
+ * counted. Returns false if the file was damaged; counting then begins anew. */
 bool failures_open(struct failures *failures, const char *dir);
-/* The apply mark, valid until failures_close; NULL: the file can't be mapped. Earlier deaths count less if the program
- * has changed since, or if the process may use more than before: `memory_bytes`. */
+/* Returns the apply mark, valid until failures_close, or NULL if the file can't be mapped. Earlier crashes count less
+ * if the program has changed since, or if `memory_bytes`, which the process may use, is more than before. */
 struct apply_mark *failures_map_mark(struct failures *failures, uint64_t memory_bytes);
 void failures_close(struct failures *failures);
 uint32_t failures_count(const struct failures *failures);
@@ -73,7 +73,7 @@ void failures_forget(struct failures *failures);
 void failures_note_copies(struct failures *failures, enum failures_copies copies);
 enum failures_copies failures_copies(const struct failures *failures);
 
-/* Attribute any crash from now on to this group; NULL: to no group. Loop thread only. */
+/* Attributes any crash from now on to this group, or to no group if `failures` is NULL. Loop thread only. */
 void failures_blame(struct failures *failures);
 /* Install handlers that count crashes, for fatal signals that have none yet. The signals still end the process. */
 void failures_watch(void);

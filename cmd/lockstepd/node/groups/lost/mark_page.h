@@ -9,9 +9,9 @@
 /* A page is named by a random number and by the group's folder `dir`, so a copy of the folder does not share it. */
 uint64_t mark_page_folder(const char *dir);
 
-/* Reads the page that an earlier process has left. False: it is gone. */
+/* Reads the page that an earlier process has left. Returns false if the page is gone. */
 bool mark_page_read(const char *dir, uint64_t number, struct apply_mark *mark);
-/* Gives (munmap) a new page with a copy of `mark`. NULL: there is no such memory, or it would end with the process. */
+/* Maps a new page with a copy of `mark`; the caller unmaps it. Returns NULL if no page would outlive the process. */
 struct apply_mark *mark_page_new(const char *dir, uint64_t *number, const struct apply_mark *mark);
 void mark_page_remove(const char *dir, uint64_t number);
 

@@ -4,7 +4,7 @@
 
 #include "consensus/integrity/stall.h"
 
-/* replica_fsm.describe */
+/* Implements replica_fsm.describe. */
 void stall_cause_find(const void *data, size_t len, uint32_t record, struct stall_cause *cause);
 
 #endif

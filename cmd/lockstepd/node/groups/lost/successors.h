@@ -19,18 +19,18 @@
 struct successor {
     uint8_t uuid[16];
     char home[CONFIG_REGION_MAX + 1];
-    uint64_t source; /* 0: not decided */
+    uint64_t source; /* the node whose copy starts the new group, or 0 if that is not decided */
     bool runs;
     bool has_ended;       /* `uuid` is a tombstone */
     bool is_agreed;       /* all groups that are not lost themselves have the records above */
     unsigned generations; /* how many new groups there were since this node's copy; from 1 */
 };
 
-/* Find the group that replaces this node's group `i`, as far as this node knows. False: the group was not lost. */
+/* Finds the group that replaces this node's group `i`, as far as this node knows. Returns false if it was not lost. */
 bool successor_find(struct node *node, unsigned i, struct successor *successor);
 /* True if the settings of `group` record that the group with this uuid was lost. */
 bool successor_is_recorded(struct group *group, const uint8_t uuid[16]);
-/* The origin that receives the shares of the ended merge group `uuid`, by the settings of `group`; 0: none. */
+/* Returns the origin that gets the shares of the ended merge group `uuid`, by the settings of `group`, or 0 if none. */
 uint32_t successor_share_recipient(struct group *group, const uint8_t uuid[16]);
 /* True if the settings of `group` record that the group `uuid`, or one of its successors, has ended. */
 bool successor_is_tombstone(struct group *group, const uint8_t uuid[16]);
@@ -45,9 +45,9 @@ bool successor_comes_after(struct node *node, const uint8_t early[16], const uin
 void successors_tick(struct node *node);
 
 enum successor_stage { SUCCESSOR_CLOSE, SUCCESSOR_SOURCE, SUCCESSOR_FOLLOW };
-/* Record a step in `group`, which this node leads. `uuid` is that of the old group for SUCCESSOR_CLOSE, and of the new
+/* Records a step in `group`, which this node leads. `uuid` is that of the old group for SUCCESSOR_CLOSE, and of the new
  * one otherwise. A step that is recorded already stays as it is. If other groups have recorded another value, that one
- * is recorded here, too. False: this node is stopping, or out of memory. */
+ * is recorded here, too. Returns false if this node is stopping or memory runs out. */
 bool successor_record(struct node *node, struct group *group, enum successor_stage step, const char *uuid,
                       const char *value);
 
