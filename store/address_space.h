@@ -6,7 +6,7 @@
 
 struct store;
 
-/* Bytes of holes that are still mapped, beyond store_footprint's `bytes`. Allowed at any time. */
+/* Returns the bytes of holes that are still mapped, beyond store_footprint's `bytes`. May be called at any time. */
 uint64_t store_mapped_holes(const struct store *store);
 /* Return some memory of deleted values to the system. Unlike store_tidy this moves no blocks, so the owner may call it
  * while a read or a speculation is paused, but not while a write is executing. */

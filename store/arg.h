@@ -7,15 +7,15 @@
 #include <string.h>
 #include <sys/uio.h>
 
-/* A C string as an argument, without its NUL. Borrows `text`, and nobody may write through the result. */
+/* Wraps a C string, without its NUL, as an argument. Borrows `text`, and nobody may write through the result. */
 static inline struct iovec arg_of(const char *text)
 {
     return (struct iovec){.iov_base = (void *)(uintptr_t)text, .iov_len = strlen(text)};
 }
 
-/* Parse a decimal integer without blanks, plus sign or leading zeros. False if malformed or out of range. */
+/* Parse a decimal integer without blanks, plus sign or leading zeros. Returns false if malformed or out of range. */
 bool arg_integer(struct iovec arg, int64_t *value);
-/* Parse one or more decimal digits; leading zeros are allowed. False if malformed or above UINT64_MAX. */
+/* Parse one or more decimal digits; leading zeros are allowed. Returns false if malformed or above UINT64_MAX. */
 bool arg_digits(struct iovec arg, uint64_t *value);
 /* True if `arg` equals `word`, ignoring case. */
 bool arg_is(struct iovec arg, const char *word);

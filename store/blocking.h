@@ -19,13 +19,13 @@ bool store_lock_check(struct store *store, const struct iovec *argv, unsigned ar
 
 /* The owner calls the following functions between log entries, to decide which blocked client to retry. They don't
  * count as an access to the key. */
-/* The number of elements of the key if its TYPE is `type`. For the type "none": 1 if the key does not exist. */
+/* Returns the key's number of elements if its TYPE is `type`. For the type "none", returns 1 if the key is absent. */
 uint64_t store_elements_of(const struct store *store, unsigned database, struct iovec key, const char *type);
 /* True if XREAD from this id would return entries of the stream. */
 bool store_stream_has_after(const struct store *store, unsigned database, struct iovec key, struct iovec id);
 /* True if XREADGROUP with ">" may return new entries of this key, or an error. */
 bool store_group_has_new_entries(const struct store *store, unsigned database, struct iovec key, struct iovec group);
-/* The time from which XREADGROUP with CLAIM may get a pending entry of this key. UINT64_MAX: none is pending. */
+/* Returns the time from which XREADGROUP with CLAIM may get a pending entry, or UINT64_MAX if none is pending. */
 uint64_t store_group_claim_ms(const struct store *store, unsigned database, struct iovec key, struct iovec group,
                               uint64_t idle_min_ms);
 

@@ -1,5 +1,5 @@
 /* How much work the store does at a time. Budgets of expiry are part of an entry's meaning (docs/internals/FORMATS.md),
- * so all stores that apply one log must have the same. Any thread. */
+ * so all stores that apply one log must have the same budgets. Any thread. */
 #ifndef LOCKSTEP_STORE_BUDGETS_H
 #define LOCKSTEP_STORE_BUDGETS_H
 
@@ -11,7 +11,7 @@ struct store_budgets {
     unsigned step_fields;   /* hash fields per step; at least 1 */
     unsigned step_legs;     /* legs of holds, or refusals, after which a step ends; at least 1 */
     unsigned backlog_steps; /* steps of one ledger that a request may have to do itself; at least 1 */
-    unsigned frame_bytes;   /* above which a coordinator sends a frame to a participant early */
+    unsigned frame_bytes;   /* the size above which a coordinator sends a frame to a participant early */
 };
 
 #define STORE_BUDGETS_DEFAULT                                                                                          \

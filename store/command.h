@@ -25,35 +25,35 @@ struct store_reply;
 
 /* Flags that COMMAND INFO reports have their Redis name as the first word of the comment. The others are internal. */
 enum command_flags {
-    COMMAND_WRITE = 1u << 0,         /* write: goes through the log */
-    COMMAND_READ = 1u << 1,          /* readonly: never changes state; store_read executes it */
-    COMMAND_DENYOOM = 1u << 2,       /* denyoom: may grow memory; the caller refuses it at the memory limit */
-    COMMAND_ADMIN = 1u << 3,         /* admin */
-    COMMAND_NOSCRIPT = 1u << 4,      /* noscript */
-    COMMAND_LOADING = 1u << 5,       /* loading: allowed while the dataset is loaded */
-    COMMAND_STALE = 1u << 6,         /* stale: needs no data */
-    COMMAND_FAST = 1u << 7,          /* fast */
-    COMMAND_NO_AUTH = 1u << 8,       /* no_auth */
-    COMMAND_ALLOW_BUSY = 1u << 9,    /* allow_busy */
-    COMMAND_ALL_KEYS = 1u << 10,     /* touches keys that it does not name, such as KEYS and FLUSHALL */
-    COMMAND_CLOCK = 1u << 11,        /* the reply counts down as time goes by: see store_set_read_time */
-    COMMAND_IN_MULTI = 1u << 12,     /* executed at once even inside a transaction, such as EXEC */
-    COMMAND_NO_MULTI = 1u << 13,     /* refused inside a transaction */
-    COMMAND_HIDDEN = 1u << 14,       /* COMMAND does not list it */
-    COMMAND_SKIP_SLOWLOG = 1u << 15, /* skip_slowlog */
-    COMMAND_INTERNAL = 1u << 16,     /* only nodes may send it; clients get "unknown command" */
-    COMMAND_SCRIPT = 1u << 17,       /* the leader executes it before it is logged, as EVAL (store/script.h) */
-    COMMAND_SKIP_MONITOR = 1u << 18, /* skip_monitor */
-    COMMAND_ANY_KEYS = 1u << 19,     /* no_mandatory_keys: a call may name none */
-    COMMAND_BLOCKING = 1u << 20,     /* blocking */
-    COMMAND_PUBSUB = 1u << 21,       /* pubsub */
-    COMMAND_LOGGED = 1u << 22,       /* goes through the log, although it changes nothing: PUBLISH */
-    COMMAND_LEDGER = 1u << 23,       /* may write to a ledger that holds money, unlike all other commands */
-    COMMAND_GUARD = 1u << 24,        /* a prefix of another command: IDMP, CHECK (store/guards/guard.h) */
-    COMMAND_LENDS = 1u << 25,        /* a `bulk` in its reply is the whole reply, and lives as long as the value */
-    COMMAND_INSPECTS = 1u << 26,     /* a read that shows a revision or layout, so overdue fields must be ended first */
-    COMMAND_SETS_STRINGS = 1u << 27, /* arguments become whole strings, so they may be compressed */
-    COMMAND_IGNORES_VALUES = 1u << 28 /* see store_command_ignores_values */
+    COMMAND_WRITE = 1u << 0,          /* write: goes through the log */
+    COMMAND_READ = 1u << 1,           /* readonly: never changes state; store_read executes it */
+    COMMAND_DENYOOM = 1u << 2,        /* denyoom: may grow memory; the caller refuses it at the memory limit */
+    COMMAND_ADMIN = 1u << 3,          /* admin */
+    COMMAND_NOSCRIPT = 1u << 4,       /* noscript */
+    COMMAND_LOADING = 1u << 5,        /* loading: allowed while the dataset is loaded */
+    COMMAND_STALE = 1u << 6,          /* stale: needs no data */
+    COMMAND_FAST = 1u << 7,           /* fast */
+    COMMAND_NO_AUTH = 1u << 8,        /* no_auth */
+    COMMAND_ALLOW_BUSY = 1u << 9,     /* allow_busy */
+    COMMAND_ALL_KEYS = 1u << 10,      /* touches keys that it does not name, such as KEYS and FLUSHALL */
+    COMMAND_CLOCK = 1u << 11,         /* the reply counts down as time goes by: see store_set_read_time */
+    COMMAND_IN_MULTI = 1u << 12,      /* executed at once even inside a transaction, such as EXEC */
+    COMMAND_NO_MULTI = 1u << 13,      /* refused inside a transaction */
+    COMMAND_HIDDEN = 1u << 14,        /* COMMAND does not list it */
+    COMMAND_SKIP_SLOWLOG = 1u << 15,  /* skip_slowlog */
+    COMMAND_INTERNAL = 1u << 16,      /* only nodes may send it; clients get "unknown command" */
+    COMMAND_SCRIPT = 1u << 17,        /* the leader executes it before it is logged, as EVAL (store/script.h) */
+    COMMAND_SKIP_MONITOR = 1u << 18,  /* skip_monitor */
+    COMMAND_ANY_KEYS = 1u << 19,      /* no_mandatory_keys: a call may name none */
+    COMMAND_BLOCKING = 1u << 20,      /* blocking */
+    COMMAND_PUBSUB = 1u << 21,        /* pubsub */
+    COMMAND_LOGGED = 1u << 22,        /* goes through the log, although it changes nothing: PUBLISH */
+    COMMAND_LEDGER = 1u << 23,        /* may write to a ledger that holds money, unlike all other commands */
+    COMMAND_GUARD = 1u << 24,         /* a prefix of another command: IDMP, CHECK (store/guards/guard.h) */
+    COMMAND_LENDS = 1u << 25,         /* a `bulk` in its reply is the whole reply, and lives as long as the value */
+    COMMAND_INSPECTS = 1u << 26,      /* a read that shows a revision or layout, so overdue fields must expire first */
+    COMMAND_SETS_STRINGS = 1u << 27,  /* arguments become whole strings, so they may be compressed */
+    COMMAND_IGNORES_VALUES = 1u << 28 /* needs no values: see store_command_ignores_values */
 };
 
 /* What the server must know of a command beyond its flags. Test these bits rather than a name. */
@@ -88,11 +88,11 @@ enum command_traits {
     TRAIT_LOGIN = 1u << 24,          /* it can log in as a user */
     TRAIT_HELLO = 1u << 25,          /* it logs in only with the option AUTH, and without arguments it sets nothing */
     TRAIT_HANDSHAKE = 1u << 26,      /* client libraries send it by themselves when they connect */
-    TRAIT_CLUSTER_STATUS = 1u << 27, /* operators' tools ask it, although it is not flagged admin */
+    TRAIT_CLUSTER_STATUS = 1u << 27, /* operators' tools send it, although it is not flagged admin */
     TRAIT_BORROWS = 1u << 28 /* it gets its KEY_RO strings from keyspace_borrow, so a speculation need not copy them */
 };
 
-/* Identifies the few commands that code must tell from all others. Unlike `number`, an id is never stored or sent. */
+/* Identifies the few commands that code treats specially. Unlike `number`, an id is never stored or sent. */
 enum command_id {
     COMMAND_ID_NONE,
     COMMAND_ID_ACL_SETUSER,
@@ -148,7 +148,7 @@ enum store_category {
     CATEGORY_SEARCH = 1u << 23
 };
 #define CATEGORIES 24u
-extern const char *const store_category_names[CATEGORIES]; /* by bit, without the @ */
+extern const char *const store_category_names[CATEGORIES]; /* indexed by bit number; without the @ */
 
 /* How a command uses keys, in the terms of Redis's key specifications. */
 enum store_key_use {
@@ -164,17 +164,16 @@ enum store_key_use {
     KEY_NOT_KEY = 1u << 9   /* the name of a channel, which belongs to a group as a key does */
 };
 #define KEY_USES 10u
-extern const char *const store_key_use_names[KEY_USES]; /* by bit */
+extern const char *const store_key_use_names[KEY_USES]; /* indexed by bit number */
 
-/* Some keys of a command: every `step`-th argument from `first` to `last`, which counts from the end if it is negative.
- * If `last` is KEYS_COUNTED, the argument before the first key says how many there are. `use` is 0 in rows that are not
- * used.
- * If `last` is KEYS_AFTER_STORE, the key follows the last token STORE or STOREDIST from `first` on, if there is
- * one.
- * If `last` is KEYS_AFTER_STREAMS, the first half of the arguments after the token STREAMS are keys. Clients are told
- * to look for that token from `first` on.
- * If `last` is KEYS_AFTER_GUARDS, the keys are those of the conditions, and of the wrapped command.
- * If `last` is KEYS_OF_CONDITIONS, the arguments are the conditions of EXEC, and the keys are theirs. */
+/* A key range selects every `step`-th argument from `first` to `last`, which counts from the end if it is negative.
+ * `use` is 0 in an unused range. `last` may also be one of these values:
+ * - KEYS_COUNTED: the argument before the first key says how many keys there are.
+ * - KEYS_AFTER_STORE: the key follows the last token STORE or STOREDIST from `first` on, if there is one.
+ * - KEYS_AFTER_STREAMS: the first half of the arguments after the token STREAMS are keys. Clients are told to look for
+ *   that token from `first` on.
+ * - KEYS_AFTER_GUARDS: the keys are those of the conditions, and of the wrapped command.
+ * - KEYS_OF_CONDITIONS: the arguments are the conditions of EXEC, and the keys are theirs. */
 #define KEYS_COUNTED INT16_MAX
 #define KEYS_AFTER_STORE (INT16_MAX - 1)
 #define KEYS_AFTER_STREAMS (INT16_MAX - 2)
@@ -191,7 +190,7 @@ enum store_reply_size {
     REPLY_SIZE_ANY,     /* unbounded, except that a command without KEY_ACCESS replies only a number or a word */
     REPLY_SIZE_NUMBER,  /* an integer, or the text of a `double` */
     REPLY_SIZE_NUMBERS, /* up to two texts of a `long double` */
-    REPLY_SIZE_TAKEN    /* one element, which the call removes, perhaps with its key; with a count any length */
+    REPLY_SIZE_TAKEN    /* one removed element, perhaps with its key; unbounded if the call has a count */
 };
 
 /* How a command is executed if its keys are in several shards (store/cross.h). */
@@ -207,9 +206,9 @@ enum store_cross {
 
 struct store_command {
     const char *name;      /* lower case; "object|encoding" is a subcommand, and follows the row of its container */
-    uint16_t number;       /* stands for the command in entries of the log; 0: it is never in one */
-    uint16_t level;        /* feature level that brought it; 0: it was always there */
-    int16_t arity;         /* as Redis: negative means "at least"; counts the name and, of a subcommand, both names */
+    uint16_t number;       /* identifies the command in log entries; 0 if it is never logged */
+    uint16_t level;        /* the feature level that introduced the command; 0 if all levels have it */
+    int16_t arity;         /* as in Redis: negative means "at least"; counts the name, and that of a subcommand */
     uint8_t name_len;      /* the length of `name`; set only in the store's own rows */
     uint8_t options_level; /* below this level, its arity was exact; 0: the arity never changed */
     uint32_t flags, traits;
@@ -219,36 +218,36 @@ struct store_command {
     /* For a write: an upper bound on what a call adds to the dataset (store/growth.h). If NULL, a COMMAND_DENYOOM
      * command adds at most its arguments and one key, and any other command adds nothing. */
     uint64_t (*growth)(struct store_growth *growth, const struct iovec *argv, unsigned argc);
-    /* For a command that touches keys that it does not name, such as SORT with BY: calls `each` for those keys. `each`
-     * may copy keys into the store. With a NULL store, only returns whether there may be any. NULL: no such keys. */
+    /* Calls `each` for the keys that a call touches without naming them, as SORT with BY does. `each` may copy keys
+     * into the store. With a NULL store, only returns whether there may be any. NULL if the command has none. */
     bool (*reaches)(struct store *store, const struct iovec *argv, unsigned argc,
                     void (*each)(void *ctx, struct iovec key), void *ctx);
     /* For a command that writes only with the STORE option: the name of its read-only variant. */
     const char *read_only;
-    /* The command whose permission a user needs for this one. NULL: its own. */
+    /* The command whose permission a user needs for this one, or NULL if the command has its own. */
     const char *permission;
-    enum store_reply_size reply_size; /* of a command that writes */
+    enum store_reply_size reply_size; /* applies only to a command that writes */
     enum store_cross cross;
-    const char *group; /* "string", "generic" */
+    const char *group; /* the group in COMMAND DOCS, such as "string" or "generic" */
     const char *since; /* version of Redis that introduced it */
     const char *summary;
     const char *complexity;
-    const char *tips;                      /* for clients that route, separated by blanks; NULL: none */
-    const char *arguments;                 /* their syntax, as store_command_arguments reads it; NULL: none */
-    void (*exec)(struct store_call *call); /* NULL: a container, or not executed by the store */
+    const char *tips;                      /* command tips for cluster clients, separated by blanks; may be NULL */
+    const char *arguments;                 /* the syntax of the arguments (see store_command_arguments); may be NULL */
+    void (*exec)(struct store_call *call); /* NULL for a container, or if the store does not execute the command */
 };
 
 /* --- Finding rows ------------------------------------------------------------------------------------------------- */
 
 /* store_command_find (store/store.h) finds a row by its name. */
 
-/* Row `i` of the store's table, or NULL past the end. Subcommands follow their containers. */
+/* Returns row `i` of the store's table, or NULL past the end. Subcommands follow their containers. */
 const struct store_command *store_command_at(unsigned i);
-/* The row of a container's subcommand argv[1], NULL if there is none. */
+/* Returns the row of a container's subcommand argv[1], or NULL if there is none. */
 const struct store_command *store_subcommand_find(const struct store_command *command, const struct iovec *argv,
                                                   unsigned argc);
-/* The row under which a call is counted in statistics: the command wrapped in IDMP or CHECK, the subcommand of a
- * container, or else `command` itself. */
+/* Returns the row under which a call is counted in statistics: the command wrapped in IDMP or CHECK, the subcommand of
+ * a container, or else `command` itself. */
 const struct store_command *store_command_measured(const struct store_command *command, const struct iovec *argv,
                                                    unsigned argc);
 /* True if `row` is a subcommand of `command`. */
@@ -261,12 +260,12 @@ static inline bool store_command_has(const struct store_command *command, uint32
 {
     return (command->traits & traits) != 0;
 }
-/* Redis's arity check. */
+/* True if `argc` passes Redis's arity check. */
 static inline bool store_command_arity_ok(const struct store_command *command, unsigned argc)
 {
     return command->arity >= 0 ? argc == (unsigned)command->arity : argc >= (unsigned)-command->arity;
 }
-/* The feature level that a call needs: nodes of a lower one would stop at its record in the log. */
+/* Returns the feature level that a call needs: nodes of a lower one would stop at its record in the log. */
 static inline unsigned store_command_level(const struct store_command *command, unsigned argc)
 {
     return command->options_level != 0 && argc > (unsigned)-command->arity ? command->options_level : command->level;
@@ -277,15 +276,15 @@ static inline bool store_changes_users(const struct store_command *command)
 {
     return command != NULL && command->id == COMMAND_ID_USERS;
 }
-/* All of Redis's checks before a command may be queued or executed: its arity and, for a container, the subcommand and
- * its arity. Returns the error reply and false if one fails. */
+/* Makes Redis's checks before a command is queued or executed: its arity and, for a container, the subcommand and its
+ * arity. If a check fails, writes the error to `reply` and returns false. */
 bool store_command_check(const struct store_command *command, const struct iovec *argv, unsigned argc,
                          struct store_reply *reply);
-/* Bits of store_category. */
+/* Returns the command's ACL categories, as bits of store_category. */
 uint32_t store_command_categories(const struct store_command *command);
 
 /* Calls `each` for every key that a call names, in the order of the arguments, with bits of store_key_use. The arity of
- * the command is checked already. False: it touches keys that it does not name. */
+ * the command must have been checked. Returns false if the call touches keys that it does not name. */
 bool store_command_keys(const struct store_command *command, const struct iovec *argv, unsigned argc,
                         void (*each)(void *ctx, struct iovec key, unsigned use), void *ctx);
 
@@ -294,7 +293,7 @@ bool store_command_keys(const struct store_command *command, const struct iovec 
 bool store_command_ignores_values(const struct store_command *command, const struct iovec *argv, unsigned argc);
 
 /* Unwrap IDMP and CHECK: returns the wrapped command, and advances `argv` and `argc` to it. Any other command is
- * returned as it is. NULL if nothing is wrapped, or if the call will be refused. */
+ * returned as it is. Returns NULL if nothing is wrapped, or if the call will be refused. */
 const struct store_command *store_command_guarded(const struct store_command *command, const struct iovec **argv,
                                                   unsigned *argc);
 
@@ -307,14 +306,14 @@ bool store_conditions_ok(const struct iovec *argv, unsigned argc);
 /* True if the call is a CHECK, without IDMP, that wraps a command that changes nothing. */
 bool store_guard_reads(const struct iovec *argv, unsigned argc);
 
-/* The row to execute for a client's call: a read-only row if the call needs no log entry (SORT and the like without
- * STORE, or CHECK around a read), else `command`. */
+/* Returns the row to execute for a client's call: a read-only row if the call needs no log entry (SORT and the like
+ * without STORE, or CHECK around a read), else `command`. */
 const struct store_command *store_command_as_read(const struct store_command *command, const struct iovec *argv,
                                                   unsigned argc);
 
-/* The argv index of the key after the last STORE or STOREDIST from `first` on; 0: there is none. */
+/* Returns the argv index of the key after the last STORE or STOREDIST from `first` on, or 0 if there is none. */
 unsigned store_command_stored_key(const struct iovec *argv, unsigned argc, unsigned first);
-/* For XREAD and XREADGROUP: the argv index of the first key after STREAMS. `*n` keys are followed by as many ids.
+/* Returns the argv index of the first key after STREAMS in XREAD or XREADGROUP. `*n` keys are followed by as many ids.
  * Returns 0 if there are no keys, or not as many ids as keys. */
 unsigned store_command_streams(const struct iovec *argv, unsigned argc, unsigned *n);
 
@@ -329,29 +328,29 @@ enum store_argument_type {
     ARGUMENT_ONEOF,      /* one of the arguments inside */
     ARGUMENT_BLOCK       /* all of the arguments inside, in order */
 };
-extern const char *const store_argument_type_names[]; /* by store_argument_type: "string", "pure-token" */
+extern const char *const store_argument_type_names[]; /* indexed by type: "string", "pure-token" */
 
 /* A substring of a row's syntax text; not NUL-terminated. */
 struct store_substring {
     const char *text;
-    size_t len; /* 0: there is none */
+    size_t len; /* 0 if the substring is absent */
 };
 
 /* One argument of a command's syntax. */
 struct store_argument {
     struct store_substring name;  /* for a pure token, the token itself; reported in lower case */
-    struct store_substring token; /* stands before the argument */
+    struct store_substring token; /* the keyword that precedes the argument */
     struct store_substring since; /* version of Redis that introduced it, if it is younger than the command */
     enum store_argument_type type;
     bool optional;
     bool multiple;       /* the argument may be repeated */
     bool multiple_token; /* each repetition includes the token */
-    int key_range;       /* of a key: which of command.keys it belongs to; -1: of none */
+    int key_range;       /* for a key, the index of its range in command.keys, or -1 if it has none */
     unsigned inside;     /* number of direct children, which follow in depth-first order */
 };
 #define COMMAND_ARGUMENTS_MAX 64u
 
-/* Reads a row's `arguments` into `to`, and returns how many there are. `*outermost` of them are inside no other.
+/* Reads a row's `arguments` into `to`, and returns how many there are. `*outermost` of them are at the top level.
  *
  *   key value              names; `key` is of type key, others are strings
  *   offset:integer         another type

@@ -1,4 +1,4 @@
-/* Which databases a call names beside the selected one. Constant data. Any thread. */
+/* Finds the databases that a call names besides the selected one. Constant data. Any thread. */
 #ifndef LOCKSTEP_STORE_COMMAND_DATABASES_H
 #define LOCKSTEP_STORE_COMMAND_DATABASES_H
 

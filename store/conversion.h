@@ -28,13 +28,13 @@
 
 struct store_marker {
     struct iovec prefix;   /* borrowed until the next entry is applied */
-    struct iovec receiver; /* the name of a group, borrowed likewise; empty: the merge groups */
+    struct iovec receiver; /* the name of a group, borrowed likewise; empty for the merge groups */
     uint64_t attempt;
     bool is_complete;
 };
 /* Iterates over the markers. Set `*cursor` to 0 for the first call. Returns false after the last marker. */
 bool store_marker_next(const struct store *store, unsigned *cursor, struct store_marker *marker);
-/* The attempt of the marker with this prefix; 0: there is none. */
+/* Returns the attempt of the marker with this prefix, or 0 if there is none. */
 uint64_t store_marker_attempt(const struct store *store, struct iovec prefix);
 /* Counts the prefixes that are open or away. Shards of a group that have seen the same assignments agree on it. */
 unsigned store_count_unfrozen_prefixes(const struct store *store);
@@ -55,22 +55,22 @@ struct store_pass_config {
     struct iovec prefix;
     unsigned rules; /* bits of enum store_merge_rule; 0: the receiver is not a merge group */
     size_t entry_bytes_max;
-    uint64_t seed; /* of hash tables; clients must not know it */
+    uint64_t seed; /* the seed of hash tables; clients must not know it */
 };
 
 struct store_pass_status {
-    const char *error;  /* NULL: none. Otherwise the pass gives no more batches */
+    const char *error;  /* NULL unless the pass has failed; it then gives no more batches */
     bool has_caught_up; /* the pass has visited all keys, and more rounds would hardly shorten the backlog */
     bool is_drained;    /* the pass has visited all keys, and has no backlog */
     bool has_records;   /* the last batch is for STORE_STAGE_RECORDS, in all receivers */
-    uint64_t keys;      /* of the prefix, visited so far */
+    uint64_t keys;      /* the keys of the prefix that were visited so far */
 };
 
 /* Starts a pass, which is not replicated. Returns NULL if out of memory. Free the pass before its store. */
 struct store_pass *store_pass_new(const struct store_pass_config *config);
-/* Allowed at any time, and for NULL. */
+/* May be called at any time, and accepts NULL. */
 void store_pass_free(struct store_pass *pass);
-/* Does a bounded amount of work. Gives the next batch, which may be empty; it is borrowed until the next call. */
+/* Does a bounded amount of work. Returns the next batch, which may be empty; it is borrowed until the next call. */
 struct iovec store_pass_next(struct store_pass *pass);
 /* Filters the last batch of store_pass_next to the keys that `wants` accepts. An empty key stands for a key in any
  * slot. The result is borrowed until the next call of either function. */

@@ -12,16 +12,16 @@
 
 struct coroutine;
 
-/* Stack pages become resident only when they are used. NULL: out of memory. */
+/* Returns a coroutine, or NULL if out of memory. Stack pages become resident only when they are used. */
 struct coroutine *coroutine_new(size_t stack_bytes);
 /* The coroutine must not be paused. */
 void coroutine_free(struct coroutine *coroutine);
 
-/* Call function(ctx). True: it has returned. False: it has paused, and coroutine_resume goes on with it. */
+/* Calls function(ctx). Returns true if it has returned, or false if it has paused; coroutine_resume continues it. */
 bool coroutine_run(struct coroutine *coroutine, void (*function)(void *ctx), void *ctx);
-/* Go on with the function that has paused. Returns as coroutine_run does. */
+/* Continues the function that has paused. Returns as coroutine_run does. */
 bool coroutine_resume(struct coroutine *coroutine);
-/* Called by the function: pause until coroutine_resume. */
+/* The running function calls this to pause until coroutine_resume. */
 void coroutine_pause(struct coroutine *coroutine);
 /* True if the caller is running on this coroutine. */
 bool coroutine_is_running(const struct coroutine *coroutine);

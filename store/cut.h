@@ -1,5 +1,5 @@
-/* For an entry that ends the process: which of its records does so, and what is left of it without that record and the
- * later ones (docs/internals/FORMATS.md, section Drops). */
+/* Finds the record of an entry that crashes the process, and cuts the entry before that record
+ * (docs/internals/FORMATS.md, section Drops). */
 #ifndef LOCKSTEP_STORE_CUT_H
 #define LOCKSTEP_STORE_CUT_H
 
@@ -14,7 +14,7 @@ void store_apply_counted(struct store *store, const void *data, size_t len, cons
 /* Cut an entry in place to its first `kept` records and their request ids. Returns its new length. With UINT32_MAX, or
  * if the entry is malformed, nothing changes. */
 size_t store_entry_cut(void *data, size_t len, uint32_t kept);
-/* The least `kept` above 0 that tears nothing apart in this checked entry; UINT32_MAX: there is none. */
+/* Returns the least `kept` above 0 that keeps this checked entry's atomic changes whole, or UINT32_MAX if none does. */
 uint32_t store_entry_cut_min(const void *data);
 
 #endif

@@ -16,19 +16,19 @@ static inline unsigned store_division_owner(unsigned slot, unsigned n_shards)
 
 /* True if the store has all keys of these slots: they are open, frozen or ready, or the store is not sharded. */
 bool store_division_has(const struct store *store, const struct slot_set *slots);
-/* `to`, which is not sharded and has no keys of `slots`, gets copies of `from`'s keys in `slots` with their revisions
- * and idempotency records, and its loaded scripts. Revision, token and time rise to those of `from`. With `is_first` it
- * also gets the settings, the prefixes and the libraries of functions. False: nothing was taken, since a merge group
- * has no room for the version vectors of so many shards. */
+/* Copies to `to` the keys of `from` in `slots`, with their revisions and idempotency records, and the loaded scripts.
+ * `to` must not be sharded or have keys in `slots`. Its revision, token and time rise to those of `from`. With
+ * `is_first`, it also gets the settings, prefixes and function libraries. Returns false, and copies nothing, if a merge
+ * group has no room for the version vectors of so many shards. */
 bool store_division_take(struct store *to, struct store *from, const struct slot_set *slots, bool is_first);
-/* Set a text setting; "" removes it. False if the settings would exceed their size limit. */
+/* Set a text setting; "" removes it. Returns false if the settings would exceed their size limit. */
 bool store_division_set(struct store *store, const char *name, const char *text);
 /* Make the store shard number `shard`, owning the slots that store_division_owner assigns to it. */
 void store_division_own(struct store *store, unsigned shard, unsigned n_shards, const struct together *together);
 /* As store_division_own, with the number of each slot's shard in `owners`. */
 void store_division_assign(struct store *store, unsigned shard, const uint8_t owners[KEY_SLOTS],
                            const struct together *together);
-/* For reading a file: commands see the keys of these slots, and no others. Does nothing if the store is not sharded. */
+/* Makes commands see only the keys of these slots, for reading a file. Does nothing if the store is not sharded. */
 void store_division_show(struct store *store, const struct slot_set *slots);
 
 #endif

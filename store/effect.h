@@ -29,9 +29,9 @@ struct store_effect {
     void *payload;
 };
 
-/* Strings up to `value_bytes_max` come as values, but for changes to a part of a string above 1 KB. All others come as
- * commands, and nothing is larger than `bytes_max`. Takes as long as it takes to copy the effect. store_effect_fini
- * must follow. */
+/* Describes a string of up to `value_bytes_max` as a value, unless only a part of a string above 1 KB has changed.
+ * Describes any other change as a command. No effect is larger than `bytes_max`. Takes as long as copying the effect.
+ * store_effect_fini must follow. */
 void store_effect_of(const struct store_change *change, size_t value_bytes_max, size_t bytes_max,
                      struct store_effect *effect);
 void store_effect_fini(struct store_effect *effect);

@@ -31,7 +31,7 @@ static inline bool store_policy_is_volatile(enum store_policy policy)
     return policy >= STORE_VOLATILE_LRU && policy <= STORE_VOLATILE_TTL;
 }
 
-/* LRU and LFU need 8 to 16 bytes of memory for each key from then on. Without them the policy is as if random. */
+/* Sets the policy. LRU and LFU need 8 to 16 bytes for each key; without that memory, victims are chosen at random. */
 void store_set_policy(struct store *store, enum store_policy policy);
 
 /* Replicas report their reads to each other for LRU and LFU. A *use* is a 64-bit record of one access, valid in any
@@ -39,7 +39,7 @@ void store_set_policy(struct store *store, enum store_policy policy);
 struct iovec store_take_uses(struct store *store);
 /* True if so many keys were evicted since the last store_take_uses that the next report should be sent now. */
 bool store_uses_are_urgent(const struct store *store);
-/* Merge another replica's report. Allowed at any time, with any bytes; a remainder below 8 bytes is ignored. */
+/* Merge another replica's report. May be called at any time, with any bytes; a remainder below 8 bytes is ignored. */
 void store_add_uses(struct store *store, struct iovec uses);
 
 struct store_victim {
@@ -49,12 +49,12 @@ struct store_victim {
     uint64_t bytes;     /* by how much its eviction lowers store_memory */
     unsigned looked_at; /* candidates examined; set even if no victim was found */
 };
-/* Choose a key to evict. With `again`, skip the victims of earlier calls, which may not have been removed yet. False if
- * the policy allows no key, or if eligible keys are too rare among thousands of others to be found. */
+/* Choose a key to evict. With `again`, skip the victims of earlier calls, which may not have been removed yet. Returns
+ * false if the policy allows no key, or if eligible keys are too rare among thousands of others to be found. */
 bool store_choose_victim(struct store *store, bool again, struct store_victim *victim);
-/* The same, among the databases of a bit mask. Neither chooses a key of a protected database (database_rules.h). */
+/* As store_choose_victim, among the databases of a bit mask. Neither picks from a protected one (database_rules.h). */
 bool store_choose_victim_in(struct store *store, unsigned databases, bool again, struct store_victim *victim);
-/* The most that evictions could take from store_charged_memory under the present policy. */
+/* Returns the most that evictions could take from store_charged_memory under the present policy. */
 uint64_t store_evictable_bytes(const struct store *store);
 
 #endif

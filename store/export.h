@@ -16,13 +16,12 @@ struct store_export {
     /* Called for each key of which something is left out, because the format lacks it; `what` says what. */
     void (*left_out)(void *ctx, unsigned database, struct iovec name, const char *what);
     void *ctx;
-    unsigned version; /* of the format (store/rdb.h): RDB_VERSION, RDB_VERSION_FIELD_TTLS or RDB_VERSION_VALKEY; 0: the
-                         first */
+    unsigned version; /* the RDB version: RDB_VERSION (also for 0), RDB_VERSION_FIELD_TTLS or RDB_VERSION_VALKEY */
     /* Omit only ledgers: use the format of Valkey 9 with the streams of Redis 8.8, which only Lockstep reads. */
     bool for_import;
     bool only_libraries; /* omit all keys and indexes, and don't report them as left out */
-    /* To write several stores into one file, reuse this struct. `is_begun`: an earlier call has written the file's
-     * header and the libraries. `has_more`: a later call will end the file. */
+    /* To write several stores into one file, reuse this struct. Set `is_begun` if an earlier call has written the
+     * file's header and the libraries, and `has_more` if a later call will end the file. */
     bool is_begun, has_more;
     /* What was written */
     uint64_t keys, libraries, bytes;

@@ -5,12 +5,12 @@
 
 #include "store/store.h"
 
-/* Sizes from a quarter of the limit to four times the limit. Each is 1.41 times the one before. */
+/* The forecast covers sizes from a quarter of the limit to four times the limit. Each is 1.41 times the one before. */
 enum { STORE_FORECAST_HALF = 2, STORE_FORECAST_SAME = 4, STORE_FORECAST_DOUBLE = 6, STORE_FORECAST_SIZES = 9 };
 
 /* All counts are halved every five minutes, so the forecasts of several stores can be added. */
 struct store_forecast {
-    uint64_t reads; /* 0: nothing is known */
+    uint64_t reads; /* 0 if nothing is known */
     uint64_t hits[STORE_FORECAST_SIZES];
 };
 

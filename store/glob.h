@@ -12,8 +12,8 @@
  * KEYS. Where it is silent, the behaviour of redis-server 7.0. */
 bool glob_match(struct iovec pattern, struct iovec text);
 
-/* glob_match with a work limit, for patterns from clients. `*steps` is the remaining budget, shared by all texts, and
- * is decremented. Returns GLOB_MORE if the budget runs out. */
+/* As glob_match, with a work limit, for patterns from clients. `*steps` is the remaining budget, shared by all texts,
+ * and is decremented. Returns GLOB_MORE if the budget runs out. */
 enum glob_result { GLOB_NO, GLOB_YES, GLOB_MORE };
 enum glob_result glob_match_within(struct iovec pattern, struct iovec text, size_t *steps);
 
@@ -21,7 +21,7 @@ enum glob_result glob_match_within(struct iovec pattern, struct iovec text, size
 #define GLOB_STEPS_OF_COMMAND ((size_t)4 * 1024 * 1024)
 #define GLOB_ERROR "ERR The pattern takes too long to compare. Use a simpler one"
 
-/* Length of the element that begins the pattern: a star, a set, or what stands for one byte. `len` is not 0. */
+/* Returns the length of the pattern's first element: a star, a set, or what matches one byte. `len` must not be 0. */
 size_t glob_element(const char *pattern, size_t len);
 
 /* The state of an incremental glob_match, for long patterns and texts. */
@@ -33,7 +33,7 @@ struct glob {
     size_t star, star_text; /* offset after the last `*` (SIZE_MAX: none); where its match ends so far */
 };
 void glob_begin(struct glob *glob, struct iovec pattern, struct iovec text);
-/* Continue matching for about `steps` steps. GLOB_MORE: not finished, call again. */
+/* Continue matching for about `steps` steps. Returns GLOB_MORE if the caller must call again. */
 enum glob_result glob_continue(struct glob *glob, size_t steps);
 
 #endif

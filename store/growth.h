@@ -5,8 +5,8 @@
 
 #include "store/store.h"
 
-/* The data that must be in a replica's memory, as all replicas count it: store_charged_memory and the second trees of
- * large collections, without the spillable bytes if `is_tiered`. Allowed at any time. */
+/* Returns the size of the data that must be in a replica's memory, as all replicas count it: store_charged_memory and
+ * the second trees of large collections, without the spillable bytes if `is_tiered`. May be called at any time. */
 uint64_t store_resident_memory(const struct store *store, bool is_tiered);
 
 /* What writes add to store_charged_memory, and to store_resident_memory. */
@@ -17,7 +17,7 @@ struct store_added {
 struct store_growth {
     /* The caller sets these, and zeroes the rest. */
     const struct store *store;
-    bool is_tiered;  /* as for store_resident_memory */
+    bool is_tiered;  /* the argument for store_resident_memory */
     bool compresses; /* writes in flight may store compressed strings */
     bool is_next;    /* nothing is written before the request, so the bounds may use the present lengths of its keys */
     /* The results. Those for search indexes and for the cells of merge groups are estimates. */

@@ -15,24 +15,24 @@
 
 /* True if the command or transaction is wrapped in IDMP. */
 bool store_request_has_idmp(const struct store_request *request);
-/* For how long the IDMP before the request keeps the reply, in milliseconds; 0: there is no IDMP. */
+/* Returns for how many milliseconds the request's IDMP keeps the reply, or 0 if there is no IDMP. */
 uint64_t store_request_keep_ms(const struct store_request *request);
 
 /* Nodes of 0.2.0 wrap forwarded writes in an IDMP of their own, which keeps the reply for at most this long. */
 #define STORE_IDMP_KEEP_MS 30000u
 
-/* The producer in a guard, or in a guarded command. False: there is no IDMP, or the store refuses the guard. */
+/* Finds the producer of a guard or guarded command. Returns false if there is no IDMP, or the guard is refused. */
 bool store_guard_producer(const struct iovec *argv, unsigned argc, struct iovec *producer);
 
 /* True if the store may have a record of an earlier execution of the request. IDMP and ledgers keep such records, and a
  * script may use a ledger. If the owner can't check them, the outcome is unknown even if this attempt was refused. */
 bool store_request_is_deduplicated(const struct store_request *request);
 
-/* What the kept replies add to store_memory. */
+/* Returns what the kept replies add to store_memory. */
 uint64_t store_idmp_record_bytes(const struct store *store);
-/* The database to which the request's idempotency record is charged. */
+/* Returns the database to which the request's idempotency record is charged. */
 unsigned store_idmp_database(const struct store_request *request);
-/* The part of that which is charged to this database. Without tenants, that is all. */
+/* Returns the part of store_idmp_record_bytes that is charged to this database. Without tenants, that is all of it. */
 uint64_t store_idmp_charged_bytes(const struct store *store, unsigned database);
 
 /* How many of a transaction's transfers a lookup checks. A transaction is atomic, so more are not needed. */
@@ -49,7 +49,7 @@ struct store_idmp_lookup {
     char numbers[STORE_IDMP_LOOKUP_TRANSFERS][2][24];
     char receipt[3][24]; /* the numeric arguments about the idempotency record */
 };
-/* False if `refused` has neither an IDMP nor a transfer, so that there is nothing to look up. */
+/* Builds the lookup. Returns false if `refused` has neither an IDMP nor a transfer, and so nothing to look up. */
 bool store_idmp_lookup_init(struct store_idmp_lookup *recall, const struct store_request *refused, const char *refusal);
 /* For an IDMP request: look up only its idempotency record, as ledger names may be too long for the log. */
 void store_idmp_lookup_shorten(struct store_idmp_lookup *recall);

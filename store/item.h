@@ -34,7 +34,7 @@ enum item_result {
     ITEM_LEASE_WON,  /* success, and this client shall load the value */
     ITEM_LEASE_HELD, /* success, and another client loads the value */
     ITEM_NOT_FOUND,
-    ITEM_EXISTS, /* it has another CAS value */
+    ITEM_EXISTS, /* the item has another CAS value */
     ITEM_NOT_STORED,
     ITEM_NOT_NUMERIC,
     ITEM_RESULTS
@@ -44,20 +44,21 @@ enum item_field {
     ITEM_FIELD_RESULT,
     ITEM_FIELD_FLAGS,
     ITEM_FIELD_CAS,
-    ITEM_FIELD_TTL,   /* in seconds; -1: it never expires */
-    ITEM_FIELD_SIZE,  /* of the value, in bytes */
+    ITEM_FIELD_TTL,   /* in seconds, or -1 if the item never expires */
+    ITEM_FIELD_SIZE,  /* the size of the value, in bytes */
     ITEM_FIELD_VALUE, /* empty, except for get, gat, incr and decr. All other fields are integers */
     ITEM_FIELDS
 };
 
-/* When Memcached has no memory for a `set`, it deletes the old value, lest clients read that for the new one. So the
- * leader logs a *removal* in place of such a write: memcached.delete with REFUSED, which replies the error. */
+/* When Memcached has no memory for a `set`, it deletes the old value, so that clients don't mistake it for the new one.
+ * So the leader logs a *removal* in place of such a write: memcached.delete with REFUSED, which replies the error. */
 struct item_removal {
     struct store_request request; /* borrows from the refused one, from `error` and from this struct */
     /* private */
     struct iovec argv[4];
 };
-/* False unless `refused` is a memcached.set without a condition, `error` is -OOM, and the level allows a removal. */
+/* Builds a removal if `refused` is a memcached.set without a condition, `error` is -OOM, and the level allows it.
+ * Otherwise returns false. */
 bool item_removal_init(struct item_removal *removal, const struct store_request *refused, const char *error,
                        unsigned feature_level);
 

@@ -9,14 +9,14 @@
 #define STORE_LEDGER_CLEARING "clearing:"
 
 struct store_ledger_stats {
-    uint64_t bytes; /* as store_memory counts them */
+    uint64_t bytes; /* the size, as store_memory counts it */
     uint64_t entries, tombstones, consumers;
-    /* Of the slowest consumer: the entries that it has not acknowledged, and the time of the first one, 0 if none. */
+    /* The number of entries that the slowest consumer has not acknowledged, and the time of the first, or 0. */
     uint64_t lag_entries, lag_since_ms;
-    struct iovec slowest; /* its name, borrowed until the store changes */
+    struct iovec slowest; /* that consumer's name, borrowed until the store changes */
     bool keeps, no_archive, is_suspended;
 };
-/* False: the key holds no ledger, or one that is being imported. */
+/* Fills `stats`. Returns false if the key holds no ledger, or one that is being imported. */
 bool store_ledger_stats(const struct store *store, unsigned database, struct iovec name,
                         struct store_ledger_stats *stats);
 /* As LEDGER.CONFIG SUSPEND, but releases no hold and trims nothing. Bypasses the log, so it is only for the data of a

@@ -23,11 +23,11 @@ struct ledger_identity {
 /* The further values that XRANGE has with WITHTERMS. The chain does not cover them. */
 #define STORE_LEDGER_TERMS "seconds", "deadline", "metadata"
 #define STORE_LEDGER_TERMS_N 3u
-/* Adds the entry to the hash. False: no ledger has such an entry. */
+/* Adds the entry to the hash. Returns false if the values are not those of a valid entry. */
 bool store_ledger_hash_entry(struct ledger_hash *hash, const struct iovec values[STORE_LEDGER_FIELDS_N]);
 
-/* A chain that starts after entry `n` begins with this hash, to which the balances are added: by the rank of their
- * accounts, then by name. */
+/* Returns the initial hash of a chain that starts after entry `n`. The caller adds the balances to it, ordered by the
+ * rank of their accounts, then by name. */
 struct ledger_hash store_ledger_hash_start(const struct ledger_identity *identity, uint64_t n);
 bool store_ledger_hash_balance(struct ledger_hash *hash, struct iovec account, struct iovec balance);
 uint64_t store_ledger_account_rank(struct iovec account);

@@ -15,9 +15,9 @@
 #define STORE_LEVEL_BOUNDS 5u
 /* From this level on, a ledger records immediate transfers only in its journal (ledger_record.h). */
 #define STORE_LEVEL_JOURNAL 6u
-/* The level from which on SPOP's picks depend on the key. */
+/* The level from which SPOP's picks depend on the key. */
 #define STORE_LEVEL_PICKS 6u
-/* The level from which on digests of long strings are sums over their chunks (store/keyspace/digest/chunks.h). */
+/* The level from which digests of long strings are sums over their chunks (store/keyspace/digest/chunks.h). */
 #define STORE_LEVEL_CHUNKS 6u
 /* From this level on
  * - INCREX takes NX and XX;
@@ -25,7 +25,7 @@
  * - a transaction with a condition on a key of the wrong type gets -EXECABORT;
  * - a command that would store something, and finds nothing to store, ends the fill of an absent key. */
 #define STORE_LEVEL_REFUSALS 7u
-/* From this level on, streams behave as in Redis 8.8. Below it, as in Redis 7.0. */
+/* From this level on, streams behave as in Redis 8.8. Below it, they behave as in Redis 7.0. */
 #define STORE_LEVEL_STREAMS 8u
 /* The level that brought these options: NOVALUES, NOSCORES, BITOP DIFF, DIFF1, ANDOR and ONE, BITCOUNT without an end,
  * AGGREGATE COUNT and BYPOLYGON. */
@@ -42,9 +42,9 @@
 #define STORE_LEVEL_ITEMS 11u
 /* The level that brought the terms of a ledger's entries (ledger_journal.h), reversals, and suspended ledgers. */
 #define STORE_LEVEL_TERMS 12u
-/* Any shard coordinates one-shot batches (store/prepared.h). */
+/* From this level on, any shard coordinates one-shot batches (store/prepared.h). */
 #define STORE_LEVEL_ONE_SHOT 12u
-/* All replicas with tiering can spill large collections, deadlines of fields, and long strings (tier/stub.h). */
+/* From this level on, tiering can spill large collections, deadlines of fields, and long strings (tier/stub.h). */
 #define STORE_LEVEL_WIDE_STUBS 12u
 
 #endif

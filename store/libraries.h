@@ -10,10 +10,10 @@
 /* Name and text are borrowed until the next change. */
 struct store_library {
     struct iovec name, text;
-    uint64_t revision; /* of the change that loaded the library */
+    uint64_t revision; /* the revision of the change that loaded the library */
 };
 
-/* The library at `*cursor` or after it; the cursor begins at 0, and moves on. False: there are no more. */
+/* Gets the library at or after `*cursor`, which starts at 0, and advances the cursor. Returns false at the end. */
 bool store_library_next(const struct store *store, unsigned *cursor, struct store_library *library);
 /* Finds a library by name. Returns false if there is none. */
 bool store_library_find(const struct store *store, struct iovec name, struct store_library *library);

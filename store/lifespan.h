@@ -11,14 +11,14 @@
 /* From this level on, shards report lifespans, and a batch across shards counts TTLs from the coordinator's time. */
 #define STORE_LEVEL_LIFESPANS 10u
 
-/* Part of the format of frames. */
+/* This struct is part of the format of frames. */
 struct lifespan {
     uint64_t from_ms;  /* the shard's time: an absent key may have expired as late as this */
     uint64_t until_ms; /* the first deadline of a live key, field or hold */
 };
 #define LIFESPAN_ALWAYS ((struct lifespan){0, UINT64_MAX})
 
-/* A lifespan that includes `time_ms`. An overdue deadline hides later ones, so the lifespan then lasts only 1 ms. */
+/* Returns a lifespan that includes `time_ms`. An overdue deadline hides later ones, so it then lasts only 1 ms. */
 static inline struct lifespan lifespan_until(uint64_t time_ms, uint64_t deadline_ms)
 {
     return (struct lifespan){time_ms, deadline_ms > time_ms ? deadline_ms : time_ms + 1};

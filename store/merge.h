@@ -8,7 +8,7 @@
  *
  *   lockstep.merge become ORIGIN      an earlier origin of the dataset is retired
  *   lockstep.merge retire ORIGIN...
- *   lockstep.merge heir ORIGIN HEIR   who gets the shares of a sealed origin; 0: they are written off
+ *   lockstep.merge heir ORIGIN HEIR   HEIR gets the shares of a sealed origin; with 0 they are written off
  *
  * The merger makes the command's other forms. Origins are decimal. Called from the store's thread. */
 #ifndef LOCKSTEP_STORE_MERGE_H
@@ -33,7 +33,7 @@ static inline bool store_is_merge_group(const char *name)
     return len > 1 && name[len - 1] == STORE_MERGE_MARK;
 }
 
-/* The origin of the merge group with this uuid. Never 0. */
+/* Returns the origin of the merge group with this uuid. Never 0. */
 static inline uint32_t store_merge_origin_of(const uint8_t uuid[16])
 {
     const uint32_t origin = (uint32_t)uuid[12] << 24 | (uint32_t)uuid[13] << 16 | (uint32_t)uuid[14] << 8 | uuid[15];
@@ -89,7 +89,7 @@ const char *store_merge_regional_refusal(const struct store *store, const struct
 
 /* --- State -------------------------------------------------------------------------------------------------------- */
 
-/* Origins that a cluster can ever have, the retired ones included. */
+/* The most origins that a cluster can ever have, the retired ones included. */
 #define STORE_MERGE_ORIGINS_MAX 64u
 /* A CRDT timestamp is the cluster time in milliseconds, shifted left by this many bits, plus a counter. */
 #define STORE_MERGE_TIMESTAMP_SHIFT 12u
@@ -98,7 +98,7 @@ const char *store_merge_regional_refusal(const struct store *store, const struct
 struct store_merge_origin {
     uint32_t origin;
     uint64_t timestamp; /* the entry of the version vector; STORE_MERGE_SEALED above all others */
-    uint64_t heard_ms;  /* this group's cluster time when `stamp` last rose */
+    uint64_t heard_ms;  /* this group's cluster time when `timestamp` last rose */
     bool is_retired;
     bool has_heir;
     uint32_t heir;
@@ -130,12 +130,12 @@ struct store_merge_info {
 /* These two may be called at any time. While an entry is being applied, they may show only part of its effects. */
 uint32_t store_merge_origin(const struct store *store);
 void store_merge_info(const struct store *store, struct store_merge_info *info);
-/* The bytes of store_memory taken by the staged chunks of an incomplete merge. Call between entries. */
+/* Returns the bytes of store_memory taken by the staged chunks of an incomplete merge. Call between entries. */
 uint64_t store_merge_staged_bytes(const struct store *store);
 
-/* Sums over the cells and values of all keys, hidden ones included. Two groups have equal sums if neither has a
- * context, and the vector of each covers the `last_write` of all groups. Between entries; it visits every key, and may
- * pause. */
+/* store_merge_sums sums the cells and values of all keys, hidden ones included. Two groups have equal sums if neither
+ * has a context, and the vector of each covers the `last_write` of all groups. Call it between entries; it visits every
+ * key, and may pause. */
 struct store_merge_sums {
     uint64_t keys, checksum;
 };

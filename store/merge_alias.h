@@ -1,5 +1,6 @@
-/* For the copies from which a lost shard begins again (docs/internals/MERGE.md, section Shards): gives the writes of an
- * origin to an *alias*. The alias can then be retired, while the origin goes on as it does in the other shards. */
+/* Reassigns an origin's writes to an *alias*, in the copies from which a lost shard is recovered
+ * (docs/internals/MERGE.md, section Shards). The alias can then be retired, while the origin continues as it does in
+ * the other shards. */
 #ifndef LOCKSTEP_STORE_MERGE_ALIAS_H
 #define LOCKSTEP_STORE_MERGE_ALIAS_H
 

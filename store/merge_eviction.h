@@ -1,5 +1,5 @@
-/* What eviction (store/eviction.h) needs to know of merge groups. None of it is replicated. For any store, at any time,
- * from the store's thread. */
+/* What eviction (store/eviction.h) needs to know of merge groups. None of it is replicated. Call these for any store,
+ * at any time, from the store's thread. */
 #ifndef LOCKSTEP_STORE_MERGE_EVICTION_H
 #define LOCKSTEP_STORE_MERGE_EVICTION_H
 

@@ -2,8 +2,7 @@
  * the commands of store/slots.h and two additions:
  *
  *   lockstep.slots walked EPOCH                              at the source: it waits only for the other regions
- *   lockstep.slots ready SOURCE EPOCH BATCHES CHECKSUM STATE at the target. STATE: store_merge_state of the frozen
- * source
+ *   lockstep.slots ready SOURCE EPOCH BATCHES CHECKSUM STATE at the target, with the frozen source's store_merge_state
  *
  * Called from the stores' thread, at any time unless a comment says otherwise. */
 #ifndef LOCKSTEP_STORE_MERGE_SLOTS_H

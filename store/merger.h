@@ -21,7 +21,7 @@ struct store_merger_config {
     uint32_t beat_ms;         /* interval of heartbeats, which are empty deltas; 0: 1,000 */
     uint32_t silence_ms;      /* a region is silent after so long without a delta; 0: 60,000 */
 };
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct store_merger *store_merger_new(const struct store_merger_config *config);
 void store_merger_free(struct store_merger *merger);
 
@@ -41,7 +41,7 @@ struct store_merger_view {
     bool is_busy;    /* this group's store has an entry half applied, or its dataset is absent */
     enum store_copy_state copies[STORE_MERGER_COPIES_MAX];
     bool is_replaying[STORE_MERGER_COPIES_MAX]; /* that copy is older than it was before a restart */
-    bool has_backlog[STORE_MERGER_COPIES_MAX];  /* it has committed entries that are not applied */
+    bool has_backlog[STORE_MERGER_COPIES_MAX];  /* that copy has committed entries that are not applied */
     bool misses_region;                         /* the node can't reach a region whose group has not ended */
     uint64_t memory_max; /* a merge waits if it would take the own store_memory above this; 0: no limit */
     uint64_t peak_max; /* as memory_max, for the peak while a merge stages chunks or adds keys before removing others */
@@ -64,8 +64,8 @@ enum store_merger_next store_merger_next(struct store_merger *merger, const stru
 void store_merger_ended(struct store_merger *merger, bool is_ok);
 
 /* True if copy `i` must not change, because its queue is full or it is being compared. The node then applies no entry
- * to it, and installs no snapshot. Only true on the leader; may be called at any time. The node must not pin an absent
- * copy: only a comparison may empty its queue, and that needs the dataset. */
+ * to it, and installs no snapshot. The result is true only on the leader. May be called at any time. The node must not
+ * pin an absent copy: only a comparison may empty its queue, and that needs the dataset. */
 bool store_merger_pins_copy(const struct store_merger *merger, unsigned i);
 
 /* The memory that this region's clients must leave to other regions, so that the merged data stays within `limit`. May
@@ -81,13 +81,13 @@ uint64_t store_merger_write_limit(const struct store_merger *merger, uint64_t li
 struct store_merger_stats {
     uint64_t comparisons, compared_keys; /* finished comparisons; keys that differed in them */
     uint64_t purged;
-    uint64_t frozen_units; /* in shares of retired origins, as of the last sweep at this node */
+    uint64_t frozen_units; /* units in shares of retired origins, as of the last sweep at this node */
     struct {
         size_t queue_bytes;
-        uint64_t missing_bytes; /* not 0: the copy's changes wait for this much free memory */
+        uint64_t missing_bytes; /* unless 0, the copy's changes wait for this much free memory */
         bool is_compared;
         unsigned percent; /* progress of the comparison */
-        bool is_foreign;  /* it has another hash seed, and can't be compared */
+        bool is_foreign;  /* the copy has another hash seed, and can't be compared */
     } copies[STORE_MERGER_COPIES_MAX];
 };
 void store_merger_stats(const struct store_merger *merger, struct store_merger_stats *stats);

@@ -15,39 +15,39 @@ struct store_migration_progress {
     bool has_walked;        /* every key was encoded at least once, and only the backlog is left */
     bool waits;             /* further steps do nothing until cold values have been read (store/tier.h) */
     uint64_t backlog_bytes; /* an estimate of the changes that are still to be encoded; 0 only if there are none */
-    uint64_t keys, bytes;   /* encoded so far */
+    uint64_t keys, bytes;   /* the totals encoded so far */
 };
 
-/* Starts encoding the slots that the store is sending. A store has one migration at a time. NULL: out of memory. */
+/* Starts encoding the slots that the store is sending; one migration at a time. Returns NULL if out of memory. */
 struct store_migration *store_migration_begin(struct store *store);
 /* Work for about 0.2 ms at most, and add to the open batch until it has `bytes_max`. Its last record may pass that by
  * half as much, or by a small collection, a script or an idempotency record, and by the name of a key. */
 void store_migration_step(struct store_migration *migration, size_t bytes_max);
-/* The open batch, borrowed until the next step; empty if nothing was added. */
+/* Returns the open batch, borrowed until the next step. It is empty if nothing was added. */
 struct iovec store_migration_batch(const struct store_migration *migration);
 /* Call after the batch was sent, to start a new one. */
 void store_migration_clear(struct store_migration *migration);
-/* Allowed at any time. */
+/* Fills `progress`. May be called at any time. */
 void store_migration_progress(const struct store_migration *migration, struct store_migration_progress *progress);
-/* Allowed at any time, and required before the store is freed. */
+/* Ends the migration. May be called at any time, and must be called before the store is freed. */
 void store_migration_end(struct store_migration *migration);
 
-/* Counts the keys that a move left behind in slots that are away; the leader drops them. Allowed at any time. */
+/* Counts the keys that a move left behind in slots that are away; the leader drops them. May be called at any time. */
 uint64_t store_leftover_keys(const struct store *store);
 
 #define STORE_LEFTOVERS_MAX 512u
-/* Starts as zeros. */
+/* The struct starts zeroed. */
 struct store_leftovers {
     /* public: `lockstep.slots drop`, with names that are borrowed until the next entry; argc is 0 if none was found */
     unsigned argc;
     struct iovec argv[3 + STORE_LEFTOVERS_MAX];
-    uint64_t bytes; /* that these keys count in store_memory */
+    uint64_t bytes; /* what these keys count in store_memory */
     /* private */
     unsigned database;
     uint64_t cursor;
     char number[4];
 };
-/* Scans for leftover keys for about 0.2 ms at most. False: the scan has ended, and the next call begins another. */
+/* Scans for leftover keys for about 0.2 ms at most. Returns false at the end; the next call starts a new scan. */
 bool store_leftovers_next(const struct store *store, struct store_leftovers *found);
 
 #endif

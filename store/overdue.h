@@ -13,16 +13,16 @@
 #define STORE_LEVEL_OVERDUE 10u
 
 #define STORE_EXPIRY_OP_ARGS_MAX 7u
-/* Build an expiry op for a ledger, or for all overdue fields of a hash. Any feature level. Borrows `argv`, `name`. */
+/* Builds an expiry op, at any feature level, for a ledger or all overdue fields of a hash. Borrows `argv`, `name`. */
 struct store_request store_overdue_op(struct iovec argv[STORE_EXPIRY_OP_ARGS_MAX], unsigned database, struct iovec name,
                                       bool is_hash);
 
-/* False only if the store certainly has no ledger. Takes a few instructions. */
+/* True if the store may have a ledger; false is always certain. Takes a few instructions. */
 bool store_may_have_ledgers(const struct store *store);
 
-/* The work that is due in a ledger or hash. All zeros for other keys, and if the slot or prefix is not open. */
+/* The work that is due in a ledger or hash. It is zeroed for other keys, and if the slot or prefix is not open. */
 struct store_backlog {
-    uint64_t overdue; /* holds and refusals; 1 for any number of fields */
+    uint64_t overdue; /* overdue holds and refusals; 1 for any number of fields */
     bool trims;       /* retention has work, too */
     bool is_unknown;  /* a paused entry is changing the key */
     bool is_hash;
@@ -31,7 +31,7 @@ struct store_backlog store_key_backlog(const struct store *store, unsigned datab
                                        uint64_t time_ms);
 
 /* For store_observer.settled: calls `each` for the keys in which the running entry may have left expired parts that it
- * has not reclaimed. False if the backlog is too long to list: then any key may be affected. */
+ * has not reclaimed. Returns false if the backlog is too long to list: then any key may be affected. */
 bool store_each_unreported_expiry(const struct store *store, void (*each)(void *ctx, struct iovec name), void *ctx);
 
 /* Calls `each` for every key that the request names or watches, with the database that is selected for it. */

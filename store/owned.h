@@ -15,7 +15,7 @@
 #define STORE_LEVEL_OWNED_DIGEST 12u
 
 /* The number of slots in a set, and the sum of a pseudorandom number for each. So the digests of disjoint sets add up
- * to that of their union. All zeros: the empty set. */
+ * to that of their union. A zeroed struct is the digest of the empty set. */
 struct owned_digest {
     uint64_t n_slots, sum;
 };

@@ -17,15 +17,15 @@
 struct store_part {
     void *data; /* an entry, malloc'd; NULL: out of memory */
     size_t len;
-    size_t end; /* where in the whole entry the next part begins */
+    size_t end; /* the offset in the whole entry at which the next part begins */
 };
-/* The part of a sealed entry that begins at `offset`. It has at most `bytes_max` bytes, and never more than 1 MiB. */
+/* Returns the part of a sealed entry that begins at `offset`. It has at most `bytes_max` bytes, and at most 1 MiB. */
 struct store_part store_part_new(struct iovec whole, size_t offset, size_t bytes_max);
 
 /* True if this checked entry is a part. */
 bool store_entry_is_part(const void *data);
-/* Apply a checked part. The last one gives the whole entry, checked and not applied yet: free(). Otherwise `iov_base`
- * is NULL. store_apply does this by itself; it is for owners that need to look at the whole entry. */
+/* Applies a checked part. For the last part, returns the whole entry, checked but not applied, which the caller must
+ * free(). Otherwise `iov_base` is NULL. store_apply does this itself; this is for owners that inspect the entry. */
 struct iovec store_join(struct store *store, const void *data, size_t len);
 
 #endif

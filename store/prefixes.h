@@ -2,7 +2,7 @@
  * owns the longest prefix of the key.
  *
  * Every group has a table of prefixes as part of its dataset. So the table is equal on all replicas, and snapshots and
- * backups hold it. It holds for all databases, and FLUSHALL keeps it. A row says of the keys that begin with its
+ * backups hold it. It applies to all databases, and FLUSHALL keeps it. A row says of the keys that begin with its
  * prefix:
  *
  *   open    they are in this group. Without any row all keys are
@@ -61,9 +61,9 @@
 #define STORE_PREFIX_MERGES "ERR these keys belong to a merge prefix, which can't be divided or given on"
 
 /* Limits. */
-#define STORE_PREFIX_BYTES_MAX 128u      /* the minimum is 0 */
-#define STORE_PREFIX_GROUP_BYTES_MAX 16u /* of a group's name; the minimum is 1 */
-#define STORE_PREFIXES_MAX 1024u         /* rows of a group */
+#define STORE_PREFIX_BYTES_MAX 128u      /* the longest prefix; the minimum is 0 */
+#define STORE_PREFIX_GROUP_BYTES_MAX 16u /* the longest name of a group; the minimum is 1 */
+#define STORE_PREFIXES_MAX 1024u         /* the most rows in one group */
 
 /* `until_ms` of a frozen prefix in any shard but the first. It never times out: the first shard ends the freeze. */
 #define STORE_PREFIX_NO_TIMEOUT ((uint64_t)INT64_MAX)
@@ -74,18 +74,18 @@ enum store_prefix_state { STORE_PREFIX_OPEN = 1, STORE_PREFIX_FROZEN = 2, STORE_
 struct store_prefix {
     struct iovec prefix;
     enum store_prefix_state state;
-    struct iovec group; /* away: the name of the group that has the keys. Of a merge prefix, also if open: its rules */
-    uint64_t until_ms;  /* frozen: the first entry at or after this time removes the row */
-    uint64_t revision;  /* of the last change; a freeze is named by it */
+    struct iovec group; /* if away, the group that has the keys; for a merge prefix, even if open, its rules */
+    uint64_t until_ms;  /* if frozen, the first entry at or after this time removes the row */
+    uint64_t revision;  /* the revision of the last change, which also identifies a freeze */
 };
 
-/* Row `i` in the order of prefixes. False: there are no more. */
+/* Gets row `i` in the order of prefixes. Returns false past the last row. */
 bool store_prefix_at(const struct store *store, unsigned i, struct store_prefix *row);
-/* The row of the longest prefix of `key`. False: there is none. */
+/* Finds the row of the longest prefix of `key`. Returns false if there is none. */
 bool store_prefix_of_key(const struct store *store, struct iovec key, struct store_prefix *row);
-/* A hash of the prefix table, which changes with it, also by a snapshot. 0: there are no rows. */
+/* Returns a hash of the prefix table, or 0 if it has no rows. It changes with the table, also by a snapshot. */
 uint64_t store_prefixes_digest(const struct store *store);
-/* The highest fencing token that the store has issued or learned of. It is passed on when a prefix is assigned. */
+/* Returns the highest fencing token that the store has issued or learned of. It moves with an assigned prefix. */
 uint64_t store_prefix_token(const struct store *store);
 
 /* True if all keys of the request are in this group and not frozen. Otherwise it must not be executed: `key` gets the
@@ -106,7 +106,7 @@ bool store_prefix_has_capacity(const struct store *giver, const struct store *re
 #define STORE_PREFIX_OPENING_MAX (6u + 2 * STORE_PREFIXES_MAX)
 /* Idempotency records (store/idmp.h) move with a prefix: before the receiver opens it, it copies the records of
  * commands on its keys. This struct holds some records that the receiver lacks. */
-#define STORE_PREFIX_IDMP_RECORDS_MAX 256u /* at a time */
+#define STORE_PREFIX_IDMP_RECORDS_MAX 256u /* the most records in one command */
 struct store_prefix_idmp_records {
     /* public: the command that takes them; argc is 0 if none was found. Borrows from the giver's copy. */
     unsigned argc;

@@ -27,13 +27,13 @@
 #define STORE_BATCH_SOURCES (STORE_SHARDS_MAX * STORE_BATCH_LANES)
 #define STORE_BATCH_SOURCE_SHIFT 56u
 
-/* The ids of one source are ordered by their fields. All zeros: none. */
+/* The ids of one source are ordered by their fields. A zeroed id stands for no batch. */
 struct store_batch_id {
     uint64_t era; /* store_batch_era of the coordinator, since terms begin again when it is recovered */
     uint64_t term;
     uint64_t number; /* its highest byte is the source */
 };
-/* Below, at or above 0, like memcmp. */
+/* Returns a number below, at or above 0, like memcmp. */
 int store_batch_id_compare(struct store_batch_id a, struct store_batch_id b);
 
 static inline unsigned store_batch_source(struct store_batch_id id)
@@ -46,18 +46,18 @@ static inline unsigned store_batch_coordinator(struct store_batch_id id)
     return store_batch_source(id) / STORE_BATCH_LANES;
 }
 
-/* Says that a one-shot batch is committed at `shard`. That shard, too, keeps the mark when it applies the batch.
- * Snapshots and reports hold these bytes as they are. */
+/* A mark records that a one-shot batch is committed at `shard`. That shard, too, keeps the mark when it applies the
+ * batch. Snapshots and reports hold these bytes as they are. */
 struct store_batch_mark {
     struct store_batch_id id;
     uint32_t shard;
-    uint32_t is_doubted; /* 1: the coordinator's own effects differed from its speculation */
+    uint32_t is_doubted; /* 1 if the coordinator's own effects differed from its speculation */
 };
 #define STORE_BATCH_MARKS_MAX (2 * STORE_BATCH_SOURCES)
 
 struct store_prepared {
     struct store_batch_id id;
-    struct slot_set locks; /* all slots, after a command about all keys */
+    struct slot_set locks; /* the locked slots; all of them after a command about all keys */
     uint64_t growth;       /* bytes that the effects will add to store_memory: they are reserved */
     struct iovec effects;  /* a sealed entry without request ids, with the speculation's time. It may have no records */
 };
@@ -78,46 +78,45 @@ struct store_batch_op {
  * entry must not use the batch's slots. The entry may be logged in parts (store/parts.h). The command is refused, and
  * changes nothing, unless store_may_prepare and the slots are unlocked. */
 void store_batch_op_prepare(struct store_batch_op *step, const struct store_prepared *batch);
-/* Build the `commit` command, for the entry with the coordinator's own effects. `participants`: a bit per shard. */
+/* Build the `commit` command, for the entry with the coordinator's own effects. `participants` is a bitmap. */
 void store_batch_op_commit(struct store_batch_op *step, struct store_batch_id id, uint64_t participants);
 /* Build the `finish` command. The batch of the horizon's source, if below `horizon`, is applied at its speculation's
  * time if its id is `committed`, and else discarded. Other batches, and a recovering store, are left alone. The command
  * is never refused, so it may be repeated or late. */
 void store_batch_op_finish(struct store_batch_op *step, struct store_batch_id horizon, struct store_batch_id committed);
-/* From STORE_LEVEL_CHECKSUMS on: the batch's idempotency records keep -UNKNOWN in place of the speculation's
- * replies. */
+/* Makes the batch's idempotency records keep -UNKNOWN, not the speculated replies. Needs STORE_LEVEL_CHECKSUMS. */
 void store_batch_op_doubt(struct store_batch_op *finish);
 
 /* --- What the owner may ask: of any store, also while an entry is paused ------------------------------------------ */
 
-/* The prepared batches, from the oldest on. NULL: there are not so many. Borrowed until the next entry is applied. */
+/* Returns the i-th oldest prepared batch, or NULL past the last. It is borrowed until the next entry is applied. */
 const struct store_prepared *store_prepared_at(const struct store *store, unsigned i);
-/* The oldest one, the one of a source, and the one that locks a slot. NULL: there is none. */
+/* These return the oldest batch, the batch of a source, and the batch that locks a slot, or NULL if there is none. */
 const struct store_prepared *store_prepared(const struct store *store);
 const struct store_prepared *store_prepared_of(const struct store *store, unsigned source);
 const struct store_prepared *store_prepared_with(const struct store *store, unsigned slot);
-/* The cluster time at which the batch was prepared. */
+/* Returns the cluster time at which the batch was prepared. */
 uint64_t store_prepared_time_ms(const struct store_prepared *batch);
-/* The sum of the batches' growth. */
+/* Returns the sum of the batches' growth. */
 uint64_t store_prepared_growth(const struct store *store);
-/* The locks of all batches. Only for a store with a slot table. */
+/* Returns the locks of all batches. The store must have a slot table. */
 const struct slot_set *store_locks(const struct store *store);
-/* True if the store has a slot table, is not recovering, holds no batch of that source, and has not had this one. */
+/* True if the store has a slot table, is not recovering, holds no batch of that source, and has not seen this id. */
 bool store_may_prepare(const struct store *store, struct store_batch_id id);
 
-/* The coordinator's era and committed ids. They are not final while it recovers (store/recovery.h), so it must then
- * announce no horizon. */
+/* Returns the coordinator's era. The era and the committed ids are not final while it recovers (store/recovery.h), so
+ * it must then announce no horizon. */
 uint64_t store_batch_era(const struct store *store);
-/* The era of one-shot batches. It also rises with each move to this shard, so a shard that has the number of a removed
- * one repeats none of its ids. */
+/* Returns the era of one-shot batches. It also rises with each move to this shard, so a shard that has the number of a
+ * removed one repeats none of its ids. */
 uint64_t store_one_shot_era(const struct store *store);
-/* The id is all zeros if the source has committed no batch there. */
+/* Returns the mark of the source's last committed batch at `shard`. Its id is zeroed if there is no such batch. */
 struct store_batch_mark store_committed(const struct store *store, unsigned source, unsigned shard);
-/* All marks of one-shot batches. Borrowed until the next entry is applied. */
+/* Returns all marks of one-shot batches. Borrowed until the next entry is applied. */
 const struct store_batch_mark *store_batch_marks(const struct store *store, unsigned *n);
 
 bool store_slot_is_locked(const struct store *store, unsigned slot);
-/* The number of locked slots among those that the shard owns. */
+/* Returns the number of locked slots among those that the shard owns. */
 unsigned store_locked_slots(const struct store *store);
 /* True if the request names or watches a key of a locked slot, or is about all keys while a batch is prepared. */
 bool store_request_meets_lock(const struct store *store, const struct store_request *request);
@@ -132,7 +131,7 @@ bool store_move_meets_lock(const struct store *store);
 
 /* --- Backups ------------------------------------------------------------------------------------------------------ */
 
-/* A set of sources. All zeros: empty. */
+/* A set of sources. A zeroed struct is empty. */
 struct store_sources {
     bool has[STORE_BATCH_SOURCES];
 };

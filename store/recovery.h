@@ -1,6 +1,6 @@
-/* The slots of a shard that begins again with a copy of any age, or with none (docs/internals/SHARDS.md, section
- * Recovery). Such a store is *recovering*: the slots whose keys it has in full are ready, all others are away, and it
- * takes part in no move. Three commands end that. BALLOT names one attempt.
+/* The slots of a shard that restarts from a copy of any age, or from none (docs/internals/SHARDS.md, section Recovery).
+ * Such a store is *recovering*: the slots whose keys it has in full are ready, all others are away, and it takes part
+ * in no move. Three commands end that. BALLOT names one attempt.
  *
  *   lockstep.slots fence BALLOT LOST       at all shards, first at the recovering one. LOST lists the shards that
  *                                          recover, as 0,2. Aborts an undecided move with them. Replies a report
@@ -30,8 +30,8 @@ bool store_is_recovering(const struct store *store);
 void store_recovery_begin(struct store *store, unsigned shard);
 /* Call before store_recovery_begin if the cluster has `together` prefixes: adds a missing slot table with them. */
 void store_recovery_table(struct store *store, unsigned shard, const struct together *together);
-/* `store` has no table. It has taken the keys of the ready slots of `of`, which recovers, and those of `added` from
- * copies of other shards (store/division.h). It recovers in the place of `of`. */
+/* Makes `store` recover in the place of the recovering `of`. `store` must have no slot table, and must have taken the
+ * keys of the ready slots of `of`, and those of `added` from copies of other shards (store/division.h). */
 void store_recovery_widen(struct store *store, const struct store *of, const struct slot_set *added);
 
 /* Decides from the reports of all shards who owns each slot. */
@@ -42,20 +42,20 @@ struct store_recovery_round {
     unsigned shard;        /* the recovering shard that is to resume */
     uint64_t listed, lost; /* a bit for each shard of the cluster, and for each that recovers */
 };
-/* The caller frees the result with free(). NULL: out of memory. */
+/* Returns a plan that the caller frees with free(), or NULL if out of memory. */
 struct store_recovery_plan *store_recovery_plan_new(const struct store_recovery_round *round);
-/* Takes a shard's reply to `fence`. False: it is malformed, or contradicts `lost`. */
+/* Takes a shard's reply to `fence`. Returns false if it is malformed, or contradicts `lost`. */
 bool store_recovery_plan_add_report(struct store_recovery_plan *verdict, unsigned shard, struct iovec report);
 
 struct store_recovery_summary {
     unsigned kept, empty; /* slots that the shard will own: with the keys of its copy, and without keys */
     unsigned left;        /* slots of its copy that other shards own */
 };
-/* Call once, after all reports have been added. */
+/* Decides the slots' owners. Call it once, after all reports have been added. */
 struct store_recovery_summary store_recovery_plan_decide(struct store_recovery_plan *verdict);
 
 #define STORE_RECOVERY_PLAN_ARGS 9u
-/* Build `settle` for another shard, `resume` for the own one. argv is borrowed until the next call. Returns argc. */
+/* Builds `settle` for another shard or `resume` for this one, and returns argc. argv is valid until the next call. */
 unsigned store_recovery_plan_command(struct store_recovery_plan *verdict, unsigned shard,
                                      struct iovec argv[STORE_RECOVERY_PLAN_ARGS]);
 

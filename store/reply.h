@@ -29,8 +29,8 @@ struct store_reply {
     bool has_error; /* some sinks set this in `error`; a caller that checks it clears it first */
 };
 
-/* A reply that RESP2 and RESP3 shape differently. `write` gives a command's whole reply for `proto`, 2 or 3. It may be
- * called several times, so it has no other effect. */
+/* A reply that RESP2 and RESP3 shape differently. `write` emits a command's whole reply for `proto`, 2 or 3. It may be
+ * called several times, so it must have no other effect. */
 struct store_forms {
     void (*write)(void *ctx, struct store_reply *to, int proto);
     void *ctx;
@@ -45,7 +45,7 @@ struct store_reply_ops {
     /* A bulk string of `len` bytes in chunks: `len` bytes follow in calls of bulk_chunk, before anything else. */
     void (*bulk_begin)(struct store_reply *r, size_t len);
     void (*bulk_chunk)(struct store_reply *r, const void *data, size_t len);
-    void (*boolean)(struct store_reply *r, bool value); /* RESP3 boolean, RESP2 integer. NULL: an integer is given */
+    void (*boolean)(struct store_reply *r, bool value); /* RESP3 boolean, RESP2 integer; if NULL, `integer` is used */
     void (*null)(struct store_reply *r);                /* RESP2 $-1, RESP3 _ */
     void (*null_array)(struct store_reply *r);          /* RESP2 *-1, RESP3 _ */
     /* An aggregate of n elements, or n pairs: they follow. */
@@ -54,11 +54,11 @@ struct store_reply_ops {
      * STORE_OPEN_MAX may be open inside each other. */
     void (*open)(struct store_reply *r);
     void (*close)(struct store_reply *r, enum store_aggregate kind, size_t n);
-    void (*forms)(struct store_reply *r, struct store_forms forms); /* NULL: it gets RESP2's. See store_reply_forms */
+    void (*forms)(struct store_reply *r, struct store_forms forms); /* if NULL, the sink gets the RESP2 form */
 };
 #define STORE_OPEN_MAX 8u
 
-/* Emit a reply that depends on the protocol. `to` may be NULL. Nodes below feature level 9 can't read it recorded. */
+/* Emit a reply that depends on the protocol. `to` may be NULL. Nodes below feature level 9 can't read its recording. */
 static inline void store_reply_forms(struct store_reply *to, struct store_forms forms)
 {
     if (to != NULL && to->ops->forms != NULL) {

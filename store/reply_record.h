@@ -12,12 +12,12 @@
 /* --- Recording ---------------------------------------------------------------------------------------------------- */
 
 struct reply_record {
-    struct store_reply reply; /* first: &record.reply is the sink */
+    struct store_reply reply; /* must be first: &record.reply is the sink */
     /* public, read only */
     uint8_t *data;
     size_t len;
     size_t max;        /* 0: no limit */
-    bool failed;       /* incomplete: above `max`, an element of 4 GiB or more, or out of memory */
+    bool failed;       /* the record is incomplete: above `max`, an element of 4 GiB or more, or out of memory */
     bool lacks_memory; /* out of memory: fatal if all replicas must store this reply */
     /* private */
     size_t capacity;
@@ -29,13 +29,13 @@ void reply_record_init(struct reply_record *record);
 void reply_record_fini(struct reply_record *record);
 /* Forget the reply, and record another one. Keeps a moderate amount of memory. */
 void reply_record_clear(struct reply_record *record);
-/* NULL: the sink is of another kind. */
+/* Returns the record that `sink` belongs to, or NULL if the sink is of another kind. */
 struct reply_record *reply_record_of(struct store_reply *sink);
 
 /* Records the reply of a command of the store on its way to another sink. */
 struct reply_tee {
-    struct store_reply reply; /* first: &tee.reply is the sink */
-    struct store_reply *to;   /* NULL: nobody else listens */
+    struct store_reply reply; /* must be first: &tee.reply is the sink */
+    struct store_reply *to;   /* the next sink; may be NULL */
     struct reply_record record;
 };
 /* `max` limits tee->record, which the caller frees. */
@@ -43,7 +43,7 @@ void reply_tee_init(struct reply_tee *tee, struct store_reply *to, size_t max);
 
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
 
-/* Part of the format. */
+/* These values are part of the format. */
 enum reply_kind {
     REPLY_STATUS = 1,
     REPLY_ERROR,
@@ -65,10 +65,10 @@ enum reply_kind {
 
 struct reply_element {
     enum reply_kind kind;
-    struct iovec text; /* of a status, an error or a bulk string */
+    struct iovec text; /* the text of a status, an error or a bulk string */
     int64_t integer;
     double real;
-    size_t n; /* of an aggregate: n elements follow, or n pairs for a map */
+    size_t n; /* for an aggregate: n elements follow, or n pairs for a map */
 };
 
 /* Whole replies, one after another. */
@@ -81,15 +81,15 @@ struct reply_reader {
 bool reply_check(const void *data, size_t len);
 /* Borrows a reply that is known to be whole. */
 void reply_reader_init(struct reply_reader *reader, const void *data, size_t len);
-/* The next element, without those inside it, which follow. There must be one. */
+/* Reads the next element, which must exist. The elements inside an aggregate follow in later calls. */
 void reply_next(struct reply_reader *reader, struct reply_element *element);
-/* As reply_next, for bytes that were not checked. False: they have ended, or are malformed. */
+/* As reply_next, for bytes that were not checked. Returns false if they have ended, or are malformed. */
 bool reply_try_next(struct reply_reader *reader, struct reply_element *element);
-/* Give the next reply, with all elements inside it, to a sink. There must be one. */
+/* Replays the next reply, which must exist, to a sink, with all elements inside it. */
 void reply_play(struct reply_reader *reader, struct store_reply *to);
 void reply_skip(struct reply_reader *reader);
 
-/* Give bytes that are known to be one whole reply to a sink. */
+/* Replays to a sink bytes that are known to be one whole reply. */
 static inline void reply_play_bytes(const void *data, size_t len, struct store_reply *to)
 {
     struct reply_reader reader;

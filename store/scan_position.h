@@ -6,9 +6,9 @@
 
 #define STORE_SCAN_END (UINT64_C(1) << 48)
 
-/* Below STORE_SCAN_END. A call with the cursor `from` that replies the cursor `to` has visited all keys whose position
- * is at least `from` and below `to`, and perhaps some before. The replied cursor 0 stands for STORE_SCAN_END.
- * Replied cursors are multiples of 256. */
+/* Returns the key's position, which is below STORE_SCAN_END. A SCAN with the cursor `from` that replies the cursor `to`
+ * has visited all keys whose position is at least `from` and below `to`, and perhaps some before. The replied cursor 0
+ * stands for STORE_SCAN_END. Replied cursors are multiples of 256. */
 uint64_t store_scan_position(const struct store *store, struct iovec name);
 
 #endif

@@ -3,7 +3,7 @@
  * a script that never ends stops nobody but its leader's writes.
  *
  * The requests of a log entry run one after the other in a *speculation* (speculative execution): on an overlay of the
- * store, as it will be at the time of the entry. The speculation gives the entry that is to be logged, and the replies
+ * store, as it will be at the time of the entry. The speculation yields the entry that is to be logged, and the replies
  * of the scripts. The store must not change until the speculation has ended. The store has applied all earlier entries,
  * unless the speculation is *pipelined* (`is_early`): then a request that may depend on the missing entries is
  * *postponed*. Knows nothing of Raft. Loop thread only. */
@@ -14,8 +14,8 @@
 #include "store/reply_record.h"
 #include "store/store.h"
 
-/* For nodes: followed by pairs such as `EVALSHA sha`, `EVAL text` and `FCALL name`. Replies 0 if all have the flag
- * no-writes, else 1. */
+/* Only nodes send this command. Its arguments are pairs such as `EVALSHA sha`, `EVAL text` and `FCALL name`. It replies
+ * 0 if all have the flag no-writes, else 1. */
 #define SCRIPT_WRITES_COMMAND "lockstep.writes"
 
 struct store_scripts;
@@ -26,7 +26,7 @@ struct store_script_caller {
     unsigned note; /* the node's own state between calls; 0 at first */
 };
 
-/* A command that a script calls. All borrowed. */
+/* A command that a script calls. All pointers are borrowed. */
 struct store_script_call {
     const struct iovec *argv;
     unsigned argc;
@@ -39,7 +39,7 @@ enum { SCRIPT_CALL_COUNTS = 1u << 0, SCRIPT_CALL_FAILED = 1u << 1, SCRIPT_CALL_S
 
 /* Callbacks through which scripts use the node on which they run. */
 struct store_script_node {
-    /* Looks up a command or subcommand that the node implements, rather than the store. NULL: unknown. */
+    /* Looks up a command or subcommand that the node implements, rather than the store; NULL if unknown. */
     const struct store_command *(*find)(void *ctx, const struct iovec *argv, unsigned argc, bool *is_allowed);
     /* Called for each command that is executed. If `reply` is empty, it is a command of the node, which answers it now.
      * Otherwise the node may replace the reply. */
@@ -59,29 +59,29 @@ struct store_script_host {
     /* Called before `bytes` are allocated at once. Returns as `ask`, and does not switch stacks. Optional. */
     const char *(*reserve)(void *ctx, size_t bytes);
     const struct store_script_node *node; /* borrowed; optional */
-    /* The ACL check for a command that the script calls. Returns NULL, or the text of the error. Optional. */
+    /* Makes the ACL check for a command that the script calls. Returns NULL, or the text of the error. Optional. */
     const char *(*check_user)(void *ctx, const struct store_queued *call);
-    /* The id of the running request's user if that is a tenant (store/tenants.h), and otherwise 0. Optional. */
+    /* Returns the id of the running request's user if that is a tenant (store/tenants.h), and otherwise 0. Optional. */
     uint64_t (*tenant)(void *ctx);
     /* Called just before a script executes a command. Optional. */
     void (*calls)(void *ctx, const struct store_command *command);
     /* Called after a script has executed a command. Optional, and only called if there is a `node`. */
     void (*called)(void *ctx, const struct store_script_call *call, bool failed);
-    /* Called when a ledger has more due expiry ops than store_budgets.backlog_steps (store/overdue.h). True: the host
-     * logs them, and the speculation fails. False, or no callback: the speculation executes them all. */
+    /* Called when a ledger has more due expiry ops than store_budgets.backlog_steps (store/overdue.h). Returns true if
+     * the host will log them, which fails the speculation. Otherwise the speculation executes them all. Optional. */
     bool (*has_backlog)(void *ctx, unsigned database, struct iovec name);
     /* Required for pipelined speculation. True if an unapplied entry may write a key with this store_key_hash. */
     bool (*is_pending)(void *ctx, uint64_t hash);
-    /* redis.log; the levels are Redis's, from 0 (debug) to 3 (warning). */
+    /* Implements redis.log; the levels are Redis's, from 0 (debug) to 3 (warning). */
     void (*log)(void *ctx, int level, const char *text, size_t len);
     void *ctx;
 };
 
-/* Borrows the store. NULL: out of memory. */
+/* Borrows the store. Returns NULL if out of memory. */
 struct store_scripts *store_scripts_new(struct store *store, const struct store_script_host *host);
 void store_scripts_free(struct store_scripts *scripts);
 
-/* For use within store_script_host.ask: whether a function is running, and if so the reply to FUNCTION STATS. */
+/* Within store_script_host.ask, these report whether a function is running, and if so reply to FUNCTION STATS. */
 bool store_scripts_run_function(const struct store_scripts *scripts);
 void store_scripts_describe(const struct store_scripts *scripts, uint64_t duration_ms, struct store_reply *reply);
 
@@ -97,13 +97,13 @@ enum store_speculation_result {
 };
 
 struct store_speculation {
-    /* The requests that will run, as an entry, which the caller keeps until the end: keys are fetched into the cache
-     * ahead of them. NULL: unknown. */
+    /* The requests that will run, as an entry, which the caller keeps until the end: their keys are prefetched. NULL if
+     * they are not known. */
     const void *data;
     size_t len;
     uint64_t time_ms; /* the entry's time; `level` is its feature level */
     unsigned level;
-    bool is_early;      /* pipelined. Not with STORE_REACH_CLUSTER, nor in a merge group's store */
+    bool is_early;      /* true if pipelined; never with STORE_REACH_CLUSTER, nor in a merge group's store */
     uint64_t origin_ms; /* across shards: the time from which TTLs count; 0: `time_ms` */
     /* For a participant: slots that count as locked, borrowed until the end. NULL: there are none. */
     const struct slot_set *claimed;
@@ -111,7 +111,7 @@ struct store_speculation {
      * refused, unless its request has written already. A request that passes `memory_max` ends, and leaves nothing
      * behind. */
     uint64_t memory_left, memory_max;
-    /* Bytes that they may add to store_resident_memory: for good, and while a command runs. 0: no limit. */
+    /* Bytes that requests may add to store_resident_memory: permanently, and while a command runs. 0 means no limit. */
     uint64_t resident_max, peak_max;
     bool is_tiered;
     unsigned full_databases; /* bit mask: commands that add to them are refused, as for `memory_left` */
@@ -121,7 +121,7 @@ struct store_speculation {
     const char *no_memory, *not_here, *other_group, *all_groups;
 };
 void store_speculation_begin(struct store_scripts *scripts, const struct store_speculation *speculation);
-/* What the requests that will be logged have added so far. */
+/* Returns what the requests that will be logged have added so far. */
 struct store_added store_speculation_growth(const struct store_scripts *scripts);
 /* Runs the next request, and adds one record to the entry `effects`, unless the result is STORE_SPECULATION_LATER. The
  * first request gets that result only in a pipelined speculation. */
@@ -129,8 +129,8 @@ enum store_speculation_result store_speculation_run(struct store_scripts *script
                                                     struct store_batch *effects, struct reply_record *replies);
 
 struct store_measure {
-    bool is_admitted;        /* by its size: it runs only for later requests to see, and is never refused */
-    uint64_t free_bytes;     /* in place of `memory_max` */
+    bool is_admitted;        /* admitted by its size: it runs only for later requests to see, and is never refused */
+    uint64_t free_bytes;     /* the limit that replaces `memory_max` */
     uint64_t most_bytes;     /* the room that the host could make. The request runs up to there, to show its need */
     uint64_t reserved_bytes; /* store_failure.needed_bytes of its last run, which the host has reserved since */
 };
@@ -140,12 +140,12 @@ enum store_speculation_result store_speculation_measure(struct store_scripts *sc
                                                         const struct store_request *request,
                                                         const struct store_measure *measure,
                                                         struct store_batch *effects, struct reply_record *replies);
-/* After STORE_SPECULATION_ANSWERED: the checksum of the replies to the request's effects; 0 if it has none. */
+/* After STORE_SPECULATION_ANSWERED, returns the checksum of the replies to the request's effects, or 0 if none. */
 uint32_t store_speculation_checksum(const struct store_scripts *scripts);
 void store_speculation_end(struct store_scripts *scripts);
 
-/* As store_entry_keys, for an unapplied entry that a pipelined speculation would not see. False: a speculation may
- * depend on more of the entry than these keys, and must wait until it is applied. */
+/* As store_entry_keys, for an unapplied entry that a pipelined speculation would not see. Returns false if a
+ * speculation may depend on more of the entry than these keys, and must wait until it is applied. */
 bool store_entry_allows_speculation(const struct store *store, const void *data, size_t len,
                                     void (*each)(void *ctx, uint64_t hash), void *ctx);
 /* If store_script_host.ask returns this text, the running request is postponed. */

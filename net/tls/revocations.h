@@ -11,15 +11,15 @@
 
 struct revocations;
 
-/* Without lists, and with one reference. NULL: out of memory. */
+/* Returns an empty set of lists with one reference, or NULL if out of memory. */
 struct revocations *revocations_new(void);
 struct revocations *revocations_retain(struct revocations *revocations);
-void revocations_release(struct revocations *revocations); /* NULL is fine */
+void revocations_release(struct revocations *revocations); /* accepts NULL */
 
-/* Replace the lists by those in a PEM file, each signed by an authority that `ctx` trusts. `file` NULL: by none.
- * Returns NULL, or why nothing has changed. */
+/* Replace the lists by those in a PEM file, each signed by an authority that `ctx` trusts. A NULL `file` removes all
+ * lists. Returns NULL on success, or else an error text, and then nothing has changed. */
 const char *revocations_load(struct revocations *revocations, const char *file, SSL_CTX *ctx);
-/* Grows with each load. Cheap enough for each read and write. */
+/* Returns a number that rises with each load. It is cheap enough to check at each read and write. */
 unsigned revocations_version(const struct revocations *revocations);
 bool revocations_have(struct revocations *revocations, X509 *cert);
 

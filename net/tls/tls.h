@@ -28,11 +28,11 @@ enum tls_status {
 
 struct tls;
 
-/* The keys must live as long as the connection. A client does not need a certificate. NULL: out of memory. */
+/* Returns NULL if out of memory. The keys must outlive the connection. A client does not need a certificate. */
 struct tls *tls_new(struct tls_keys *keys, enum tls_role role);
 void tls_free(struct tls *tls);
-/* A client, before the handshake: tell the server which host is wanted (SNI). An address is not sent (RFC 6066, section
- * 3). False: out of memory, or the name is too long. */
+/* Sets the host name that a client asks for (SNI). Call it before the handshake. An address is not sent (RFC 6066,
+ * section 3). Returns false if memory is exhausted or the name is too long. */
 bool tls_ask_for(struct tls *tls, const char *host);
 
 /* True if a connection that begins with this byte speaks TLS. */
@@ -41,39 +41,38 @@ static inline bool tls_begins(char first)
     return first == 0x16;
 }
 
-/* Bytes have come from the network. They are borrowed until tls_handshake or tls_read gives another status than TLS_OK.
- * Only then may more be fed. */
+/* Supplies bytes from the network. They are borrowed until tls_handshake or tls_read returns a status other than
+ * TLS_OK. Only then may more be fed. */
 void tls_feed(struct tls *tls, const void *bytes, size_t len);
 /* True if bytes from tls_feed have not been read yet. */
 bool tls_has_input(const struct tls *tls);
-/* Continue with the handshake. TLS_OK: it is complete. A server calls this, and then tls_read. */
+/* Continues the handshake, and returns TLS_OK once it is complete. A server calls this, and then tls_read. */
 enum tls_status tls_handshake(struct tls *tls) __attribute__((warn_unused_result));
-/* Decrypt into `to`, which has space for `capacity` bytes, at least one. TLS_OK: *len bytes, and perhaps there are
- * more.
- */
+/* Decrypts into `to`, which has space for `capacity` bytes, at least one. Returns TLS_OK if it has written *len bytes;
+ * more may be available. */
 enum tls_status tls_read(struct tls *tls, void *to, size_t capacity, size_t *len) __attribute__((warn_unused_result));
-/* Encrypt. Only after the handshake. */
+/* Encrypts `data`. The handshake must be complete. */
 enum tls_status tls_write(struct tls *tls, const void *data, size_t len) __attribute__((warn_unused_result));
 /* Tell the other side that nothing more will follow. */
 void tls_end(struct tls *tls);
 
-/* What is to be sent: the number of bytes, and where they are until the next call of a function above. */
+/* Returns the number of bytes to send. `*data` points to them until the next call of a function above. */
 size_t tls_output(const struct tls *tls, const char **data);
-/* The first `len` bytes of tls_output were sent. */
+/* Reports that the first `len` bytes of tls_output were sent. */
 void tls_sent(struct tls *tls, size_t len);
-/* Give all pending output to the caller, who frees it. NULL: there is none. */
+/* Give all pending output to the caller, who frees it. Returns NULL if there is none. */
 char *tls_take_output(struct tls *tls, size_t *len);
 
-/* Why it failed: a sentence about the other side, or about what it said. */
+/* Returns the reason for a failure: a sentence about the peer, or about what the peer sent. */
 const char *tls_error(const struct tls *tls);
-/* Estimated memory of the connection, in bytes. */
+/* Returns the estimated memory of the connection, in bytes. */
 size_t tls_memory(const struct tls *tls);
-/* True if the other side's certificate is for this host name or address. Only subjectAltNames count. False if it gave
- * no certificate. */
+/* True if the other side's certificate is for this host name or address. Only subjectAltNames count. Returns false if
+ * it gave no certificate. */
 bool tls_peer_is(const struct tls *tls, const char *name);
-/* The key of the other side's certificate; "": there is none. */
+/* Writes the id of the key in the peer's certificate, or "" if there is no certificate. */
 void tls_peer_key_id(const struct tls *tls, char id[TLS_KEY_ID_BYTES]);
-/* For messages: the names that the other side's certificate is for, "" if there is none. */
+/* Writes the names in the peer's certificate, for use in messages, or "" if there is no certificate. */
 void tls_peer_names(const struct tls *tls, char *text, size_t capacity);
 
 #endif

@@ -6,23 +6,22 @@
 #include "net/iteration.h"
 #include "net/transport/transports.h"
 
-#define TRANSPORT_INPUT_BYTES (64u * 1024) /* of one report */
+#define TRANSPORT_INPUT_BYTES (64u * 1024) /* the most input bytes in one report */
 #define TRANSPORT_REPORT_BYTES_MAX (sizeof(struct transport_report) + TRANSPORT_INPUT_BYTES + sizeof(struct resp_batch))
-/* Encrypted bytes that are read at once. With the rest of a record that OpenSSL holds, they fit into one report. */
+/* The most encrypted bytes to read at once. With the rest of a record that OpenSSL holds, they fit into one report. */
 #define TRANSPORT_SEALED_BYTES (32u * 1024)
 
-/* In the order in which a transport obeys them if it gets several at once. */
+/* A transport that gets several orders at once executes them in this sequence. */
 enum transport_order { ORDER_ENTER = 1, ORDER_CREDIT = 2, ORDER_SEND = 4, ORDER_END = 8, ORDER_LEAVE = 16 };
 
 struct transport_loop {
-    /* Set before transport_loop_init. */
+    /* The caller sets these fields before transport_loop_init. */
     struct resp_limits limits;
     /* Returns space of TRANSPORT_REPORT_BYTES_MAX bytes for the next TRANSPORT_INPUT report. */
     struct transport_report *(*room)(struct transport_loop *loop);
-    /* Deliver a report, which is in that space unless it has no bytes. Not urgent: the owner need not be woken for it.
-     */
+    /* Delivers a report, which is in that space unless it has no bytes. Only an urgent report must wake the owner. */
     void (*post)(struct transport_loop *loop, struct transport_report *report, bool is_urgent);
-    void (*iteration_ends)(struct transport_loop *loop); /* after iteration_schedule */
+    void (*iteration_ends)(struct transport_loop *loop); /* called after iteration_schedule */
     /* public */
     uv_loop_t *uv;
     struct iteration iteration;
@@ -34,14 +33,14 @@ struct transport_loop {
     char sealed[TRANSPORT_SEALED_BYTES];
 };
 
-/* Close it with iteration_close. */
+/* Initializes the loop. The caller closes it with iteration_close. */
 void transport_loop_init(struct transport_loop *loop, uv_loop_t *uv);
-/* Bring the counts of the iteration up to date. */
+/* Resets the counters of bytes and handshakes if a new loop iteration has begun. */
 void transport_loop_count(struct transport_loop *loop);
 void transport_obey(struct transport *transport, struct transport_loop *loop, unsigned orders);
 /* Watch the socket for what the transport waits for. */
 void transport_watch(struct transport *transport);
-/* An urgent report without bytes. On the owner's loop, the transport may have been ordered to leave afterwards. */
+/* Posts an urgent report without bytes. On the owner's loop, the call may end with the transport ordered to leave. */
 void transport_notify(struct transport *transport, enum transport_event event, const char *why);
 /* `error` is an errno. */
 void transport_fail(struct transport *transport, int error);
@@ -51,15 +50,15 @@ void transport_drop_tls(struct transport *transport);
 /* If TLS is optional and the client has not begun a handshake, continue without TLS. */
 void transport_choose_plain(struct transport *transport);
 
-/* read.c: the socket is readable. */
+/* Reads from the socket, which must be readable (read.c). */
 void transport_read(struct transport *transport);
-/* write.c: send what is left, as far as the socket and this iteration allow. */
+/* Sends the remaining output, as far as the socket and this iteration allow (write.c). */
 void transport_write(struct transport *transport);
-/* See transport_try_send. */
+/* Implements transport_try_send. */
 size_t transport_write_now(struct transport *transport, struct iovec *pieces, unsigned n, size_t len);
 /* Send what TLS has to send, as far as the socket takes it now. Returns 0, EAGAIN or another errno. */
 int transport_write_sealed(struct transport *transport);
-/* Let transports send that had to wait for the next iteration. */
+/* Resumes the transports whose output had to wait for the next iteration. */
 void transport_loop_write(struct transport_loop *loop);
 
 #endif

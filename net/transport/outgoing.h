@@ -1,5 +1,5 @@
 /* The output of a connection: bytes of its own, and between them bytes that it shares with others (net/shared.h). The
- * socket gets both from where they lie. One thread changes it; another may read it while it does not change. */
+ * socket gets both without a copy. One thread changes it; another may read it while it does not change. */
 #ifndef LOCKSTEP_NET_TRANSPORT_OUTGOING_H
 #define LOCKSTEP_NET_TRANSPORT_OUTGOING_H
 
@@ -7,7 +7,7 @@
 
 struct shared;
 
-/* Starts as zeros. */
+/* The struct starts zeroed. */
 struct outgoing {
     /* public */
     struct resp_buffer bytes;
@@ -16,16 +16,16 @@ struct outgoing {
     struct resp_buffer splices;
 };
 
-/* How much has been sent. Starts as zeros. */
+/* A cursor records how much of the output has been sent. It starts zeroed. */
 struct outgoing_cursor {
     size_t own;    /* bytes sent of `outgoing.bytes` */
     size_t splice; /* index of the next splice */
     size_t shared; /* bytes of that splice already sent */
 };
 
-/* Releases the shared bytes, and leaves zeros. */
+/* Releases the shared bytes, and zeroes the struct. */
 void outgoing_fini(struct outgoing *outgoing);
-/* Append shared bytes after the current output. Takes a reference. False: out of memory. */
+/* Append shared bytes after the current output. Takes a reference. Returns false if out of memory. */
 bool outgoing_add_shared(struct outgoing *outgoing, struct shared *shared);
 size_t outgoing_splices(const struct outgoing *outgoing);
 struct shared *outgoing_shared(const struct outgoing *outgoing, size_t i);
@@ -35,13 +35,13 @@ static inline size_t outgoing_len(const struct outgoing *outgoing)
     return outgoing->bytes.len + outgoing->shared_bytes;
 }
 
-/* Bytes of memory, excluding shared bytes. */
+/* Returns the allocated bytes, excluding shared ones. */
 static inline size_t outgoing_memory(const struct outgoing *outgoing)
 {
     return outgoing->bytes.capacity + outgoing->splices.capacity;
 }
 
-/* The chunk at the cursor, of at most `len` bytes; the cursor moves after it. The cursor must not be at the end. */
+/* Returns the chunk at the cursor, of at most `len` bytes, and advances the cursor, which must not be at the end. */
 struct iovec outgoing_next(const struct outgoing *outgoing, struct outgoing_cursor *cursor, size_t len);
 
 #endif

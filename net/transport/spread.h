@@ -24,7 +24,7 @@
 /* A thread is deactivated when it has not been needed for this long. */
 #define SPREAD_CALM_MS 2000u
 
-/* Starts as zeros. */
+/* The struct starts zeroed. */
 struct spread {
     /* public */
     unsigned threads_max;
@@ -32,18 +32,18 @@ struct spread {
     /* private */
     uint64_t period, since_ms, needed_ms;
     uint64_t cpu_us;             /* the threads' CPU time at since_ms */
-    uint64_t calls, connections; /* of this period */
+    uint64_t calls, connections; /* counted in this period */
 };
 
-/* `now_ms` never goes back. */
+/* True if the current period has ended. `now_ms` must never decrease. */
 static inline bool spread_is_due(const struct spread *spread, uint64_t now_ms)
 {
     return now_ms - spread->since_ms >= SPREAD_PERIOD_MS;
 }
 
-/* Call it when it is due. `cpu_us`: the CPU time of all I/O threads since they began. */
+/* Updates `threads`; call it when spread_is_due. `cpu_us` is the CPU time of all I/O threads since they started. */
 void spread_decide(struct spread *spread, uint64_t now_ms, uint64_t cpu_us);
-/* A connection has read or written. `*period` is its own, and starts as 0. */
+/* Counts a read or write of a connection. Each connection has its own `*period`, which starts as 0. */
 void spread_count(struct spread *spread, uint64_t *period, size_t bytes);
 
 #endif

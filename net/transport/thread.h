@@ -11,18 +11,18 @@
 
 struct transport_thread;
 
-/* `bell` is signalled when there are urgent reports. NULL: out of memory, threads or descriptors. */
+/* Starts a thread that signals `wakeup` for urgent reports. Returns NULL if out of memory, threads or descriptors. */
 struct transport_thread *transport_thread_new(unsigned number, const struct resp_limits *limits, struct wakeup *wakeup);
-/* No transport is on its loop. Waits for the thread to end. */
+/* Waits for the thread to end, and frees it. No transport may be left on its loop. */
 void transport_thread_free(struct transport_thread *thread);
 struct transport_loop *transport_thread_loop(struct transport_thread *thread);
 struct transport_thread *transport_thread_of(struct transport_loop *loop);
-/* The thread's CPU time since it started. */
+/* Returns the thread's CPU time since it started. */
 uint64_t transport_thread_cpu_us(const struct transport_thread *thread);
-/* The transport obeys after transport_thread_pass_orders at the latest. */
+/* Queues orders for a transport, which executes them after transport_thread_pass_orders at the latest. */
 void transport_thread_order(struct transport_thread *thread, struct transport *transport, unsigned orders);
 void transport_thread_pass_orders(struct transport_thread *thread);
-/* Give `receive` the reports that are there now, a few at a time. */
+/* Passes the pending reports to `receive`, in small batches. */
 void transport_thread_receive(struct transport_thread *thread,
                               void (*receive)(void *, struct transport_report **, unsigned), void *ctx);
 

@@ -37,7 +37,7 @@ struct transports;
 struct transport_loop;
 
 enum transport_event {
-    TRANSPORT_INPUT,          /* bytes, which are plain until transport_end */
+    TRANSPORT_INPUT,          /* input bytes, which are plaintext until transport_end */
     TRANSPORT_INPUT_ENDED,    /* the client sends nothing more */
     TRANSPORT_SENT,           /* transport_unsent has been 0; may come late, unless transport_await_sent was called */
     TRANSPORT_HANDSHAKE_DONE, /* the TLS handshake is complete */
@@ -51,18 +51,18 @@ struct transport_report {
     struct transport *transport;
     const char *why;
     enum transport_event event;
-    uint32_t len;  /* of `bytes` */
-    uint64_t size; /* of the whole report, in bytes */
-    char bytes[];  /* then the used part of a struct resp_batch */
+    uint32_t len;  /* the length of `bytes` */
+    uint64_t size; /* the size of the whole report, in bytes */
+    char bytes[];  /* followed by the used part of a struct resp_batch */
 };
 
-/* TRANSPORT_INPUT: its bytes, parsed as if a request began with them. */
+/* Returns the bytes of a TRANSPORT_INPUT report, parsed as if a request began with them. */
 static inline struct resp_batch *transport_report_batch(struct transport_report *report)
 {
     return (struct resp_batch *)(void *)(report->bytes + ((report->len + 7) & ~7u));
 }
 
-/* Embedded by a connection. */
+/* Each connection embeds one transport. */
 struct transport {
     /* public: the owner sets it before transport_send, and leaves it alone until transport_unsent is 0 */
     TRANSPORT_APART struct outgoing lent;
@@ -77,12 +77,12 @@ struct transport {
     unsigned held_orders;         /* orders deferred while the transport changes loops */
     bool is_leaving, is_moving;
     uint32_t ticket; /* selects its I/O thread; 0: none yet */
-    uint64_t period; /* for spread.h */
+    uint64_t period; /* the last period in which spread_count counted this transport */
     /* Only the thread of its loop uses these. */
     TRANSPORT_APART struct transport_loop *loop;
-    struct tls *tls; /* NULL: none, or no longer */
+    struct tls *tls; /* NULL if the connection does not use TLS, or no longer does */
     int fd;
-    int watched; /* events of `poll` */
+    int watched; /* the events that `poll` watches */
     int64_t credit;
     struct outgoing_cursor cursor;
     size_t left;   /* bytes of `lent` after the cursor */
@@ -117,34 +117,35 @@ struct transports_stats {
     unsigned threads_active;
 };
 
-/* Starts the threads. NULL: out of memory, threads or descriptors. */
+/* Starts the threads. Returns NULL if out of memory, threads or descriptors. */
 struct transports *transports_new(const struct transports_config *config);
-/* All transports have left. Ends the threads, and calls `closed` with the config's ctx when nothing is left on the
- * loop. */
+/* Ends the threads, and calls `closed` with the config's ctx when nothing is left on the loop. All transports must have
+ * left before the call. */
 void transports_close(struct transports *transports, void (*closed)(void *ctx));
 /* Hand over the orders now, instead of at the end of the iteration. */
 void transports_pass_orders(struct transports *transports);
-/* Receive the reports for which no thread has woken the owner. Not from inside `receive`. */
+/* Receive the reports for which no thread has woken the owner. Don't call it from inside `receive`. */
 void transports_receive(struct transports *transports);
 void transports_set_threads_always(struct transports *transports, bool always);
 struct transports_stats transports_stats(const struct transports *transports);
 
-/* `transport` must be zeroed. `keys` NULL: no TLS. `takes_plain` makes TLS optional. False: out of memory. */
+/* Initializes a zeroed transport, with TLS unless `keys` is NULL. `takes_plain` makes TLS optional. Returns false if
+ * out of memory. */
 bool transport_init(struct transport *transport, struct transports *transports, struct tls_keys *keys,
                     bool takes_plain);
-/* Leaves `lent` alone. */
+/* Frees the transport's resources, except for `lent`. */
 void transport_fini(struct transport *transport);
 /* The socket is borrowed until TRANSPORT_LEFT. */
 void transport_open(struct transport *transport, int fd);
 void transport_give_credit(struct transport *transport, uint32_t bytes);
-/* While nothing is lent: send from the caller's memory, if that is possible at once. Returns how many of the `len`
- * bytes were sent. The next transport_send meets any error. */
+/* Sends from the caller's memory if that is possible at once, and returns how many of the `len` bytes were sent. `lent`
+ * must be empty. An error is reported by the next transport_send. */
 size_t transport_try_send(struct transport *transport, struct iovec *pieces, unsigned n, size_t len);
 /* Send `lent`, which is not empty. */
 void transport_send(struct transport *transport);
 /* If transport_unsent is above 0 after this call, TRANSPORT_SENT comes as soon as it is 0. */
 void transport_await_sent(struct transport *transport);
-/* Tell the client that nothing more will follow. All was sent. */
+/* Tell the client that nothing more will follow. All output must have been sent. */
 void transport_end(struct transport *transport);
 void transport_close(struct transport *transport);
 
@@ -153,7 +154,7 @@ static inline size_t transport_unsent(const struct transport *transport)
     return atomic_load_explicit(&transport->unsent, memory_order_acquire) / 2;
 }
 
-/* Bytes beyond the struct, without shared ones. */
+/* Returns the bytes allocated outside the struct, excluding shared ones. */
 static inline size_t transport_memory(const struct transport *transport)
 {
     return outgoing_memory(&transport->lent) + atomic_load_explicit(&transport->tls_bytes, memory_order_relaxed);

@@ -10,7 +10,7 @@
 
 struct wakeup {
     /* public: set before wakeup_open */
-    void (*woken)(struct wakeup *wakeup); /* on the loop; sees all that was written before wakeup_signal */
+    void (*woken)(struct wakeup *wakeup); /* runs on the loop; sees all writes made before wakeup_signal */
     /* private */
     uv_poll_t poll;
     void (*closed)(struct wakeup *wakeup);
@@ -18,11 +18,11 @@ struct wakeup {
     atomic_bool is_ringing;
 };
 
-/* False: out of descriptors or memory. */
+/* Returns false if out of descriptors or memory. */
 bool wakeup_open(struct wakeup *wakeup, uv_loop_t *loop);
-/* Any thread. Costs a system call only if the loop has handled the last wakeup. */
+/* Wakes the loop, from any thread. This costs a system call only if the loop has handled the last wakeup. */
 void wakeup_signal(struct wakeup *wakeup);
-/* Call when no thread signals it any more. `closed` may be NULL. */
+/* Closes the wakeup, which no thread may signal any more. `closed` may be NULL. */
 void wakeup_close(struct wakeup *wakeup, void (*closed)(struct wakeup *wakeup));
 
 #endif

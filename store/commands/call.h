@@ -25,16 +25,16 @@ void reply_status(struct store_call *call, const char *text);
 void reply_ok(struct store_call *call);
 void reply_error(struct store_call *call, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void reply_integer(struct store_call *call, int64_t value);
-void reply_boolean(struct store_call *call, bool value); /* in RESP2 an integer */
+void reply_boolean(struct store_call *call, bool value); /* RESP2 clients get an integer */
 void reply_bulk(struct store_call *call, struct iovec bytes);
 void reply_bulk_in_chunks(struct store_call *call, struct iovec bytes); /* call->reply must not be NULL */
-void reply_text(struct store_call *call, const char *text);             /* a bulk string */
+void reply_text(struct store_call *call, const char *text);             /* replies a bulk string */
 void reply_null(struct store_call *call);
 void reply_null_array(struct store_call *call);
 void reply_array(struct store_call *call, size_t n);
-void reply_map(struct store_call *call, size_t n); /* pairs */
+void reply_map(struct store_call *call, size_t n); /* `n` counts pairs */
 void reply_set(struct store_call *call, size_t n);
-/* n pairs, each with reply_pair before its two elements: see STORE_PAIRS in store/reply.h. */
+/* Begins a reply of `n` pairs. Call reply_pair before the two elements of each (STORE_PAIRS in store/reply.h). */
 void reply_pairs(struct store_call *call, size_t n);
 void reply_pair(struct store_call *call);
 void reply_real(struct store_call *call, double value);
@@ -47,7 +47,7 @@ void reply_table_close(struct store_call *call, size_t n);
 void reply_row(struct store_call *call);
 /* Replies the lines of a HELP subcommand. */
 void reply_help(struct store_call *call, const char *const *lines, size_t n);
-/* Validates the timeout argument, if the command is a blocking one. False: the error has been replied. */
+/* Validates the timeout argument, if the command is a blocking one. Returns false after an error reply. */
 bool call_time_ok(struct store_call *call);
 void reply_wrong_type(struct store_call *call);
 void reply_syntax_error(struct store_call *call);
@@ -56,7 +56,7 @@ void reply_not_integer(struct store_call *call);
 /* Executes the command. Replies an error instead if the command would write to a ledger that holds money, and is not
  * one of the commands that are allowed to. */
 void call_execute(struct store_call *call);
-/* The error for a command that may not change a ledger, since that holds money. */
+/* Replies the error for a command that may not change a ledger, because the ledger holds money. */
 void reply_protected(struct store_call *call);
 
 /* Implements a container command such as OBJECT: executes the subcommand argv[1], or replies the error. */

@@ -25,7 +25,7 @@ growth_rule growth_ledger, growth_ledger_consumer, growth_ledger_import, growth_
 /* IDMP and CHECK, and the commands of nodes */
 growth_rule growth_arrive, growth_guarded, growth_idmp_record, growth_idmp_records, growth_slots, growth_stage;
 
-/* For a rule: the collection of this name may grow so large that it can't be spilled. */
+/* A rule calls this if the collection `name` may grow too large to be spilled. */
 void growth_may_pin(struct store_growth *growth, struct iovec name);
 /* True for a read of so many keys that their cold values might not fit into a node's working memory. */
 bool growth_reads_many(const struct store *store, const struct store_request *command);

@@ -7,13 +7,13 @@
 
 struct merge_sort {
     size_t item_bytes;
-    /* At most 0: `a` may come before `b`. */
+    /* Returns 0 or less if `a` may come before `b`. */
     int (*compare)(void *ctx, const void *a, const void *b);
     void *ctx;
 };
 
 /* Sorts the `n` items of arrays[0]; arrays[1] is scratch space of the same size. The two pointers may be swapped.
- * False: the read was cancelled. Without a `store`, only `compare` can pause. */
+ * Returns false if the read was cancelled. Without a `store`, only `compare` can pause. */
 bool merge_sort(struct store *store, void *arrays[2], size_t n, const struct merge_sort *by);
 
 #endif

@@ -13,8 +13,8 @@
 /* Longest text of a 64-bit integer, with its terminating zero. */
 #define NUMBER_INTEGER_BYTES_MAX 21u
 
-/* All of `text` as a long double, by Redis's rules. Leading spaces, NaN, and numbers out of range are refused. "inf"
- * and hexadecimal numbers are allowed. `level` is as in real.h. */
+/* Parses all of `text` as a long double, by Redis's rules. Leading spaces, NaN, and numbers out of range are refused.
+ * "inf" and hexadecimal numbers are allowed. `level` is as in real.h. */
 bool number_parse_real(struct iovec text, unsigned level, long double *value);
 
 /* Parses all of `text` as a double, by Redis's rules for scores, which are those of number_parse_real. */
@@ -23,15 +23,15 @@ bool number_parse_double(struct iovec text, double *value);
  * (infinite, or 0). Like Redis, ignores what follows a zero byte. */
 bool number_parse_border(struct iovec text, double *value);
 
-/* As INCRBYFLOAT shows it: up to 17 digits after the point, no exponent, no trailing zeros. The value must be finite.
- * Returns the length; `text` holds NUMBER_TEXT_BYTES_MAX bytes. */
+/* Formats a number as INCRBYFLOAT does: up to 17 digits after the point, no exponent, no trailing zeros. The value must
+ * be finite. Returns the length; `text` holds NUMBER_TEXT_BYTES_MAX bytes. */
 size_t number_format_real(long double value, char *text);
 
-/* As Redis 7.0 prints doubles: 17 significant digits, without trailing zeros. Returns the length. */
+/* Formats a double as Redis 7.0 does: 17 significant digits, without trailing zeros. Returns the length. */
 #define NUMBER_DOUBLE_BYTES_MAX 32u
 size_t number_format_double(double value, char text[NUMBER_DOUBLE_BYTES_MAX]);
 
-/* Decimal digits of `value`; `text` holds NUMBER_INTEGER_BYTES_MAX bytes. Returns the length. */
+/* Formats `value` in decimal; `text` holds NUMBER_INTEGER_BYTES_MAX bytes. Returns the length. */
 size_t number_format_integer(int64_t value, char *text);
 
 #endif

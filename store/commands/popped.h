@@ -21,7 +21,7 @@ struct popped {
 void popped_begin(struct store *store);
 void popped_add(struct store *store, struct iovec member);
 bool popped_any(const struct store *store);
-/* Returns an array that the caller frees; its members point into the store. NULL: there were too many to record. */
+/* Returns an array that points into the store and that the caller frees, or NULL if there were too many members. */
 struct iovec *popped_members(const struct store *store, unsigned *n);
 
 #endif

@@ -16,8 +16,8 @@
 /* Both formats have the same range of exponents. */
 #define REAL_MAX 0x1.fffffffffffffffep16383L
 
-/* The same operations as below, by way of 113 bits. They are there on x86-64, too, where tests compare them with the
- * processor. Factors, quotients and roots must be far from the ends of the range of exponents. */
+/* These emulate the operations below with 113-bit arithmetic. They exist on x86-64, too, where tests compare them with
+ * the processor. Factors, quotients and roots must be far from the ends of the range of exponents. */
 long double real_emulate_round(long double value);
 long double real_emulate_add(long double a, long double b);
 long double real_emulate_multiply(long double a, long double b);
@@ -29,7 +29,7 @@ static inline bool real_is_emulated(unsigned level)
     return LDBL_MANT_DIG == 113 && level >= STORE_LEVEL_REALS;
 }
 
-/* The largest finite number. */
+/* Returns the largest finite number. */
 static inline long double real_max(unsigned level)
 {
     const long double own = LDBL_MAX;

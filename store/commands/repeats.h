@@ -10,7 +10,7 @@
 #define REPEATS_BYTES_MAX (16u * 1024 * 1024)
 #define REPEATS_FREE 16u
 
-/* Checks the `n` keys from argv[first] on against the bound. False: the error has been replied. */
+/* Checks the `n` keys from argv[first] on against the bound. Returns false after an error reply. */
 bool repeats_ok(struct store_call *call, unsigned first, unsigned n);
 
 #endif

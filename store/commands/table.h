@@ -8,7 +8,7 @@
 #define COMMAND_NUMBERS 1024u
 extern const struct store_command *commands_by_number[COMMAND_NUMBERS];
 
-/* NULL: no such number. */
+/* Returns the command with this number, or NULL if there is none. */
 static inline const struct store_command *command_by_number(unsigned number)
 {
     return number < COMMAND_NUMBERS ? commands_by_number[number] : NULL;

@@ -19,8 +19,8 @@
 struct cross {
     struct exchange exchange;
     const struct store_cross_admission *admission; /* NULL: the host has set no admission rules */
-    struct store *scratch;                         /* NULL: not needed so far. Empty between commands */
-    bool checks_first;                             /* from a STORE_FAILURE_AGAIN until a speculation succeeds */
+    struct store *scratch;                         /* NULL until first needed; empty between commands */
+    bool checks_first;                             /* set from a STORE_FAILURE_AGAIN until a speculation succeeds */
     /* State of the current speculation. */
     uint64_t all_shards; /* bitmap of the shards; 0: the speculation has not locked all slots */
     /* State of the running request. */
@@ -28,11 +28,11 @@ struct cross {
     bool uses_tokens, uses_reserve;
 };
 
-/* One command of a client or script. All borrowed. */
+/* One command of a client or script. All pointers are borrowed. */
 struct cross_call {
     struct store_scripts *scripts;
     struct store_request request;
-    unsigned flags;  /* for its operations */
+    unsigned flags;  /* the enum operation_flags of its operations */
     bool may_refuse; /* lack of memory becomes the command's error reply, which a script can catch */
     struct reply_record *reply;
 };
@@ -44,7 +44,7 @@ void cross_request_begin(struct store_scripts *s);
 void cross_command(struct cross_call *call, bool may_defer);
 /* True if all keys of the command are in this shard. */
 bool cross_is_local(struct store_scripts *s, const struct store_request *command);
-/* A key's owner; if unknown, the speculation fails and this shard is returned. `scripts` is a store_scripts. */
+/* Returns the key's shard. If unknown, fails the speculation and returns this shard. `scripts` is a store_scripts. */
 unsigned cross_shard_of(void *scripts, struct iovec key);
 /* Sends an operation to the owner of the key argv[1]. */
 void cross_send(const struct cross_call *call, struct operation operation, unsigned flags);
@@ -53,7 +53,7 @@ void cross_send(const struct cross_call *call, struct operation operation, unsig
  * request was aborted or has been answered. */
 bool cross_guards_pass(struct store_scripts *s, const struct guard *guard, const struct idmp_record *receipt,
                        struct store_reply *reply);
-/* Sends a IDMP_RECORD_COMMAND to the shard of the record. */
+/* Sends an IDMP_RECORD_COMMAND to the shard of the record. */
 void cross_write_idmp_record(struct store_scripts *s, const struct idmp_record *receipt,
                              const struct store_request *command);
 /* Sends a transaction's change of scripts or functions to all shards. No effect for other requests or another reach. */
@@ -64,11 +64,12 @@ void cross_share_texts(struct store_scripts *s, const struct store_queued *words
 void cross_spread(const struct cross_call *call);
 /* Sends a probe for each key. Returns the first ticket. */
 size_t cross_probe_keys(const struct cross_call *call);
-/* Waits for the tickets from `first` up to `end`. False: the request was aborted, or got the first error as reply. */
+/* Waits for the tickets from `first` up to `end`, and returns true if all succeeded. Otherwise the request was aborted,
+ * or has the first error as its reply. */
 bool cross_all_succeed(const struct cross_call *call, size_t first, size_t end);
 
 void cross_copy(const struct cross_call *call);
-/* Checks the command as if none of its keys existed. False: its error has been replied, or the request was aborted. */
+/* Checks the command as if none of its keys existed. Returns false after an error reply or an aborted request. */
 bool cross_syntax_ok(const struct cross_call *call);
 
 void cross_ledger_send(const struct cross_call *call);
@@ -76,7 +77,7 @@ void cross_ledger_send(const struct cross_call *call);
 void cross_all_keys(const struct cross_call *call);
 /* Makes all shards participants, and returns a bit for each. The speculation fails unless every slot is open in one. */
 uint64_t cross_lock_all(struct store_scripts *s);
-/* False if the request may write, and so would make the speculation's earlier reads of all keys lock all slots. */
+/* True unless the request may write, and so would make the speculation's earlier reads of all keys lock all slots. */
 bool cross_accepts_request(const struct store_scripts *s, const struct store_request *request);
 
 /* --- transfers ---------------------------------------------------------------------------------------------------- */

@@ -2,7 +2,7 @@
  * operations, and the gaps in clients' replies that wait for them. Knows nothing of particular commands.
  *
  * Each operation that is not quiet gets the next *ticket*, by which its reply is read. Once the request has ended
- * (store_scripts.ended), nothing is sent or executed, and exchange_wait gives false. */
+ * (store_scripts.ended), nothing is sent or executed, and exchange_wait returns false. */
 #ifndef LOCKSTEP_STORE_CROSS_EXCHANGE_H
 #define LOCKSTEP_STORE_CROSS_EXCHANGE_H
 
@@ -10,7 +10,7 @@
 
 struct exchange_ticket {
     unsigned shard;
-    bool is_guess;      /* see store/transcript.h */
+    bool is_guess;      /* the reply is only a guess (store/transcript.h) */
     struct iovec reply; /* malloc'd; NULL: the reply has not arrived */
 };
 
@@ -40,16 +40,16 @@ struct exchange {
     size_t gaps_capacity;
 };
 
-/* Frees everything, and leaves zeros. */
+/* Frees everything, and zeroes the struct. */
 void exchange_fini(struct exchange *x);
 
 /* Adds the operation to the shard's frame, or executes it at once if that is this shard. */
 void exchange_send(struct store_scripts *s, unsigned shard, const struct operation *operation);
-/* Waits until all tickets have replies. False: the request has ended. */
+/* Waits until all tickets have replies. Returns false if the request has ended. */
 bool exchange_wait(struct store_scripts *s);
 /* As exchange_wait, but also sends frames that have only quiet operations. If `is_last`, all participants get one. */
 bool exchange_flush(struct store_scripts *s, bool is_last);
-/* After exchange_wait: a ticket's validated reply, and its first element. Borrowed until the ticket is released. */
+/* These read a ticket's validated reply, or its first element, after exchange_wait. Borrowed until its release. */
 struct reply_reader exchange_reply(const struct store_scripts *s, size_t ticket);
 struct reply_element exchange_first(const struct store_scripts *s, size_t ticket);
 void exchange_play(const struct store_scripts *s, size_t ticket, struct store_reply *to);
@@ -65,7 +65,7 @@ struct exchange_report {
     size_t n;
     unsigned kind, request, detail;
 };
-/* False: it is malformed. */
+/* Parses a report. Returns false if it is malformed. */
 bool exchange_read_report(struct iovec bytes, struct exchange_report *report);
 /* Fails the speculation if the shard's report says so, or is malformed. */
 void exchange_take_failure(struct store_scripts *s, unsigned shard, struct iovec report);
@@ -80,7 +80,7 @@ void exchange_fill(struct store_scripts *s, size_t first, struct reply_record *r
 
 void transcript_begin(struct store_scripts *s);
 /* Call with each operation for another shard, and its bytes in the frame. Unless the operation is quiet, writes its
- * reply to `to`, or fails the speculation as the participant has failed. False: the reply is a guess. */
+ * reply to `to`, or fails the speculation as the participant has failed. Returns false if the reply is a guess. */
 bool transcript_reply(struct store_scripts *s, unsigned shard, const struct operation *operation, struct iovec bytes,
                       struct reply_record *to);
 

@@ -5,10 +5,10 @@
 
 #include "store/cross.h"
 
-/* Kind and flags (1 byte each), operand (2), and the number of the client's request (4). A record follows. */
+/* The header has kind and flags (1 byte each), operand (2), and the client's request number (4). A record follows. */
 #define OPERATION_HEADER_BYTES 8u
 
-/* Part of the format. */
+/* These values are part of the format. */
 enum operation_kind {
     OPERATION_RUN = 1, /* executes the command */
     OPERATION_PROBE,   /* TYPE, but replies the error of a write if the key is a protected ledger */
@@ -35,21 +35,20 @@ enum operation_flags {
 struct operation {
     enum operation_kind kind;
     unsigned flags;
-    /* Of OPERATION_IDMP_LOOKUP: the slot of the record, which is locked beside those of keys. Of OPERATION_FETCH: the
-     * binary logarithm of a size above which the value is of no use. */
+    /* For OPERATION_IDMP_LOOKUP, the slot of the record, which is locked besides the slots of the keys. For
+     * OPERATION_FETCH, the binary logarithm of a size above which the value is of no use. */
     unsigned operand;
     struct store_request request;
 };
 
-/* An operation whose command is named by argv[0]. Borrows `argv`. */
+/* Returns an operation whose command is named by argv[0]. Borrows `argv`. */
 struct operation operation_of(enum operation_kind kind, const struct iovec *argv, unsigned argc, unsigned database);
 /* True if an operation from another node is safe to execute. Its record must have passed store_record_check. */
 bool operation_is_valid(const struct operation *operation, unsigned level);
 /* Executes the operation on the overlay, and appends one reply, unless the request is aborted. */
 void operation_execute(struct store_scripts *s, const struct operation *operation, struct reply_record *reply);
 
-/* The detail of a participant's refusal is 0 for a full disk, 1 for maxmemory, and this plus N for the full database N.
- */
+/* A participant's refusal has the detail 0 for a full disk, 1 for maxmemory, and this plus N if database N is full. */
 #define REPORT_FULL_DATABASE 2u
 
 #endif

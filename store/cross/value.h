@@ -10,7 +10,7 @@
 
 /* Serializes the key's value and deadline as a bulk string reply, or replies null if `key` is NULL. */
 void cross_value_write(struct store *store, const struct key *key, struct store_reply *to);
-/* Replaces a key of the selected database. False: the bytes are malformed, and nothing has changed. */
+/* Replaces a key of the selected database. Returns false, and changes nothing, if the bytes are malformed. */
 bool cross_value_put(struct store *store, struct iovec name, struct iovec bytes, enum store_event event);
 
 #endif

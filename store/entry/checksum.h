@@ -10,7 +10,7 @@
 
 /* A sink that hashes the reply of one command on its way to another sink. */
 struct reply_hash {
-    struct store_reply reply; /* first: &hash.reply is the sink */
+    struct store_reply reply; /* must be first: &hash.reply is the sink */
     uint64_t value;
     /* private */
     struct store_reply *to;
@@ -20,8 +20,8 @@ struct reply_hash {
 /* `to` is the next sink, and may be NULL. */
 void reply_hash_init(struct reply_hash *hash, struct store_reply *to);
 
-/* Adds the hash of a command's reply to a checksum, which begins as 0. The result has 24 bits. It is 0 only while no
- * command has counted: the one that writes an idempotency record does not. */
+/* Adds the hash of a command's reply to a checksum, which begins as 0. The result has 24 bits. It stays 0 only until a
+ * command counts. All commands count, except the one that writes an idempotency record. */
 uint32_t checksum_add(uint32_t checksum, const struct store_command *command, uint64_t reply_hash);
 bool checksum_counts(const struct store_command *command);
 

@@ -7,11 +7,11 @@
 
 struct expansion;
 
-/* `record` is checked, and is borrowed until the expansion is freed with free(). `*expansion` becomes NULL if nothing
- * in the record is compressed. False: out of memory. */
+/* Expands a checked record, which is borrowed until the expansion is freed with free(). Sets `*expansion` to NULL if
+ * nothing in the record is compressed. Returns false if out of memory. */
 bool expansion_new(const uint8_t *record, struct expansion **expansion) __attribute__((warn_unused_result));
 const uint8_t *expansion_record(const struct expansion *expansion);
-/* The compressed form of `value`, if that is an expanded argument itself, and no copy or part of one. Else no bytes. */
+/* Returns the compressed form of `value` if it is an expanded argument itself, not a copy or a part; else no bytes. */
 struct iovec expansion_source(const struct expansion *expansion, struct iovec value);
 
 #endif

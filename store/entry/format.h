@@ -1,5 +1,4 @@
-/* Inside store/: the bytes of a log entry (docs/internals/FORMATS.md, section Entry). Little-endian, nothing aligned.
- */
+/* Inside store/: the little-endian, unaligned bytes of a log entry (docs/internals/FORMATS.md, section Entry). */
 #ifndef LOCKSTEP_STORE_ENTRY_FORMAT_H
 #define LOCKSTEP_STORE_ENTRY_FORMAT_H
 
@@ -11,12 +10,12 @@
 #define ENTRY_VERSION 1u
 #define ENTRY_HEADER_BYTES 16u
 #define ENTRY_BYTES_MAX UINT32_MAX
-/* In the flags: request ids follow the records (store/request_ids.h). */
+/* This flag means that request ids follow the records (store/request_ids.h). */
 #define ENTRY_HAS_REQUEST_IDS 1u
-/* In the flags: the entry is a part of a larger one (store/parts.h); it is the last such part. */
+/* These flags mark a part of a larger entry (store/parts.h), and the last such part. */
 #define ENTRY_IS_PART 2u
 #define ENTRY_IS_LAST_PART 4u
-/* In the flags: arguments of commands may be compressed. Read such records through expansion.h. */
+/* This flag means that arguments of commands may be compressed. Read such records through expansion.h. */
 #define ENTRY_IS_COMPRESSED 8u
 /* The limit on the plain bytes of an entry's compressed arguments together, since compression can't pause. */
 #define ENTRY_COMPRESSIBLE_BYTES ((size_t)8 * 1024 * 1024)
@@ -27,10 +26,10 @@
 /* A revision has 48 bits. The 16 above it are the database of the watched key. */
 #define WATCH_DATABASE_SHIFT 48u
 #define ARGUMENT_HEADER_BYTES 4u
-/* In the length of an argument: its bytes are those of store/value/compressed.h. */
+/* This bit in an argument's length means that its bytes have the format of store/value/compressed.h. */
 #define ARGUMENT_IS_COMPRESSED 0x80000000u
 
-/* As Redis's limit on the elements of one request. */
+/* This equals Redis's limit on the elements of one request. */
 #define ENTRY_ARGUMENTS_MAX (1024u * 1024)
 #define ENTRY_WATCHES_MAX (1024u * 1024)
 
@@ -39,20 +38,20 @@ enum record_kind { RECORD_COMMAND = 1, RECORD_TRANSACTION = 2 };
 struct entry_header {
     uint8_t version;
     uint8_t flags;
-    uint16_t level; /* feature level; in the bytes 0 stands for 1 */
+    uint16_t level; /* the feature level; a stored 0 stands for 1 */
     uint32_t count;
     uint64_t time_ms;
 };
 
 struct record_header {
-    uint32_t bytes; /* of the record, with this header */
+    uint32_t bytes; /* the size of the record, including this header */
     uint8_t kind;
-    uint8_t database; /* of the command's keys */
-    uint16_t number;  /* of the command. In a transaction, `database` and `number` hold record_checksum */
+    uint8_t database; /* the database of the command's keys */
+    uint16_t number;  /* the command's number. In a transaction, `database` and `number` hold record_checksum */
     uint32_t n;       /* arguments after the name, or commands of the transaction */
 };
 
-/* Where the records of a checked entry end. */
+/* Returns where the records of a checked entry end. */
 size_t entry_records_end(const uint8_t *entry, size_t len);
 /* True if the request ids after the records are well-formed. */
 bool entry_request_ids_are_valid(const uint8_t *entry, size_t len, size_t records_end);
@@ -63,7 +62,7 @@ uint8_t *entry_cut_request_ids(uint8_t *entry, size_t len, uint32_t kept, uint8_
  * whatever the states of their slots are. */
 void entry_apply_records(struct store *store, const uint8_t *entry);
 
-/* Keys that an entry of `count` records may remove before its commands. */
+/* Returns how many keys an entry of `count` records may remove before its commands. */
 static inline unsigned entry_expires(uint32_t count)
 {
     const struct store_budgets *budgets = store_budgets();
@@ -104,7 +103,7 @@ static inline uint8_t *entry_store64(uint8_t *to, uint64_t value)
     return to + sizeof value;
 }
 
-/* An argument, borrowed from the record. Returns its end. */
+/* Reads an argument, which is borrowed from the record. Returns its end. */
 static inline const uint8_t *entry_take_argument(const uint8_t *at, struct iovec *argument)
 {
     argument->iov_len = entry_load32(at);
@@ -121,7 +120,7 @@ static inline uint8_t *entry_put_argument(uint8_t *at, struct iovec bytes)
     return at + bytes.iov_len;
 }
 
-/* The first command record inside a transaction's record; the others follow. A command's record is returned as is. */
+/* Returns the first command record in a transaction's record, which the others follow, or a command's record itself. */
 static inline const uint8_t *record_commands(const uint8_t *record)
 {
     if (record[4] != RECORD_TRANSACTION) {
@@ -158,7 +157,7 @@ static inline struct record_header record_header_load(const uint8_t *from)
                                   .n = entry_load32(from + 8)};
 }
 
-/* The reply checksum of a speculation's effects (checksum.h). 0: the record has none. */
+/* Returns the reply checksum of a speculation's effects (checksum.h), or 0 if the record has none. */
 static inline uint32_t record_checksum(const uint8_t *record, unsigned level)
 {
     return record[4] == RECORD_TRANSACTION && level >= STORE_LEVEL_CHECKSUMS ? entry_load32(record + 4) >> 8 : 0;

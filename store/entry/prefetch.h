@@ -26,10 +26,10 @@ static inline void prefetch_begin(struct prefetch *ahead, const void *data, size
     *ahead = (struct prefetch){.at = data, .end = (const uint8_t *)data + len};
 }
 
-/* Fetch the keys of the next records; with `elements`, also what they look for in large collections. */
+/* Prefetches the keys of the next records and, with `elements`, the elements that they look up in large collections. */
 void prefetch_next(struct prefetch *ahead, const struct store *store, bool elements);
 
-/* Call before each record. True: it is time to call prefetch_next. */
+/* Call before each record. Returns true if it is time to call prefetch_next. */
 static inline bool prefetch_is_due(struct prefetch *ahead)
 {
     ahead->left = (ahead->left + PREFETCH_RECORDS - 1) % PREFETCH_RECORDS;

@@ -5,14 +5,14 @@
  *
  * Both may stand before the same command. The conditions of EXEC are in the log as a command of their own, which has no
  * reply. An entry holds a guarded command as the client has sent it, and a guarded transaction begins with its guards.
- * So every replica decides by itself, when it applies the entry. Idempotency records: idmp_record.h. */
+ * So every replica decides by itself, when it applies the entry. See also idmp_record.h. */
 #ifndef LOCKSTEP_STORE_GUARDS_GUARD_H
 #define LOCKSTEP_STORE_GUARDS_GUARD_H
 
 #include "store/store.h"
 
 #define GUARD_CONDITIONS_MAX 64u
-#define GUARD_NAME_MAX 128u /* bytes of a producer, and of an id */
+#define GUARD_NAME_MAX 128u /* the most bytes of a producer, and of an id */
 #define GUARD_KEEP_S 600u
 #define GUARD_KEEP_S_MAX (30u * 24 * 3600)
 
@@ -49,7 +49,7 @@ struct guard {
  * Returns NULL, or the text of an error. */
 const char *guard_read(struct guard *guard, const struct iovec *argv, unsigned argc, unsigned database, unsigned *at);
 
-/* guard_condition_args builds a GUARD_EXEC_COMMAND with one condition, and returns its argc: at most this. */
+/* guard_condition_args builds a GUARD_EXEC_COMMAND with one condition, and returns its argc, which is at most this. */
 #define GUARD_CONDITION_ARGS 4u
 unsigned guard_condition_args(const struct guard_condition *condition, struct iovec argv[GUARD_CONDITION_ARGS]);
 
@@ -60,7 +60,7 @@ void guard_keys(const struct iovec *argv, unsigned argc, void (*each)(void *ctx,
 void conditions_keys(const struct iovec *argv, unsigned argc, void (*each)(void *ctx, struct iovec key, unsigned use),
                      void *ctx);
 
-/* The row of a command in a transaction. */
+/* Returns the row of a command in a transaction. */
 static inline const struct store_command *queued_command(const struct store_queued *queued)
 {
     return store_command_find(queued->argv[0].iov_base, queued->argv[0].iov_len);
@@ -77,7 +77,7 @@ bool guard_accepts(const struct guard *guard, const struct store_command *comman
                    unsigned argc, unsigned level, struct store_reply *reply);
 /* True for a read, and for a command that writes only with STORE and lacks that option. */
 bool guard_changes_nothing(const struct store_command *command, const struct iovec *argv, unsigned argc);
-/* Parse the guards of a call, and advance `call` to the wrapped command. False: the call was refused with an error. */
+/* Parses the guards of a call, and advances `call` to the wrapped command. Returns false after an error reply. */
 struct store_call;
 bool guard_unwrap(struct guard *guard, struct store_call *call);
 /* True if a condition names a revision that the log has not assigned yet. A speculation (store/script.h) then can't

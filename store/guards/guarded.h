@@ -7,11 +7,11 @@
 
 struct guarded {
     struct guard guard;
-    unsigned n_guards, n_silent; /* see guard_read_transaction */
-    struct idmp_record receipt;  /* if guard.has_idmp */
+    unsigned n_guards, n_silent; /* the number of guards, and of those that have no reply */
+    struct idmp_record receipt;  /* valid only if guard.has_idmp */
 };
 
-/* False: the transaction is refused with the error that was replied. */
+/* Parses and checks the transaction's guards. Returns false after an error reply, which refuses the transaction. */
 bool guarded_read(struct guarded *guarded, const struct store_request *transaction, unsigned level,
                   struct store_reply *reply);
 /* Begin the array that EXEC replies: each guard that the client has queued has an OK in it. */

@@ -19,7 +19,7 @@ struct key;
 #define IDMP_RECORD_READ_TOO_LONG "ERR IDMP keeps replies of reads up to 64 KiB; read without IDMP"
 /* How many bytes of the command's first key are stored; no prefix is longer. */
 #define IDMP_RECORD_SUBJECT_MAX 128u
-/* What an idempotency record adds to store_memory, without the reply, at most. */
+/* The most that an idempotency record adds to store_memory, not counting the reply. */
 #define IDMP_RECORD_BYTES_MAX 512u
 
 /* Writes the idempotency record of a script, whose reply is known before it is logged. Arguments: producer, id,
@@ -31,7 +31,7 @@ struct idmp_record {
     struct iovec producer, id;
     uint64_t keep_ms;
     uint64_t hash;
-    unsigned database; /* of the subject, or else of the first command. The hash covers it, so a retry has the same */
+    unsigned database; /* that of the subject, or else of the first command; hashed, so a retry has the same */
     struct iovec subject;
     struct iovec first_key; /* the key of which `subject` is the beginning; not stored */
     /* For a transaction: the number of commands after its guards, and of guards that reply OK. A retry may have other
@@ -51,14 +51,13 @@ struct idmp_record idmp_record_of_command(const struct guard *guard, const struc
 struct idmp_record idmp_record_of_transaction(const struct guard *guard, const struct store_request *transaction,
                                               unsigned n_guards, unsigned n_silent);
 
-/* The scope that a new record gets if its command is in this database. */
+/* Returns the scope that a new record gets if its command is in this database. */
 unsigned idmp_record_new_scope(const struct store *store, unsigned database);
-/* The key of the idempotency record in a scope, by producer and id; NULL: there is none. */
+/* Returns the key of the idempotency record with this producer and id in a scope, or NULL if there is none. */
 const struct key *idmp_record_find(const struct store *store, const struct idmp_record *receipt, unsigned scope);
-/* True if the command was executed before. Then replies with the stored reply, or with an error if that is not
- * possible. */
+/* True if the command was executed before. Then replies the stored reply, or an error if that is not possible. */
 bool idmp_record_answers(const struct store *store, const struct idmp_record *receipt, struct store_reply *reply);
-/* Store the record of an executed command. `reply` is its recorded reply; NULL: it was too large. */
+/* Store the record of an executed command. `reply` is its recorded reply, or NULL if that was too large. */
 void idmp_record_put(struct store *store, const struct idmp_record *receipt, const struct iovec *reply);
 
 /* Records a reply on its way to the client. Lives on the stack of the function that executes the command. */
@@ -79,7 +78,7 @@ void idmp_writer_end(struct idmp_writer *writer, const struct idmp_record *recei
 bool idmp_record_is_valid(struct iovec name, struct iovec value);
 /* As idmp_record_is_valid, for a record from another group. That group may have a higher feature level. */
 bool idmp_record_may_arrive(const struct store *store, struct iovec name, struct iovec value);
-/* The beginning of the first key that the command named: the idempotency record belongs to the group of that key. */
+/* Returns the beginning of the first key that the command named. The record belongs to the group of that key. */
 struct iovec idmp_record_subject(const struct key *key);
 /* As idmp_record_subject, from a record's valid value. */
 struct iovec idmp_record_subject_of(struct iovec value);

@@ -1,9 +1,9 @@
-/* Inside store/: how one key lies in memory. Knows nothing of the table that finds it.
+/* Inside store/: the layout of one key in memory. Knows nothing of the table that finds it.
  *
  *   revision     6 bytes, little-endian
  *   info         1 byte: type (bits 0-2; KEY_LOCK is a string that LOCK has made), has a deadline (3), long name (4),
  *                width of the value length (5-6), large collection (7): the value is a pointer to its `struct large`
- *                (store/value/value.h). Of a string, bit 7 tells that it is in chunks (digest/chunks.h)
+ *                (store/value/value.h). For a string, bit 7 means that it is in chunks (digest/chunks.h)
  *   name length  1 byte, or in the long form 4 bytes and a subtype: what to add to the type KEY_ESCAPE. Types that
  *                don't fit the three bits always have the long form, so the others don't pay for them. So does a
  *                stub (store/tier/stub.h), for which bit 7 of the subtype is set
@@ -13,7 +13,7 @@
  *                above 64 KiB always has room for them, so that EXPIRE and PERSIST need not move it
  *   name, value
  *
- * Nothing is aligned: with short values the header is what counts. */
+ * Nothing is aligned: with short values, the size of the header dominates. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_KEY_H
 #define LOCKSTEP_STORE_KEYSPACE_KEY_H
 
@@ -50,7 +50,7 @@ struct key_view {
     uint8_t *deadline; /* followed by the queue index; meaningful if the key has a deadline */
     uint8_t *name;
     uint8_t *value;
-    size_t bytes; /* of the whole */
+    size_t bytes; /* the size of the whole block */
 };
 
 static inline uint32_t key_load32(const uint8_t *from)
@@ -88,7 +88,7 @@ static inline void key_view(const struct key *key, struct key_view *view)
     view->bytes = (size_t)(view->value - (uint8_t *)key) + view->value_len;
 }
 
-/* The key's type, with locks and encoded strings distinguished from other strings. */
+/* Returns the key's type, with locks and encoded strings distinguished from other strings. */
 static inline unsigned key_type_exact(const struct key *key)
 {
     const unsigned type = key->info & KEY_TYPE_MASK;
@@ -118,13 +118,13 @@ static inline bool key_is_flagged(const struct key *key)
     return key_is_encoded(key) && key_type_exact(key) != KEY_COMPRESSED;
 }
 
-/* True for a stub: the value is in the scratch file, and the block has its place there instead. */
+/* True for a stub: the value is in the scratch file, and the block holds its location instead. */
 static inline bool key_is_cold(const struct key *key)
 {
     return __builtin_expect((key->info & KEY_LONG_NAME) != 0, 0) && (key->rest[KEY_SUBTYPE_AT] & KEY_SUBTYPE_COLD) != 0;
 }
 
-/* The `type` for key_header_write of a block with this key's value. */
+/* Returns the `type` to pass to key_header_write for a block with this key's value. */
 static inline unsigned key_block_type(const struct key *key)
 {
     return key_type_exact(key) | (key->info & KEY_LARGE);
@@ -147,7 +147,7 @@ static inline unsigned key_value_width(size_t value_len)
     return value_len <= UINT8_MAX ? 0 : value_len <= UINT16_MAX ? 1 : KEY_WIDEST;
 }
 
-/* Bytes before the name. */
+/* Returns the number of bytes before the name. */
 static inline size_t key_header_bytes(unsigned type, size_t name_len, size_t value_len, bool has_deadline)
 {
     return offsetof(struct key, rest) + (key_has_long_form(type, name_len) ? KEY_LONG_NAME_BYTES : 1u) +
@@ -215,7 +215,7 @@ static inline bool key_name_is(const struct key *key, const void *name, size_t l
     return view.name_len == len && memcmp(view.name, name, len) == 0;
 }
 
-/* The tree of a large collection, NULL for all other values. */
+/* Returns the tree of a large collection, or NULL for all other values. */
 static inline struct large *key_large(const struct key *key)
 {
     struct large *large = NULL;

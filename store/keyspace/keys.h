@@ -5,7 +5,7 @@
 #include "store/keyspace/state.h"
 #include "store/lifespan.h"
 
-/* The hash for the table. */
+/* Returns the hash of a name in the table of keys. */
 static inline uint64_t keyspace_hash(const struct store *store, struct iovec name)
 {
     return table_hash(&store->table, name.iov_base, name.iov_len);
@@ -23,16 +23,16 @@ static inline struct key *keyspace_find_any(const struct store *store, struct io
     return table_find(&store->table, keyspace_hash(store, name), name.iov_base, name.iov_len);
 }
 
-/* What keyspace_find would give for a key of keyspace_find_any, or NULL: never a stub if a command needs the value. */
+/* Turns a result of keyspace_find_any into that of keyspace_find: maybe NULL, never a stub if the value is needed. */
 struct key *keyspace_with_value(const struct store *store, struct key *key);
 
-/* The time span, including `time_ms`, in which a lookup gives the same result. `key` may be expired, or NULL. */
+/* Returns the time span around `time_ms` in which a lookup gives the same result. `key` may be expired, or NULL. */
 struct lifespan keyspace_lifespan(const struct key *key, uint64_t time_ms);
 
 /* Remove dead keys that the caller has taken out of the expiry queue: one mutation for each, in this order. */
 #define KEYSPACE_EXPIRE_MAX 16u
 void keyspace_expire(struct store *store, struct key *const *keys, unsigned n);
-/* Give back the block of a key that is no longer in the table. */
+/* Frees the block of a key that is no longer in the table. */
 void keyspace_release(struct store *store, struct key *key);
 
 #endif

@@ -1,8 +1,8 @@
 /* Inside store/: the keys, their values, deadlines and revisions. Owns their memory. Knows nothing of commands, nor of
  * entries of the log. Commands (store/commands/) read and change keys only through this header.
  *
- * Functions without a database in their arguments are about the selected one (databases/database.h). Times are cluster
- * time, in milliseconds since 1970. */
+ * Functions without a database in their arguments use the selected one (databases/database.h). Times are cluster time,
+ * in milliseconds since 1970. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_KEYSPACE_H
 #define LOCKSTEP_STORE_KEYSPACE_KEYSPACE_H
 
@@ -14,7 +14,7 @@
  * same on all replicas. */
 #define KEYSPACE_KEY_BYTES 24u
 #define KEYSPACE_DEADLINE_BYTES 28u
-/* At most for an element of a collection, beside its bytes. */
+/* The most that store_memory counts for an element of a collection, besides its bytes. */
 #define KEYSPACE_ELEMENT_BYTES_MAX 5u
 
 /* The numbers are in snapshots and digests. Snapshots use the bits 8 and 16 for flags, 7 is KEY_LOCK, and 64 to
@@ -33,10 +33,10 @@ enum keyspace_type {
 
 struct key; /* one key, borrowed until the next mutation */
 
-/* NULL: there is no such key, or its deadline has passed. */
+/* Returns the key, or NULL if it does not exist or its deadline has passed. */
 struct key *keyspace_find(const struct store *store, struct iovec name);
-/* True for a hash whose fields are all overdue. A write finds none (store/overdue.h); a read can't remove it, and must
- * treat it as absent. Always false in entries below STORE_LEVEL_OVERDUE. */
+/* True for a hash whose fields are all overdue. A write never finds such a hash (store/overdue.h); a read can't remove
+ * it, and must treat it as absent. Always false in entries below STORE_LEVEL_OVERDUE. */
 bool keyspace_is_emptied(const struct store *store, const struct key *key);
 /* As keyspace_find, but also NULL for a hash whose fields are all overdue. */
 struct key *keyspace_peek(const struct store *store, struct iovec name);
@@ -46,7 +46,7 @@ struct key *keyspace_find_read(struct store *store, struct iovec name);
 const struct key *keyspace_find_in(const struct store *store, unsigned database, struct iovec name);
 /* As keyspace_find_in, but also finds a key that has expired and is not reclaimed yet. */
 const struct key *keyspace_find_any_in(const struct store *store, unsigned database, struct iovec name);
-/* For a command that reads any number of keys, whose values might not fit into memory together. */
+/* A loan lets a command read any number of keys, whose values might not fit into memory together. */
 struct keyspace_loan {
     bool is_open; /* the key is valid only until keyspace_return, and not until the command ends */
     const void *mark;
@@ -59,37 +59,37 @@ void keyspace_return(const struct store *store, struct keyspace_loan *loan);
 /* As keyspace_find_in, for a caller that needs no value: never waits for a cold one (store/tier/lookup.h). key_value
  * must not be called, unless the type is one that is never cold, such as a stream or a ledger. */
 const struct key *keyspace_find_header(const struct store *store, unsigned database, struct iovec name);
-/* For eviction: a key was used. keyspace_find_read and mutations do it by themselves. */
+/* Records a use of the key, for eviction. keyspace_find_read and mutations do this by themselves. */
 void keyspace_note_use(struct store *store, const struct key *key);
-/* How often the key was used, on a scale from 0 to 255 as Redis's. False: the policy does not count that. */
+/* Gets the key's access frequency, on Redis's scale from 0 to 255. Returns false if the policy does not count it. */
 bool keyspace_frequency(const struct store *store, const struct key *key, unsigned *frequency);
 
 /* True if this store has the cluster's whole keyspace; false if other groups own keys (prefixes.h, slots.h). */
 bool keyspace_is_whole(const struct store *store);
-/* The number of the selected database. */
+/* Returns the number of the selected database. */
 unsigned keyspace_selected(const struct store *store);
-/* How many databases clients can use: the setting `databases`, from 1 to STORE_DATABASES. */
+/* Returns how many databases clients can use: the setting `databases`, from 1 to STORE_DATABASES. */
 unsigned keyspace_databases(const struct store *store);
-/* The number of keys in the selected database, including expired keys that are not removed yet. */
+/* Returns the number of keys in the selected database, including expired keys that are not removed yet. */
 uint64_t keyspace_size(const struct store *store);
 /* As keyspace_size, without expired keys and emptied hashes. Takes time in proportion to those, and may pause. */
 uint64_t keyspace_size_live(struct store *store);
-/* The number of ledgers that hold money in this database (STORE_DATABASES: in all). No command may remove them. */
+/* Counts the ledgers that hold money in this database, or in all for STORE_DATABASES. No command may remove them. */
 uint64_t keyspace_protected(const struct store *store, unsigned database);
 /* True if a ledger holds money, not counting overdue holds. Takes time for each overdue key, and may pause. */
 bool keyspace_is_protected(struct store *store, unsigned database);
 
 enum keyspace_type key_type(const struct key *key);
-const char *keyspace_type_name(enum keyspace_type type); /* as clients know it: "string" */
+const char *keyspace_type_name(enum keyspace_type type); /* the name that clients know, such as "string" */
 struct iovec key_name(const struct key *key);
 struct iovec key_value(const struct key *key);   /* as stored (see plain.h); borrowed until the next mutation */
 struct iovec key_string(const struct key *key);  /* key_value without the flags of a string; it may be compressed */
 uint32_t key_flags(const struct key *key);       /* a Memcached client's flags of a string; 0 for all other keys */
-uint64_t key_value_bytes(const struct key *key); /* of any type, as store_memory counts it uncompressed */
+uint64_t key_value_bytes(const struct key *key); /* the uncompressed size in store_memory, for any type */
 size_t key_stored_bytes(const struct key *key);  /* the length of key_value, also if the value is cold */
 /* True if the store is paused in the middle of a change of this large collection, whose value then seems empty. */
 bool keyspace_is_changing(const struct store *store, const struct key *key);
-uint64_t key_deadline_ms(const struct key *key); /* absolute, KEYSPACE_NO_DEADLINE if none */
+uint64_t key_deadline_ms(const struct key *key); /* absolute, or KEYSPACE_NO_DEADLINE if none */
 uint64_t key_revision(const struct key *key);
 /* True if a speculation (store/script.h) has changed the key, so that its revision is only provisional. */
 bool keyspace_is_speculative(const struct store *store, const struct key *key);
@@ -102,11 +102,11 @@ struct flagged_string {
     uint32_t flags;
 };
 
-/* Create or replace with a string; deadline KEYSPACE_NO_DEADLINE: none. `value` may be a substring of the key's own old
- * value. If it is an argument that the running entry holds compressed, the key gets that form. */
+/* Creates or replaces a key with a string. The deadline may be KEYSPACE_NO_DEADLINE. `value` may be a substring of the
+ * key's own old value. If it is an argument that the running entry holds compressed, the key gets that form. */
 void keyspace_set_string(struct store *store, struct iovec name, struct iovec value, uint64_t deadline_ms,
                          enum store_event event);
-/* As keyspace_set_string, with flags. They stay with the value: until a mutation changes it, in copies too. */
+/* As keyspace_set_string, with flags. The flags stay until a mutation changes the value, and copies get them too. */
 void keyspace_set_flagged(struct store *store, struct iovec name, struct flagged_string string, uint64_t deadline_ms,
                           enum store_event event);
 /* Create a string of `offset` zeros and `piece`; the key must not exist. */
@@ -122,9 +122,9 @@ void keyspace_touch(struct store *store, struct key *key, uint64_t deadline_ms);
 void keyspace_delete(struct store *store, struct key *key, enum store_event event);
 /* Delete a key to free memory, and count the eviction in store_stats. */
 void keyspace_evict(struct store *store, struct key *key);
-/* Move: `to` (not equal to the source) gets type, value and deadline; an existing one is replaced. */
+/* Moves type, value and deadline to the key `to`, which must not be the source. An existing key is replaced. */
 void keyspace_rename(struct store *store, struct key *key, struct iovec to);
-/* Copy into a database under a name, which must not be the key itself; an existing one is replaced. */
+/* Copy into a database under a name, which must not be the key itself; an existing key is replaced. */
 void keyspace_copy(struct store *store, const struct key *key, unsigned database, struct iovec to);
 /* As keyspace_copy, from any database into the selected one, and with a new deadline. */
 void keyspace_put_copy(struct store *store, const struct key *key, struct iovec to, uint64_t deadline_ms,
@@ -136,8 +136,8 @@ void keyspace_move(struct store *store, struct key *key, unsigned database);
  * the same. */
 void keyspace_swap(struct store *store, unsigned a, unsigned b);
 /* Copy a key of another store, under its own name, which must not exist here, with its revision. The two stores share a
- * large collection: the copy must go before the other store changes, by keyspace_delete and nodes_free_dead.
- * `is_blank`: the key is a string, and the caller copies its bytes before they are read. */
+ * large collection: the copy must be removed before the other store changes, by keyspace_delete and nodes_free_dead. If
+ * `is_blank`, the key is a string, and the caller copies its bytes before they are read. */
 void keyspace_import(struct store *store, const struct key *key, bool is_blank);
 /* An imported large collection shares its tree with the other store. This gives it one in its own store's memory. */
 void keyspace_own_tree(struct store *store, struct iovec name, struct store *from);
@@ -149,63 +149,63 @@ void keyspace_flush_all(struct store *store);
 /* As keyspace_flush_all, but removes idempotency records too. Later calls free the memory incrementally. */
 void keyspace_clear(struct store *store);
 
-/* A fencing token, higher than all that the cluster has issued before (store/keyspace/locks/tokens.h). */
+/* Returns a new fencing token, higher than all that the cluster has issued before (store/keyspace/locks/tokens.h). */
 uint64_t keyspace_new_token(struct store *store);
 /* Set an absent key to a token. Such a key is a lock, which is never evicted, until it gets another value. */
 void keyspace_set_lock(struct store *store, struct iovec name, struct iovec token, uint64_t deadline_ms);
 bool keyspace_is_lock(const struct key *key);
 /* Find the client that is loading this key's value after GETFILL; the key may be absent. `*token` is that client's, and
- * `*until_ms` the end of its lease, which may have passed. False: no client is. */
+ * `*until_ms` the end of its lease, which may have passed. Returns false if no client is loading it. */
 bool keyspace_filler(const struct store *store, struct iovec name, uint64_t *token, uint64_t *until_ms);
-/* Grant the key's fill lease to a new client, as one mutation. Returns its token. The key's next change ends the
+/* Grants the key's fill lease to a new client, as one mutation, and returns its token. The key's next change ends the
  * fill. */
 uint64_t keyspace_fill(struct store *store, struct iovec name, uint64_t until_ms);
 /* Delete the key `name` for a client. If `key` is NULL, the key is absent and only its fill ends, so that the filling
  * client can't store a stale value. One mutation, or none if there is neither a key nor a fill. */
 void keyspace_remove(struct store *store, struct iovec name, struct key *key);
 /* As keyspace_remove, for a command whose result to store is empty. Below STORE_LEVEL_REFUSALS, the fill of an absent
- * key continues. False: no key was removed. */
+ * key continues. Returns false if no key was removed. */
 bool keyspace_store_nothing(struct store *store, struct iovec name);
 /* True if a GETFILL lease may be open. Then a flush changes state even if there are no keys. */
 bool keyspace_has_fills(const struct store *store);
-/* Ends the fills of all databases. One mutation, whose change has no name; none without keyspace_has_fills. */
+/* Ends the fills of all databases. If keyspace_has_fills, this is one mutation, whose change has no name. */
 void keyspace_end_fills(struct store *store);
 
 /* A write calls this before it allocates memory that its arguments don't bound. By then it will have made at least
- * `bytes` for the dataset, and hold `working_bytes` beside it. Only in a speculation the result can be false: the
- * request is refused, and the write must end without that memory, with any reply. */
+ * `bytes` for the dataset, and hold `working_bytes` beside it. The result is always true outside a speculation. If it
+ * is false, the request is refused, and the write must end without that memory, with any reply. */
 bool keyspace_admits(const struct store *store, uint64_t bytes, uint64_t working_bytes);
 
 /* Commands call this in every loop that may be long, and report how much they have done: KEYSPACE_WORK_KEY for a key,
- * or the number of bytes. The owner of the store may pause there (store_pause in store/store.h). False: the command
- * only reads, and is to end at once; its reply is dropped. */
+ * or the number of bytes. The owner of the store may pause there (store_pause in store/store.h). Returns true to
+ * continue. Only a read can get false: it must then end at once, and its reply is dropped. */
 bool keyspace_should_continue(struct store *store, uint64_t work);
 #define KEYSPACE_WORK_KEY 512u    /* finding a key, or an element of a collection */
-#define KEYSPACE_WORK_ELEMENT 64u /* going on to the next element */
+#define KEYSPACE_WORK_ELEMENT 64u /* advancing to the next element */
 
-/* Walk for SCAN, KEYS: visit at least one bucket from `cursor` (0 starts), return the next cursor (0 ends). Every key
- * present from the first call to the last is visited at least once however the table grows meanwhile. No mutation
- * inside `each`. */
+/* Visits at least one bucket from `cursor` on, for SCAN and KEYS, and returns the next cursor. A scan begins and ends
+ * with cursor 0. Every key that is present throughout is visited at least once, however the table grows meanwhile.
+ * `each` must not mutate the keyspace. */
 uint64_t keyspace_scan(const struct store *store, uint64_t cursor, void (*each)(void *ctx, const struct key *key),
                        void *ctx);
-/* A random live key, NULL if there is none. `random` is any 64-bit number. */
+/* Returns a random live key, or NULL if there is none. `random` is any 64-bit number. */
 struct key *keyspace_random(struct store *store, uint64_t random);
-/* The time that replies count down to: the store's, or a later one set by store_set_read_time. */
+/* Returns the time that replies count down to: the store's, or a later one set by store_set_read_time. */
 uint64_t keyspace_read_time_ms(const struct store *store);
-/* The current time for TTL and its relatives: the time from which keyspace_deadline_after counts. */
+/* Returns the current time for TTL and its relatives: the time from which keyspace_deadline_after counts. */
 uint64_t keyspace_ttl_time_ms(const struct store *store);
-/* The end of a lifetime of `ms` that begins now; both numbers are below 2^63. In a batch across shards, now is the
- * coordinator's time, so that one TTL gives one deadline in all shards. A lifetime above 0 still outlasts the batch. */
+/* Returns the end of a lifetime of `ms` that begins now; both numbers are below 2^63. In a batch across shards, now is
+ * the coordinator's time, so one TTL gives all shards one deadline. A lifetime above 0 still outlasts the batch. */
 uint64_t keyspace_deadline_after(const struct store *store, uint64_t ms);
-/* 64 random bits, for reads only. In a command wrapped in IDMP they are the same on all replicas. */
+/* Returns 64 random bits, for reads only. In a command wrapped in IDMP they are the same on all replicas. */
 uint64_t keyspace_read_random(struct store *store);
-/* 64 random bits for eviction. The leader chooses victims while an entry is paused, so they must not come from the
- * numbers of reads. */
+/* Returns 64 random bits for eviction. The leader chooses victims while an entry is paused, so the bits must not come
+ * from keyspace_read_random. */
 uint64_t keyspace_victim_random(struct store *store);
 
-/* Move cluster time forward (never back) and remove at most `budget` keys that are due, in the order of (deadline,
- * key bytes), one mutation each. A key of which only fields are due loses up to `step_fields` (store/budgets.h) in a
- * mutation, and comes again if there are more. So does a ledger, of which each leg that ends counts as a key. */
+/* Move cluster time forward (never back) and remove at most `budget` keys that are due, in the order of (deadline, key
+ * bytes), one mutation each. A key of which only fields are due loses up to `step_fields` (store/budgets.h) in a
+ * mutation, and is visited again if there are more. So does a ledger, of which each leg that ends counts as a key. */
 void keyspace_advance(struct store *store, uint64_t time_ms, unsigned budget);
 /* As keyspace_advance, but stops at the revision `last`. */
 void keyspace_advance_until(struct store *store, uint64_t time_ms, unsigned budget, uint64_t last);

@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-/* Circular, with a sentinel: lists of any length are joined in one step. */
+/* Lists are circular and have a sentinel, so lists of any length are joined in one step. */
 struct link {
     struct link *next, *prev;
 };

@@ -13,14 +13,14 @@
 /* The first bytes of every mapping. */
 struct mapping {
     struct link link; /* must be first, so that a link can be cast to its mapping */
-    size_t bytes;     /* with this header and the gaps */
+    size_t bytes;     /* the size, including this header and the gaps */
     uint64_t gaps;    /* bit mask of unmapped pages, which other mappings may have reused */
 };
 
-/* The lower of `ulimit -v` and `ulimit -d`, in bytes; 0: there is none. */
+/* Returns the lower of `ulimit -v` and `ulimit -d`, in bytes, or 0 if there is none. */
 size_t mapping_limit_bytes(void);
-/* The smallest mapping size at which `limit_bytes` is reached before the system's limit on the number of mappings: a
- * power of two from MAPPING_PAGE_BYTES to MAPPING_ALIGNMENT. */
+/* Returns the smallest mapping size at which `limit_bytes` is reached before the system's limit on the number of
+ * mappings: a power of two from MAPPING_PAGE_BYTES to MAPPING_ALIGNMENT. */
 size_t mapping_grain_bytes(size_t limit_bytes);
 
 /* Map `bytes`, a multiple of the system's page size. Free the result with mapping_shrink. */
@@ -30,7 +30,7 @@ struct mapping *mapping_new_aligned(size_t bytes, bool allows_huge_pages);
 struct mapping *mapping_grow(struct mapping *mapping, size_t bytes);
 /* Unmap whole pages that belong to no `struct mapping`. */
 void mapping_unmap(void *address, size_t bytes);
-/* Unmaps the adjacent pages of a bit mask, which lacks the first page. */
+/* Unmaps the pages in the bit mask `pages`, which must be adjacent and must not include the first page. */
 void mapping_add_gap(struct mapping *mapping, uint64_t pages);
 /* Unmaps up to about `bytes` from the end, and returns how many. With its last byte, the mapping leaves its list. */
 size_t mapping_shrink(struct mapping *mapping, size_t bytes);

@@ -25,7 +25,7 @@ enum memory_kind {
 struct memory *memory_new(void);
 void memory_free(struct memory *memory);
 
-/* `size` from 1. The block is not zeroed, and aligned to 2 only, or to 64 if the size is a multiple of 64. */
+/* Allocates `size` bytes, at least 1, without zeroing them. Aligns to 64 if `size` is a multiple of 64, else to 2. */
 void *memory_alloc(struct memory *memory, enum memory_kind kind, size_t size);
 /* Free a block. `kind` and `size` are as given to memory_alloc, or any size of equal memory_usable. Takes constant
  * time: memory_give_back returns the pages to the system later. */
@@ -38,10 +38,10 @@ void *memory_grow(struct memory *memory, void *block, size_t size);
 struct iovec memory_split(struct memory *memory, void *block, size_t size);
 /* Prefetch what memory_release will touch, if this is a small block. Harmless for any other. */
 void memory_prefetch(const void *block);
-/* Bytes that a block of `size` really holds. Depends on `size` alone. */
+/* Returns the bytes that a block of `size` really holds. Depends on `size` alone. */
 size_t memory_usable(size_t size);
 
-/* Give up every block at once. Costs no more than a few list operations: the memory is reused by later allocations or
+/* Frees every block at once. Costs no more than a few list operations: the memory is reused by later allocations or
  * given back to the system by memory_give_back. */
 void memory_discard(struct memory *memory);
 /* Transfer all live blocks, without moving them, to a new allocator, and leave this one as after memory_discard, which
@@ -50,13 +50,13 @@ struct memory *memory_detach(struct memory *memory);
 /* Take over `other` and discard its live blocks: `memory` returns them to the system. */
 void memory_absorb(struct memory *memory, struct memory *other);
 
-/* Give back at most about `bytes` of what was discarded or released; false when nothing is left to give back. */
+/* Give back at most about `bytes` of what was discarded or released. Returns false if nothing is left. */
 bool memory_give_back(struct memory *memory, size_t bytes);
-/* From now on memory_give_back keeps some discarded memory for reuse: for content that comes and goes. */
+/* From now on memory_give_back keeps some discarded memory for reuse: for short-lived data. */
 void memory_keep_region(struct memory *memory);
 
 /* Empty sparse pages by moving a few of their blocks, in proportion to what was released since the last call. `move`
- * copies `bytes` from one block to the other and tells the block's owner; it must not allocate or release. Call it
+ * copies `bytes` from one block to the other and notifies the block's owner; it must not allocate or release. Call it
  * where nobody holds a pointer into a block. */
 typedef void memory_move(void *ctx, enum memory_kind kind, void *to, void *from, size_t bytes);
 void memory_tidy(struct memory *memory, memory_move *move, void *ctx);
@@ -66,19 +66,19 @@ void memory_tidy(struct memory *memory, memory_move *move, void *ctx);
  * block. */
 unsigned memory_defrag_block(struct memory *memory, enum memory_kind kind, struct iovec block, memory_move *move,
                              void *ctx);
-/* The total bytes of all blocks that were ever passed to memory_defrag_block. */
+/* Returns the total bytes of all blocks that were ever passed to memory_defrag_block. */
 size_t memory_visited(const struct memory *memory);
-/* Bytes of the pages and spans that a full defragmentation would free. Takes about a microsecond. */
+/* Returns the bytes of the pages and spans that a full defragmentation would free. Takes about a microsecond. */
 size_t memory_fragmented(const struct memory *memory);
-/* Bytes of live blocks, by memory_usable. Takes about a microsecond. */
+/* Returns the bytes of live blocks, by memory_usable. Takes about a microsecond. */
 size_t memory_used(const struct memory *memory);
 
-/* Bytes held from the system for live blocks and free space within their pages; what waits for memory_give_back is not
- * counted. */
+/* Returns the bytes held from the system for live blocks and free space within their pages; what waits for
+ * memory_give_back is not counted. */
 size_t memory_bytes(const struct memory *memory);
 /* As memory_bytes, plus all holes that still take address space. */
 size_t memory_mapped(const struct memory *memory);
-/* The process's limit on address space, in bytes, when this memory was made; 0: none. */
+/* Returns the process's limit on address space, in bytes, when this allocator was made, or 0 if none. */
 size_t memory_limit(const struct memory *memory);
 
 #endif

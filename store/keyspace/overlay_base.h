@@ -1,6 +1,5 @@
 /* Inside store/: how an overlay (store/speculation/overlay.h) sees the keys that it has not copied from its base store.
- * Commands that count or scan all keys see them in addition to the overlay's own. All refers to the selected
- * database. */
+ * Commands that count or scan all keys see them in addition to the overlay's own. Only the selected database counts. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_OVERLAY_BASE_H
 #define LOCKSTEP_STORE_KEYSPACE_OVERLAY_BASE_H
 
@@ -15,13 +14,13 @@ struct overlay_base {
     const struct deadlines *(*deadlines)(void *ctx); /* the expiry queue of the base table */
     /* True if the overlay shadows this key of the base table. */
     bool (*hides)(void *ctx, const struct key *key);
-    /* `find` gives a live key that is not shadowed, or NULL. `open` loads a cold one, for tier_close_copy. */
+    /* `find` returns a live key that is not shadowed, or NULL. `open` loads a cold one, for tier_close_copy. */
     const struct key *(*find)(void *ctx, struct iovec name);
     const struct key *(*open)(void *ctx, const struct key *key);
-    /* For FT.DROPINDEX. NULL: the overlay has no definitions of indexes, so no command may change them. */
+    /* FT.DROPINDEX calls this. If it is NULL, the overlay has no index definitions, so no command may change them. */
     void (*delete_documents)(void *ctx, const struct search_definition *definition);
     void *ctx;
-    const struct store *store; /* for its prefixes and slots */
+    const struct store *store; /* the base store, for its prefixes and slots */
     /* Set while a command runs that the speculation may still refuse: see keyspace_admits. */
     bool (*admits)(void *speculation, uint64_t bytes, uint64_t working_bytes);
     void *speculation;

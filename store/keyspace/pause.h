@@ -8,7 +8,7 @@
 
 /* The owner is asked to pause after work equal to touching this many bytes, which takes about 0.1 ms. */
 #define PAUSE_EVERY ((uint64_t)1024 * 1024)
-/* Let the owner pause the store. False: the running read must be aborted. A write always continues. */
+/* Lets the owner pause the store. Returns false if the running read must be aborted. A write always continues. */
 bool pause_ask(struct store *store);
 struct dataset_totals pause_totals(const struct store *store);
 
@@ -19,12 +19,12 @@ static inline bool pause_after(struct store *store, uint64_t work)
 }
 
 void pause_copy_long(struct store *store, void *to, const void *from, size_t len);
-/* As memset to zeros. */
+/* Zeroes `len` bytes, and may pause. */
 void pause_clear(struct store *store, void *to, size_t len);
 /* Give back memory that was released, up to `bytes` of it. */
 void pause_give_back(struct store *store, size_t bytes);
 
-/* As memcpy. The two may overlap if `to` is below `from`. */
+/* As memcpy, but may pause. The two ranges may overlap if `to` is below `from`. */
 static inline void pause_copy(struct store *store, void *to, const void *from, size_t len)
 {
     if (len - 1 < PAUSE_EVERY / 4) {

@@ -8,11 +8,11 @@
 #include "store/keyspace/keyspace.h"
 
 struct plain {
-    struct iovec bytes; /* until plain_close or the next mutation */
+    struct iovec bytes; /* valid until plain_close or the next mutation */
     void *copy;         /* NULL: the bytes are borrowed from the key */
 };
 
-/* `key` NULL gives no bytes. The work counts towards the next pause of `store`, which may be NULL. */
+/* Decodes the string; a NULL `key` gives no bytes. The work counts towards a pause of `store`, which may be NULL. */
 struct plain plain_open(struct store *store, const struct key *key);
 
 static inline void plain_close(const struct plain *plain)

@@ -9,7 +9,7 @@
 #define RELOCATE_BYTES_MIN ((size_t)8 * 1024 * 1024)
 
 /* Returns a block of `bytes` with the value of `key` at `offset`. Only the header and the name of `key` stay readable.
- * Pauses. */
+ * May pause. */
 struct key *relocate(struct store *store, struct key *key, size_t offset, size_t bytes);
 
 #endif

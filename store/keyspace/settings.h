@@ -12,7 +12,7 @@ struct setting;
 
 struct settings {
     /* public, read only */
-    size_t bytes;     /* as STORE_SETTINGS_BYTES_MAX counts them */
+    size_t bytes;     /* the size, as STORE_SETTINGS_BYTES_MAX counts them */
     uint64_t digests; /* sum of the digests of all settings; 0 without any */
     unsigned n_markers;
     /* private */
@@ -26,7 +26,7 @@ void settings_replace(struct settings *settings, struct settings *other);
 
 /* True if the setting's name and value are within bounds, and a number is well-formed. */
 bool setting_is_valid(const struct store_setting *setting);
-/* What a setting adds to settings.bytes. */
+/* Returns what a setting adds to settings.bytes. */
 size_t setting_bytes(const struct store_setting *setting);
 /* Adds a valid setting, or changes its value. Aborts when memory is exhausted: a replica that skips an operation has
  * diverged. */

@@ -1,4 +1,4 @@
-/* Inside store/: declares `struct store`. Commands don't use this header, but keyspace.h. */
+/* Inside store/: declares `struct store`. Commands use keyspace.h instead of this header. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_STATE_H
 #define LOCKSTEP_STORE_KEYSPACE_STATE_H
 
@@ -61,13 +61,13 @@ struct store {
     struct database databases[DATABASES_ALL]; /* the state of the unselected databases */
 
     struct memory *memory;
-    struct nodes nodes; /* of large collections */
+    struct nodes nodes; /* the tree nodes of large collections */
     uint64_t discards;  /* times that all nodes were freed with the allocator; not replicated */
     struct compaction compaction;
     struct tier *tier;        /* store/tier/state.h; NULL: all values stay in memory */
-    uint64_t spillable_bytes; /* see store_spillable_memory */
-    uint64_t wide_bytes;      /* the part of it that needs wide stubs (tier/stub.h) */
-    uint64_t derived_bytes;   /* of the second trees and maps of large collections, as if no copy shared them */
+    uint64_t spillable_bytes; /* the result of store_spillable_memory */
+    uint64_t wide_bytes;      /* the part of spillable_bytes that needs wide stubs (tier/stub.h) */
+    uint64_t derived_bytes;   /* bytes of large collections' second trees and maps, as if no copy shared them */
     struct settings settings;
     const struct settings *settings_beneath; /* the base store's settings; NULL unless this is an overlay */
     const struct overlay_base *beneath;      /* the base store's keys; NULL unless this is an overlay */
@@ -75,8 +75,8 @@ struct store {
     struct slots *slots;               /* store/slots/table.h; NULL: the store is not sharded */
     const struct slots *slots_beneath; /* the base store's slot table, if this is an overlay */
     uint64_t slot_digests;             /* what the table adds to the digest of the dataset */
-    uint64_t hidden_keys;              /* of other shards, in all databases */
-    struct store_migration *migration; /* NULL: there is none; not replicated */
+    uint64_t hidden_keys;              /* keys of other shards, in all databases */
+    struct store_migration *migration; /* the running migration, or NULL; not replicated */
     bool is_speculative;               /* this store is a speculation's overlay (store/speculation/overlay.h) */
     uint64_t base_revision;            /* the revision of the overlay's base store */
     bool is_part;                  /* has only a part of the cluster's keys, even without prefixes: keyspace_is_whole */
@@ -89,9 +89,9 @@ struct store {
     uint64_t time_ms;
     uint64_t origin_ms; /* see keyspace_deadline_after; 0, except during a batch across shards */
     uint64_t revision;
-    uint64_t n_collections;                           /* keys that are no strings, in all databases */
+    uint64_t n_collections;                           /* keys that are not strings, in all databases */
     uint64_t n_chunked;                               /* strings with KEY_CHUNKED, in all databases */
-    struct compressed_sums compressed;                /* in all databases */
+    struct compressed_sums compressed;                /* compressed strings, in all databases */
     unsigned level;                                   /* feature level of the running entry; 0: there was none */
     uint64_t n_protected, protected[STORE_DATABASES]; /* ledgers that hold money: in all databases, and in each */
     uint64_t protected_beneath[STORE_DATABASES];      /* in an overlay: protected ledgers not copied from the base */
@@ -111,19 +111,19 @@ struct store {
     struct store_observer *observers;
     /* For store/effect.h */
     const struct store_call *running; /* the command that is being executed; NULL: none is */
-    /* While observers are notified: the range of the string that was written. Length 0: the whole string. */
+    /* While observers are notified: the range of the string that was written. Length 0 means the whole string. */
     size_t written_at, written_len;
     struct popped popped;
     struct store_stats stats;
     struct iovec *argv; /* reused by apply */
     unsigned argv_capacity;
     struct store_request_reader requests; /* reused by apply, in a group with prefixes or slots */
-    struct expansion *expansion;          /* of the running record (store/entry/expansion.h); NULL: it is plain */
+    struct expansion *expansion;          /* the expanded running record (entry/expansion.h); NULL if it is plain */
     /* Long work: see pause.h */
     struct store_pause pause;
-    uint64_t work;                /* since the last call of pause.ask */
-    uint64_t earlier_work;        /* of all commands, up to the last store_pause.ask */
-    uint64_t applied_work;        /* of all entries, up to the last store_pause.ask */
+    uint64_t work;                /* work since the last call of pause.ask */
+    uint64_t earlier_work;        /* work of all commands, up to the last store_pause.ask */
+    uint64_t applied_work;        /* work of all entries, up to the last store_pause.ask */
     bool applying;                /* an entry is being applied: nothing else may read or change the dataset */
     struct dataset_totals before; /* the totals before the running entry */
     bool has_mismatch;            /* effects in the running entry did not match their logged checksum */
@@ -132,11 +132,11 @@ struct store {
     bool changes_large; /* recent entries changed large collections (store/entry/prefetch.h); not replicated */
     bool given_up;      /* the running read was aborted */
     const bool *enough; /* inside an entry, the running read aborts once this is true; may be NULL */
-    const struct store_reply *read_sink; /* of the read that an entry executes; NULL: it executes none */
+    const struct store_reply *read_sink; /* the sink of the read that an entry executes, or NULL */
     struct request_id_table stamps;
     struct parts parts;
     /* Indexes (store/search/catalog.h); not replicated */
-    struct search_catalog *search;                                   /* NULL: there are none */
+    struct search_catalog *search;                                   /* NULL if there are no indexes */
     uint64_t search_limit_bytes;                                     /* see store_search_set_limit */
     bool (*search_spawn)(void *(*run)(void *arg), void *arg);        /* see store_search_set_spawn */
     bool (*search_reserve)(void *ctx, uint64_t held, uint64_t more); /* see store_search_set_reserve */
@@ -145,7 +145,7 @@ struct store {
     bool has_indexes_beneath; /* in an overlay: the base store has indexes */
     struct known_count {
         uint64_t hash, count;
-    } hll_counts[STORE_HLL_COUNTS]; /* see PFCOUNT; not replicated */
+    } hll_counts[STORE_HLL_COUNTS]; /* the cache of PFCOUNT; not replicated */
 };
 
 /* Move the database's table and queue into the store's own fields. Pointers to keys stay valid. Database 0 is selected
@@ -157,25 +157,25 @@ static inline void database_select(struct store *store, unsigned number)
     }
 }
 
-/* True if `evict-databases` leaves the database out, as far as this process was told. */
+/* True if `evict-databases` leaves the database out, by the rules set in this process. */
 static inline bool database_is_protected(const struct store *store, unsigned number)
 {
     return (store->rules.protected_databases >> number & 1) != 0;
 }
 
-/* A logical size of the store, less what is cold. */
+/* Returns `logical_bytes`, a logical size of the store, less the bytes of cold values. */
 uint64_t keyspace_resident_bytes(const struct store *store, uint64_t logical_bytes);
 
-/* What settings, prefixes, slots, scripts and tokens add to the digest of the dataset. */
+/* Returns what settings, prefixes, slots, scripts and tokens add to the digest of the dataset. */
 uint64_t tables_digests(const struct store *store);
 
 void keyspace_init(struct store *store, const struct store_config *config);
 void keyspace_fini(struct store *store);
-/* Take the dataset of `loaded`, which is left empty; revision, time and sums are the caller's. */
+/* Take the dataset of `loaded`, which is left empty; revision, time and sums are left to the caller. */
 void keyspace_replace(struct store *store, struct store *loaded);
 /* Drop all keys without a mutation. `heir` gets their memory, and all that waits to be given back. */
 void keyspace_drop(struct store *store, struct memory *heir);
-/* Between commands: do a bounded amount of defragmentation. Invalidates pointers to keys. */
+/* Does a bounded amount of defragmentation; call it between commands. Invalidates pointers to keys. */
 void keyspace_tidy(struct store *store);
 /* The memory_move of keys and slots; `ctx` is the store. */
 memory_move keyspace_move_block;

@@ -8,7 +8,7 @@
 #define ORIGIN_BYTES 4u
 #define TIMESTAMP_BYTES 7u
 
-/* All zero: empty. */
+/* A zeroed struct is empty. */
 struct buffer {
     uint8_t *data;
     size_t len, capacity;

@@ -15,12 +15,12 @@ void change_head_store(struct merge *merge);
 
 /* Begins to change cells of elements. change_elements_end must follow before any other change of the store. */
 void change_elements_begin(struct merge *merge, struct value_change *elements);
-/* As change_elements_begin, to replace all cells: the change begins empty, and `old` gets the previous cells. False:
- * there are none, and no change has begun. */
+/* As change_elements_begin, to replace all cells: the change begins empty, and `old` gets the previous cells. Returns
+ * false if there are none, and no change has begun. */
 bool change_elements_anew(struct merge *merge, struct value_change *elements, struct value *old);
 /* Stores an element's cell. `cell` must have been decoded from the cell that it replaces. */
 void change_element(struct merge *merge, struct value_change *elements, struct iovec label, const struct cell *cell);
-/* change_element split into a lookup, which returns the cell's bytes, and a store. No element may change in between. */
+/* These split change_element into a lookup, which returns the cell's bytes, and a store. Change no element between. */
 struct element_cursor {
     struct iovec label;
     struct wanted wanted;
@@ -32,9 +32,9 @@ void change_element_at(struct merge *merge, struct value_change *elements, const
                        const struct cell *cell);
 void change_elements_end(struct value_change *elements);
 
-/* Cleans up a cell as the group's own write: see cell_tidy. An empty label is the head. True: it has changed. */
+/* Calls cell_tidy as the group's own write. An empty label is the head. Returns true if it changed. */
 bool change_tidy(struct merge *merge, struct cell *cell, struct iovec label);
-/* Removes all that the cells say, as DEL does, and the body if it is hidden. change_head must follow. */
+/* Deletes the key in its cells, as DEL does, and removes the body if it is hidden. change_head must follow. */
 void change_delete(struct merge *merge);
 /* Records a write that sets the key's deadline. */
 void change_deadline(struct merge *merge, uint64_t deadline_ms, struct incarnation incarnation);

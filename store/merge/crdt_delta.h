@@ -15,9 +15,9 @@ struct merge_sink {
     size_t entry_bytes_max; /* after so many bytes of deltas, the rest of an entry is coalesced */
 };
 
-/* The dot of the running delta's writes. */
+/* Returns the dot of the running delta's writes. */
 struct dot crdt_delta_dot(const struct merge *merge);
-/* Records that the current delta changed a cell of `merge->key`, and so uses its timestamp. Empty label: the head. */
+/* Records that the delta changed a cell of `merge->key`, and so uses its timestamp. An empty label means the head. */
 void crdt_delta_wrote(struct merge *merge, struct iovec label);
 /* Adds to the current delta the cells of joined `records`, from a delta with the vector `after`. Skips them if the sink
  * doesn't need the delta, as when a region's own writes come back. crdt_delta_end must follow. */
@@ -30,13 +30,13 @@ void crdt_delta_end(struct merge *merge, const struct vector *merged);
 /* Emits a delta that only raises the vector. Receivers that have not seen as much detect a gap. */
 void crdt_delta_jump(struct merge *merge, const struct vector *vector);
 
-/* The sink gets the running delta and the rest of the entry as one delta, with the final state of each cell. Nothing
- * that is replicated depends on this. */
+/* Makes the sink get the running delta and the rest of the entry as one delta, with the final state of each cell.
+ * Nothing that is replicated depends on this. */
 void crdt_delta_coalesce(struct merge *merge);
 /* Delivers the coalesced delta to the sink. Call between deltas, and before any cell changes outside a delta. */
 void crdt_delta_flush(struct merge *merge);
 
-/* What stands before the records of a delta. */
+/* The header precedes the records of a delta. */
 struct crdt_delta_header {
     struct vector before; /* the assignments that it covers come without their bytes */
     struct vector needs, after;

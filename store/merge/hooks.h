@@ -1,5 +1,5 @@
-/* Inside store/: where the rest of the store calls on merging (docs/internals/MERGE.md). Unless a comment says
- * otherwise, only if `store->merge` is not NULL. */
+/* Inside store/: the merge functions that the rest of the store calls (docs/internals/MERGE.md). Unless a comment says
+ * otherwise, call them only if `store->merge` is not NULL. */
 #ifndef LOCKSTEP_STORE_MERGE_HOOKS_H
 #define LOCKSTEP_STORE_MERGE_HOOKS_H
 
@@ -20,35 +20,34 @@ void merge_note_range(struct store *store, const struct value *value, uint64_t r
 void merge_hide(struct store *store, struct key *key);
 /* As store_prefetch, for the heads of up to TABLE_PREFETCH_MAX keys. */
 void merge_prefetch(const struct store *store, unsigned database, const struct iovec *names, unsigned n);
-/* A command or transaction has ended. */
+/* Call when a command or transaction has ended. */
 void merge_record_end(struct store *store);
 void merge_entry_end(struct store *store);
 
 /* --- Memory ------------------------------------------------------------------------------------------------------- */
 
-/* For any store. An upper bound of what a write adds in cells, if it adds `growth` to bodies. */
+/* Returns an upper bound on what a write adds in cells if it adds `growth` to bodies. Accepts any store. */
 uint64_t merge_growth(const struct store *store, const struct store_request *request, uint64_t growth);
-/* Picks a random expired body for eviction, and sets the victim's name and database. NULL: there is none. */
+/* Picks a random expired body for eviction, and sets the victim's name and database. Returns NULL if none exists. */
 const struct key *merge_pick_hidden(struct store *store, struct store_victim *victim);
-/* What the cells of the victim count in store_memory. */
+/* Returns what the cells of the victim count in store_memory. */
 uint64_t merge_victim_bytes(const struct store *store, const struct store_victim *victim);
 
 /* --- Snapshots: for any store ------------------------------------------------------------------------------------- */
 
 /* True if the key is well-formed for DATABASE_CELLS. It may come from a damaged snapshot. */
 bool merge_key_is_valid(const struct store *store, const struct key *key);
-/* Reads the state from the keys, which have been loaded. False: it is not valid. */
+/* Reads the state from the keys, which have been loaded. Returns false if it is not valid. */
 bool merge_load(struct store *store);
 /* Call after the store has taken over the keys of `from`, or has dropped all keys if `from` is NULL. */
 void merge_replace(struct store *store, struct store *from);
 
-/* --- Overlays (store/speculation/overlay.h)
- * ---------------------------------------------------------------------------- */
+/* --- Overlays (store/speculation/overlay.h) ----------------------------------------------------------------------- */
 
-/* For any store. An overlay refuses what the store beneath would. It keeps cells only for bounded counters, since no
- * other reply depends on them. */
+/* Accepts any store. An overlay refuses what the store beneath would. It keeps cells only for bounded counters, since
+ * no other reply depends on them. */
 void merge_overlay_begin(struct store *overlay, const struct store *beneath);
-/* The key of DATABASE_CELLS beneath that the overlay needs together with this one, NULL if there is none. */
+/* Returns the key of DATABASE_CELLS beneath that the overlay needs together with this one, or NULL if there is none. */
 const struct key *merge_overlay_needs(struct store *overlay, const struct store *beneath, unsigned database,
                                       struct iovec name);
 

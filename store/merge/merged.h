@@ -23,7 +23,7 @@ enum hidden_kind {
 /* The longest name of a client's key, which leaves one byte for the tag. */
 #define MERGED_NAME_BYTES_MAX (STORE_KEY_BYTES_MAX - 1)
 
-/* All zero before the first merged_open. */
+/* The struct must be zeroed before the first merged_open. */
 struct merged {
     /* public */
     const struct store *store;
@@ -39,11 +39,11 @@ struct merged {
 void merged_fini(struct merged *key);
 /* Reads the key's head. What `key` refers to is borrowed from the store until the store changes. */
 void merged_open(struct merged *key, const struct store *store, unsigned database, struct iovec name);
-/* The name of the key's companion of this kind in DATABASE_CELLS. Borrowed until the next merged_open. */
+/* Returns the name of the key's companion of this kind in DATABASE_CELLS. Borrowed until the next merged_open. */
 struct iovec merged_name(struct merged *key, enum hidden_kind kind);
 /* Finds the key's companion of this kind in DATABASE_CELLS, or returns NULL. */
 struct key *merged_find(struct merged *key, enum hidden_kind kind);
-/* The key in the client's database, even if its deadline has passed. NULL: there is none. */
+/* Returns the key in the client's database, even if its deadline has passed, or NULL if there is none. */
 struct key *merged_shown(const struct merged *key);
 /* As merged_shown, but falls back to the expired body (HIDDEN_EXPIRED_BODY). */
 struct key *merged_body(struct merged *key);
@@ -58,10 +58,10 @@ static inline bool merged_has_life(const struct merged *key)
 /* True if, according to its head, the key exists and its deadline has passed. */
 bool merged_is_hidden(const struct merged *key);
 
-/* A key of DATABASE_CELLS. NULL: there is none. */
+/* Finds a key of DATABASE_CELLS, or returns NULL. */
 struct key *hidden_find(const struct store *store, struct iovec name);
-/* Calls `each` for the heads in served slots from `position` on, up to the position that it returns. That is a few
- * hundred keys at most, and TABLE_CURSOR_END at the end. `each` must not change the store. */
+/* Calls `each` for the heads in served slots from `position` on, up to the position that it returns. A call visits a
+ * few hundred keys at most, and returns TABLE_CURSOR_END at the end. `each` must not change the store. */
 uint64_t hidden_walk(const struct store *store, uint64_t position, void (*each)(void *ctx, const struct key *head),
                      void *ctx);
 
@@ -96,7 +96,7 @@ static inline enum keyspace_type label_type(struct iovec label)
     return (enum keyspace_type) * (const uint8_t *)label.iov_base;
 }
 
-/* The bytes of a cell in a hash of HIDDEN_ELEMENTS; none if there is no such cell. */
+/* Returns the bytes of a cell in a hash of HIDDEN_ELEMENTS, or no bytes if there is no such cell. */
 struct iovec elements_find(const struct value *elements, struct iovec label);
 
 /* A value in a body (cell_value.h). `bytes` is borrowed from the body or from `score`. */
@@ -104,10 +104,10 @@ struct body_value {
     struct iovec bytes;
     double score;
 };
-/* Looks for a field or member, or takes the string. False: `body` is NULL or of another type, or lacks the element;
- * then the value is empty. */
+/* Finds the value of a field or member, or of the string itself. Returns false, with an empty value, if `body` is NULL
+ * or of another type, or lacks the element. */
 bool body_find(const struct key *body, enum keyspace_type type, struct iovec element, struct body_value *value);
-/* The field or member that an element of a collection holds. */
+/* Returns the field or member that an element of a collection holds. */
 struct iovec body_element_name(enum keyspace_type type, struct iovec element);
 
 #endif

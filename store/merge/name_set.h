@@ -1,5 +1,5 @@
-/* Inside store/merge/: a set of names, each in a numbered group, that keeps the order in which they came. Owns copies
- * of the names. Ends the process when memory is exhausted. */
+/* Inside store/merge/: a set of names, each in a numbered group, that keeps their insertion order. Owns copies of the
+ * names. Ends the process when memory is exhausted. */
 #ifndef LOCKSTEP_STORE_MERGE_NAME_SET_H
 #define LOCKSTEP_STORE_MERGE_NAME_SET_H
 
@@ -17,7 +17,7 @@ struct name {
     size_t at, len;
 };
 
-/* All zero: empty. */
+/* A zeroed struct is empty. */
 struct name_set {
     /* public */
     struct name *at;
@@ -32,12 +32,12 @@ struct name_set {
 void name_set_fini(struct name_set *names);
 /* Empties the set, but keeps a moderate amount of its memory. */
 void name_set_clear(struct name_set *names);
-/* Gives the index of the name, which is `n` from before the call if the name is new. */
+/* Adds the name if it is new, and returns its index. A new name gets the index that `n` had before the call. */
 uint32_t name_set_add(struct name_set *names, uint32_t group, struct iovec name);
 bool name_set_has(const struct name_set *names, uint32_t group, struct iovec name);
-/* Borrowed until the next change. */
+/* Returns name `i`, which is borrowed until the next change. */
 struct iovec name_set_at(const struct name_set *names, uint32_t i);
-/* The memory of the names, including the set's overhead for each. */
+/* Returns the memory of the names, including the set's overhead for each. */
 size_t name_set_bytes(const struct name_set *names);
 
 #endif

@@ -15,7 +15,7 @@
 enum payload_kind {
     PAYLOAD_HEARTBEAT = 'H',
     PAYLOAD_DELTAS = 'S',
-    PAYLOAD_BEGIN = 'C', /* of a comparison */
+    PAYLOAD_BEGIN = 'C', /* begins a comparison */
     PAYLOAD_BATCH = 'B',
     PAYLOAD_SEAL = 'L',
     PAYLOAD_PURGE = 'P',
@@ -27,7 +27,8 @@ uint64_t payload_checksum(struct iovec payload);
  * changed, except by the deltas before the refused one. */
 const char *payload_apply(struct merge *merge, struct iovec payload);
 /* For a checked command, whose payload may be malformed: calls `each` with the keys whose visible values it may change.
- * False: it may change others, too. Only heartbeats and deltas are looked into, since the other forms are rare. */
+ * Returns false if it may change other keys, too. Only heartbeats and deltas are inspected, since other forms are
+ * rare. */
 bool payload_command_keys(const struct iovec *argv, unsigned argc,
                           void (*each)(void *ctx, struct iovec key, unsigned use), void *ctx);
 

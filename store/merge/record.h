@@ -9,20 +9,20 @@ struct record_writer {
     /* public; all borrowed */
     struct buffer *to;
     const struct vector *seen;       /* the receiver's vector: assignments that it covers omit their bytes */
-    const struct contexts *contexts; /* of the sender */
+    const struct contexts *contexts; /* the sender's contexts */
     struct cell *cell;               /* `cell` and `encoded` are scratch memory */
     struct buffer *encoded;
     /* private */
     struct merged *key;
-    const struct key *body; /* NULL: not looked for yet */
+    const struct key *body; /* NULL until it is looked up */
 };
 
-/* Begins a key's record. `is_whole`: the record will list all cells of the key. Borrows the key until record_end, and
- * invalidates its head. */
+/* Begins a key's record. Set `is_whole` if the record will list all cells of the key. Borrows the key until record_end,
+ * and invalidates its head. */
 void record_begin(struct record_writer *writer, struct merged *key, bool is_whole);
-/* Goes on with a record after the key was opened again. */
+/* Continues a record after the key was opened again. */
 void record_resume(struct record_writer *writer, struct merged *key);
-/* `cell` is as the sender holds it, perhaps empty. */
+/* Adds a cell as the sender holds it. The cell may be empty. */
 void record_add(struct record_writer *writer, struct iovec label, struct iovec cell);
 /* As record_add, for an element of the key's HIDDEN_ELEMENTS. */
 void record_add_element(struct record_writer *writer, struct iovec element);
@@ -33,18 +33,18 @@ struct record {
     unsigned database;
     bool is_whole;
     struct iovec name, head;
-    struct iovec cells;    /* for record_next */
+    struct iovec cells;    /* read these with record_next */
     struct vector context; /* what the sender has seen of this key, beyond its vector */
 };
 void record_read(struct reader *r, struct record *record);
 /* Returns a record's database and reads its name, without consuming it. The name is empty if it is malformed. */
 unsigned record_peek(struct reader r, struct iovec *name);
-/* `cells` began as a reader of `record.cells`. False: there are no more. */
+/* Reads the next cell from `cells`, a reader of `record.cells`. Returns false after the last one. */
 bool record_next(struct reader *cells, struct iovec *label, struct iovec *cell);
 
 /* The version vectors that the sender has declared, against which its records are validated. */
 struct record_bounds {
-    const struct vector *seen; /* as in record_writer */
+    const struct vector *seen; /* the receiver's vector, as in record_writer */
     const struct vector *sender;
 };
 /* True if the sender could really have all of the record's cells. `cell` is scratch memory. */

@@ -22,23 +22,24 @@ enum follow {
 };
 
 enum rule_flag {
-    RULE_REGIONAL = 1,    /* the command promises a single winner */
-    RULE_CONDITIONAL = 2, /* only what it has changed counts as written. Otherwise all that it names: also elements that
-                             are equal, and a hidden key that it would have removed */
-    RULE_BOUNDED = 4      /* allowed on a bounded counter */
+    RULE_REGIONAL = 1, /* the command promises a single winner */
+    /* With this flag, only what the command changed counts as written. Without it, all that the command names counts,
+     * even equal elements and a hidden key that it would have removed. */
+    RULE_CONDITIONAL = 2,
+    RULE_BOUNDED = 4 /* allowed on a bounded counter */
 };
 
 struct rule {
     enum follow follow;
     unsigned flags;
-    enum keyspace_type type; /* of the elements; a string if there are none */
-    unsigned first, step;    /* the arguments that name elements */
+    enum keyspace_type type; /* the collection's type, or KEYSPACE_STRING for a command without elements */
+    unsigned first, step;    /* argv[first] and every step-th argument after it name elements */
     enum version_order order;
 };
 
 /* Fills `merge->rules`. */
 void rules_index(uint8_t index[COMMAND_NUMBERS]);
-/* The rule of a write command, stripped of guards such as IDMP. Takes the command's options into account. */
+/* Returns the rule of a write command, stripped of guards such as IDMP. Takes the command's options into account. */
 struct rule rule_of(const struct merge *merge, const struct store_request *request);
 /* The keys that a command writes. Most write one, which need not be looked up twice. */
 struct written {

@@ -14,7 +14,7 @@ struct prefixes;
 struct merge_comparison {
     uint32_t source;   /* 0: there is none */
     uint64_t id;       /* the revision at its beginning */
-    uint64_t position; /* of the next batch */
+    uint64_t position; /* the position of the next batch */
 };
 
 /* The CRDT state and scratch memory of a store, at `store->merge`. */
@@ -38,13 +38,13 @@ struct merge {
     bool has_timestamp, has_written;
     struct name_set touched;
     bool touched_too_much;
-    size_t entry_bytes; /* of the deltas that the running entry has given to the sink */
-    bool coalesces;     /* `touched` is of all deltas since the vector `coalesced_from` */
+    size_t entry_bytes; /* the size of the deltas that the running entry has given to the sink */
+    bool coalesces;     /* `touched` covers all deltas since the vector `coalesced_from` */
     struct vector coalesced_from;
 
     /* Local to this process; not replicated */
     uint64_t steps, conflicts[STORE_CONFLICTS], sum_short, share_short;
-    uint8_t rules[COMMAND_NUMBERS]; /* see rules.c */
+    uint8_t rules[COMMAND_NUMBERS]; /* each command's row in the table of rules.c */
     bool misses_region;             /* for this and `uses`, see store/merge_eviction.h */
     struct buffer uses;
 
@@ -60,12 +60,12 @@ struct merge {
 
 /* Creates the CRDT state of `store`, still without an origin. Ends the process when memory is exhausted. */
 struct merge *merge_new(struct store *store);
-/* Fills the state of a `merge` that has none. False: the bytes are not valid. */
+/* Fills the state of a `merge` that has none. Returns false if the bytes are not valid. */
 bool merge_state_read(struct merge *merge, struct iovec bytes);
 
-/* Returns NULL if the origin is unknown. */
+/* Returns the origin's row, or NULL if the origin is unknown. */
 const struct store_merge_origin *merge_origin_find(const struct merge *merge, uint32_t origin);
-/* As merge_origin_find, but the result may be changed, and an unknown origin is added. NULL: the table is full. */
+/* As merge_origin_find, but adds an unknown origin, and the result is writable. Returns NULL if the table is full. */
 struct store_merge_origin *merge_origin_add(struct merge *merge, uint32_t origin);
 bool merge_is_retired(const struct merge *merge, uint32_t origin);
 
@@ -76,7 +76,7 @@ static inline bool merge_is_sealed(const struct merge *merge, uint32_t origin)
 
 /* Raises the group's version vector to `dot`. The vector must have capacity for the origin. */
 void merge_raise(struct merge *merge, struct dot dot);
-/* The rules of the key's prefix. In a store without rows, all keys are of one plain merge prefix. */
+/* Returns the rules of the key's prefix. In a store without rows, all keys are of one plain merge prefix. */
 unsigned merge_rules(const struct merge *merge, struct iovec name);
 
 #endif

@@ -1,4 +1,4 @@
-/* Inside store/merge/: a client's write. The ordinary command changes the body, and the cells follow by its rule
+/* Inside store/merge/: a client's write. The ordinary command changes the body, and the cells are updated by its rule
  * (rules.h). hooks.h declares merge_execute, which does that. */
 #ifndef LOCKSTEP_STORE_MERGE_WRITE_H
 #define LOCKSTEP_STORE_MERGE_WRITE_H

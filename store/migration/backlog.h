@@ -11,10 +11,10 @@
 
 struct tracked {
     /* public */
-    struct delta_sender *delta; /* of a large collection, or NULL; freed with this */
-    struct pages pages;         /* of a long string; freed with this */
-    uint8_t string_type;        /* of the pages. If it is that of an encoded string, an edit changes all of them */
-    uint64_t pass_bytes;        /* of a large value that the scan has reached: the bytes to send in this pass */
+    struct delta_sender *delta; /* the sender of a large collection, or NULL; freed with this struct */
+    struct pages pages;         /* the dirty pages of a long string; freed with this struct */
+    uint8_t string_type;        /* the type of the paged string; an edit of an encoded one changes all pages */
+    uint64_t pass_bytes;        /* for a large value that the scan has reached, the bytes to send in this pass */
     uint64_t unwalked_bytes;    /* the unsent part of `pass_bytes`; 0: the scan is done with the key */
     bool is_remembered;         /* it counts in the sender's `remembered_bytes` */
     /* public, read only */
@@ -26,10 +26,10 @@ struct tracked {
     struct tracked *next_in_bucket, *next_in_queue;
 };
 
-/* Starts as zeros. */
+/* The struct starts zeroed. */
 struct backlog {
     /* public, read only */
-    uint64_t bytes; /* sum over the queue */
+    uint64_t bytes; /* the sum of `bytes` over the queued keys */
     /* private */
     struct tracked **buckets;
     size_t n, n_buckets;
@@ -38,7 +38,7 @@ struct backlog {
 };
 
 void backlog_fini(struct backlog *backlog);
-/* Finds a key, or adds it outside of the queue. NULL: there is no memory for it. */
+/* Finds a key, or adds it outside of the queue. Returns NULL if out of memory. */
 struct tracked *backlog_track(struct backlog *backlog, unsigned database, struct iovec name, uint64_t hash);
 /* Frees a key that is not in the queue. */
 void backlog_forget(struct backlog *backlog, struct tracked *tracked);

@@ -1,5 +1,5 @@
 /* Inside store/: the bytes of a batch of STORE_ARRIVE_COMMAND (docs/internals/FORMATS.md, section Batches of a move).
- * Little-endian, nothing aligned.
+ * Numbers are little-endian and unaligned.
  *
  * A batch is the source's revision and token (8 bytes each), and then records:
  *
@@ -23,15 +23,15 @@ enum batch_kind {
     BATCH_ZEROS,    /* the key becomes a string of zero bytes. The body is its length, in 8 bytes */
     BATCH_RANGE,    /* overwrites or extends a string. The body is an 8-byte offset, then the bytes */
     BATCH_DELTA,    /* a chunk of a large collection (store/value/delta.h) */
-    BATCH_DEADLINE, /* sets the key's deadline; no body. An encoded string's type: its ranges were encoded */
+    BATCH_DEADLINE, /* sets the deadline; no body. With an encoded string's type, the ranges were encoded */
     BATCH_SCRIPT,   /* the name is the owner, if there is one. The body is a text of SCRIPT LOAD */
     BATCH_RESERVE,  /* no name. The body is the number of keys that the database is about to get, in 8 bytes */
-    BATCH_INDEX     /* the name is the versions of all indexes, 8 bytes each. The body is one's definition, if any */
+    BATCH_INDEX     /* the name is the versions of all indexes, 8 bytes each. The body is one definition, if any */
 };
 
 struct batch_record {
     unsigned kind, database, type;
-    uint64_t deadline_ms; /* KEYSPACE_NO_DEADLINE: none */
+    uint64_t deadline_ms; /* KEYSPACE_NO_DEADLINE if the key has none */
     struct iovec name, body;
 };
 
@@ -49,7 +49,7 @@ static inline uint8_t *batch_record_encode(uint8_t *to, const struct batch_recor
     return to + record->name.iov_len;
 }
 
-/* Takes a record from the front of `rest`. False: the bytes are cut short, or a number is out of range. */
+/* Takes a record from the front of `rest`. Returns false if it is truncated, or a number is out of range. */
 static inline bool batch_record_decode(struct iovec *rest, struct batch_record *record)
 {
     uint8_t *from = rest->iov_base;

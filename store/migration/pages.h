@@ -8,29 +8,29 @@
 
 #define PAGE_BYTES ((size_t)4096)
 
-/* All zeros: the target has no such string. */
+/* A zeroed struct means that the target has no such string. */
 struct pages {
     /* public, read only */
-    size_t len; /* of the target's string */
+    size_t len; /* the length of the target's string */
     /* private */
     uint64_t *dirty; /* a bit for each page */
     size_t n_words, n_dirty;
     size_t next; /* the page at which the search goes on, so that busy pages don't keep others waiting */
 };
 
-/* The target gets a string of `len` zeros. False: out of memory. */
+/* Records that the target gets a string of `len` zeros. Returns false if out of memory. */
 bool pages_init(struct pages *pages, size_t len);
 /* Frees the bitmap, and zeroes the struct. */
 void pages_fini(struct pages *pages);
 /* Marks the pages of these bytes as dirty, after a write to the source's string. */
 void pages_mark(struct pages *pages, size_t at, size_t len);
-/* The bytes that the target lacks of a string that has `len` now, which is at least pages.len. */
+/* Returns how many bytes the target lacks of a string whose length is now `len`, which is at least pages.len. */
 size_t pages_left(const struct pages *pages, size_t len);
 
 struct page_range {
     size_t at, len;
 };
-/* Picks the next unsent range, of at most `bytes_max` or one page, and marks it as sent. False: out of memory. */
+/* Takes the next unsent range, of at most `bytes_max` or one page. Returns false if out of memory. */
 bool pages_take(struct pages *pages, size_t len, size_t bytes_max, struct page_range *range);
 
 #endif

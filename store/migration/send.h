@@ -17,7 +17,7 @@ struct migration_choice {
     unsigned first_database;
     size_t collection_chunk_bytes; /* longer elements are staged under another name (store/value/delta.h) */
 };
-/* As store_migration_begin, without scripts. It is broken if the store has another migration, or begins one. */
+/* As store_migration_begin, without scripts. The migration breaks if the store has or begins another one. */
 struct store_migration *migration_begin_for(struct store *store, const struct migration_choice *choice);
 /* Call when only expiry can still change the keys. Their copies expire too, so no further key enters the backlog. */
 void migration_seal(struct store_migration *migration);

@@ -35,15 +35,15 @@ bool prefix_is_valid(const struct store_prefix *row);
 /* Adds a valid row, or replaces the one of the same prefix. A new one requires n < STORE_PREFIXES_MAX. Aborts when
  * memory is exhausted: a replica that skips an operation has diverged. */
 void prefixes_put(struct prefixes *prefixes, const struct store_prefix *row);
-/* Remove a row that is there. */
+/* Removes a row, which must exist. */
 void prefixes_remove(struct prefixes *prefixes, struct iovec prefix);
 /* Removes the frozen rows whose `until_ms` has been reached. */
 void prefixes_thaw(struct prefixes *prefixes, uint64_t time_ms);
 
 bool prefixes_at(const struct prefixes *prefixes, unsigned i, struct store_prefix *row);
-/* The row of exactly this prefix. */
+/* Finds the row of exactly this prefix. */
 bool prefixes_find(const struct prefixes *prefixes, struct iovec prefix, struct store_prefix *row);
-/* The row of the longest prefix of `key`. */
+/* Finds the row of the longest prefix of `key`. */
 bool prefixes_of_key(const struct prefixes *prefixes, struct iovec key, struct store_prefix *row);
 
 static inline bool prefixes_have_frozen(const struct prefixes *prefixes)

@@ -20,7 +20,7 @@ struct held_batch {
     struct parked_key *parked; /* locked keys that have become due */
 };
 
-/* Starts as zeros. */
+/* The struct starts zeroed. */
 struct prepared {
     /* Replicated state */
     struct batch_ids ids;
@@ -51,20 +51,20 @@ void prepared_fini(struct prepared *prepared);
 void prepared_refresh(struct store *store);
 /* Stores a batch, and takes its valid effects. The store must hold no batch of that source. */
 void prepared_add(struct store *store, const struct store_prepared *batch);
-/* The same with a copy of the effects. */
+/* As prepared_add, but copies the effects. */
 void prepared_add_copy(struct store *store, const struct store_prepared *batch, uint64_t time_ms);
-/* Applies or discards the source's batch, which must exist, and unlocks its slots. Pauses. */
+/* Applies or discards the source's batch, which must exist, and unlocks its slots. May pause. */
 void prepared_end(struct store *store, unsigned source, bool commits);
-/* Replaces the mark of that source and shard. False: it is neither from nor for this shard, or not of a one-shot. */
+/* Replaces the mark of that source and shard. Returns false unless it is a one-shot's mark from or for this shard. */
 bool prepared_mark(struct store *store, const struct store_batch_mark *mark);
 
 /* --- locks.c ------------------------------------------------------------------------------------------------------ */
 
-/* NULL: the slot is not locked. */
+/* Returns the batch that locks the slot, or NULL if it is not locked. */
 struct held_batch *prepared_holder(const struct prepared *prepared, unsigned slot);
 /* Notes a key of the selected database that slots_park parks because of its lock. */
 void prepared_park(struct store *store, const struct key *key);
-/* Make the keys that prepared_park has noted due again. Pauses. */
+/* Make the keys that prepared_park has noted due again. May pause. */
 void prepared_unpark(struct store *store, struct held_batch *held);
 void prepared_forget_parked(struct held_batch *held);
 
@@ -72,22 +72,22 @@ void prepared_forget_parked(struct held_batch *held);
 
 enum { PREPARE_NUMBERS = 2, PREPARE_LOCKS, PREPARE_EFFECTS, PREPARE_ARGC };
 
-/* Parse a STORE_BATCH_COMMAND, from which `batch` borrows. False: it is not a valid `prepare`. */
+/* Parse a STORE_BATCH_COMMAND, from which `batch` borrows. Returns false if it is not a valid `prepare`. */
 bool prepared_read(struct store_prepared *batch, const struct iovec *argv, unsigned argc);
 
 struct snapshot_record;
 size_t prepared_snapshot_bytes(const struct prepared *prepared);
 uint8_t *prepared_snapshot_encode(uint8_t *to, const struct store *store);
 
-/* The batch whose effects are being loaded. Starts as zeros; free the effects if the load fails. */
+/* The batch whose effects are being loaded. The struct starts zeroed; free the effects if the load fails. */
 struct prepared_loader {
     struct store_prepared batch;
     size_t loaded;
 };
-/* One record. False: it is not valid. */
+/* Decodes one record. Returns false if it is not valid. */
 bool prepared_snapshot_decode(struct store *store, const struct snapshot_record *record, const uint8_t *payload,
                               struct prepared_loader *loader);
-/* After the last record of any snapshot. False: some effects are incomplete. */
+/* Call after the last record of any snapshot. Returns false if some effects are incomplete. */
 bool prepared_snapshot_end(struct store *store, const struct prepared_loader *loader);
 
 #endif

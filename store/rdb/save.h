@@ -11,9 +11,9 @@ struct rdb_writer {
     /* public */
     void (*put)(void *ctx, const void *data, size_t len); /* NULL: the bytes are only counted */
     void *ctx;
-    unsigned target;  /* the version of a file for Redis or Valkey: what it lacks is left out; 0: nothing is left out */
+    unsigned target;  /* the RDB version for Redis or Valkey, whose missing features are left out; 0 keeps all */
     unsigned version; /* set by rdb_save: the oldest RDB version that can read the value */
-    uint64_t len;     /* so far */
+    uint64_t len;     /* the bytes written so far */
     uint64_t crc;
     /* private */
     size_t waiting; /* bytes in `buffer` */
@@ -23,18 +23,18 @@ void rdb_write(struct rdb_writer *writer, const void *data, size_t len);
 void rdb_write_number(struct rdb_writer *writer, uint64_t value, unsigned n); /* n bytes, the lowest first */
 void rdb_write_length(struct rdb_writer *writer, uint64_t length);
 void rdb_write_text(struct rdb_writer *writer, struct iovec text);
-/* Writes a string of any length, never as an integer. May pause. False: the read was cancelled. */
+/* Writes a string of any length, never as an integer. May pause. Returns false if the read was cancelled. */
 bool rdb_write_string(struct store *store, struct rdb_writer *writer, struct iovec text);
 /* Flushes the buffer to `put`. */
 void rdb_write_end(struct rdb_writer *writer);
 
-/* False: Redis has no such values, and the functions below are not for them. */
+/* True if Redis has values of this type. The functions below accept only such values. */
 bool rdb_has_type(enum keyspace_type type);
-/* True if the value has anything to save. It has not if it is a hash whose fields have all expired. */
+/* True if the value has anything to save. Only a hash whose fields have all expired has nothing. */
 bool rdb_saves(const struct store *store, const struct key *key);
-/* Describes what rdb_save_key would leave out of the value. NULL: nothing. */
+/* Describes what rdb_save_key would leave out of the value, or returns NULL if nothing. */
 const char *rdb_save_omits(const struct store *store, const struct key *key, const struct rdb_writer *writer);
-/* Writes the type byte and the value. False: the read was cancelled. */
+/* Writes the type byte and the value. Returns false if the read was cancelled. */
 bool rdb_save(struct store *store, const struct key *key, struct rdb_writer *writer);
 /* As rdb_save, with the key's name between type and value, as in a file. */
 bool rdb_save_key(struct store *store, const struct key *key, struct rdb_writer *writer);

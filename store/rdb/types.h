@@ -7,13 +7,13 @@
 /* How the elements of a value are packed. */
 enum rdb_packing {
     RDB_PLAIN,  /* a count, and then each element as its own string */
-    RDB_ZIPMAP, /* this one and the following: all of them in one text (packed.c) */
+    RDB_ZIPMAP, /* this and the following pack all elements into one text (packed.c) */
     RDB_ZIPLIST,
     RDB_LISTPACK,
     RDB_INTSET
 };
 
-/* Where the scores of plain sorted sets are. */
+/* How plain sorted sets store their scores. */
 enum rdb_scores { RDB_NO_SCORES, RDB_SCORES_AS_TEXT, RDB_SCORES_AS_DOUBLE };
 
 /* How hash fields store their deadlines. Valkey 9 has an absolute one after each value. Redis 7.4 has the earliest one
@@ -29,7 +29,7 @@ struct rdb_type {
     bool nodes;         /* a quicklist: a count, and then that many packed strings */
     bool has_node_kind; /* each node is preceded by its kind: packed, or one large element */
     uint8_t deadlines;  /* rdb_deadlines */
-    uint8_t stream; /* which form of streams: 1 to 5. 3 has times of activity, 4 producers, and 5 released entries */
+    uint8_t stream;     /* the stream format, 1 to 5. 3 has times of activity, 4 producers, and 5 released entries */
 };
 
 /* The node kinds of a type with `has_node_kind`. */
@@ -41,7 +41,7 @@ static inline int64_t rdb_signed(uint64_t value, unsigned n)
     const unsigned unused = 64 - 8 * n;
     return (int64_t)(value << unused) >> unused;
 }
-/* `n` more elements were read. False: they are too many. */
+/* Counts `n` more elements. Returns false if there are too many. */
 static inline bool rdb_count_elements(struct rdb_reader *reader, uint64_t n)
 {
     reader->elements += n;
@@ -57,30 +57,30 @@ static inline void rdb_worked(const struct rdb_reader *reader, uint64_t bytes)
 }
 /* The work, in bytes, that is counted for each packed string and each stream entry. */
 #define RDB_WORK_PACKED 512u
-/* `text` becomes the digits of a number. */
+/* Sets `text` to the digits of a number. */
 void rdb_text_integer(struct rdb_text *text, int64_t value);
 /* Skips a string without decoding it. Sets `*compressed`, and `*length` to its uncompressed length. */
 bool rdb_skip_text(struct rdb_reader *reader, uint64_t *length, bool *compressed);
 
 /* Copies up to `max` leading bytes of the next string, and returns how many. Does not advance the reader. */
 size_t rdb_peek_text(const struct rdb_reader *reader, uint8_t *to, size_t max);
-/* An id of a stream, as 16 bytes with the highest one first: ms and seq. */
+/* Decodes a stream id from 16 big-endian bytes into ms and seq. */
 void rdb_load_id(const uint8_t *from, uint64_t id[2]);
 /* A node of a stream names the fields of its entries once. */
 struct rdb_node_head {
-    uint64_t entries; /* UINT64_MAX: not known */
-    uint64_t names;   /* what the names may take in one entry */
+    uint64_t entries; /* the node's entries, including deleted ones; UINT64_MAX if unknown */
+    uint64_t names;   /* the bytes that the names may take in one entry */
 };
-/* Reads the head of a node of which the first `len` bytes are known. False: the names are longer, or malformed. */
+/* Reads a node's head from its first `len` bytes. Returns false if the names extend beyond them, or are malformed. */
 bool rdb_node_head(const uint8_t *begin, size_t len, struct rdb_node_head *head);
 
 /* Size of a listpack's header. */
 #define RDB_LISTPACK_HEAD 6u
 /* Size of the back-length that follows a listpack element of `element` bytes. */
 unsigned rdb_listpack_length_bytes(size_t element);
-/* Begin to read a text that holds packed elements. False: malformed. */
+/* Begin to read a text that holds packed elements. Returns false if it is malformed. */
 bool rdb_packed_open(struct rdb_packed *packed, enum rdb_packing packing, struct iovec bytes);
-/* The next text. It is in `bytes`, or in text->digits; text->own is not touched. */
+/* Reads the next text. It points into `bytes`, or into text->digits; text->own is not touched. */
 enum rdb_next rdb_packed_next(struct rdb_packed *packed, enum rdb_packing packing, struct rdb_text *text);
 
 #endif

@@ -17,7 +17,7 @@ struct picks {
 /* Returns a pseudo-random number below `n`, which must not be 0, and advances the state `random`. */
 uint64_t picks_draw(uint64_t *random, uint64_t n);
 
-/* Pick `count` different ranks of `n`, at most all. `random` is any number. False: out of memory. */
+/* Prepares to pick up to `count` distinct ranks below `n`. `random` is any seed. Returns false if out of memory. */
 bool picks_init(struct picks *picks, uint64_t n, uint64_t count, uint64_t random);
 void picks_fini(struct picks *picks);
 /* Returns the next picked rank. Call it at most `count` times. */

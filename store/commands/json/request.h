@@ -25,7 +25,7 @@ enum json_format {
 struct json_request {
     struct store_call *call;
     struct iovec name;
-    struct key *key;               /* NULL: there is none */
+    struct key *key;               /* NULL if the key does not exist */
     struct json_document document; /* empty if there is no key */
     struct json_path path;
     struct json_matches matches;
@@ -54,7 +54,7 @@ static inline int64_t json_nearest_index(int64_t index, int64_t n)
     index = index < 0 ? index + n : index < n ? index : n - 1;
     return index < 0 ? 0 : index;
 }
-/* argv[`at`], or the root as a legacy path if there are fewer arguments. */
+/* Returns argv[`at`], or the root as a legacy path if there are fewer arguments. */
 struct iovec json_path_argument(const struct store_call *call, unsigned at);
 bool json_request_key(struct json_request *r, struct iovec name);
 bool json_request_path(struct json_request *r, struct iovec text);
@@ -64,7 +64,7 @@ bool json_request_value(struct json_request *r, struct iovec text);
 bool json_request_indexes(struct json_request *r, unsigned at, unsigned n);
 /* Parses the FORMAT argument. `as_text` is this command's keyword for JSON_AS_TEXT. */
 bool json_request_format(struct json_request *r, struct iovec word, const char *as_text);
-/* Finds the key argv[1], and the matches of the path argv[`at`]. Without a key there are none. */
+/* Finds the key argv[1], and the matches of the path argv[`at`]. A missing key has no matches. */
 bool json_request_select(struct json_request *r, unsigned at);
 
 /* Fails the document unless `values` may be written inside `depth` containers. */
@@ -79,7 +79,7 @@ uint64_t json_request_apply(struct json_request *r, enum store_event event);
 void json_result_integer(struct json_request *r, int64_t value);
 /* Ends the result of one match. */
 void json_result_end(struct json_request *r);
-/* Replies the result that begins at `offset`, and returns where the next one does. */
+/* Replies the result that begins at `offset`, and returns where the next one begins. */
 size_t json_reply_result(const struct json_request *r, struct store_reply *to, size_t offset);
 /* Replies an array with the result of each match. */
 void json_reply_results(const struct json_request *r, struct store_reply *to);

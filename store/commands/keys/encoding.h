@@ -4,7 +4,7 @@
 
 #include "store/value/value.h"
 
-/* The encoding that Redis would report for this value, given this cluster's settings. */
+/* Returns the encoding that Redis would report for this value, given this cluster's settings. */
 const char *encoding_name(struct store *store, const struct value *value);
 
 #endif

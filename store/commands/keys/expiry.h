@@ -5,7 +5,7 @@
 #include "store/commands/call.h"
 #include "store/keyspace/keyspace.h"
 
-/* How a time argument is meant. */
+/* The unit of a time argument, and whether it is relative or absolute. */
 enum expiry_unit { EXPIRY_NONE = 0, EXPIRY_EX, EXPIRY_PX, EXPIRY_EXAT, EXPIRY_PXAT };
 
 /* True if the deadline has passed at the store's time. */
@@ -13,18 +13,18 @@ bool expiry_passed(const struct store *store, int64_t deadline_ms);
 /* Gives a key a deadline, or deletes the key if that has passed. */
 void expiry_set(struct store *store, struct key *key, int64_t deadline_ms);
 
-/* The time argument of SET, SETEX, GETEX and their like, which must be positive. On success *deadline_ms is absolute;
- * otherwise the error has been replied. */
+/* Parses the time argument of SET, SETEX, GETEX and the like, which must be positive. On success *deadline_ms is
+ * absolute; otherwise the error has been replied. */
 bool expiry_parse(struct store_call *call, struct iovec arg, enum expiry_unit unit, int64_t *deadline_ms);
 
-/* The time argument of EXPIRE and its like, which may be zero or negative: *deadline_ms may lie before the epoch. */
+/* Parses the time argument of EXPIRE and the like, which may be 0 or negative. *deadline_ms may precede the epoch. */
 bool expiry_parse_signed(struct store_call *call, struct iovec arg, enum expiry_unit unit, int64_t *deadline_ms);
 
 /* The options of EXPIRE and its like. */
 struct expiry_conditions {
     bool nx, xx, gt, lt;
 };
-/* Parses argv[`from`] to argv[`to` - 1]. False: the error has been replied. */
+/* Parses argv[`from`] to argv[`to` - 1]. Returns false after an error reply. */
 bool expiry_conditions_parse(struct store_call *call, unsigned from, unsigned to, struct expiry_conditions *conditions);
 /* True if the conditions allow changing the deadline `current` to `wanted`, which may lie before the epoch. Having no
  * deadline counts as having the latest one. */

@@ -12,7 +12,7 @@ void ledger_run_post(struct store_call *call, const struct ledger_replay *replay
 void ledger_run_void(struct store_call *call, const struct ledger_replay *replay);
 void ledger_run_timeout(struct store_call *call, const struct ledger_replay *replay);
 
-/* As ledger_open_change of argv[1], for such a change. A suspended ledger takes it only from a replay. */
+/* Opens argv[1] for one of these commands, as ledger_open_change does. A suspended ledger accepts only a replay. */
 bool ledger_open_business(struct store_call *call, const struct ledger_replay *replay, struct value_change *ledger);
 
 #endif

@@ -11,14 +11,14 @@ struct store_call;
  * adds. */
 #define TRANSFERRED_COMMAND "lockstep.transferred"
 
-/* As store_idmp_lookup_init, for a request without IDMP. False: there is no transfer in it. */
+/* As store_idmp_lookup_init, for a request without IDMP. Returns false if there is no transfer in it. */
 bool ledger_idmp_lookup_init(struct store_idmp_lookup *recall, const struct store_request *refused,
                              const char *refusal);
-/* Add the transfers of the refused request to the arguments. False: there are none, and nothing is added. */
+/* Adds the refused request's transfers to the arguments. Returns false, and adds nothing, if there are none. */
 bool ledger_idmp_lookup_append(struct store_idmp_lookup *recall, const struct store_request *refused);
 #define LEDGER_IDMP_LOOKUP_PART_ARGS 7u
 /* Builds a TRANSFERRED_COMMAND for the i-th transfer of a lookup that store_idmp_lookup_init has made, and borrows the
- * lookup's arguments. False: the lookup has fewer transfers. */
+ * lookup's arguments. Returns false if the lookup has fewer transfers. */
 bool ledger_idmp_lookup_part(const struct store_request *recall, unsigned i,
                              struct iovec argv[LEDGER_IDMP_LOOKUP_PART_ARGS]);
 /* Reply what is known of the transfers in these arguments, or else the refusal. */

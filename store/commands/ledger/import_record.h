@@ -7,8 +7,8 @@
 #define IMPORT_FIELDS_MAX 64u
 #define IMPORT_ERROR_BYTES 128u
 
-/* Adds the record whose `n` fields and values alternate in `words`. Returns NULL, or what is wrong with it: `text`, or
- * a constant. */
+/* Adds the record whose `n` fields and values alternate in `words`. Returns NULL, or an error message, which is `text`
+ * or a constant. */
 const char *import_record_add(struct ledger_import *import, const struct iovec *words, unsigned n,
                               char text[IMPORT_ERROR_BYTES]);
 

@@ -19,10 +19,10 @@ struct send {
     struct iovec unit;
     char clearings[SEND_SIDES][LEDGER_NAME_BYTES_MAX];
 };
-/* False: the error has been replied. */
+/* Parses the call's arguments. Returns false after an error reply. */
 bool send_parse(struct store_call *call, struct send *send);
 
-/* The result of a dry run of one half. Part of the format of operations. */
+/* The result of a dry run of one half. These values are part of the format of operations. */
 enum send_result {
     SEND_PAYS,
     SEND_PAID,
@@ -37,11 +37,11 @@ enum send_result {
 #define SEND_TIMED_IDS 16
 #define SEND_GUESSED 32 /* the coordinator has guessed the result, and knows nothing of the rest */
 #define SEND_UNIT_SHIFT 8
-/* Dry run of a half's command: replies its enum send_result, or an error that the ledger would not remember. */
+/* Dry-runs the command of a half. Replies its enum send_result, or an error that the ledger would not remember. */
 void send_try_half(struct store_call *call);
 
 struct send_host {
-    /* False: an error has been replied, or the request has ended. */
+    /* Dry-runs both halves. Returns false if an error has been replied, or the request has ended. */
     bool (*try_halves)(void *ctx, const struct send *send, int64_t verdicts[SEND_SIDES]);
     /* Runs a command that can't fail, and drops its reply. */
     void (*run)(void *ctx, const struct send_command *command);

@@ -1,4 +1,4 @@
-/* Inside store/: the arguments and replies that the commands of ledgers share. Where a function gives false, it has
+/* Inside store/: the arguments and replies that the commands of ledgers share. A function that returns false has
  * replied the error. */
 #ifndef LOCKSTEP_STORE_COMMANDS_LEDGER_TEXT_H
 #define LOCKSTEP_STORE_COMMANDS_LEDGER_TEXT_H
@@ -14,7 +14,7 @@ extern const char *const ledger_record_states[RECORD_STATES];
 
 /* --- Opening the key ---------------------------------------------------------------------------------------------- */
 
-/* As collection_read of argv[1], and as collection_change. Both refuse a ledger that is being imported. From
+/* These work as collection_read of argv[1], and as collection_change. Both refuse a ledger that is being imported. From
  * STORE_LEVEL_CHAIN on, a configured ledger is extended before its first change. */
 bool ledger_open_read(struct store_call *call, struct value *ledger);
 bool ledger_open_change(struct store_call *call, struct iovec name, struct value_change *ledger);
@@ -81,10 +81,10 @@ unsigned ledger_keyword_find(struct iovec arg, const char *const *words, unsigne
 void ledger_reply_amount(struct store_call *call, unsigned flags, int128 amount);
 /* Replies the number as a string of decimal digits. */
 void ledger_reply_digits(struct store_call *call, int128 number);
-/* At most DUE_BYTES_MAX bytes, in hexadecimal. */
+/* Replies at most DUE_BYTES_MAX bytes, in hexadecimal. */
 void ledger_reply_hex(struct store_call *call, struct iovec bytes);
 
-/* Replies the name of a field, and null as its value unless it `applies`. Otherwise the caller replies the value. */
+/* Replies the name of a field, and returns `applies`. If true, the caller replies the value; if false, it is null. */
 static inline bool ledger_reply_field(struct store_call *call, const char *name, bool applies)
 {
     reply_text(call, name);

@@ -4,13 +4,13 @@
 
 #include "store/commands/ledger/text.h"
 
-/* What a reply has beside the entry id. Part of the format of the log (idmp_lookup.c). */
+/* What a reply contains besides the entry id. These values are part of the log's format (idmp_lookup.c). */
 enum ledger_detail { LEDGER_PLAIN, LEDGER_WITH_STATUS, LEDGER_WITH_BALANCES };
 
-/* The arguments of LEDGER.TRANSFER. False: they are wrong, and the error has been replied. */
+/* Parses the arguments of LEDGER.TRANSFER. Returns false after an error reply. */
 bool ledger_transfer_parse(struct store_call *call, const struct ledger_replay *replay,
                            struct ledger_transfer *transfer, enum ledger_detail *detail);
-/* `key` holds the ledger, and is only read for LEDGER_WITH_BALANCES. */
+/* Replies the result of a transfer. `key` holds the ledger, and is only read for LEDGER_WITH_BALANCES. */
 void ledger_reply_result(struct store_call *call, const struct key *key, const struct ledger_result *result,
                          enum ledger_detail detail);
 

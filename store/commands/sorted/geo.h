@@ -1,14 +1,14 @@
-/* Inside store/: what geographic commands share. */
+/* Inside store/: helpers that the geospatial commands share. */
 #ifndef LOCKSTEP_STORE_COMMANDS_SORTED_GEO_H
 #define LOCKSTEP_STORE_COMMANDS_SORTED_GEO_H
 
 #include "store/commands/call.h"
 #include "store/commands/sorted/geo_earth.h"
 
-/* Longitude and latitude from two arguments, and the metres of a unit. False: the error has been replied. */
+/* These parse a longitude and latitude, and a unit's length in metres. They return false after an error reply. */
 bool geo_point_parse(struct store_call *call, const struct iovec args[2], struct geo_point *point);
 bool geo_unit_parse(struct store_call *call, struct iovec arg, double *metres);
-/* An array of longitude and latitude. */
+/* Replies an array of longitude and latitude. */
 void geo_reply_point(struct store_call *call, struct geo_point point);
 /* Replies a distance with four decimal places. */
 void geo_reply_distance(struct store_call *call, double distance);

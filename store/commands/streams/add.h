@@ -1,4 +1,4 @@
-/* Inside store/: the arguments of XADD, for those who need them without executing it. */
+/* Inside store/: the arguments of XADD, for code that needs them without executing it. */
 #ifndef LOCKSTEP_STORE_COMMANDS_STREAMS_ADD_H
 #define LOCKSTEP_STORE_COMMANDS_STREAMS_ADD_H
 
@@ -6,7 +6,7 @@
 
 /* The positions of XADD's options in argv. The arguments are not validated. */
 struct stream_addition_layout {
-    unsigned id;   /* the fields follow it */
+    unsigned id;   /* the index of the id, which the fields follow */
     unsigned idmp; /* index of IDMP or IDMPAUTO, which two more arguments follow; 0: there is none */
     bool trims;
 };

@@ -14,7 +14,7 @@ struct visit {
     /* public */
     struct value_change stream;
     struct stream_group group;
-    struct stream_consumer consumer; /* after visit_see */
+    struct stream_consumer consumer; /* valid after visit_see */
     uint64_t delivered_ms;           /* the time that visit_deliver records: now, unless the caller sets it first */
     bool is_active;                  /* the consumer got an entry, other than by rereading its pending ones */
     /* private */
@@ -24,17 +24,16 @@ struct visit {
     bool has_sequence;
 };
 
-/* False: the error has been replied. The names are borrowed until visit_end, which must follow any change. */
+/* Returns false after an error reply, else true. Borrows the names until visit_end, which must follow any change. */
 bool visit_begin(struct store_call *call, struct iovec stream, struct iovec group, struct iovec consumer,
                  struct visit *visit);
 /* Finds or creates the consumer, and sets its seen-time to now. A second call does nothing. */
 void visit_see(struct visit *visit);
-/* The entry becomes pending for the consumer, last in the group's queue. Sets all of `pending` but id and deliveries.
- */
+/* Makes the entry pending for the consumer, last in the group's queue. Sets `pending`, except id and deliveries. */
 void visit_deliver(struct visit *visit, struct stream_pending *pending);
 /* Returns the delivery count that follows `deliveries`. */
 uint64_t visit_count(const struct visit *visit, uint64_t deliveries);
-/* The position in the group's queue at which this call's deliveries will begin. Call it before the first one. */
+/* Returns the position in the group's queue at which this call's deliveries will begin. Call it before the first. */
 struct stream_pending visit_queue_end(struct visit *visit);
 /* Ends the change. From STORE_LEVEL_STREAMS on, the consumer is created even if it got no entry. Observers get `event`,
  * unless that is the only change. From STORE_LEVEL_POLLS on, an empty poll updates an existing consumer's seen-time at

@@ -18,11 +18,11 @@ enum stream_references {
 
 enum trim_by { TRIM_NONE, TRIM_LENGTH, TRIM_ID };
 
-/* All zero: nothing is trimmed. */
+/* A zeroed struct trims nothing. */
 struct trim {
     enum trim_by by;
     enum stream_references references;
-    bool about; /* ~: Redis removes whole blocks. Here it is exact, but for LIMIT */
+    bool about; /* the option ~: Redis removes whole blocks, but here trimming is exact, except for LIMIT */
     bool limited;
     uint64_t length;
     struct stream_id id;
@@ -30,9 +30,9 @@ struct trim {
 };
 
 /* Parses a trim option at argv[*at], and moves *at to its last argument. *known is false if it is not a trim option.
- * False: the error has been replied. */
+ * Returns false after an error reply. */
 bool trim_parse_option(struct store_call *call, unsigned *at, struct trim *trim, bool *known);
-/* Checks that the options can be combined. False: the error has been replied. */
+/* Checks that the options can be combined. Returns false after an error reply. */
 bool trim_check(struct store_call *call, const struct trim *trim);
 /* Returns the number of entries that are removed. */
 uint64_t trim_stream(struct value_change *stream, const struct trim *trim);

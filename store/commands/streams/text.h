@@ -7,7 +7,7 @@
 
 /* Parses "ms-seq", or "ms" with the default `seq`. If `any_seq` is not NULL, also "ms-*", which sets *any_seq. */
 bool stream_id_parse(struct iovec arg, uint64_t seq, struct stream_id *id, bool *any_seq);
-/* Parses an XRANGE bound: "-", "+", an id, or "(" and an id, which is then excluded. False: the error is replied. */
+/* Parses an XRANGE bound: "-", "+", an id, or "(" and an excluded id. Returns false after an error reply. */
 bool stream_border_parse(struct store_call *call, struct iovec arg, bool begins, struct stream_id *id);
 
 /* Arguments that are ids. */
@@ -15,7 +15,7 @@ struct stream_ids {
     const struct iovec *at;
     unsigned n;
 };
-/* False: one is invalid, and the error has been replied. */
+/* True if all ids are valid. Otherwise replies the error. */
 bool stream_ids_check(struct store_call *call, struct stream_ids ids);
 /* Returns the i-th id. Call stream_ids_check first. */
 struct stream_id stream_ids_at(struct stream_ids ids, unsigned i);
@@ -29,7 +29,7 @@ void stream_reply_invalid_id(struct store_call *call);
 void stream_reply_syntax(struct store_call *call, const char *container);
 void stream_reply_no_group(struct store_call *call, struct iovec stream, struct iovec group);
 void stream_reply_id(struct store_call *call, struct stream_id id);
-/* An entry: its id and its fields. */
+/* Replies an entry: its id and its fields. */
 void stream_reply_entry(struct store_call *call, struct iovec element);
 /* Replies the id and the fields as the first two elements of an array of `array_length`. */
 void stream_reply_entry_in(struct store_call *call, struct iovec element, size_t array_length);

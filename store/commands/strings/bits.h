@@ -4,11 +4,11 @@
 
 #include "store/commands/strings/string.h"
 
-/* Parses the bit offset of a field of `width` bits. With `multiples`, "#3" stands for 3 * width. False: the argument is
- * not a number, or exceeds the longest string. */
+/* Parses the bit offset of a field of `width` bits. With `multiples`, "#3" stands for 3 * width. Returns false if the
+ * argument is not a number, or exceeds the longest string. */
 bool bits_offset_parse(struct iovec arg, unsigned width, bool multiples, uint64_t *offset);
 
-/* The type of a field: "i" or "u" and its width, i1 to i64 and u1 to u63. False: it is something else. */
+/* Parses a field's type: "i" or "u" and a width, from i1 to i64 and u1 to u63. Returns false for any other text. */
 bool bits_type_parse(struct iovec arg, bool *has_sign, unsigned *width);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include "store/commands/strings/string.h"
 
-/* The feature level from which on there are all of these conditions. IFEQ alone is older. */
+/* The feature level that introduced these conditions. Only IFEQ is older. */
 #define COMPARE_LEVEL 3u
 
 /* What DIGEST replies: XXH3-64 of the value in hexadecimal digits. */
@@ -19,8 +19,8 @@ struct comparison {
 
 /* True if `word` is IFEQ, IFNE, IFDEQ or IFDNE. The caller then stores the next argument in `with`. */
 bool comparison_parse(struct iovec word, struct comparison *comparison);
-/* Evaluates the condition for a string key, or for a missing one (NULL), and sets `*holds`. False: the error has been
- * replied. */
+/* Evaluates the condition for a string key, or for a missing one (NULL), and sets `*holds`. Returns false after an
+ * error reply. */
 bool comparison_evaluate(struct store_call *call, const struct comparison *comparison, const struct key *key,
                          bool *holds);
 

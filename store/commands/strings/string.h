@@ -11,11 +11,11 @@ struct key *string_find(struct store_call *call, struct iovec name, bool *found_
 struct key *string_find_read(struct store_call *call, struct iovec name, bool *found_other);
 /* Replies the value of a string, or null if `key` is NULL. */
 void string_reply(struct store_call *call, const struct key *key);
-/* False: the string is no number. */
+/* Parses the key's value. Returns false if it is not a number. */
 bool string_parse_real(struct store_call *call, const struct key *key, long double *value);
 /* True if a string of `len` bytes may grow by `more`. Otherwise replies the error. */
 bool string_length_ok(struct store_call *call, uint64_t len, uint64_t more);
-/* keyspace_admits for a string that is padded to `end` bytes. `key` may be NULL. False: an error has been replied. */
+/* Calls keyspace_admits for a string padded to `end` bytes. `key` may be NULL. Returns false after an error reply. */
 bool string_may_extend(struct store_call *call, const struct key *key, uint64_t end);
 
 #endif

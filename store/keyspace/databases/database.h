@@ -1,8 +1,8 @@
 /* Inside store/: the databases 0 to 15. Each has its own table of keys and expiry queue; memory, revisions,
  * removals and snapshots are common to all.
  *
- * One database is *selected*: its parts lie in struct store itself, where the rest of store/ works on them, and the
- * parts of the others lie in `databases`. So work on the selected database costs the same as if there were one.
+ * One database is *selected*: its parts are in struct store itself, where the rest of store/ works on them, and the
+ * parts of the others are in `databases`. So work on the selected database costs the same as if there were one.
  * Databases other than 0 take no memory until they are first selected. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_DATABASES_DATABASE_H
 #define LOCKSTEP_STORE_KEYSPACE_DATABASES_DATABASE_H
@@ -38,29 +38,29 @@ static inline unsigned database_idmp_scope(struct iovec name)
 
 /* The parts of a database that is not selected. */
 struct database {
-    struct table table; /* without segments: the database was never selected */
+    struct table table; /* has no segments if the database was never selected */
     struct deadlines deadlines;
     uint64_t key_digests, logical_bytes;
 };
 
 /* Sums over databases. */
 struct database_sums {
-    uint64_t digests; /* of database_digests */
+    uint64_t digests; /* the sum of database_digests */
     uint64_t n_keys, n_deadlines, logical_bytes;
 };
 
-/* What a database adds to the digest of the dataset. Its number is part of it, except that database 0 counts as it did
- * when it was the only one. */
+/* Returns what a database adds to the digest of the dataset. The result depends on its number, except that database 0
+ * counts as it did when it was the only one. */
 uint64_t database_digests(unsigned number, uint64_t key_digests, uint64_t n_keys);
-/* Over all databases, the selected one included. */
+/* Returns the sums over all databases, the selected one included. */
 struct database_sums database_sums(const struct store *store);
 
 /* Select a database that is not selected: see database_select in store/keyspace/state.h. */
 void database_select_other(struct store *store, unsigned number);
-/* A database's table and expiry queue, whether or not it is selected. */
+/* These return a database's table and expiry queue, whether or not it is selected. */
 const struct table *database_table(const struct store *store, unsigned number);
 const struct deadlines *database_deadlines(const struct store *store, unsigned number);
-/* What the database's keys add to store_memory. */
+/* Returns what the database's keys add to store_memory. */
 uint64_t database_bytes(const struct store *store, unsigned number);
 /* Exchange the keys of two databases. Costs the same for any number of keys. */
 void database_exchange(struct store *store, unsigned a, unsigned b);

@@ -1,6 +1,6 @@
-/* Inside store/: a priority queue of the keys that have a deadline, soonest first: their own, or that of a field of a
- * hash. Owns the queue, not the keys. Each key holds its index in the queue; the indexes from 0 to n - 1 are in no
- * order. Equal deadlines are ordered by name, as bytes, the shorter first. Knows nothing of time. */
+/* Inside store/: a priority queue of the keys that have a deadline, soonest first. The deadline is the key's own, or
+ * that of a hash field. Owns the queue, not the keys. Each key holds its index in the queue; the indexes from 0 to n -
+ * 1 are in no order. Equal deadlines are ordered by name, as bytes, the shorter first. Knows nothing of time. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_DATABASES_DEADLINE_H
 #define LOCKSTEP_STORE_KEYSPACE_DATABASES_DEADLINE_H
 
@@ -45,11 +45,11 @@ void deadlines_prefetch(const struct deadlines *deadlines);
 void deadlines_change(struct deadlines *deadlines, uint32_t place, struct key *key, uint64_t at_ms);
 /* Update the queue after the key's block has moved; its name and queue index are unchanged. */
 void deadlines_moved(struct deadlines *deadlines, struct key *key);
-/* The key at a queue index below `n`. */
+/* Returns the key at a queue index below `n`. */
 const struct key *deadlines_at(const struct deadlines *deadlines, uint32_t place);
-/* The key at a queue index, with the time by which it is queued. */
+/* Returns the key at a queue index, with the time by which it is queued. */
 struct deadline deadlines_entry_at(const struct deadlines *deadlines, uint32_t place);
-/* The soonest, NULL if there is none. */
+/* Returns the entry with the earliest deadline, or NULL if the queue is empty. */
 const struct deadline *deadlines_first(const struct deadlines *deadlines);
 static inline bool deadlines_are_due(const struct deadlines *deadlines, uint64_t time_ms)
 {
@@ -58,8 +58,8 @@ static inline bool deadlines_are_due(const struct deadlines *deadlines, uint64_t
 /* Visit the keys that are due at `time_ms`, in any order, until `each` returns false. */
 void deadlines_each_due(const struct deadlines *deadlines, uint64_t time_ms, bool (*each)(void *ctx, struct key *key),
                         void *ctx);
-/* Search for a key that expires soon and that `suits`. Offers the soonest key first, and at most 144 others, chosen by
- * `random`. After a key has suited, only sooner ones are offered. */
+/* Searches for a key that expires soon and that `suits` accepts. Offers the soonest key first, and at most 144 others,
+ * chosen by `random`. After a key was accepted, only sooner ones are offered. */
 void deadlines_search(const struct deadlines *deadlines, uint64_t random,
                       bool (*suits)(void *ctx, const struct key *key), void *ctx);
 size_t deadlines_bytes(const struct deadlines *deadlines);

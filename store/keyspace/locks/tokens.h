@@ -7,8 +7,8 @@
  * A fill records which client loads the value of a key from its source. The key may exist or not. Any change of the key
  * ends the fill, unless the key expires or is evicted.
  *
- * Part of the dataset: equal on all replicas, in digests and in snapshots (docs/internals/FORMATS.md, section Tokens).
- * Takes 1 MiB while there are fills. */
+ * Tokens and fills are part of the dataset: equal on all replicas, in digests and in snapshots
+ * (docs/internals/FORMATS.md, section Tokens). They take 1 MiB while there are fills. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_LOCKS_TOKENS_H
 #define LOCKSTEP_STORE_KEYSPACE_LOCKS_TOKENS_H
 
@@ -24,7 +24,7 @@
 #define FILL_LEASE_MS_MAX INT64_C(3600000)
 
 struct fill {
-    uint64_t hash[2]; /* of the key's name */
+    uint64_t hash[2]; /* the hash of the key's name */
     uint64_t token;   /* 0: this entry is free */
     uint64_t until_ms;
 };
@@ -33,40 +33,40 @@ struct tokens {
     /* public, read only */
     uint64_t last;      /* the highest token; 0: there was none */
     uint64_t forget_ms; /* when all fills are forgotten; 0: there are none */
-    uint64_t digests;   /* of all of this; 0 if there was no token */
+    uint64_t digests;   /* the digest of this struct; 0 if there was no token */
     unsigned n_fills;
     /* private */
-    struct fill *fills; /* by bucket; NULL: there are none */
+    struct fill *fills; /* ordered by bucket; NULL if there are no fills */
 };
 
 void tokens_fini(struct tokens *tokens);
 /* Takes everything from `other`, which is left empty. */
 void tokens_replace(struct tokens *tokens, struct tokens *other);
 
-/* A new token, at this cluster time. */
+/* Returns a new token, at this cluster time. */
 uint64_t tokens_next(struct tokens *tokens, uint64_t time_ms);
-/* Later tokens are higher than this one. */
+/* Ensures that later tokens are higher than this one. */
 void tokens_raise(struct tokens *tokens, uint64_t token);
 
-/* The fill of a key; NULL: there is none. Its lease may be over. */
+/* Returns the fill of a key, or NULL if there is none. The fill's lease may be over. */
 const struct fill *fill_find(const struct tokens *tokens, unsigned database, struct iovec name);
 /* Record a new fill of the key, replacing any earlier one. If too many other keys of the same bucket are being filled,
  * the fill whose lease ends first is forgotten. Aborts when memory is exhausted: a replica that skips an operation has
  * diverged. */
 void fill_begin(struct tokens *tokens, unsigned database, struct iovec name, uint64_t token, uint64_t until_ms);
-/* End the key's fill. False: there was none. */
+/* End the key's fill. Returns false if there was none. */
 bool fill_end(struct tokens *tokens, unsigned database, struct iovec name);
 void fills_end_all(struct tokens *tokens);
 
 /* --- For snapshots and overlays ----------------------------------------------------------------------------------- */
 
-/* The fill at an index below FILL_BUCKETS * FILLS_PER_BUCKET; NULL: that entry is free. */
+/* Returns the fill at an index below FILL_BUCKETS * FILLS_PER_BUCKET, or NULL if that entry is free. */
 const struct fill *fill_at(const struct tokens *tokens, unsigned place);
-/* Add a fill that fill_at returned in another store. False: the fill is not valid here. */
+/* Add a fill that fill_at returned in another store. Returns false if the fill is not valid here. */
 bool fill_add(struct tokens *tokens, const struct fill *fill);
 /* Set `last` and `forget_ms`, before any fill is added. */
 void tokens_set(struct tokens *tokens, uint64_t last, uint64_t forget_ms);
-/* The number of the bucket to which a key belongs; and copying all fills of a bucket. */
+/* fill_bucket returns the bucket to which a key belongs. fills_copy copies all fills of a bucket. */
 unsigned fill_bucket(unsigned database, struct iovec name);
 void fills_copy(struct tokens *to, const struct tokens *from, unsigned bucket);
 

@@ -8,25 +8,25 @@
 
 struct store;
 
-/* Starts as zeros. */
+/* The struct starts zeroed. */
 struct compaction {
-    /* private, and for search_compact */
+    /* private, except that search_compact uses these too */
     bool is_running;
     unsigned database, index;
     uint64_t cursor;
     uint64_t key;  /* keys already done at the cursor, or in the index */
     unsigned tree; /* trees of the current key that are already done */
     struct node_walk walk;
-    size_t used_bytes; /* at the last store_plan_compaction */
-    size_t left_bytes; /* that the last pass could not free */
+    size_t used_bytes; /* the used memory at the last store_plan_compaction */
+    size_t left_bytes; /* the bytes that the last pass could not free */
     /* Under a limit on address space: */
     int64_t slack_bytes; /* mapped beyond the size of the data, as far as entries have paid for it */
     size_t added_bytes;  /* added to slack_bytes during this pass */
 };
 
-/* Run the pass for about 0.1 ms. False: no pass is running. */
+/* Run the pass for about 0.1 ms. Returns false if no pass is running. */
 bool compaction_step(struct store *store);
-/* Returns back some freed memory. Under a limit on address space, the entry also compacts in proportion to the
+/* Returns some freed memory to the system. Under a limit on address space, the entry also compacts in proportion to the
  * holes that it has left: a busy follower, or a node that replays its log, has no idle time for that. May pause. */
 void compaction_end_entry(struct store *store);
 

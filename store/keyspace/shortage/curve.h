@@ -19,25 +19,25 @@
 struct curve_key {
     uint64_t id;
     uint64_t bytes;
-    uint64_t deadline_ms; /* 0: it was deleted */
+    uint64_t deadline_ms; /* 0 if the key was deleted */
     uint32_t tick;
-    uint16_t next; /* in its chain: index + 1, or 0 */
+    uint16_t next; /* the next key in the chain, as its index + 1, or 0 at the end */
     uint8_t reuses;
     bool is_evicted;
 };
 
-/* Initialise it with both curve_forget functions. */
+/* Initialize a curve with both curve_forget functions. */
 struct curve {
     /* private */
     uint64_t threshold;
     uint64_t scale; /* how many keys one sampled key represents */
     unsigned n_keys;
-    unsigned touches; /* since the last curve_rank, which set `weights` and `distances` */
+    unsigned touches; /* uses since the last curve_rank, which set `weights` and `distances` */
     struct score_weights weights;
     uint64_t distances[CURVE_SCORE_BINS];
     struct curve_reads {
         uint64_t period;
-        uint64_t hits_forgotten, misses_forgotten; /* of the store's counts */
+        uint64_t hits_forgotten, misses_forgotten; /* the parts of the store's counts that are ignored */
         uint64_t hits[CURVE_DISTANCE_BINS], misses[CURVE_DISTANCE_BINS];
     } reads;
     uint16_t chains[CURVE_CHAINS];
@@ -63,13 +63,13 @@ void curve_put(struct curve *curve, uint64_t hash, uint64_t bytes, uint64_t dead
 void curve_touch(struct curve *curve, uint64_t hash, uint32_t tick, unsigned reuses);
 void curve_evict(struct curve *curve, uint64_t hash);
 void curve_delete(struct curve *curve, uint64_t hash);
-/* Call it before the read's curve_touch. */
+/* Counts a read. Call it before the read's curve_touch. */
 void curve_count_read(struct curve *curve, uint64_t hash, struct curve_moment now, bool is_hit);
 
 /* True if curve_rank is due. */
 bool curve_is_stale(const struct curve *curve);
-/* Compute the distance of each score, and drop the keys that no size of the forecast would hold. `has_pinned`: the
- * store has keys that are never evicted, and not sampled. */
+/* Compute the distance of each score, and drop the keys that no size of the forecast would hold. Set `has_pinned` if
+ * the store has keys that are never evicted, and not sampled. */
 void curve_rank(struct curve *curve, const struct score_weights *weights, struct curve_moment now, bool has_pinned);
 
 /* Halve the counts of reads as often as is due. */

@@ -5,8 +5,8 @@
 
 #include <stddef.h>
 
-/* Says on standard error that `bytes` more were needed, and ends the process with exit status 1. There is no core dump,
- * which would hold all data and say nothing more. */
+/* Reports on standard error that `bytes` more were needed, and ends the process with exit status 1. There is no core
+ * dump, which would hold all data and say nothing more. */
 _Noreturn void memory_exhausted(size_t bytes);
 
 #endif

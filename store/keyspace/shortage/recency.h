@@ -14,8 +14,8 @@
 #define RECENCY_WAYS 8u
 
 struct recency_record {
-    unsigned tag : 10;  /* from the hash; 0: the record is free */
-    unsigned tick : 14; /* of the last use */
+    unsigned tag : 10;  /* bits of the hash; 0 if the record is free */
+    unsigned tick : 14; /* the tick of the last use */
     unsigned reuses : 8;
 };
 
@@ -23,15 +23,15 @@ struct recency {
     struct recency_record *records;
     size_t n_buckets; /* a power of two */
     uint32_t tick;
-    struct score_weights weights; /* a full bucket drops the record with the highest score by these */
+    struct score_weights weights; /* a full bucket drops the record with the highest score by these weights */
 };
 
-/* False: there is no memory. */
+/* Returns false if out of memory. */
 bool recency_init(struct recency *recency);
 void recency_fini(struct recency *recency);
 /* Advance the clock, and grow the table for `n_keys` if there is memory. Invalidates pointers to records. */
 void recency_tick(struct recency *recency, uint64_t n_keys);
-/* A record of age 0, for a hash that has none. */
+/* Adds and returns a record of age 0, for a hash that has none. */
 struct recency_record *recency_add(struct recency *recency, uint64_t hash);
 
 static inline struct recency_record *recency_bucket(const struct recency *recency, uint64_t hash)
@@ -45,7 +45,7 @@ static inline unsigned recency_tag(uint64_t hash)
     return tag != 0 ? tag : 1;
 }
 
-/* NULL: nothing is known of the key. */
+/* Returns the key's record, or NULL if it has none. */
 static inline struct recency_record *recency_find(const struct recency *recency, uint64_t hash)
 {
     struct recency_record *bucket = recency_bucket(recency, hash);

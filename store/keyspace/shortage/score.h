@@ -25,7 +25,7 @@ struct score_weights {
 
 struct score_weights score_weights_of(double bonus);
 
-/* From 1 to below SCORE_MAX. An eighth of a tick is added so that reuses also order the keys of the current tick. */
+/* Returns a score from 1 to below SCORE_MAX. An eighth of a tick is added so that reuses also order keys of age 0. */
 static inline uint32_t score_of(const struct score_weights *weights, struct score_input key)
 {
     return (8 * key.age + 1) * weights->of_reuses[key.reuses];
@@ -37,17 +37,17 @@ struct score_tuner {
     /* private */
     double bonus;
     uint32_t margin;  /* about the median score of recent victims; 0: there were none */
-    uint64_t victims; /* since the last adjustment */
+    uint64_t victims; /* victims since the last adjustment */
     struct {
-        uint64_t hits; /* with a score near the margin */
-        uint64_t ages; /* the sum over victims */
-    } kinds[2];        /* without and with reuses; the counts decay */
+        uint64_t hits; /* hits with a score near the margin */
+        uint64_t ages; /* the sum of the victims' ages */
+    } kinds[2];        /* for keys without and with reuses; the counts decay */
 };
 
 void score_tuner_init(struct score_tuner *tuner);
-/* A key is used again, whether it was evicted meanwhile or not. */
+/* Records that a key is used again, whether it was evicted meanwhile or not. */
 void score_tuner_note_reuse(struct score_tuner *tuner, struct score_input key);
-/* `n_keys`: how many keys the policy may evict. */
+/* Records an eviction. `n_keys` is how many keys the policy may evict. */
 void score_tuner_note_victim(struct score_tuner *tuner, struct score_input key, uint64_t n_keys);
 
 #endif

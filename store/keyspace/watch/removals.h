@@ -1,9 +1,9 @@
 /* Inside store/: which keys were removed lately, and at which revision. WATCH needs it: a key that does not exist has
  * no revision of its own, and must not look unchanged when it was created and removed again.
  *
- * Part of the state: equal on all replicas, and in every snapshot (docs/internals/FORMATS.md, section Removals).
- * Bounded: a bucket holds the newest removals of the keys whose hashes belong to it. What it no longer holds counts as
- * removed, so a transaction may be refused without need, and a removal is never missed. */
+ * The table is part of the state: equal on all replicas, and in every snapshot (docs/internals/FORMATS.md, section
+ * Removals). It is bounded: a bucket holds the newest removals of the keys whose hashes belong to it. What it no longer
+ * holds counts as removed, so a transaction may be refused without need, and a removal is never missed. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_WATCH_REMOVALS_H
 #define LOCKSTEP_STORE_KEYSPACE_WATCH_REMOVALS_H
 
@@ -11,8 +11,8 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-/* 256 KiB. With 4,000 removals of other keys between WATCH and EXEC, one transaction in 40,000 is refused without need;
- * with 10,000 removals, one in 300. */
+/* The table takes 256 KiB. With 4,000 removals of other keys between WATCH and EXEC, one transaction in 40,000 is
+ * refused without need; with 10,000 removals, one in 300. */
 #define REMOVALS_BUCKETS 4096u
 #define REMOVALS_PER_BUCKET 8u
 
@@ -20,7 +20,7 @@
 #define REMOVAL_TAG_BITS 16u
 
 struct removals_bucket {
-    uint64_t removals[REMOVALS_PER_BUCKET]; /* newest first; 0 behind the last */
+    uint64_t removals[REMOVALS_PER_BUCKET]; /* newest first; 0 after the last */
 };
 
 struct removals {
@@ -33,14 +33,13 @@ struct removals {
 /* Note removals from now on; `revision` is the newest one. Aborts when memory is exhausted. */
 void removals_begin(struct removals *removals, uint64_t revision);
 void removals_fini(struct removals *removals);
-/* `to` gets a copy, to be ended with removals_fini. False: out of memory. */
+/* Copies the table into `to`, which the caller frees with removals_fini. Returns false if out of memory. */
 bool removals_copy(const struct removals *removals, struct removals *to);
-/* A key of a database counts as removed at `revision`, which need not be the newest. Does nothing before
- * removals_begin. */
+/* Records that a key was removed at `revision`, which need not be the newest. Does nothing before removals_begin. */
 void removals_add(struct removals *removals, unsigned database, struct iovec name, uint64_t revision);
 /* Prefetch what removals_add will touch. */
 void removals_prefetch(const struct removals *r, unsigned database, struct iovec name);
-/* All keys of a database are removed, or have been exchanged. */
+/* Records that all keys of a database were removed or exchanged. */
 void removals_add_all(struct removals *removals, uint64_t revision);
 /* True if the key was removed after `revision`. False positives are possible. Requires removals_begin. */
 bool removals_after(const struct removals *removals, unsigned database, struct iovec name, uint64_t revision);

@@ -1,6 +1,6 @@
 /* Inside store/merge/: the shares of a bounded counter (docs/internals/MERGE.md, section Bounded counters). All are
- * versions in the key's head, whose value is the sum of its shares and transfers. These functions change only the
- * cell: their callers store it, and make the body follow. escrow_plan.h decides what the group gives away. */
+ * versions in the key's head, whose value is the sum of its shares and transfers. These functions change only the cell:
+ * their callers store it, and update the body. escrow_plan.h decides what the group gives away. */
 #ifndef LOCKSTEP_STORE_MERGE_BOUNDED_ESCROW_H
 #define LOCKSTEP_STORE_MERGE_BOUNDED_ESCROW_H
 
@@ -27,10 +27,10 @@ bool escrow_inherit(struct merge *merge, struct cell *head);
 bool escrow_needs_tidy(const struct merge *merge, const struct cell *head);
 /* True if this group has a demand in the head, which a later sweep may have to drop. */
 bool escrow_has_demand(const struct merge *merge, const struct cell *head);
-/* The units of retired origins that no live origin can take over. */
+/* Returns the units of retired origins that no live origin can take over. */
 uint64_t escrow_frozen(const struct merge *merge, const struct cell *head);
 
-/* A bitmap over `merge->origins` of the origins that take part in rebalancing. */
+/* Returns a bitmap over `merge->origins` of the origins that take part in rebalancing. */
 uint64_t escrow_reachable(const struct merge *merge);
 
 #endif

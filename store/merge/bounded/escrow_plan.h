@@ -17,13 +17,13 @@
 struct escrow_region {
     uint32_t origin;
     uint64_t units;  /* includes units in transit to it. The sum over all regions is at most INT64_MAX */
-    uint64_t demand; /* 0: none */
+    uint64_t demand; /* 0 if the region has no demand */
     uint64_t since;  /* the timestamp at which the demand began */
     /* results */
     uint64_t granted, gift;
 };
 
-/* Sorts the regions, of which `giver` is one, and sets their gifts. False: all gifts are 0. */
+/* Sorts the regions, of which `giver` is one, and sets their gifts. Returns false if all gifts are 0. */
 bool escrow_plan(struct escrow_region *regions, unsigned n, uint32_t giver);
 
 #endif

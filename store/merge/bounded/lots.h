@@ -21,26 +21,26 @@ static inline bool lots_is_anchor(const struct version *v)
     return v->kind == VERSION_TRANSFER && v->about == v->dot.origin;
 }
 
-/* The origin that may spend the units of a share or transfer; 0 for other versions. */
+/* Returns the origin that may spend the units of a share or transfer; 0 for other versions. */
 static inline uint32_t lots_owner(const struct version *v)
 {
     return v->kind == VERSION_SHARE ? v->dot.origin : v->kind == VERSION_TRANSFER && !lots_is_anchor(v) ? v->about : 0;
 }
 
-/* The lot whose anchor has this dot. */
+/* Returns the lot whose anchor has this dot. */
 uint64_t lots_name(struct dot dot);
 /* Records a client's write at feature level `level`: `units` replace all units that the group owns. */
 void lots_begin(struct cell *head, struct dot dot, int128 units, unsigned level);
-/* The `amount` of a life that is written now, for any head. */
+/* Returns the `amount` for a VERSION_LIFE that is written now. Accepts any head. */
 int128 lots_life_amount(const struct cell *head);
 
-/* Replaces version `i` by `units` more in the group's share of the same lot. Other versions may change places. */
+/* Removes version `i`, and adds `units` to the group's share of the same lot. Other versions may change places. */
 void lots_take(struct cell *head, struct dot dot, unsigned i, int128 units);
 /* Turns all that the group owns into one share per lot. */
 void lots_fold(struct cell *head, struct dot dot);
 /* Transfers units, which the group owns, to another origin. */
 void lots_give(struct cell *head, struct dot dot, uint32_t to, int128 units);
-/* Call after a join. Removes the units whose anchor was deleted. True if there were any, which counts as a write. */
+/* Call after a join. Removes the units whose anchor was deleted. Returns true if it did, which counts as a write. */
 bool lots_drop_deleted(struct cell *head);
 
 #endif

@@ -12,7 +12,7 @@ __extension__ typedef unsigned __int128 uint128;
 enum version_kind {
     VERSION_LIFE,     /* `number`: the deadline that its writer saw; 0: never. `amount`: see bounded/lots.h */
     VERSION_DEADLINE, /* `number`; 0: never. `amount`: see incarnation.h */
-    VERSION_VALUE,    /* an assignment of `bytes`. `number`: enum version_order. `amount`: 1 by cell_keep */
+    VERSION_VALUE,    /* an assignment of `bytes`. `number`: enum version_order. `amount`: 1 after cell_keep */
     VERSION_TOTAL,    /* `amount`: an origin's increments since its timestamp minus `number`. `bytes`: see cell_add */
     VERSION_MARKER,   /* the total of `about` was removed when it had timestamp `number` and this `amount` */
     VERSION_SHARE,    /* `amount`: the units that the origin may spend. `number`: their lot (bounded/lots.h) */
@@ -44,20 +44,20 @@ struct version {
     struct amount amount;
 };
 
-/* All zero: empty. */
+/* A zeroed struct is empty. */
 struct cell {
-    struct version *at; /* in the order of their identities */
+    struct version *at; /* the versions, in the order of their identities */
     unsigned n, capacity;
     unsigned n_markers_read; /* the number of markers that the cell had when it was decoded */
 };
 
 void cell_fini(struct cell *cell);
-/* False: the bytes are malformed, and the cell is empty. */
+/* Decodes a cell. If the bytes are malformed, leaves the cell empty and returns false. */
 bool cell_decode(struct cell *cell, struct iovec bytes);
-/* Appends to the buffer. Equal cells have equal bytes. */
+/* Appends the encoded cell to the buffer. Equal cells have equal bytes. */
 void cell_encode(const struct cell *cell, struct buffer *to);
 
-/* The kinds of the cell's versions, as a mask of KIND bits. */
+/* Returns the kinds of the cell's versions, as a mask of KIND bits. */
 static inline unsigned cell_kinds(const struct cell *cell)
 {
     unsigned kinds = 0;
@@ -74,13 +74,13 @@ static inline bool cell_is_live(const struct cell *cell)
     return (cell_kinds(cell) & KINDS_LIVE) != 0;
 }
 
-/* Adds a version whose other fields are 0, in place of one with the same identity. Valid until the next change. */
+/* Adds a version with zeros in its other fields, replacing one of the same identity. Valid until the next change. */
 struct version *cell_put(struct cell *cell, struct dot dot, enum version_kind kind, uint32_t about);
-/* The version with the identity of `version`, which is added if there is none. Valid until the next change. */
+/* Finds or adds the version with the identity of `version`. The result is valid until the next change. */
 struct version *cell_find_or_add(struct cell *cell, const struct version *version);
 void cell_remove(struct cell *cell, unsigned i);
-/* Removes the versions of these kinds, as a write with this dot: other origins' totals leave markers. False: there were
- * none. */
+/* Removes the versions of these kinds, as a write with this dot: other origins' totals leave markers. Returns false if
+ * there were none. */
 bool cell_clear(struct cell *cell, unsigned kinds, struct dot dot);
 
 /* One side of a join: a cell, and the dots that count as seen there. */
@@ -98,10 +98,10 @@ const struct version *cell_marker_of(const struct cell *cell, const struct versi
  * if the cell changed, which counts as a write. */
 bool cell_tidy(struct cell *cell, uint32_t own, const struct vector *vector);
 
-/* The key's deadline according to its head, or KEYSPACE_NO_DEADLINE. `*setter`, unless NULL, gets who set it. */
+/* Returns the deadline in the key's head, or KEYSPACE_NO_DEADLINE. `*setter`, unless NULL, gets its writer's origin. */
 uint64_t cell_deadline_ms(const struct cell *head, uint32_t *setter);
 
-/* Wraps around, so that values from another node can't cause a signed overflow. */
+/* These wrap around, so that values from another node can't cause a signed overflow. */
 static inline int128 int128_add(int128 a, int128 b)
 {
     return (int128)((uint128)a + (uint128)b);

@@ -23,7 +23,7 @@ struct iovec cell_show(struct cell *cell, enum keyspace_type type, struct cell_t
 /* Drops the losing assignments if they make the cell too long. Returns true if it did, which counts as a write. */
 bool cell_trim(struct cell *cell);
 
-/* A command has changed a number in the body. */
+/* Describes a command's change of a number in the body. */
 struct cell_increment {
     enum keyspace_type type;
     struct dot dot;
@@ -37,15 +37,16 @@ void cell_add(struct cell *cell, const struct cell_increment *increment, struct 
 /* Records an assignment of the body's current value, which replaces the cell's value. */
 void cell_assign(struct cell *cell, struct dot dot, enum version_order order);
 
-/* A join has removed versions because the key had expired elsewhere (incarnation.h). */
+/* Describes versions that a join has removed because the key had expired elsewhere (incarnation.h). */
 struct cell_loss {
     struct cell *before; /* this group's cell before the join; cell_keep resolves it */
     struct iovec body;   /* the value of `before` */
     enum keyspace_type type;
-    uint64_t timestamp; /* of the removal: later versions were removed for another reason */
+    uint64_t timestamp; /* the time of the removal; later versions were removed for another reason */
 };
 /* Assigns what the joined cell has lost, unless it has an assignment. Increments that it still has count on top, and
- * any client's concurrent assignment wins. The cell may borrow from `text`. True: it has changed, which is a write. */
+ * any client's concurrent assignment wins. The cell may borrow from `text`. Returns true if the cell changed, which
+ * counts as a write. */
 bool cell_keep(struct cell *cell, const struct cell_loss *loss, struct dot dot, struct cell_text *text);
 
 #endif

@@ -27,10 +27,10 @@ struct contexts {
 
 void contexts_copy(struct contexts *to, const struct contexts *from);
 bool contexts_have_slots(const struct contexts *contexts);
-/* Raises `vector` by the contexts of the client's key `name` at this position. */
+/* Joins into `vector` the contexts that apply to the client's key `name` at this position. */
 void contexts_apply(const struct contexts *contexts, uint64_t position, struct iovec name, struct vector *vector);
 /* Adds a context, unless the group's vector `own` covers it, and drops the contexts that it makes redundant. `together`
- * defines its slots. False: the list is full, or other contexts define slots differently. */
+ * defines its slots. Returns false if the list is full, or other contexts define slots differently. */
 bool contexts_add(struct contexts *contexts, const struct context *context, const struct together *together,
                   const struct vector *own);
 /* Drops the contexts that the group's vector `own` covers. */

@@ -13,7 +13,7 @@ struct incarnation {
     uint64_t expired; /* the birth of the hidden key that it replaced; 0: none */
 };
 
-/* What a new deadline of `origin` inherits from the head. The oldest of concurrent incarnations counts. */
+/* Returns the incarnation that a new deadline of `origin` inherits from the head: the oldest of concurrent ones. */
 struct incarnation incarnation_of(const struct cell *head, uint32_t origin);
 void incarnation_record(struct version *deadline, struct incarnation incarnation);
 /* Detects that a join replaced an incarnation whose deadline `own` had extended in time. Returns the birth of the new

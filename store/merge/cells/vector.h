@@ -17,7 +17,7 @@ struct vector {
     struct dot at[STORE_MERGE_ORIGINS_MAX];
 };
 
-/* The highest timestamp seen from `origin`, or 0 if none. */
+/* Returns the highest timestamp seen from `origin`, or 0 if none. */
 static inline uint64_t vector_get(const struct vector *vector, uint32_t origin)
 {
     for (unsigned i = 0; i < vector->n; i++) {
@@ -41,11 +41,11 @@ static inline void vector_copy(struct vector *to, const struct vector *from)
 
 /* True if `vector` has seen every dot that `other` has. */
 bool vector_covers(const struct vector *vector, const struct vector *other);
-/* Both raise `vector` to include the argument. False: the vector is full, and a new origin was left out. */
+/* Both raise `vector` to include the argument. They return false if a new origin did not fit, and was left out. */
 bool vector_raise(struct vector *vector, struct dot dot);
 bool vector_join(struct vector *vector, const struct vector *other);
 
-/* Writes the entries that `base` has not seen. NULL: all. */
+/* Writes the entries that `base` has not seen. All are written if `base` is NULL. */
 void vector_write(struct buffer *to, const struct vector *vector, const struct vector *base);
 void vector_read(struct reader *r, struct vector *vector);
 

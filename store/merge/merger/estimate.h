@@ -5,7 +5,7 @@
 
 #include "store/merge/state.h"
 
-/* All zero before the first use. */
+/* The struct must be zeroed before the first use. */
 struct estimate {
     /* public */
     uint64_t record_bytes; /* size of the source's cell in the last estimate_cell, with the values to be sent */
@@ -19,13 +19,13 @@ struct estimate {
 /* The other side of a join. */
 struct estimate_source {
     const struct vector *seen;
-    const struct key *body; /* NULL: its cells hold their values */
+    const struct key *body; /* NULL if the source's cells hold their values */
 };
 
 void estimate_fini(struct estimate *estimate);
 /* Selects the key for the following calls of estimate_cell. Valid until this group's store changes. */
 void estimate_open(struct estimate *estimate, const struct merge *own, unsigned database, struct iovec name);
-/* The growth in bytes from joining `theirs` into the cell with this label. An empty label means the head. */
+/* Returns the growth in bytes from joining `theirs` into the cell with this label. An empty label means the head. */
 int64_t estimate_cell(struct estimate *estimate, struct iovec label, struct iovec theirs,
                       struct estimate_source source);
 int64_t estimate_delta(struct estimate *estimate, const struct merge *own, struct iovec step);

@@ -5,17 +5,17 @@
 
 #include "store/merge/buffer.h"
 
-/* All zero: empty. */
+/* A zeroed struct is empty. */
 struct delta_queue {
     /* private */
     struct buffer bytes;
-    size_t first, unplanned; /* offsets */
+    size_t first, unplanned; /* the offsets of the oldest delta, and of the first that is not planned */
 };
 
 void delta_queue_fini(struct delta_queue *queue);
 size_t delta_queue_bytes(const struct delta_queue *queue);
 void delta_queue_push(struct delta_queue *queue, struct iovec step);
-/* Peeks at the oldest delta, which is borrowed until the next push or pop. False: the queue is empty. */
+/* Peeks at the oldest delta, which is borrowed until the next push or pop. Returns false if the queue is empty. */
 bool delta_queue_first(const struct delta_queue *queue, struct iovec *step);
 void delta_queue_pop(struct delta_queue *queue);
 /* As delta_queue_first, for the first delta that is not planned. */

@@ -18,7 +18,7 @@
 /* The most proposed commands in flight. */
 #define MERGER_PROPOSED_MAX 16u
 
-/* A copy has seen writes that this group has not, and none of its queued deltas brings them. */
+/* A gap is open if a copy has seen writes that this group has not, and none of its queued deltas brings them. */
 struct gap {
     bool is_open;
     struct vector wanted;
@@ -27,12 +27,12 @@ struct gap {
     bool is_due;       /* the last result of deltas_have_gap */
 };
 
-/* State while a copy's next changes don't fit into memory. All zero if they fit. */
+/* State while a copy's next changes don't fit into memory. It is zeroed if they fit. */
 struct shortage {
     uint64_t delta_bytes; /* the memory that the copy's next delta would add */
     /* Set if a comparison would not fit either: */
     uint64_t missing_bytes;
-    uint64_t write_limit; /* for clients and evictions until the next try; 0: none */
+    uint64_t write_limit; /* the limit for clients and evictions until the next try; 0: none */
     uint64_t retry_ms;
 };
 
@@ -40,9 +40,9 @@ struct shortage {
  * beginning, and then the own group merges all that the copy had by that time. */
 struct merger_link {
     uint64_t acked_timestamp, acked_ms; /* our last delta that the copy has merged, and when this node saw that */
-    uint64_t acked_bytes;               /* `bytes` of the last complete round */
+    uint64_t acked_bytes;               /* `round.bytes` of the last complete round */
     bool is_awaited;                    /* the window was full at the last store_merger_reserve */
-    bool is_up;                         /* false: the region counts as cut off */
+    bool is_up;                         /* false if the region counts as cut off */
     struct {
         uint64_t began_ms, bytes; /* this group's store_memory at `began_ms` */
         bool is_returning;        /* the round is in its second half */
@@ -61,7 +61,7 @@ struct merger_copy {
     struct gap gap;
     struct shortage shortage;
     struct merger_link link;
-    uint64_t merged_bytes; /* its store_memory, as far as the own group has merged it; 0: unknown */
+    uint64_t merged_bytes; /* the copy's store_memory, as far as the own group has merged it; 0: unknown */
     /* How many origins this group had retired at the last comparison, if the copy had retired them all too. */
     unsigned compared_retired;
     uint64_t scope_digest;
@@ -85,7 +85,7 @@ struct comparison {
     uint32_t origin;
     uint64_t id;
     uint64_t source_revision; /* must not change during the comparison */
-    unsigned n_retired;       /* for `compared_retired` */
+    unsigned n_retired;       /* becomes the source's `compared_retired` at the end */
     struct vector seen;       /* this group's vector at the beginning */
     struct vector their_seen; /* what the source has seen of the current key */
     struct cell cells[3];     /* scratch */
@@ -103,7 +103,7 @@ struct comparison {
     enum key_stage key_stage;
     uint64_t rank;
     struct buffer label;
-    /* The batch from `from` on; empty: it has no header yet */
+    /* The batch that begins at position `from`; empty until it has a header */
     struct buffer batch;
     size_t records_at;
     uint64_t from;
@@ -122,7 +122,7 @@ struct store_merger {
     uint64_t resume_ms;    /* nothing is proposed before this time */
     struct vector planned; /* this group's vector once the proposed commands are applied */
     unsigned turn, next_copy;
-    uint64_t beat_ms, chore_ms; /* when the next heartbeat is due; and the next retirement or seal, at the earliest */
+    uint64_t beat_ms, chore_ms; /* the earliest times of the next heartbeat, and of the next retirement or seal */
 
     /* This group's scope, at the last store_merger_next */
     uint64_t scope_digest;
@@ -171,14 +171,14 @@ static inline const struct merge *merger_own(const struct store_merger *merger)
 
 /* True if this group merges changes from the copy. */
 bool merger_copy_is_source(const struct merger_copy *copy);
-/* The largest payload that fits into one command. */
+/* Returns the largest payload that fits into one command. */
 size_t merger_payload_max(const struct store_merger *merger);
-/* Begins the payload. */
+/* Begins a payload of this kind, and returns its buffer. */
 struct buffer *merger_payload(struct store_merger *merger, enum payload_kind kind);
 
 /* deltas.c */
 void deltas_listen(struct merger_copy *copy);
-/* Called on every node. Drops queued deltas that this group's vector covers. False: there are more to drop. */
+/* Drops queued deltas that this group's vector covers, on every node. Returns false if more remain to be dropped. */
 bool deltas_trim(struct merger_copy *copy);
 /* True if the queued deltas continue from this group's vector without a gap. */
 bool deltas_are_connected(const struct merger_copy *copy);
@@ -200,15 +200,15 @@ void scopes_follow_copy(struct merger_copy *copy);
 bool scopes_follow_own(struct store_merger *merger);
 
 /* reserve.c */
-/* On every node: updates `merged_bytes` and `link`. */
+/* Updates `merged_bytes` and `link`. Called on every node. */
 void reserve_follow(struct merger_copy *copy);
 
 /* victims.c */
-/* On every node: see store/merge_eviction.h. */
+/* Updates the state for eviction (store/merge_eviction.h). Called on every node. */
 void victims_follow(struct store_merger *merger, const struct store_merger_view *view);
 
 /* memory_budget.c */
-/* The free memory needed to assemble a large payload in the store, if applying it adds `growth` bytes. */
+/* Returns the free memory needed to assemble a large payload in the store, if applying it adds `growth` bytes. */
 uint64_t memory_budget_for_staging(const struct store_merger *merger, uint64_t payload_bytes, int64_t growth);
 /* True if the copy's next delta fits into memory. Its growth is then counted as part of the payload's. */
 bool memory_budget_admit_delta(struct merger_copy *copy, struct iovec step);
@@ -220,7 +220,7 @@ bool memory_budget_admit_comparison(struct store_merger *merger);
 /* retirement.c */
 /* Fills `origins` with those that the own group has yet to retire. Returns how many there are. */
 unsigned retirement_due(const struct store_merger *merger, uint32_t origins[STORE_MERGE_ORIGINS_MAX]);
-/* How many origins the own group has retired, if the copy has retired them all. Otherwise 0. */
+/* Returns how many origins the own group has retired, if the copy has retired them all, and otherwise 0. */
 unsigned retirement_shared(const struct merger_copy *copy);
 /* True if a retired origin can't be sealed until this group has compared with the copy. */
 bool retirement_wants_comparison(const struct merger_copy *copy);

@@ -11,17 +11,17 @@ struct key;
 
 /* Ends the current delta. Call before the table of slots changes, so that no delta spans two scopes. */
 void handover_end_delta(struct store *store);
-/* The target of a move becomes ready. `state` is the source's store_merge_state. */
+/* Call when the target of a move becomes ready. `state` is the source's store_merge_state. */
 const char *handover_arrive(struct store *store, struct iovec state);
 /* Call at `give`. Returns the cluster time from which the target's timestamps are above all of the source's. */
 uint64_t handover_time_ms(const struct store *store);
-/* A recovery gives the store these slots without their keys. Other regions then fill them. */
+/* Call when a recovery gives the store these slots without their keys. Other regions then fill them. */
 const char *handover_empty(struct store *store, const struct slot_set *slots);
-/* For store_division_take. `to` needs a new origin before it writes. */
+/* store_division_take calls this. `to` needs a new origin before it writes. */
 const char *handover_divide(struct store *to, const struct store *from, const struct slot_set *slots, bool is_first);
 
-/* These keep the count of reset markers when a key of the selected database, or an element of HIDDEN_ELEMENTS, comes
- * (`by` 1) or goes (`by` -1) without a delta. `key` may be NULL. */
+/* These keep the count of reset markers when a key of the selected database, or an element of HIDDEN_ELEMENTS, is added
+ * (`by` 1) or removed (`by` -1) without a delta. `key` may be NULL. */
 void handover_count_key(struct store *store, const struct key *key, uint64_t by);
 void handover_count_field(struct store *store, struct iovec element, uint64_t by);
 /* True if this key of the selected database is of the kind HIDDEN_ELEMENTS. */

@@ -9,14 +9,14 @@
 
 struct scope {
     unsigned shard;
-    uint64_t together; /* together_digest */
+    uint64_t together; /* the together_digest of the prefixes that stay together */
     struct slot_set slots;
 };
 
 void scope_of(const struct store *store, struct scope *scope);
 bool scope_includes(const struct scope *outer, const struct scope *inner);
 
-/* Changes with the scope, also if slots have left and come back. 0: there is no table. */
+/* Returns a digest that changes with the scope, even if slots have left and come back, or 0 without a slot table. */
 static inline uint64_t scope_digest(const struct store *store)
 {
     return store->slots != NULL ? store->slots->served_digest : 0;

@@ -7,14 +7,14 @@
 #include "store/keyspace/state.h"
 
 bool marker_find(const struct store *store, struct iovec prefix, struct store_marker *marker);
-/* Adds or replaces a marker, as one mutation. False: the settings are full. */
+/* Adds or replaces a marker, as one mutation. Returns false if the settings are full. */
 bool marker_put(struct store *store, const struct store_marker *marker);
 void marker_remove(struct store *store, struct iovec prefix);
 /* True if a marker's prefix equals this one, extends it, or is a prefix of it. */
 bool marker_overlaps(const struct store *store, struct iovec prefix);
 /* True if the name begins with the prefix of a complete marker. */
 bool marker_is_complete(const struct store *store, struct iovec name);
-/* True if a conversion forbids a flush: that visits the groups in order, and would miss or damage keys in transit. */
+/* True if a conversion forbids a flush, which visits the groups in order and would miss or damage keys in transit. */
 bool marker_forbids_flush(const struct store *store);
 /* Recomputes which keys are hidden. Call when the prefix table may have changed. */
 void marker_review(struct store *store);

@@ -12,14 +12,14 @@ bool pass_has_name(const struct store_pass_config *config, struct iovec name);
 /* As pass_has_name, but false for a key that a move of slots has left behind. */
 bool pass_has_key(const struct store_pass_config *config, struct iovec name);
 
-/* All zero: there is nothing to send. */
+/* A zeroed struct has nothing to send. */
 struct records {
     struct store_migration *migration;
     size_t batch_bytes;
-    unsigned late_batches; /* after the walk */
+    unsigned late_batches; /* counts the batches after the walk */
 };
 
-/* Borrows `config` until records_fini. False: out of memory. */
+/* Borrows `config` until records_fini. Returns false if out of memory. */
 bool records_init(struct records *records, const struct store_pass_config *config);
 void records_fini(struct records *records);
 

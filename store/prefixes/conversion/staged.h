@@ -10,8 +10,8 @@
 #define STAGED_ARGS_MAX 258u
 
 enum staged_flag {
-    STAGED_DELTA = 1u << 0, /* it repeats a client's command, which is only right if the key exists */
-    STAGED_SCORES = 1u << 1 /* of ZADD: the scores are doubles of 8 bytes, since formatting them takes long */
+    STAGED_DELTA = 1u << 0, /* the command repeats a client's command, which is only right if the key exists */
+    STAGED_SCORES = 1u << 1 /* in a ZADD, the scores are doubles of 8 bytes, since formatting them takes long */
 };
 
 /* A decoded staged command. The arguments are borrowed. */
@@ -21,20 +21,20 @@ struct staged {
 };
 
 void staged_write(struct buffer *out, const struct staged *command);
-/* False: the batch has ended or, if the reader is not `ok`, is malformed. */
+/* Reads the next command. Returns false at the end of the batch, or if it is malformed, which clears `r->ok`. */
 bool staged_read(struct reader *r, struct staged *command);
 
-/* Why a merge prefix with these rules can't have the key, in a word or two. NULL: it can, unless an element is too
- * long. */
+/* Returns in a word or two why a merge prefix with these rules can't hold the key, or NULL if it can. Even after NULL,
+ * an element may turn out to be too long. */
 const char *staged_unmergeable_reason(const struct key *key, unsigned rules, size_t entry_bytes_max);
 /* Writes the commands that recreate the key, replacing any old one. The key must be mergeable, and not large. */
 void staged_write_key(struct buffer *out, unsigned database, const struct key *key, unsigned rules);
 void staged_write_delete(struct buffer *out, unsigned database, struct iovec name);
 
-/* State for staging a large collection chunk by chunk. It shares the value as it was at the start. Starts as zeros. */
+/* This state stages a large collection chunk by chunk. It starts zeroed, and shares the value as it was at first. */
 struct staged_bulk {
     /* public, read only */
-    struct large *large; /* NULL: none is under way */
+    struct large *large; /* NULL if no collection is being staged */
     unsigned database;
     struct buffer name;
     /* private */
@@ -45,7 +45,7 @@ void staged_bulk_begin(struct staged_bulk *bulk, const struct store *store, unsi
 enum staged_part { STAGED_MORE, STAGED_LAST, STAGED_TOO_LONG };
 /* Writes the commands for the next chunk of the collection. Must not be called after a flush of the store. */
 enum staged_part staged_bulk_next(struct staged_bulk *bulk, struct buffer *out, size_t entry_bytes_max);
-/* Allowed at any time before the store is freed. */
+/* May be called at any time before the store is freed. */
 void staged_bulk_end(struct staged_bulk *bulk, struct store *store);
 
 #endif

@@ -7,7 +7,7 @@
 #include "store/value/json/buffer.h"
 
 /* Appends the text. Its parser must still check that names are strings, and strings UTF-8. Reports its work to
- * `reader`. False: the bytes are something else, the text would exceed `len_max`, or see the buffer's status. */
+ * `reader`. Returns false for other input, if the text would exceed `len_max`, or if the buffer has failed. */
 bool cbor_text_convert(const struct rdb_reader *reader, struct iovec cbor, size_t len_max, struct json_buffer *to);
 
 #endif

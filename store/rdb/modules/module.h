@@ -14,7 +14,7 @@ enum rdb_field {
     RDB_FIELD_TEXT
 };
 
-/* As rdb_type_of and rdb_value_skip. */
+/* These implement rdb_type_of and rdb_value_skip for the values of modules. */
 const struct rdb_type *rdb_module_type(const struct rdb_reader *value);
 bool rdb_module_bound(struct rdb_reader *reader, uint64_t *bytes);
 
@@ -24,7 +24,7 @@ bool rdb_module_take_tag(struct rdb_reader *reader, enum rdb_field tag);
 bool rdb_module_take_unsigned(struct rdb_reader *reader, uint64_t max, uint64_t *value);
 bool rdb_module_take_double(struct rdb_reader *reader, double *value);
 
-/* rdb_save_begin, and the name of the value's type with this version. */
+/* Calls rdb_save_begin, and writes the name of the value's type with this version. */
 void rdb_module_begin(const struct rdb_saving *saving, unsigned version);
 void rdb_module_write_unsigned(struct rdb_writer *writer, uint64_t value);
 void rdb_module_write_double(struct rdb_writer *writer, double value);
