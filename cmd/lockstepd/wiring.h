@@ -4,7 +4,7 @@
 
 #include "cmd/lockstepd/session/sessions.h"
 
-/* `stop` is called by SHUTDOWN, and must not stop the node before it returns. NULL: out of memory. */
+/* `stop` is called by SHUTDOWN, and must not stop the node before it returns. Returns NULL if out of memory. */
 struct sessions *wiring_new(void (*stop)(void *ctx), void *ctx);
 /* Call after the loop has ended. */
 void wiring_free(struct sessions *sessions);

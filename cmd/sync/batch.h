@@ -19,7 +19,7 @@ enum change_kind {
 
 struct change_field {
     struct iovec name;
-    struct iovec value; /* iov_base NULL: there is none */
+    struct iovec value; /* iov_base is NULL if the field has no value */
 };
 
 struct change {
@@ -30,15 +30,15 @@ struct change {
     size_t place; /* private */
 };
 
-/* The value of the field with that name; iov_base NULL: there is none. */
+/* Returns the value of the field with that name. Its iov_base is NULL if there is none. */
 struct iovec fields_find(const struct change_field *fields, unsigned n, const char *name);
 
-/* All zero: empty. */
+/* A batch is empty if it is all zero. */
 struct batch {
     /* public, read only */
     struct change *changes;
     size_t n;
-    size_t bytes;   /* of keys, names and values, and 32 for each of them */
+    size_t bytes;   /* the size of all keys, names and values, plus 32 for each of them */
     char *position; /* text without blanks, which only the source understands; NULL: it has not moved */
     /* public */
     uint64_t source_ms; /* Unix time at which the source committed the newest change; 0: unknown */

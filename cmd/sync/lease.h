@@ -6,17 +6,17 @@
 #include "cmd/sync/sync.h"
 
 struct lease_ops {
-    /* Waits for the lease, for less than a second, and sets `sync->token`; 0: another copy has it. */
+    /* Waits less than a second for the lease. Sets `sync->token`, to 0 if another copy has the lease. */
     enum sync_status (*take)(void *lease, struct sync *sync);
     /* True if the lease has expired since it was taken. */
     bool (*is_lost)(void *lease);
-    /* Allowed if it is not held. If Lockstep does not answer, the next `take` tries again. */
+    /* Releases the lease, if it is held. If Lockstep does not answer, the next `take` tries again. */
     void (*release)(void *lease);
 };
 
 extern const struct lease_ops lockstep_lease;
 
-/* Borrows the settings and the keys of `sync`. NULL: memory is exhausted. */
+/* Borrows the settings and the keys of `sync`. Returns NULL if out of memory. */
 struct lease *lease_new(const struct sync *sync);
 /* The lease must have been released. */
 void lease_free(struct lease *lease);

@@ -6,7 +6,7 @@
 #include "cmd/sync/lease.h"
 #include "cmd/sync/metrics.h"
 
-/* All is borrowed. */
+/* All parts are borrowed. */
 struct loop_parts {
     const struct source_ops *source;
     const struct sink_ops *sink;
@@ -17,7 +17,7 @@ struct loop_parts {
 
 /* Checks that the connector could resume at the stored position. Changes nothing, and sets `sync->stored` (free()). */
 enum sync_status loop_check_position(struct sync *sync, const struct sink_ops *sink);
-/* Runs until a signal, the end of --once, or a failure that needs an operator. False: `sync->error` says what to do. */
+/* Runs until a signal or the end of --once. Returns false at a failure that needs an operator: see `sync->error`. */
 bool loop_run(struct sync *sync, const struct loop_parts *parts);
 
 #endif

@@ -16,9 +16,9 @@ struct sync_metrics {
     uint64_t changes, batches, errors;
 };
 
-/* Listens at --metrics. NULL: `sync->error` says why not. Borrows the settings until metrics_stop. */
+/* Listens at --metrics, or returns NULL and sets `sync->error`. Borrows the settings until metrics_stop. */
 struct metrics_server *metrics_start(struct sync *sync);
-/* These two allow NULL. */
+/* These two accept a NULL server. */
 void metrics_publish(struct metrics_server *server, const struct sync_metrics *metrics);
 void metrics_stop(struct metrics_server *server);
 

@@ -22,8 +22,7 @@ struct sync_map {
 
 struct sync_settings {
     enum sync_direction direction;
-    const char
-        *name; /* --name: of the connector, [a-z0-9_]; slot, publication, lease and position are named after it */
+    const char *name;     /* --name, in [a-z0-9_]; also names the slot, publication, lease and position */
     struct seeds seeds;   /* --addr */
     const char *state;    /* --state: begins the names of the lease and the position; default "lockstep-sync:{NAME}:" */
     const char *postgres; /* --postgres: a connection string or URI of libpq */
@@ -35,11 +34,11 @@ struct sync_settings {
     enum sync_form form;
     uint32_t ttl_s;         /* --ttl of written keys; 0: none */
     const char *prefix;     /* --prefix: the keys that are sent */
-    const char *region;     /* --region: of a merge prefix, or NULL */
+    const char *region;     /* --region: the region of a merge prefix, or NULL */
     const char *ledger;     /* --ledger: the key whose journal is sent */
     const char *skip;       /* --skip TOPIC:PARTITION:OFFSET: a record that can't be used */
     uint32_t lease_ms;      /* --lease-ms */
-    uint32_t timeout_ms;    /* --timeout-ms: of one call to any system */
+    uint32_t timeout_ms;    /* --timeout-ms: the limit for one call to any system */
     uint32_t max_lag_ms;    /* --max-lag-ms */
     uint64_t print_from;    /* --print-from; 0: not given */
     bool is_once;           /* --once: end when nothing is left to read */
@@ -51,9 +50,9 @@ struct sync_settings {
 /* Reads the command line and its --config, once in a process. Passwords and the files for TLS go into the environment.
  * Borrows `argv` for good. Returns OPTIONS_OK, or the exit code if help or a message was printed. */
 int settings_read(struct sync_settings *settings, int argc, char **argv);
-/* Such as "from-postgres". */
+/* Returns the direction's name, such as "from-postgres". */
 const char *settings_direction(enum sync_direction direction);
-/* Such as "hash". */
+/* Returns the form's name, such as "hash". */
 const char *settings_form(enum sync_form form);
 
 #endif

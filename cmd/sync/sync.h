@@ -21,7 +21,7 @@ enum sync_status {
 struct sync {
     const struct sync_settings *settings;
     uint64_t token; /* the lease's fencing token: higher than that of every earlier copy of this connector */
-    const char *lease_key, *position_key; /* in Lockstep */
+    const char *lease_key, *position_key; /* the names of these keys in Lockstep */
     bool must_reset;                      /* --reset has yet to drop the stored position */
     bool is_standby;                      /* a check prints nothing, and passes if this copy could take over */
     char *stored;                         /* during a source's check: its position; "": none; NULL: not known */
@@ -32,7 +32,7 @@ struct sync {
     uint64_t copied, to_copy; /* rows or keys of the initial copy; to_copy is an estimate, 0: unknown */
     uint64_t backlog;         /* what the source has beyond the position: bytes of WAL, records or entries */
     uint64_t split;           /* transactions that were too large for one batch */
-    uint64_t skipped;         /* see sync_skip */
+    uint64_t skipped;         /* changes that could not be applied (sync_skip) */
     uint64_t current_ms;      /* Unix time: this read has delivered all that was committed before it; 0: unknown */
     bool needs_terms;         /* set by a sink when it is opened: it stores the units and terms of entries */
     /* The source of a journal sets these for the sink. */
@@ -46,37 +46,37 @@ struct sync {
 /* Sets `sync->error`, and returns `status`. */
 enum sync_status sync_fail(struct sync *sync, enum sync_status status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* One line of the log. */
+/* Writes one line to the log. */
 void sync_log(const char *format, ...) __attribute__((format(printf, 1, 2)));
-/* Logs a warning, unless it is among the last ones. */
+/* Logs a warning, unless it repeats a recent one. */
 void sync_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Counts a change that can't be applied as it should, and logs why, at a limited rate. */
 void sync_skip(struct sync *sync, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* What a check has found, for standard output. */
+/* Prints a finding of a check to standard output. */
 void sync_print(const struct sync *sync, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* True if a signal has asked the program to end. Long calls check this, and return SYNC_AGAIN. */
 bool sync_is_stopping(void);
-/* Safe in a signal handler. */
+/* Asks the program to end. It is safe in a signal handler. */
 void sync_stop(void);
 
 struct source_ops {
     /* For --check: changes nothing, and prints to standard output what it has found and what is missing. */
     enum sync_status (*check)(struct sync *sync);
-    /* `position` NULL: there is none yet, or --reset has dropped it. Gives `*source` on success only. */
+    /* Gives `*source`, on success only. `position` is NULL if there is none yet, or --reset has dropped it. */
     enum sync_status (*open)(struct sync *sync, const char *position, void **source);
     /* Fills the empty batch with whole transactions, up to about `bytes_max`, and sets its position. Waits at most
      * `wait_ms` for the first one, and not at all for further ones. A larger transaction comes in several batches, each
      * with a position from which it can be resumed. A batch without changes may have a position. */
     enum sync_status (*read)(void *source, struct batch *batch, size_t bytes_max, unsigned wait_ms);
-    /* The destination has stored the position: the source may release what is before it. May be NULL. */
+    /* Optional. Called when the destination has stored the position, so the source may release what is before it. */
     enum sync_status (*confirm)(void *source, const char *position);
     void (*close)(void *source);
 };
 
 struct sink_ops {
     enum sync_status (*check)(struct sync *sync);
-    /* When it returns, no earlier copy can write any more. Gives `*sink`, and the stored `*position` (free(); NULL:
-     * none), on success only. May lower `*bytes_max` to what one of its transactions can take. */
+    /* Opens the sink, and fences all earlier copies. On success only, it gives `*sink` and the stored `*position`
+     * (free()), which is NULL if there is none. May lower `*bytes_max` to what one of its transactions can take. */
     enum sync_status (*open)(struct sync *sync, void **sink, char **position, size_t *bytes_max);
     /* Writes the changes and the position, which is not NULL, atomically. */
     enum sync_status (*write)(void *sink, const struct batch *batch);

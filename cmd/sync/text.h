@@ -7,9 +7,9 @@
 #include "net/resp.h"
 
 bool text_equal(struct iovec a, struct iovec b);
-/* False if iov_base is NULL. */
+/* True if the bytes equal `text`. A NULL iov_base equals no text. */
 bool text_is(struct iovec bytes, const char *text);
-/* By RFC 3629, so NUL is a character. */
+/* True if the bytes are UTF-8 by RFC 3629, in which NUL is a character. */
 bool text_is_utf8(struct iovec bytes);
 /* Appends a string in quotes. Unless `is_utf8`, each byte becomes the character of its number. */
 void text_append_json(struct resp_buffer *to, struct iovec bytes, bool is_utf8);

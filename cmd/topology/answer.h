@@ -61,12 +61,12 @@ struct answer {
     enum answer_kind kind;
     char text[ANSWER_TEXT_BYTES]; /* for the operator */
     struct address address;
-    uint64_t node, term; /* after a transfer of leadership, those of the leader; 0: not said */
+    uint64_t node, term; /* the leader and its term after a transfer of leadership; 0 if the reply has none */
 };
 
-/* `reply` is the RESP type and the text, or '!' and why there was none. */
+/* Classifies `reply`, which is the RESP type and the text, or '!' and the reason why there was no reply. */
 struct answer answer_of(const char *reply);
-/* For the text of an error reply, without the '-'. */
+/* Classifies the text of an error reply, without the '-'. */
 enum answer_kind answer_of_error(const char *text, size_t len);
 
 static inline bool answer_is_setback(enum answer_kind kind)

@@ -60,7 +60,7 @@ struct job_request {
 /* A group that a job replaces or ends. */
 struct lost_group {
     char name[NODE_GROUP_NAME_MAX];
-    char uuid[NODE_GROUP_UUID_BYTES];      /* of the lost group */
+    char uuid[NODE_GROUP_UUID_BYTES];      /* the uuid of the lost group */
     char successor[NODE_GROUP_UUID_BYTES]; /* uuid of the group that replaces it */
     char home[NODE_GROUP_NAME_MAX];
     bool is_given_up; /* `uuid` is an earlier successor, whose source was lost, too */
@@ -85,15 +85,15 @@ struct job_visit {
     struct node_set restarted;            /* restart: the nodes that run the installed program */
     uint64_t asked, asked_process;        /* restart: the node that was asked last, and its process at that time */
     struct job_attempts {
-        uint64_t state, process; /* of the node that was last asked to restart; the state is a hash of its copies */
-        uint64_t n;              /* of its processes that were asked in this state; or of failed conversions */
+        uint64_t state, process; /* the node last asked to restart: a hash of its copies, and its process */
+        uint64_t n;              /* how many of its processes were asked in this state, or conversions failed */
     } attempts;
 };
 
 /* A restart that goes host by host. It passes over all shards twice for each host (planners/rolling.c). */
 struct job_sweep {
     bool is_on;
-    char host[PLACE_HOST_BYTES];   /* "": the next one is not chosen yet */
+    char host[PLACE_HOST_BYTES];   /* the current host, or "" until the next one is chosen */
     bool awaits;                   /* this is the second pass */
     bool is_first_asked;           /* a node of the first shard restarts, and its visit is parked */
     char parked[JOB_PARKED_BYTES]; /* the visits of the other shards: " SHARD:ASKED:PROCESS:RESTARTED:RESTARTED..." */
@@ -104,7 +104,7 @@ struct job {
     char cluster[NODE_GROUP_UUID_BYTES]; /* the uuid of the group whose leader runs it */
     struct job_request request;
     char token[NODE_GROUP_UUID_BYTES];    /* a new uuid for each submission, from which those of new groups follow */
-    uint64_t timeout_ms;                  /* for each reply of a node */
+    uint64_t timeout_ms;                  /* the timeout for each reply of a node */
     struct node_set without;              /* nodes that the operator has declared lost for good */
     char without_shard[NODE_SHARD_BYTES]; /* the shard of `without`; "": the job has only one */
     enum job_state state;
@@ -117,13 +117,13 @@ struct job {
     uint64_t restarting;            /* the node that was asked to restart, and is not back; 0: none */
     struct job_visit visit;
     struct job_sweep sweep;
-    /* Of the shards that were visited */
+    /* What the job has found in the shards that it has visited */
     struct origins origins;
     bool has_region, has_merge_groups, lacks_merge_group;
 };
 
-/* True if no other job of the same runner may restart a node now. Those that can run beside a sweep work in the first
- * shard. */
+/* True if the job restarts a node, so that no other job of its runner may do so now. Jobs that can run beside a sweep
+ * work in the first shard. */
 static inline bool job_restarts_node(const struct job *job)
 {
     return job->restarting != 0 || job->sweep.is_first_asked;
@@ -131,16 +131,16 @@ static inline bool job_restarts_node(const struct job *job)
 
 /* Ends the job. No other function changes `state`. */
 void job_end(struct job *job, enum job_state state);
-/* The feature level from which the cluster stores and runs the job. */
+/* Returns the feature level from which the cluster stores and runs the job. */
 unsigned job_level(const struct job *job);
 /* True if the job works in one shard, which also runs it. The first shard runs the jobs that span all shards. */
 bool job_is_in_one_shard(const struct job *job);
 /* True if the job must delay its first change until `other` has ended. */
 bool job_yields_to(const struct job *job, const struct job *other);
 bool job_has_request(const struct job *job, const struct job_request *request);
-/* The operator has repeated the command of a running job. False: it contradicts the job, which is unchanged. */
+/* Amends a running job whose command was repeated. Returns false, and changes nothing, if the two contradict. */
 bool job_amend(struct job *job, const struct job *repeated);
-/* The job's text, or "" if that may name keys. */
+/* Returns the job's text, or "" if that may name keys. */
 const char *job_public_text(const struct job *job);
 /* The request as a command, such as "group add orders us". */
 struct job_title {

@@ -11,10 +11,10 @@
 #define PLACE_LABEL_MAX 64u
 #define PLACE_LABEL_RULE "1 to 64 letters, digits, or characters of -_.:/"
 
-/* Part of wire formats. */
+/* This struct is part of wire formats. */
 struct place {
     char host[PLACE_HOST_BYTES]; /* the option host-name, or else the host of the node's address */
-    char zone[PLACE_ZONE_BYTES]; /* "": it names none */
+    char zone[PLACE_ZONE_BYTES]; /* the node's zone, or "" if it names none */
     uint32_t pool_nodes;         /* how many nodes of the pool the host runs; 0: this node is not of the pool */
 };
 

@@ -17,7 +17,7 @@
 #define PLAN_ARGS_MAX 8u
 
 struct plan_input {
-    const struct cluster_view *view; /* of the job's shard; borrowed for the round */
+    const struct cluster_view *view; /* the view of the job's shard; borrowed for the round */
     uint64_t next_shard;             /* the next shard's number; 0: there is none */
     /* If not NULL, the job must change nothing now, or restart no node, for this reason. Borrowed. */
     const char *blocked, *restart_blocked;
@@ -51,11 +51,11 @@ struct plan {
 };
 
 void plan_begin(struct plan *plan, const struct job *job, const struct plan_input *input);
-/* False: the round is over. */
+/* Returns true if plan->action is to be sent, or false if the round is over. */
 bool plan_continue(struct plan *plan);
 /* `reply` is as for answer_of. */
 void plan_answer(struct plan *plan, const char *reply);
-/* NULL: the job's kind has no such phase. */
+/* Returns the name of the job's phase, or NULL if the job's kind has no such phase. */
 const char *plan_phase_name(const struct job *job);
 /* True if the job adds groups in this shard, or is past that. */
 bool plan_has_begun_adding(const struct job *job, uint64_t shard);

@@ -9,7 +9,7 @@
 
 #define LOOP_STALL_US 10000u
 
-/* In microseconds, since the last reset. Three maxima are kept over all iterations:
+/* Times are in microseconds, and count since the last reset. Three maxima are kept over all iterations:
  *
  *   max       from the first event of an iteration to its end
  *   max_cpu   the part of that time in which the thread ran, to within a millisecond
@@ -24,7 +24,7 @@ struct loop_metrics {
 
 struct loop_watch {
     uv_loop_t *loop;
-    int schedstat; /* < 0: the kernel has no statistics, so waiting for a core counts in max_own */
+    int schedstat; /* that descriptor; if it is negative, waiting for a core counts in max_own */
     uint64_t at_us, idle_us;
     uint64_t cpu_us, unread_us; /* CPU time as last read, and how long the iterations since then took */
     uint64_t waited_us;         /* time spent waiting for a core, as last read */
@@ -41,7 +41,7 @@ void loop_watch_iteration(struct loop_watch *watch, struct loop_metrics *also);
 void loop_watch_tick(struct loop_watch *watch);
 void loop_watch_reset(struct loop_watch *watch);
 
-/* Processor time that the calling thread has used. */
+/* Returns the CPU time that the calling thread has used. */
 uint64_t loop_watch_cpu_us(void);
 
 /* Count one iteration. `busy` is the time from its first event to its end, `cpu` the part in which the thread ran, and

@@ -41,9 +41,10 @@ struct node_sessions {
     struct observer *observer;                                             /* borrowed until node_free */
     /* Check whether this user (acl/user.h) may call the command from a script. Returns NULL, or the error text. */
     const char *(*check_user)(void *ctx, uint64_t user, const struct store_queued *call);
-    /* executor_config.compare_user */
+    /* Implements executor_config.compare_user. */
     enum executor_rules (*compare_user)(void *ctx, uint64_t user, uint16_t mark, uint64_t since_us);
-    /* Receives a member's metrics (observe/node_metrics.h) or repositories (backups/notices.h). False: malformed. */
+    /* Receives a member's metrics (observe/node_metrics.h) or repositories (backups/notices.h). Returns false if the
+     * frame is malformed. */
     bool (*figures)(void *ctx, uint64_t peer, const void *frame, size_t len);
     /* Receives a member's frame about blocked clients (links/waiter_message.h) or subscribers (subscriber_counts.h).
      * Returns false if the frame is malformed. */
@@ -67,11 +68,11 @@ enum start_error node_start(uv_loop_t *loop, struct config *config, const struct
                             const struct node_sessions *sessions, struct node **node);
 /* Notify the members that the stop which follows is part of a restart. */
 void node_announce_restart(struct node *node);
-/* Graceful stop: stop listening, finish replies, close the groups. The loop runs empty afterwards. */
+/* Stops gracefully: stops listening, finishes replies and closes the groups. The loop runs empty afterwards. */
 void node_stop(struct node *node);
 void node_free(struct node *node);
 
-/* The groups of this node; number 0 is the first group. They stay until the node stops. */
+/* These return the number of groups, and group `i`. Group 0 is the first group. Groups stay until the node stops. */
 unsigned node_groups(const struct node *node);
 struct group *node_group(struct node *node, unsigned i);
 static inline unsigned node_number_of(struct node *node, const struct group *group)
@@ -83,7 +84,7 @@ static inline unsigned node_number_of(struct node *node, const struct group *gro
     }
     return i;
 }
-/* Find a group by a command's argument, ignoring letter case. NULL: this node has no such group. */
+/* Find a group by a command's argument, ignoring letter case. Returns NULL if this node has no such group. */
 static inline struct group *node_group_named(struct node *node, struct iovec name)
 {
     for (unsigned i = 0; i < node_groups(node); i++) {
@@ -103,14 +104,14 @@ static inline unsigned node_count_groups(struct node *node, bool (*holds)(struct
     }
     return n;
 }
-/* The group that a key belongs to: where a client's command on that key is executed. */
+/* Returns the group that a key belongs to, which executes clients' commands on that key. */
 struct group *node_group_of_key(struct node *node, struct iovec key);
-/* The group that INFO, CLUSTER and LOCKSTEP commands are about. */
+/* Returns the group that INFO, CLUSTER and LOCKSTEP commands are about. */
 struct group *node_first_group(struct node *node);
 
-/* The group's newest leader that this node has known, also while none is known; 0: there was none since the start. */
+/* Returns the group's last known leader, even during an election, or 0 if this node has known none since its start. */
 uint64_t node_last_leader(struct node *node, const struct group *group);
-/* The Sentinel port of this node or another one. 0: it has none, or this node does not know it. */
+/* Returns the Sentinel port of this node or another one, or 0 if it has none or the port is unknown. */
 unsigned node_sentinel_port(struct node *node, uint64_t id);
 
 /* Send node metrics or the known repositories to all members whose version understands them. */
@@ -119,13 +120,12 @@ void node_broadcast(struct node *node, const void *frame, size_t len);
 bool node_send_waiter(struct node *node, const struct group *group, uint64_t peer, struct iovec frame);
 
 const struct memory_budget *node_budget(const struct node *node);
-/* All zeros without `tier-dir` (tier/tiering.h). */
+/* Returns the state of tiering (tier/tiering.h), which is all zeros without `tier-dir`. */
 const struct tiering *node_tiering(const struct node *node);
 struct server *node_server(struct node *node);
 struct config *node_config(struct node *node); /* CONFIG SET changes it in place; node_config_changed applies it */
 void node_config_changed(struct node *node);
-/* Takes the cluster's settings now, instead of within the next 100 ms. False: the node has yet to catch up with them.
- */
+/* Adopts the cluster's settings now instead of within 100 ms. Returns false if the node still lags behind them. */
 bool node_inherit(struct node *node);
 
 /* Returns which end of this node's link to `member`, if any, has lost its data. */
@@ -150,14 +150,14 @@ struct node_stats {
     struct restarts restarts;
 };
 void node_stats(struct node *node, struct node_stats *stats);
-/* Distinguishes this run of the node from others, which may have the same pid. Never 0. */
+/* Returns a number other than 0 that distinguishes this run of the node from others, even with the same pid. */
 static inline uint64_t node_process(const struct node_stats *stats)
 {
     return stats->start_ms + 1;
 }
-void node_stats_reset(struct node *node); /* also those of the groups */
+void node_stats_reset(struct node *node); /* resets the statistics of the groups, too */
 
-/* One log line: level 0 error .. 3 debug; a line carries time, level, node id and the first group's term. */
+/* Logs a line with the time, level, node id and first group's term. `level` ranges from 0 (error) to 3 (debug). */
 void node_log(struct node *node, int level, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
 #endif

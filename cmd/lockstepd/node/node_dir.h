@@ -13,18 +13,18 @@ struct node_dir;
 
 /* Create the directory if it is missing, lock and convert it. On failure the log says what to do and `*dir` is NULL. */
 enum start_error node_dir_open(const char *path, struct log *log, struct node_dir **dir);
-/* A directory without any group gets one for each name: the first start in a cluster with regions. Any other directory
- * stays as it is. Without names, a node has one group, whose name is "". */
+/* Creates a group for each name if the directory has none yet, as at the first start in a cluster with regions. Any
+ * other directory stays as it is. Without names, a node has one group, whose name is "". */
 enum start_error node_dir_name_groups(struct node_dir *dir, const char *const *names, unsigned n);
 
-/* The number of groups, at least 1. */
+/* Returns the number of groups, which is at least 1. */
 unsigned node_dir_groups(const struct node_dir *dir);
-/* The folder of group `i`, which may not exist yet, and the group's name. Group 0 is the first group. Both are valid
- * until node_dir_close. */
+/* These return the folder of group `i`, which may not exist yet, and the group's name. Group 0 is the first group. Both
+ * are valid until node_dir_close. */
 const char *node_dir_group(const struct node_dir *dir, unsigned i);
 const char *node_dir_name(const struct node_dir *dir, unsigned i);
-/* A folder for a new copy of a group, with a number that no group has. It is empty: what an interrupted start has left
- * there is removed. */
+/* Creates an empty folder for a new copy of a group, with a number that no group has. Removes whatever an interrupted
+ * start has left there. */
 enum start_error node_dir_make_folder(struct node_dir *dir, char *path, size_t size, unsigned *number);
 /* From now on, and after each start, the folder of this number belongs to group `i`. The old folder stays. If `i` is
  * node_dir_groups(), the node has one more group, of this name. */

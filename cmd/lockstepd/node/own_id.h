@@ -6,7 +6,7 @@
 #include "cmd/lockstepd/config/config.h"
 #include "cmd/lockstepd/node/node_dir.h"
 
-/* Leaves `config` as it is if the directory names no id. Damaged files are reported when the group opens them. */
+/* Gives such a node's `config` the directory's id, if any. Damaged files are reported when the group opens them. */
 void own_id_take(struct config *config, const struct node_dir *dir);
 
 #endif

@@ -10,7 +10,7 @@
 
 #define PLACE_RECORD_PREFIX "place-of-node-"
 
-/* `host` is that of the node's address. */
+/* Returns the place that this node's options name. `host` is the host of the node's address. */
 static inline struct place place_own(const struct config *config, const char *host)
 {
     struct place place = {.pool_nodes = config->pool != NULL ? config->pool_nodes : 0};
@@ -20,11 +20,11 @@ static inline struct place place_own(const struct config *config, const char *ho
     return place;
 }
 
-/* `first` is the node's first group. */
+/* Returns the place of a member. `first` is the node's first group. */
 struct place place_of(struct group *first, const struct replica_server *member);
-/* The same for the member `id`, whose address has `host`. */
+/* Like place_of, for the member `id`, whose address has `host`. */
 struct place place_of_id(struct group *first, uint64_t id, const char *host);
-/* Call it periodically, while the group is current. */
+/* Records this node's place in the settings. Call it periodically, while the group is current. */
 void place_publish(struct group *first, const struct config *config);
 
 #endif

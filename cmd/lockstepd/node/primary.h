@@ -5,8 +5,8 @@
 
 #include "cmd/lockstepd/node/members.h"
 
-/* During an election, a question for the primary waits this long for the result. Many clients ask only once, or
- * seldom, and would stay with the dead leader. It is below the shortest usual timeout of clients, 1 s. */
+/* During an election, a query for the primary waits this long for the result. Many clients ask only once, or seldom,
+ * and would stay with the dead leader. It is below the shortest usual timeout of clients, 1 s. */
 #define PRIMARY_WAIT_MS_MAX 900u
 
 enum primary_state {
@@ -16,32 +16,32 @@ enum primary_state {
 };
 enum primary_state primary_state_of(struct group *group);
 
-/* The group whose leader CLUSTER, ROLE and INFO name: the merge group of this node's region, which serves its clients
- * without any other region. If there is none, the first group. */
+/* Returns the group whose leader CLUSTER, ROLE and INFO name. That is the merge group of this node's region, which
+ * serves its clients without any other region, or else the first group. */
 struct group *primary_group(struct node *node);
 /* Like members_get_in, for primary_group. For a merge group it lists only the members in this node's region, since the
  * others would send a client to their own primary. */
 unsigned primary_members(struct node *node, struct replica_info *info, struct member members[REPLICA_SERVERS_MAX]);
-/* The primary among primary_members. All zero: this node knows no members. */
+/* Returns the primary among primary_members, or zeros if this node knows no members. */
 struct member primary_member(struct node *node);
 /* True if this node knows the leader of primary_group. */
 bool primary_is_known(struct node *node);
 
-/* This node's region, or the whole cluster if it has no regions. */
+/* A view of this node's region, or of the whole cluster if it has no regions. */
 struct primary_view {
-    struct group *group; /* its merge group, or else one whose home it is, or else the first group */
+    struct group *group; /* the region's merge group, else a group with its home there, else the first group */
     enum primary_state state;
     uint64_t term;
-    struct member members[REPLICA_SERVERS_MAX]; /* of the region; one of them is `primary`, unless there is none */
+    struct member members[REPLICA_SERVERS_MAX]; /* the region's members; if there are any, one is `primary` */
     unsigned n;
 };
-/* The primary is the group's leader, or during an election the last one. If that is in another region, it is the first
- * member of this region that is linked. */
+/* Fills in the view. Its primary is the group's leader, or during an election the last one. If that node is in another
+ * region, the primary is the first linked member of this region. */
 void primary_view_take(struct node *node, struct primary_view *view);
-/* NULL: this node knows no members. */
+/* Returns the view's primary, or NULL if this node knows no members. */
 const struct member *primary_of(const struct primary_view *view);
 
-/* True if the view has a primary, and this node. */
+/* True if the view has a primary and includes this node. */
 bool primary_view_has_self(const struct primary_view *view);
 
 /* True if this node calls itself `master`. Every node with `standalone yes` does (but see node/replica_readers.h), and

@@ -23,10 +23,10 @@ struct replica_readers {
     } slots[READERS_SLOTS];
 };
 
-/* `peer_name` is "HOST:PORT" of a connection. The caller sends `frame` to the other members. */
+/* Adds the host of `peer_name`, a connection's "HOST:PORT". The caller sends `frame` to the other members. */
 void readers_add(struct replica_readers *readers, const char *peer_name, uint64_t now_ms,
                  uint8_t frame[READERS_FRAME_BYTES]);
-/* False: the frame is malformed. */
+/* Adds the host in another member's frame. Returns false if the frame is malformed. */
 bool readers_receive(struct replica_readers *readers, const void *frame, size_t len, uint64_t now_ms);
 bool readers_have(const struct replica_readers *readers, const char *peer_name, uint64_t now_ms);
 

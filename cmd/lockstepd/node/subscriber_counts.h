@@ -20,40 +20,39 @@
 
 struct subscriber_counts;
 
-/* Send a frame to a peer. False: it is not connected, or its version lacks this channel. A sent frame may be lost. */
+/* Sends a frame, which may be lost. Returns false if the peer is not connected, or its version lacks this channel. */
 typedef bool subscriber_counts_send_cb(void *ctx, uint64_t peer, struct iovec frame);
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct subscriber_counts *subscriber_counts_new(subscriber_counts_send_cb *send, void *ctx);
 void subscriber_counts_free(struct subscriber_counts *census);
 
-/* One more client of this node subscribes. False: out of memory. */
+/* Counts one more subscriber at this node. Returns false if out of memory. */
 bool subscriber_counts_add(struct subscriber_counts *census, unsigned kind, struct iovec name);
 void subscriber_counts_remove(struct subscriber_counts *census, unsigned kind, struct iovec name);
-/* A frame of SUBSCRIBERS_CHANNEL. False: it is malformed. */
+/* Handles a frame of SUBSCRIBERS_CHANNEL. Returns false if it is malformed. */
 bool subscriber_counts_receive(struct subscriber_counts *census, uint64_t peer, const void *frame, size_t len);
 void subscriber_counts_linked(struct subscriber_counts *census, uint64_t peer, bool connected);
 /* Call it every second. */
 void subscriber_counts_tick(struct subscriber_counts *census);
-/* Send the frames that are due. Call it after any function above. True: call it again in the next loop iteration. */
+/* Sends due frames. Call it after any function above, and again in the next loop iteration if it returns true. */
 bool subscriber_counts_work(struct subscriber_counts *census);
 
-/* All channels and patterns that have a subscriber in the cluster. Borrowed. */
+/* Returns all channels and patterns that have a subscriber in the cluster. The result is borrowed. */
 const struct interests *subscriber_counts_topics(const struct subscriber_counts *census);
-/* The number of subscribers of a topic from subscriber_counts_topics; 0 for NULL. */
+/* Returns the number of subscribers of a topic from subscriber_counts_topics, or 0 if `topic` is NULL. */
 uint64_t subscriber_counts_of(const struct topic *topic);
 
 /* --- For choosing the peers that get a message -------------------------------------------------------------------- */
 
-/* The peer to which an interest of subscriber_counts_topics belongs. 0: this node, or a peer whose counts were dropped.
- */
+/* Returns the peer that has this interest of subscriber_counts_topics, or 0 for this node and for dropped counts. */
 uint64_t subscriber_counts_peer_of(const struct subscriber_counts *census, const struct interest *interest);
-/* After subscriber_counts_work: the number of the frame with which this node has reported all of its topics. 0: it has
- * not. */
+/* Returns the number of the frame with which this node has reported all of its topics, or 0 if it has not done so yet.
+ * Call it after subscriber_counts_work. */
 uint64_t subscriber_counts_reported(const struct subscriber_counts *census);
 /* True if this node has received everything that the peer has reported up to the frame with this number. */
 bool subscriber_counts_has_report(struct subscriber_counts *census, uint64_t peer, uint64_t frame);
-/* A counter that grows whenever subscriber_counts_has_report may have become false for some peer. */
+/* Returns a counter that grows whenever subscriber_counts_has_report may have become false for some peer. */
 uint64_t subscriber_counts_losses(const struct subscriber_counts *census);
 
 /* --- Questions ---------------------------------------------------------------------------------------------------- */

@@ -11,13 +11,13 @@
 struct sync_request {
     const char *option;    /* the prefix of error messages */
     const char *address;   /* HOST:PORT */
-    struct tls_keys *keys; /* NULL: without TLS */
+    struct tls_keys *keys; /* the keys for TLS, or NULL for a plain connection */
     bool plain_too;        /* ask again without TLS if the node does not speak it */
     struct iovec request;
     bool (*is_complete)(const char *reply, size_t len);
 };
 
-/* Returns the length of the reply, which a NUL follows. 0: `error` (CONFIG_ERROR_MAX bytes) says why there is none. */
+/* Returns the length of the reply, which a NUL follows, or 0 with the reason in `error` (CONFIG_ERROR_MAX bytes). */
 size_t sync_request_send(const struct sync_request *question, char *reply, size_t capacity, char *error);
 /* Writes the error for a reply that is not understood. */
 void sync_request_fail(const struct sync_request *question, const char *reply, char *error);

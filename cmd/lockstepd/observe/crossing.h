@@ -26,7 +26,8 @@ static inline void crossing_tick(struct crossing_window *window, struct crossing
     window->oldest = (window->oldest + 1) % CROSSING_WINDOW_S;
 }
 
-/* A request counts for `all` when it begins, and for `crossing` when it ends, which may be in a later window. */
+/* Returns the counts of the last minute. A request counts for `all` when it begins, and for `crossing` when it ends,
+ * which may be in a later window. */
 static inline struct crossing_counts crossing_recent(const struct crossing_window *window,
                                                      struct crossing_counts totals)
 {
@@ -42,7 +43,7 @@ struct crossing_lock {
     uint64_t since_ms;
 };
 
-/* Whole seconds since the first call that has seen this batch; 0 for NULL. Call it at least every second. */
+/* Returns the whole seconds since a call first saw this batch, or 0 for NULL. Call it at least every second. */
 static inline uint64_t crossing_lock_age_s(struct crossing_lock *lock, const struct store_prepared *batch,
                                            uint64_t now_ms)
 {

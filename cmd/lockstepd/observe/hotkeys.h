@@ -16,7 +16,7 @@ struct hotkey {
     struct iovec name;
 };
 
-/* All zero: empty. */
+/* The table is empty if it is all zero. */
 struct hotkeys {
     /* public, read only: in no order until hotkeys_sort */
     unsigned n;
@@ -25,9 +25,9 @@ struct hotkeys {
     uint64_t hashes[HOTKEYS_TRACKED];
 };
 
-/* Without memory for the name the key is not added. */
+/* Adds `weight` to a key. A new key is skipped if there is no memory for its name. */
 void hotkeys_add(struct hotkeys *hotkeys, struct iovec name, uint64_t weight);
-/* The heaviest first. */
+/* Sorts the keys by descending weight. */
 void hotkeys_sort(struct hotkeys *hotkeys);
 void hotkeys_clear(struct hotkeys *hotkeys);
 

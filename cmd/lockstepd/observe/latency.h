@@ -34,7 +34,7 @@ extern const char *const latency_event_names[LATENCY_EVENTS_N];
 #define LATENCY_SAMPLES 160u
 
 struct latency_sample {
-    uint64_t time_s, ms; /* the longest of that second */
+    uint64_t time_s, ms; /* `ms` is the longest latency in the second `time_s` */
 };
 
 struct latency_series {
@@ -43,14 +43,14 @@ struct latency_series {
     uint64_t max_ms; /* since the last reset */
 };
 
-/* All zero: nothing has happened. */
+/* Starts as zeros. */
 struct latency {
-    uint64_t threshold_ms; /* public: shorter samples are not kept. 0: none are */
+    uint64_t threshold_ms; /* public: shorter samples are not kept; 0 turns sampling off */
     struct latency_series events[LATENCY_EVENTS_N];
 };
 
 void latency_add(struct latency *latency, enum latency_event event, uint64_t time_s, uint64_t us);
-/* The i-th sample, from the oldest on; i < history->n. */
+/* Returns sample `i`, counted from the oldest. `i` must be below history->n. */
 const struct latency_sample *latency_at(const struct latency_series *history, unsigned i);
 
 #endif

@@ -27,18 +27,18 @@
 struct store_request;
 
 struct sampler_sample {
-    struct trace trace; /* first. Its `since_ns` is when the request has ended */
+    struct trace trace; /* must be first. Its `since_ns` is when the request has ended */
     struct latency_sampler *sampler;
     uint64_t ns;
     uint32_t weight; /* the requests that it stands for */
     bool is_write, has_key;
     const char *command; /* static */
-    size_t key_len;      /* of the first key; `key` may have only its beginning */
+    size_t key_len;      /* the length of the first key; `key` may hold only its beginning */
     char key[SAMPLER_KEY_BYTES];
     char client[64];
 };
 
-/* The inclusive upper bounds. The last one is UINT64_MAX. */
+/* The inclusive upper bounds of the histograms' buckets. The last one is UINT64_MAX. */
 extern const uint64_t sampler_bounds_ns[SAMPLER_BUCKETS];
 
 struct sampler_histogram {
@@ -63,24 +63,24 @@ struct sampler_minute {
 
 struct latency_sampler {
     /* public */
-    struct trace *current; /* of the request that is being routed; NULL: it has none */
-    struct list lingering; /* for trace_start */
+    struct trace *current; /* the trace of the request that is being routed, or NULL */
+    struct list lingering; /* the traces that await a report after their end (trace.h) */
     /* public, read only */
-    uint64_t read_us, write_us;   /* in the last period, 99 % of the requests took less; 0: there were none */
-    struct hotkeys keys;          /* of the last minute, the heaviest first; the weight is a number of requests */
-    struct sampler_kind kinds[2]; /* by `is_write` */
+    uint64_t read_us, write_us;   /* the 99th percentiles of the last period, or 0 without requests */
+    struct hotkeys keys;          /* the last minute's hot keys, sorted; a weight counts requests */
+    struct sampler_kind kinds[2]; /* indexed by `is_write` */
     struct sampler_second last_second;
     struct sampler_minute minutes[SAMPLER_MINUTES]; /* a ring */
     uint32_t block;                                 /* one of so many requests is sampled */
     /* private */
     uint32_t left, rest; /* requests before the next sample, and after it in its block */
-    uint32_t seen;       /* sampled in this second */
-    unsigned minute;     /* in `minutes` */
+    uint32_t seen;       /* the requests that were sampled in this second */
+    unsigned minute;     /* the current index in `minutes` */
     uint64_t random, seconds;
     struct sampler_sample *spare;
     struct sampler_second this_second;
-    struct meter_row reads, writes; /* of the period that has begun */
-    struct hotkeys newer;           /* the hot keys of the minute that has begun */
+    struct meter_row reads, writes; /* the latencies of the current period */
+    struct hotkeys newer;           /* the hot keys of the current minute */
 };
 
 void sampler_init(struct latency_sampler *sampler);

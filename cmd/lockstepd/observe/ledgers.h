@@ -21,15 +21,15 @@ struct ledgers_report {
     struct ledger_name largest;
     uint64_t largest_bytes;
     bool largest_keeps;
-    uint64_t n_unarchived; /* with KEEP and entries, but neither a consumer nor NOARCHIVE */
+    uint64_t n_unarchived; /* ledgers with KEEP and entries, but neither a consumer nor NOARCHIVE */
     struct ledger_name unarchived;
     uint64_t n_suspended;
     struct ledger_name suspended;
-    uint64_t lag_ms, lag_entries; /* of the consumer with the oldest entry that is not acknowledged */
+    uint64_t lag_ms, lag_entries; /* the lag of the consumer with the oldest unacknowledged entry */
     struct ledger_name lagging;
     char consumer[LEDGERS_NAME_BYTES];
     uint64_t growth;     /* bytes per second, over the last 5 to 10 minutes */
-    uint64_t room_bytes; /* free, or of keys that can be evicted */
+    uint64_t room_bytes; /* memory that is free, or used by evictable keys */
     uint64_t full_s;     /* seconds until room_bytes is used up, or LEDGERS_NEVER */
     bool is_full;        /* memory is full, and ledgers are a major cause */
 };
@@ -47,8 +47,8 @@ struct ledgers_scan {
 };
 
 struct ledgers_moment {
-    uint64_t steady_ms, wall_ms; /* of a monotonic clock, not 0; since 1970 */
-    uint64_t limit_bytes;        /* of store_memory; 0: none */
+    uint64_t steady_ms, wall_ms; /* a monotonic time, never 0, and the Unix time */
+    uint64_t limit_bytes;        /* the limit of store_memory, or 0 if there is none */
     enum store_policy policy;
 };
 

@@ -11,12 +11,12 @@
 #define NODE_METRICS(X)                                                                                                \
     X(NODE_METRIC_VERSION, "version") /* 1002003 is 1.2.3 */                                                           \
     X(NODE_METRIC_UPTIME, "uptime_s")                                                                                  \
-    X(NODE_METRIC_HEALTH_PORT, "health_port") /* 0: it has none */                                                     \
-    X(NODE_METRIC_HEALTH_HTTPS, "https")      /* 1: that port speaks HTTPS */                                          \
+    X(NODE_METRIC_HEALTH_PORT, "health_port") /* 0 if the node has none */                                             \
+    X(NODE_METRIC_HEALTH_HTTPS, "https")      /* 1 if that port speaks HTTPS */                                        \
     X(NODE_METRIC_CLIENTS, "clients")                                                                                  \
-    X(NODE_METRIC_REQUESTS, "requests")         /* of clients, in the last second */                                   \
-    X(NODE_METRIC_FAILED, "failed")             /* of these requests, those that failed by the cluster's fault */      \
-    X(NODE_METRIC_READ_US, "read_us")           /* 99 % of the reads of 10 seconds took less; 0: there were none */    \
+    X(NODE_METRIC_REQUESTS, "requests")         /* client requests in the last second */                               \
+    X(NODE_METRIC_FAILED, "failed")             /* those requests that failed by the cluster's fault */                \
+    X(NODE_METRIC_READ_US, "read_us")           /* p99 of the reads of 10 seconds, or 0 without reads */               \
     X(NODE_METRIC_WRITE_US, "write_us")         /* the same for writes */                                              \
     X(NODE_METRIC_BUSY, "busy")                 /* CPU time in the last second, in thousandths */                      \
     X(NODE_METRIC_MEMORY, "memory")             /* bytes of data, as maxmemory counts them */                          \
@@ -56,7 +56,7 @@
     X(NODE_METRIC_HITS_200, "hits_200")                                                                                \
     X(NODE_METRIC_HITS_283, "hits_283")                                                                                \
     X(NODE_METRIC_HITS_400, "hits_400")                                                                                \
-    X(NODE_METRIC_DAMAGED_FILES, "damaged_files") /* found since its start */                                          \
+    X(NODE_METRIC_DAMAGED_FILES, "damaged_files") /* files found damaged since its start */                            \
     X(NODE_METRIC_RECENT_REPAIRS, "recent_repairs")                                                                    \
     X(NODE_METRIC_SCRUB_AGE_S, "scrub_age_s")                                                                          \
     X(NODE_METRIC_REPAIR, "repair")               /* the highest enum replica_repair_state of its groups */            \
@@ -69,7 +69,7 @@
     X(NODE_METRIC_TIER_USED, "tier_used")                                                                              \
     X(NODE_METRIC_COLD_KEYS, "cold_keys")                                                                              \
     X(NODE_METRIC_COLD_BYTES, "cold_bytes")                                                                            \
-    X(NODE_METRIC_LOOKUPS, "lookups") /* of values, with tiering, in the last second */                                \
+    X(NODE_METRIC_LOOKUPS, "lookups") /* lookups of values in the last second, with tiering */                         \
     X(NODE_METRIC_COLD_LOOKUPS, "cold_lookups")                                                                        \
     X(NODE_METRIC_TIER_READ_US, "tier_read_us")
 
@@ -105,7 +105,7 @@ enum trouble {
 
 #define NODE_METRIC_UNKNOWN UINT64_MAX
 
-/* Stands for a group's name, since nodes may have their groups in different orders. */
+/* Returns a code for a group's name, since nodes may have their groups in different orders. */
 uint64_t node_metrics_group_code(const char *name);
 
 /* Frames between nodes. */
@@ -113,7 +113,7 @@ uint64_t node_metrics_group_code(const char *name);
 #define NODE_METRICS_FRAME_BYTES (8u + 8u * NODE_METRICS_N)
 
 void node_metrics_encode(const uint64_t figures[NODE_METRICS_N], uint8_t frame[NODE_METRICS_FRAME_BYTES]);
-/* Metrics that the sender's version does not have become NODE_METRIC_UNKNOWN. False: the frame is malformed. */
+/* Returns false if the frame is malformed. Metrics that the sender's version lacks become NODE_METRIC_UNKNOWN. */
 bool node_metrics_decode(const void *frame, size_t len, uint64_t figures[NODE_METRICS_N]);
 
 #endif

@@ -21,8 +21,8 @@ struct observer {
     struct latency_sampler sampler;
     struct crossing_window crossing;
     struct crossing_lock locks[CROSSING_GROUPS_MAX];
-    struct recent pipeline_waits, pipeline_wait_us; /* of struct router_stats */
-    struct recent cross_script_us;                  /* of struct executor_stats */
+    struct recent pipeline_waits, pipeline_wait_us; /* the growth of these counters of struct router_stats */
+    struct recent cross_script_us;                  /* the growth of this counter of struct executor_stats */
     struct store_forecast peer_forecast;            /* the sum of what the other nodes of the shard have reported */
 };
 

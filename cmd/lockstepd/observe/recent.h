@@ -14,7 +14,7 @@ struct recent {
     unsigned oldest;
 };
 
-/* Call it every second. A total that has fallen was reset. */
+/* Call it every second. If `total` has fallen, the counter is taken to have been reset. */
 static inline void recent_tick(struct recent *recent, uint64_t total)
 {
     const uint64_t growth = total >= recent->total ? total - recent->total : total;

@@ -17,19 +17,19 @@ struct slowlog_entry {
     struct slowlog_entry *older;
     uint64_t id, time_s;
     uint64_t amount;      /* microseconds, or bytes */
-    char *address, *name; /* of the client, in the same block */
+    char *address, *name; /* the client's address and name, in the same allocation */
     unsigned argc;
-    struct iovec argv[]; /* the bytes are in the same block */
+    struct iovec argv[]; /* the bytes are in the same allocation */
 };
 
-/* All zero: empty. */
+/* The log is empty if it is all zero. */
 struct slowlog {
     struct slowlog_entry *newest; /* public, read only */
     unsigned n;
     uint64_t next_id;
 };
 
-/* What `argv` and the texts point to is copied. Without memory for it nothing is kept. */
+/* Adds an entry with copies of the arguments and texts. If memory is exhausted, nothing is added. */
 void slowlog_add(struct slowlog *log, const struct slowlog_entry *call, const struct iovec *argv, uint64_t max);
 /* Drop the oldest entries until at most `max` are left. */
 void slowlog_trim(struct slowlog *log, uint64_t max);

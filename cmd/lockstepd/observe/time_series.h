@@ -26,13 +26,13 @@
 #define TIME_SERIES_METRIC(figure, how) +1
 #define TIME_SERIES_METRICS_N (0 TIME_SERIES_METRICS(TIME_SERIES_METRIC))
 
-/* All zero: empty. */
+/* The series is empty if it is all zero. */
 struct time_series {
-    unsigned n; /* public, read only: of points so far, at most TIME_SERIES_POINTS */
+    unsigned n; /* public, read only: the number of points so far, at most TIME_SERIES_POINTS */
     /* private */
     uint64_t points[TIME_SERIES_POINTS][TIME_SERIES_METRICS_N];
     unsigned next;
-    uint64_t sums[TIME_SERIES_METRICS_N]; /* of the unfinished point */
+    uint64_t sums[TIME_SERIES_METRICS_N]; /* the values of the unfinished point */
     unsigned seconds;                     /* how many seconds the unfinished point covers */
 };
 
@@ -42,9 +42,9 @@ void time_series_add(struct time_series *series, const uint64_t figures[NODE_MET
 /* Finish a point; call it every ten seconds. If time_series_add was not called since the last point, this one is a gap.
  */
 void time_series_end_point(struct time_series *series);
-/* Point `i` of TIME_SERIES_POINTS, from the oldest on. NODE_METRIC_UNKNOWN: a gap. */
+/* Returns point `i` of TIME_SERIES_POINTS, counted from the oldest, or NODE_METRIC_UNKNOWN for a gap. */
 uint64_t time_series_at(const struct time_series *series, unsigned figure, unsigned i);
-/* The newest point. NODE_METRIC_UNKNOWN: a gap, or the series does not include this metric. */
+/* Returns the newest point, or NODE_METRIC_UNKNOWN if that is a gap or the series lacks this metric. */
 uint64_t time_series_last(const struct time_series *series, enum node_metric figure);
 
 #endif

@@ -15,7 +15,7 @@
 
 #include "net/list.h"
 
-/* The order is that in reports. */
+/* Reports list the phases in this order. */
 enum phase {
     PHASE_QUEUE,
     PHASE_FORWARDING,
@@ -38,7 +38,7 @@ struct trace_report {
 /* Embedded by its owner, who keeps it until `done` is called. */
 struct trace {
     /* public, read only */
-    uint64_t ns[PHASES]; /* complete in `done` */
+    uint64_t ns[PHASES]; /* the time in each phase; complete when `done` is called */
     enum phase phase;
     uint64_t since_ns; /* when that phase began, by uv_hrtime */
     bool awaits_report;
@@ -52,10 +52,10 @@ struct trace {
     bool is_overdue;
 };
 
-/* Starts in PHASE_QUEUE. `lingering` is the list for traces_expire; NULL if the trace will await no report. `done` may
- * be NULL then, too. */
+/* Starts a trace in PHASE_QUEUE. `lingering` is the list for traces_expire. If the trace will await no report,
+ * `lingering` and `done` may be NULL. */
 void trace_start(struct trace *trace, struct list *lingering, void (*done)(struct trace *trace));
-/* The request has its reply. Calls `done`, now or later. */
+/* Call it when the request has its reply. Calls `done`, now or later. */
 void trace_end(struct trace *trace);
 /* Like trace_end, for a request that did not wait for anything. */
 void trace_end_immediate(struct trace *trace);
@@ -63,7 +63,7 @@ void trace_end_immediate(struct trace *trace);
 void trace_switch(struct trace *trace, enum phase phase);
 /* Like trace_switch, at an instant in the past. An instant before `since_ns` counts as `since_ns`. */
 void trace_switch_at(struct trace *trace, enum phase phase, uint64_t at_ns);
-/* As trace_switch. `trace` NULL: the request is not sampled. */
+/* Like trace_switch, but does nothing if `trace` is NULL, as it is for a request that is not sampled. */
 static inline void trace_enter(struct trace *trace, enum phase phase)
 {
     if (__builtin_expect(trace != NULL, 0)) {
@@ -71,19 +71,19 @@ static inline void trace_enter(struct trace *trace, enum phase phase)
     }
 }
 
-/* Move the trace to a list of whoever has the request, or with NULL out of it. It then awaits no report. */
+/* Moves the trace to the list of whoever has the request, or out of its list if `list` is NULL. It awaits no report. */
 void trace_enlist(struct trace *trace, struct list *list, uint64_t number);
 /* The request was forwarded, and a report with this number is expected. */
 void trace_await(struct trace *trace, struct list *awaiting, uint64_t number);
 
-/* The report of a trace that is done. */
+/* Returns the report of a trace that is done. */
 struct trace_report trace_report_of(const struct trace *trace);
 /* Give a report to the first trace that awaits this number, if there is one. Any durations are safe. */
 void traces_take_report(struct list *awaiting, uint64_t number, const struct trace_report *report);
-/* No reports will come any more. Empties the list. */
+/* Call it when no more reports will come. Empties the list. */
 void traces_abandon(struct list *awaiting);
-/* Several requests are executed as one. Empties the list, and gives a trace that
- * reports to all of them and frees itself after trace_end. NULL: the list is empty, or out of memory. */
+/* Call it when several requests are executed as one. Empties the list, and gives a trace that reports to all of them
+ * and frees itself after trace_end. Returns NULL if the list is empty or memory is exhausted. */
 struct trace *traces_share(struct list *awaiting);
 /* Call it every second. */
 void traces_expire(struct list *lingering);

@@ -21,12 +21,12 @@ struct token_bucket {
 
 struct user_usage {
     /* public */
-    uint64_t requests;             /* that its clients have sent to this node since they logged in */
+    uint64_t requests;             /* requests that its clients have sent to this node since they logged in */
     uint64_t cpu_ns;               /* execution time of its commands, sampled as for INFO commandstats (meter.h) */
     uint64_t throttled_ms;         /* how long its connections have waited for its rate limit, summed over them */
-    uint64_t rejected_connections; /* refused because of its connection limit */
-    uint32_t connections;          /* logged in now */
-    uint32_t connections_max, requests_max; /* of `per-user-limits`; requests per second. 0: no limit */
+    uint64_t rejected_connections; /* connections refused because of its connection limit */
+    uint32_t connections;          /* connections that are logged in now */
+    uint32_t connections_max, requests_max; /* its `per-user-limits`, or 0 for none; requests are per second */
     struct token_bucket bucket;
     /* public, read only */
     uint64_t id; /* acl_user.id; 0 in the row `nobody` */
@@ -47,9 +47,9 @@ struct user_usages {
 void user_usages_init(struct user_usages *usages);
 void user_usages_fini(struct user_usages *usages);
 
-/* NULL: the user has no row. */
+/* Returns the user's row, or NULL if it has none. */
 struct user_usage *user_usages_find(const struct user_usages *usages, uint64_t id);
-/* Finds or adds the row of a user. NULL: out of memory. */
+/* Finds or adds the row of a user. Returns NULL if out of memory. */
 struct user_usage *user_usages_get(struct user_usages *usages, uint64_t id, const char *name);
 /* Frees a row that has no connections. */
 void user_usages_remove(struct user_usages *usages, struct user_usage *row);

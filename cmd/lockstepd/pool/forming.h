@@ -1,4 +1,4 @@
-/* A new shard from the pool, one at a time. A setting of the first shard names the chosen nodes:
+/* Forms new shards from the pool, one at a time. A setting of the first shard names the chosen nodes:
  *
  *   stored --> each node gets POOL_FOUND --> all answer as members --> listed as a shard --> the setting is removed
  *
@@ -19,18 +19,18 @@ struct forming {
     char members[POOL_MEMBERS_BYTES];
 };
 
-/* False: no shard is being founded. */
+/* Reads the setting. Returns false if no shard is being founded. */
 bool forming_read(struct group *first, struct forming *forming);
 /* Submits the setting, unless there is one. */
 void forming_store(struct group *first, const struct forming *forming);
-/* The id that the node at this address gets in the shard that is being founded; 0: none. */
+/* Returns the id that the node at this address gets in the shard that is being founded, or 0 if it gets none. */
 uint32_t forming_id_of(struct group *first, const struct config_member *address);
-/* The same nodes may found several shards, one after the other. This makes their uuids differ. */
+/* Returns a salt that makes the uuids differ if the same nodes found several shards, one after the other. */
 uint64_t forming_salt(const struct forming *forming);
 
 /* Starts as zeros. */
 struct forming_request {
-    bool is_open; /* at the balancer */
+    bool is_open; /* a request to add the shard is pending at the balancer */
     char error[200];
 };
 void forming_tick(struct gate *gate, struct balancer *balancer, struct forming_request *request);

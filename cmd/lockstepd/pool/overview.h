@@ -14,10 +14,10 @@ struct pool_overview {
     struct gate *gate;
     struct roster roster;
     struct pool_poll poll;
-    char waits[400]; /* why a member that must move can't; "": there is none */
+    char waits[400]; /* why a member that must move can't, or "" if there is no such member */
 };
 
-/* The shard whose configuration has, or is about to have, a node at this address. NULL: there is none. */
+/* Returns the report of the shard that has, or is about to have, a member at this address, or NULL if none has. */
 const struct pool_poll_report *pool_overview_claimant(const struct pool_overview *o,
                                                       const struct config_member *address);
 /* What has become of a member that has no leader. */
@@ -29,8 +29,8 @@ enum pool_membership {
 enum pool_membership pool_overview_membership(const struct pool_overview *o, const struct pool_notice *notice);
 /* Keeps the nodes in the roster that are copying a shard: they are silent, and have not recorded their places. */
 void pool_overview_keep_arriving(struct pool_overview *o);
-/* Gives the input (free). The owner of a node that waits is its struct roster_node, until the roster changes. NULL: out
- * of memory, or there are too many hosts. */
+/* Gives the planner's input, for free(). The `owner` of a waiting node is its struct roster_node, until the roster
+ * changes. Returns NULL if memory is exhausted or there are too many hosts. */
 struct fleet *pool_overview_fleet(const struct pool_overview *o);
 void pool_overview_write(const struct pool_overview *o, const struct fleet *fleet, struct resp_buffer *out);
 

@@ -10,7 +10,7 @@
 
 struct pool;
 
-/* Needs the gate. Attaches itself to the node's shards, which free it. NULL: out of memory. */
+/* Creates the pool, or returns NULL if out of memory. It needs the gate. The node's shards free the pool. */
 struct pool *pool_attach(struct sessions *sessions);
 /* Implements node_sessions.query for the pool's messages. Returns 0 for others, or if `pool` is NULL. */
 size_t pool_query(struct pool *pool, const void *frame, size_t len, const struct tls *tls, void *answer);

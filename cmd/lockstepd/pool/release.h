@@ -26,7 +26,7 @@ struct pool_release {
 const char *pool_release_tick(struct pool_release *release, struct node *node, uint64_t now_ms);
 /* Waits for the thread. */
 void pool_release_stop(struct pool_release *release);
-/* The members of the first shard as this node knows them, the leader first. */
+/* Writes the members of the first shard as this node knows them, the leader first. */
 void pool_list_first_shard(struct node *node, char members[POOL_MEMBERS_BYTES]);
 
 #endif

@@ -18,7 +18,7 @@ struct router_queue;
 /* Embedded in a request. Starts as zeros. */
 struct router_hold {
     /* private */
-    struct key_holder holder; /* first */
+    struct key_holder holder; /* must be first */
     uint64_t until_ms;
     uint64_t queue_id;
 };

@@ -17,7 +17,7 @@ struct destination {
 struct destination_keys {
     struct node *node;
     bool wants_rules;    /* also compute `merge` and `lack_regional` */
-    struct group *group; /* NULL: there is no key */
+    struct group *group; /* the keys' group, or NULL if there is no key */
     bool are_spread;     /* the keys are in several groups */
     bool merge;          /* some key has a merge prefix */
     bool lack_regional;  /* some key has a merge prefix without the option regional */
@@ -25,12 +25,12 @@ struct destination_keys {
 void destination_add_key(struct destination_keys *keys, struct iovec key);
 /* Adds the keys of a command or a transaction, except watched keys. The caller has checked the arities. */
 void destination_add_request(struct destination_keys *keys, const struct store_request *request);
-/* The error for keys of several groups. Until this region's merge group has caught up after a start, the node may know
- * only some of the merge prefixes: then the client is told to retry. */
+/* Returns the error for keys of several groups. Until this region's merge group has caught up after a start, the node
+ * may know only some of the merge prefixes: then the client is told to retry. */
 const char *destination_spread_error(struct node *node);
 
-/* Groups in an order that is the same on all nodes with the same groups: the first group, then the others by name, then
- * the merge group of the node's region, then the other merge groups. Cursors of SCAN have this position. */
+/* These map between groups and positions. The order is the same on all nodes with the same groups: the first group, the
+ * others by name, the merge group of the node's region, and the other merge groups. SCAN cursors hold a position. */
 struct group *destination_group_at(struct node *node, unsigned position);
 unsigned destination_position_of(struct node *node, struct group *group);
 

@@ -17,7 +17,7 @@ struct node_health {
     uint64_t progress; /* the value in its last answer to a probe */
     uint64_t avoid_until_ms;
     uint32_t stalled_ms;
-    bool is_slow;      /* by its own last probe */
+    bool is_slow;      /* the node has called itself slow in its last probe */
     bool has_advanced; /* `progress` has changed since the last probe */
 };
 
@@ -25,14 +25,14 @@ struct node_health {
 
 struct recent_slot {
     uint16_t slot;
-    uint16_t credit; /* so many other slots must come to replace it; 0: the place is free */
+    uint16_t credit; /* how many uses of other slots it takes to evict this one; 0 if the entry is free */
 };
 
 /* Slot owners and node health for the groups of one name. */
 struct router_map {
     uint8_t owners[KEY_SLOTS];                      /* from shards_owner */
     uint64_t used;                                  /* a bit for each shard that has slots */
-    struct recent_slot recent[ROUTER_RECENT_SLOTS]; /* of the last coordinated requests, by their low bits */
+    struct recent_slot recent[ROUTER_RECENT_SLOTS]; /* the slots of recent coordinated requests, by their low bits */
     uint64_t awaited, probed; /* a bit for each shard that gets the next probe, and that got the last one */
     struct node_health health[STORE_SHARDS_MAX][REPLICA_SERVERS_MAX]; /* in the order of the members */
 };
@@ -47,14 +47,14 @@ struct router {
     } modules[CONFIG_GROUPS_MAX];
     struct tunnels *tunnels;
     struct list queues;
-    struct router_map *maps;                /* by node_number_of; NULL: shards never were on */
+    struct router_map *maps;                /* indexed by node_number_of; NULL if shards were never on */
     uint64_t version;                       /* rises when any slot changes its owner; starts at 1 */
     uint64_t unlinked_ms[STORE_SHARDS_MAX]; /* for how long no node of the shard could be used */
     uint64_t last_closed;                   /* the highest store_tag.opened that a shard has reported as fenced */
     uint64_t ticks;
     uint64_t idle_ms_max;   /* idle_links_timeout_ms, at the last tick */
     uint64_t arrivals;      /* counts the requests */
-    struct key_holds holds; /* closed.c */
+    struct key_holds holds; /* the keys that writes of closed connections hold (closed.h) */
     struct router_stats stats;
     struct block_pool spare;
     struct routed *reserved;
@@ -64,19 +64,19 @@ struct router {
 
 enum routed_state { ROUTED_QUEUED, ROUTED_SENT, ROUTED_IN_DOUBT, ROUTED_DONE };
 
-/* One request in a queue. */
 /* What decides the coordinator of a request (coordinators.c). */
 struct choice {
     bool is_made;
-    bool is_bound; /* only the slot's shard is right for it */
-    uint16_t slot; /* whose shard coordinates; STORE_NO_SLOT: it names none */
+    bool is_bound; /* only the shard of `slot` may coordinate the request */
+    uint16_t slot; /* the slot whose shard coordinates, or STORE_NO_SLOT if the request names none */
 };
 
+/* One request in a queue. */
 struct routed {
     struct list link; /* in queue->requests */
     struct router_queue *queue;
     enum routed_state state;
-    struct exec_request *request; /* the owner's; NULL: this is a barrier */
+    struct exec_request *request; /* the owner's request, or NULL for a barrier */
     /* `in` is set only while router_submit runs. With a slot, `to.shard` is the one that was tried last. */
     struct router_input input;
     uint8_t *body; /* the body of its wire message. NULL while this node's executor has the request */
@@ -114,9 +114,9 @@ struct upstream {
     struct router_queue *queue;
     struct tunnel *tunnel;
     struct shard_peer peer;
-    struct group *group;  /* of the last request */
+    struct group *group;  /* the group of the last request */
     uint64_t identity;    /* shards_identity, when it was opened */
-    struct store_tag tag; /* of the last write */
+    struct store_tag tag; /* the tag of the last write */
     uint8_t protocol;
     struct resp_scan legacy;
     struct list traces;           /* traces that await FORWARD_PHASES */
@@ -159,13 +159,13 @@ static inline bool lane_is_empty(const struct router_lane *lane)
     return list_empty(&lane->sent) && list_empty(&lane->declined);
 }
 
-/* The request's latency trace. NULL: the request is not sampled. */
+/* Returns the request's latency trace, or NULL if the request is not sampled. */
 static inline struct trace *routed_trace(const struct routed *r)
 {
     return r->request != NULL ? r->request->trace : NULL;
 }
 
-/* NULL: the queue is empty. */
+/* Returns the oldest request, or NULL if the queue is empty. */
 static inline struct routed *routed_oldest(const struct router_queue *q)
 {
     return list_empty(&q->requests) ? NULL : LIST_OWNER(q->requests.next, struct routed, link);
@@ -180,7 +180,7 @@ void router_learn(struct router *router, struct group *group, const struct tunne
 
 /* --- queue.c ------------------------------------------------------------------------------------------------------ */
 
-/* The one function that changes the state. */
+/* Changes the request's state. No other function does. */
 void routed_set_state(struct routed *r, enum routed_state state);
 /* Completes the request with `error`, or if that is NULL, with its `reply`. */
 void routed_finish(struct routed *r, enum exec_outcome outcome, const char *error);
@@ -190,7 +190,7 @@ void routed_retry(struct routed *r, const char *error);
 void lane_reply(struct router_lane *lane, const struct forward_reply *reply);
 /* Passes the replies of completed requests to the queue's owner, in request order. */
 void router_deliver(struct router_queue *q);
-/* Sends the requests that may be sent, and calls router_deliver. Not from a callback of an executor. */
+/* Sends the requests that may be sent, and calls router_deliver. Don't call it from an executor's callback. */
 void router_advance(struct router_queue *q);
 /* Schedules router_advance for the next loop iteration. */
 void router_wake(struct router_queue *q);
@@ -200,7 +200,7 @@ void router_wake(struct router_queue *q);
 /* Sets `to.shard` and `head.reach` from the current slot owners. Returns NULL, or an error. If a request with
  * ROUTER_ONE_SHARD spans shards, it also sets `outcome`. */
 const char *reach_resolve(struct routed *r);
-/* A script of the request needs keys of other shards. The request goes to the coordinator. */
+/* Sends the request to the coordinator, because one of its scripts needs keys of other shards. */
 void reach_widen(struct routed *r);
 
 /* --- coordinators.c ----------------------------------------------------------------------------------------------- */
@@ -215,56 +215,55 @@ unsigned coordinators_choose(struct routed *r);
 /* Copy the request into `body`. Returns NULL, or an error. */
 const char *routed_copy_body(struct routed *r, const struct store_request *in);
 void routed_drop_body(struct routed *r);
-/* Decodes the request; `*in` is borrowed until the next call. Gives `*words`, for free(). False: out of memory. */
+/* Decodes the request into `*in`, valid until the next call. Gives `*words` (free). Returns false if out of memory. */
 bool routed_read(const struct routed *r, struct store_request *in, struct iovec **words);
 
-/* --- local.c, upstream.c, barrier.c ---------------------------------------------------------------------------------
- */
+/* --- local.c, upstream.c, barrier.c ------------------------------------------------------------------------------- */
 
 /* Both send a queued request, or return an error. An unfit upstream leaves it queued. */
 const char *local_send(struct routed *r);
 const char *upstream_send(struct upstream *u, struct routed *r);
-/* NULL: there is none. */
+/* Returns the queue's upstream to this shard, or NULL if there is none. */
 struct upstream *upstream_find(const struct router_queue *q, unsigned shard);
-/* `is_first`: the client has just turned BCAST on, and has missed no change. NULL: out of memory. */
+/* Opens a tunnel, or returns NULL if out of memory. Set `is_first` if the client has just turned BCAST on, and so has
+ * missed no change. */
 struct upstream *upstream_open(struct router_queue *q, struct group *group, struct shard_peer peer, bool is_first);
 /* Gives up the queue's tunnels to nodes that have stalled. */
 void upstreams_tick(struct router_queue *q);
 /* Takes back the requests of a tunnel that ended after `sent` bytes: each is retried, is in doubt, or fails. */
 void barrier_take_back(struct upstream *u, uint64_t sent, enum tunnel_reason reason);
 void barrier_replied(struct routed *barrier, struct iovec reply);
-/* The next request after `r` that waits for this barrier. NULL: there is none. */
+/* Returns the next request after `r` that waits for this barrier, or NULL if there is none. */
 struct routed *barrier_next_in_doubt(const struct routed *barrier, const struct routed *r);
 
-/* --- node_choice.c
- * ----------------------------------------------------------------------------------------------------- */
+/* --- node_choice.c ------------------------------------------------------------------------------------------------ */
 
-/* The best node of a shard: this one, else one in this node's region, else any, else one that is slow, avoided or
- * stalled. Followers come before the leader. `spread` chooses among equals. False: none is linked. */
+/* Chooses the best node of a shard: this one, else one in this region, else any, else a slow, avoided or stalled one.
+ * Followers come before the leader, and `spread` breaks ties. Returns false if no node is linked. */
 bool node_choice_make(struct router *router, const struct destination *to, uint64_t spread, struct shard_peer *peer);
 /* True if a reply with this outcome suggests that another node of the shard would do better. */
 bool node_choice_blames_node(enum exec_outcome outcome);
 /* Prefer other nodes for a second. */
 void node_choice_avoid(struct router *router, struct group *group, struct shard_peer peer);
-/* Call at each tick while a request waits for `peer`. True: it has stalled, and another node of its shard has not. */
+/* Call at each tick while a request waits for `peer`. True if it has stalled and another node of its shard has not. */
 bool node_choice_await(struct router *router, struct group *group, struct shard_peer peer);
-/* False: the link to the chosen node is only being opened. The request stays queued meanwhile: in a tunnel, a write
- * would be in doubt if the node turned out to be dead. */
+/* Returns true if the link to the chosen node is open. Otherwise it begins to open the link, and the request stays
+ * queued: in a tunnel, a write would be in doubt if the node turned out to be dead. */
 bool node_choice_open_link(const struct routed *r, struct shard_peer peer);
 /* True if `peer` is slow, and a better node of its shard is not. */
 bool node_choice_is_slow(struct router *router, struct group *group, struct shard_peer peer);
 void node_choice_tick(struct router *router, struct group *group);
-/* Handles a health probe or its answer (tunnel_frame.probe). False: the frame is malformed. */
+/* Handles a health probe or its answer (tunnel_frame.probe). Returns false if the frame is malformed. */
 bool node_choice_receive(struct router *router, struct group *group, struct shard_peer from, const uint8_t *frame,
                          size_t len);
 
-/* closed.c */
-/* The queue's input has ended. */
+/* --- closed.c ----------------------------------------------------------------------------------------------------- */
+/* Call when the queue's input has ended. */
 void router_hang_up(struct router_queue *queue);
-/* Call for each request that is submitted after that. */
+/* Call for each request that is submitted after router_hang_up. */
 void routed_hold(struct routed *r);
-/* The time until which the request must stay queued for a closed connection, unless its queue is woken. 0: it need not.
- */
+/* Returns until when the request must wait for a closed connection's write, unless its queue is woken earlier. Returns
+ * 0 if it need not wait. */
 uint64_t routed_awaits_closed(const struct routed *r);
 
 #endif

@@ -10,7 +10,7 @@ struct group;
 struct node;
 
 void legacy_name_group(struct node *node, struct group *group, struct forward_head *head);
-/* The group that a message names by position. NULL: the sender has other groups than this node. */
+/* Returns the group that a message names by position, or NULL if the sender has other groups than this node. */
 struct group *legacy_group_of(struct node *node, const struct forward_head *head);
 
 /* As forward_reply_read. After FORWARD_PARTIAL, the next input begins with the same bytes. */

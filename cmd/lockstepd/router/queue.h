@@ -39,7 +39,7 @@ struct router_input {
     unsigned flags;
     const char *refusal;      /* static error to reply in order, instead of executing; or NULL */
     uint64_t held_since_us;   /* group_now_us since which the owner has delayed it; 0: it is new */
-    uint64_t deadline_ms;     /* of its retries, on the scale of uv_now. 0: router_timeout_ms after the first one */
+    uint64_t deadline_ms;     /* when its retries end (uv_now); if 0, router_timeout_ms after the first one */
     struct forward_head head; /* for a remote session: the kind, the flags and the settings */
     struct exec_user user;    /* `user`, `mode` and `stale_max_us` are for this node's executor */
     enum exec_read_mode mode;
@@ -55,13 +55,13 @@ struct router_client {
 };
 
 struct router_queue_ops {
-    /* The owner's session at the group's executor. It stays until `closed`. NULL: out of memory. */
+    /* Returns the owner's session at the group's executor, valid until `closed`, or NULL if out of memory. */
     struct exec_session *(*local)(struct router_queue *queue, struct group *group);
-    /* After router_queue_close, perhaps inside it: all requests have ended, and the memory is the owner's again. */
+    /* Called after or inside router_queue_close, when all requests have ended, and the memory is the owner's again. */
     void (*closed)(struct router_queue *queue);
     /* The remaining callbacks are NULL for a queue without a client, which is closed when the node stops. */
     struct router_client (*describe)(struct router_queue *queue);
-    /* Keys that a remote session has tracked have changed: FORWARD_INVALIDATION. Empty: any key may have. */
+    /* Reports that keys tracked by a remote session have changed (FORWARD_INVALIDATION). An empty `keys` means all. */
     void (*invalidate)(struct router_queue *queue, struct iovec keys);
     /* The newest request was rerouted to this group, because its prefix has moved there. */
     void (*rerouted)(struct router_queue *queue, struct group *group);
@@ -78,18 +78,18 @@ struct router_lane {
     struct list sent, declined;
 };
 
-/* Embedded by its owner. */
 /* The coordinator that a connection's pipelines and wide requests share (coordinators.c). */
 struct affinity {
     uint8_t shard;
-    uint8_t credit; /* so many requests may follow without naming it */
+    uint8_t credit; /* how many further requests may go to `shard` without using its keys */
 };
 
+/* Embedded by its owner. */
 struct router_queue {
     /* public */
     uint64_t id;      /* spreads the queues over equally good nodes */
     bool input_ended; /* the client can send nothing more */
-    bool keeps_order; /* it is a client's: its writes and those of closed connections keep their order */
+    bool keeps_order; /* set for a client: its writes and those of closed connections keep their order */
     /* public, read only */
     unsigned n_requests;
     size_t request_bytes; /* size of the queue's copies of requests */
@@ -107,29 +107,29 @@ struct router_queue {
     struct render render; /* renders a local reply that must wait for earlier ones */
     struct deferred_call step;
     struct timeout retry;
-    uint64_t retry_ms;       /* 0: `retry` is not set */
+    uint64_t retry_ms;       /* 0 unless `retry` is set */
     unsigned n_sent;         /* requests in flight */
     struct destination last; /* destination of the newest request in flight */
     bool spans_shards;       /* those in flight may be at several shards, as ROUTER_SLOT_ORDER allows */
-    uint8_t reach;           /* of the last request sent. If it crosses shards, all in flight have it */
+    uint8_t reach;           /* the reach of the last request sent. If it crosses shards, all in flight have it */
     struct affinity affinity;
-    bool may_cross;       /* one in flight has a script that has used undeclared slots before */
+    bool may_cross;       /* a request in flight has a script that has used undeclared slots before */
     uint64_t version;     /* router.version when they were sent; 0 with ROUTER_HERE */
     uint64_t change_us;   /* since when the next request waits at a change of shard; 0: it does not */
     unsigned n_abandoned; /* tunnels that were given up as stalled since the last reply */
     size_t reply_bytes;
     uint64_t poll_ms; /* interval of checks whether the client has read its replies; 0: no tunnel is stalled */
     struct crossings crossings;
-    /* closed.c */
+    /* private to closed.c */
     uint64_t hung_up_at; /* as in struct key_holder */
     struct list awaits;  /* among the waiters of a hold */
 };
 
 void router_queue_init(struct router_queue *queue, struct router *router, const struct router_queue_ops *ops);
-/* Ends all requests without replies; those in flight may still be executed. Not from a callback of the queue. */
+/* Ends all requests without replies; those in flight may still be executed. Queue callbacks must not call it. */
 void router_queue_close(struct router_queue *queue);
 
-/* Get the memory for the next router_submit to any queue. False: there is none. */
+/* Reserves the memory for the next router_submit to any queue. Returns false if out of memory. */
 bool router_reserve(struct router *router);
 /* As executor_submit_as, but any reply may come through `raw`. At its end the request has its `outcome`. */
 void router_submit(struct router_queue *queue, struct exec_request *request, const struct router_input *input);
@@ -137,7 +137,7 @@ void router_submit(struct router_queue *queue, struct exec_request *request, con
 void router_resubmit(struct exec_request *local, const struct router_input *input);
 /* Send a message without a reply to the remote session at which the oldest request blocks, if there is one. */
 void router_signal(struct router_queue *queue, enum forward_kind kind, uint8_t flags);
-/* The client can send nothing more. Notifies the remote sessions that have requests. */
+/* Call when the client can send nothing more. Notifies the remote sessions that have requests. */
 void router_input_ended(struct router_queue *queue);
 /* True if some request may change data, and has not ended. */
 bool router_queue_has_writes(const struct router_queue *queue);
@@ -146,15 +146,15 @@ static inline bool router_queue_waits(const struct router_queue *queue)
 {
     return queue->next != &queue->requests;
 }
-/* Bytes of replies that are held back behind an earlier reply that a tunnel has yet to deliver. */
+/* Returns the bytes of replies that are held back behind an earlier reply that a tunnel has yet to deliver. */
 size_t router_queue_backlog(const struct router_queue *queue);
-/* Memory for requests, replies and tunnels, in bytes. */
+/* Returns the memory used for requests, replies and tunnels, in bytes. */
 size_t router_queue_bytes(const struct router_queue *queue);
 
 /* Open a tunnel to each shard that has slots. For a client with BCAST, a new tunnel invalidates all keys, unless the
- * client has just turned it on (`is_first`). False: a shard can't be reached. */
+ * client has just turned it on (`is_first`). Returns false if a shard can't be reached. */
 bool router_open_tunnels(struct router_queue *queue, bool is_first);
-/* Closes all tunnels, which must have no request in flight. True: some of them were tracking keys. */
+/* Closes all tunnels, which must have no request in flight. Returns true if some of them were tracking keys. */
 bool router_close_tunnels(struct router_queue *queue);
 
 #endif

@@ -41,27 +41,27 @@ struct router_stats {
     uint64_t pipeline_waits, pipeline_wait_us;
 };
 
-/* Creates the router. The node's shards module stops and frees it, after all queues have closed. NULL: no memory. */
+/* Creates the router, or returns NULL if out of memory. The node's shards stop and free it after all queues close. */
 struct router *router_attach(const struct router_config *config);
-/* Reloads the owners of all slots; without `is_sharded`, this node owns all. False: out of memory, so retry. */
+/* Reloads the owners of all slots; without `is_sharded`, this node owns all. Returns false if out of memory: retry. */
 bool router_follow_owners(struct router *router, bool is_sharded);
 /* True if this node's shard owns the slot, as far as the router knows. */
 bool router_owns(const struct router *router, const struct group *group, unsigned slot);
 unsigned router_owner(const struct router *router, const struct group *group, unsigned slot);
 unsigned router_owner_of_key(const struct router *router, const struct group *group, struct iovec key);
-/* The shard of the keys that a request names, or ROUTER_SEVERAL_SHARDS. */
+/* Returns the shard of the keys that a request names, or ROUTER_SEVERAL_SHARDS. */
 unsigned router_shard_of(const struct router *router, const struct destination *to, const struct store_request *in);
 /* True if a request may use several slots, which depends on the feature levels of all shards. */
 bool router_spans(const struct router *router, const struct group *group);
-/* False if the first shard has no leader that this node knows of. */
+/* True if this node knows a leader of the first shard, or if shards are off. */
 bool router_has_coordinator(const struct router *router, const struct group *group);
-/* The text, SHA-1 or name of the script that a command runs, also inside IDMP or CHECK. Empty: it runs none. */
+/* Returns the text, SHA-1 or name of the script that a command runs, also in IDMP or CHECK, or else an empty text. */
 struct iovec router_script_of(const struct store_request *command);
-/* The counters are writable, since sessions update them too. */
+/* Returns the counters. They are writable, since sessions update them too. */
 struct router_stats *router_stats(struct router *router);
-/* A bit for each shard that has slots in the groups of this name, or in any group if `group` is NULL. */
+/* Returns a bit for each shard that has slots in the groups of this name, or in any group if `group` is NULL. */
 uint64_t router_shards_of(const struct router *router, const struct group *group);
-/* For how long a request waits for a node of its shard. */
+/* Returns how long a request waits for a node of its shard. */
 uint64_t router_timeout_ms(const struct router *router);
 
 #endif

@@ -1,7 +1,7 @@
 /* Tunnels: many byte streams in both directions, multiplexed over the links between shards. One end opens a tunnel, and
  * either end closes it. What all tunnels to a node have to send in one loop iteration goes into one frame. Each
- * direction has a window, so a tunnel whose reader is slow holds up no other. Knows
- * nothing of what the bytes mean. Format: docs/internals/FORMATS.md. Loop thread only. */
+ * direction has a window, so a tunnel whose reader is slow holds up no other. Knows nothing of what the bytes mean.
+ * Format: docs/internals/FORMATS.md, section Tunnels. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_ROUTER_TUNNEL_H
 #define LOCKSTEP_LOCKSTEPD_ROUTER_TUNNEL_H
 
@@ -19,7 +19,7 @@ struct tunnels;
 /* Begins each frame. Nodes exchange an empty one when their link comes up, and so learn `is_leaving`. */
 struct tunnel_frame {
     uint8_t channel, version, is_leaving, protocol;
-    uint8_t probe; /* not 0: the frame is for node_choice.c */
+    uint8_t probe; /* unless it is 0, the frame is a health probe for node_choice.c */
     uint8_t unused[3];
 };
 #define TUNNEL_FRAME                                                                                                   \
@@ -43,7 +43,7 @@ struct tunnel_end {
 
 /* No callback is called from inside tunnel_open, tunnel_wake or tunnel_close. */
 struct tunnel_ops {
-    /* Input has arrived, much output was sent, or tunnel_wake was called. True: call it again soon. */
+    /* Called after input, after much output was sent, or after tunnel_wake. Returns true to be called again soon. */
     bool (*work)(void *owner);
     /* The tunnel has ended, perhaps with unread input, and is freed on return. Not called after tunnel_close. */
     void (*ended)(void *owner, const struct tunnel_end *end);
@@ -74,16 +74,16 @@ struct tunnels_config {
     uv_loop_t *loop;
     struct deferred_queue *steps;
     struct timeouts *timeouts;
-    /* A node has opened a tunnel: set `ops` and `owner`. False refuses it, with TUNNEL_UNFIT. */
+    /* Called when a node has opened a tunnel. Sets `ops` and `owner`, or returns false to refuse with TUNNEL_UNFIT. */
     bool (*accept)(void *ctx, struct tunnel *tunnel);
     bool (*is_linked)(void *ctx, struct shard_peer peer);
     bool (*has_capacity)(void *ctx, struct shard_peer peer);
     bool (*send)(void *ctx, struct shard_peer to, struct iovec frame); /* as shards_send */
     void *ctx;
-    void (*keep)(void *ctx, struct shard_peer peer); /* at each tick, for each link that must stay open. Optional */
+    void (*keep)(void *ctx, struct shard_peer peer); /* optional: called at each tick for each link in use */
 };
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct tunnels *tunnels_new(const struct tunnels_config *config);
 /* Ends all tunnels with TUNNEL_LOST, and refuses new ones. */
 void tunnels_stop(struct tunnels *tunnels);
@@ -95,11 +95,11 @@ void tunnels_tick(struct tunnels *tunnels);
 /* Stops accepting tunnels; may be repeated. True once the accepted ones have closed and all output is sent. A frame
  * with `is_leaving` then proves to a peer that nothing was read from its other tunnels, even if the link fails. */
 bool tunnels_leave(struct tunnels *tunnels);
-/* What the peer has announced about itself (`is_leaving`) since its link came up; zeros: nothing. */
+/* Returns what the peer has announced about itself (`is_leaving`) since its link came up, or zeros if nothing. */
 struct tunnel_frame tunnels_peer_state(const struct tunnels *tunnels, struct shard_peer peer);
 
-/* The caller sets `ops` and `owner`. No earlier process of this node has used the id. NULL: out of memory, or the node
- * stops. */
+/* Opens a tunnel, whose `ops` and `owner` the caller sets. No earlier process of this node may have used `id`. Returns
+ * NULL if memory is exhausted or the node stops. */
 struct tunnel *tunnel_open(struct tunnels *tunnels, struct shard_peer to, uint64_t id);
 /* Closes the tunnel. The accepting end sends its output first, unless the reason says that bytes are missing. */
 void tunnel_close(struct tunnel *tunnel, struct tunnel_end end);
@@ -107,7 +107,7 @@ void tunnel_wake(struct tunnel *tunnel);
 /* Frees the unsent output. Only tunnel_close may follow, with a reason that says that bytes are missing. */
 void tunnel_discard(struct tunnel *tunnel);
 
-/* The received bytes that have not been consumed. Borrowed until the owner's callback returns. */
+/* Returns the received bytes that have not been consumed, borrowed until the owner's callback returns. */
 static inline struct iovec tunnel_input(const struct tunnel *tunnel)
 {
     return (struct iovec){tunnel->in.len > 0 ? tunnel->in.data + tunnel->in_at : NULL, tunnel->in.len - tunnel->in_at};
@@ -129,7 +129,7 @@ static inline bool tunnel_awaits_window(const struct tunnel *tunnel)
     return tunnel_unsent(tunnel) > tunnel->may_send - tunnel->sent;
 }
 
-/* The memory that the tunnel uses, in bytes. */
+/* Returns the memory that the tunnel uses, in bytes. */
 static inline size_t tunnel_bytes(const struct tunnel *tunnel)
 {
     return sizeof *tunnel + tunnel->in.capacity + tunnel->out.capacity;

@@ -6,7 +6,7 @@
 
 struct router_queue;
 
-/* Sends a tracking client's new NOLOOP or prefixes. False: a node is too old for that, so close the tunnels. */
+/* Sends a tracking client's new NOLOOP or prefixes. Returns false if a node is too old: then close the tunnels. */
 bool upstreams_update_tracking(struct router_queue *queue);
 
 #endif

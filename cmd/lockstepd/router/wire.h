@@ -1,5 +1,5 @@
 /* The bytes in a tunnel between a client's node and a remote session: messages in one direction, and replies in the
- * other. Format: docs/internals/FORMATS.md. Pure. */
+ * other. Format: docs/internals/FORMATS.md, section Tunnels. Pure. */
 #ifndef LOCKSTEP_LOCKSTEPD_ROUTER_WIRE_H
 #define LOCKSTEP_LOCKSTEPD_ROUTER_WIRE_H
 
@@ -9,7 +9,7 @@
 #include "store/request_ids.h"
 
 #define FORWARD_MESSAGE_BYTES_MAX ((size_t)128 * 1024 * 1024)
-#define FORWARD_PROTOCOL 1u /* 0 is that of Lockstep 0.3.0: legacy.h */
+#define FORWARD_PROTOCOL 1u /* Lockstep 0.3.0 speaks protocol 0 (legacy.h) */
 
 /* The kinds from FORWARD_COMMAND on are requests: each gets exactly one reply. */
 enum forward_kind {
@@ -45,7 +45,7 @@ enum forward_options {
 
 /* The header of a message. The body follows; each argument in it is preceded by its length, in 4 bytes. */
 struct forward_head {
-    uint32_t len; /* of the body */
+    uint32_t len; /* the length of the body */
     uint32_t n_words;
     uint8_t kind, flags;
     uint8_t proto, database, read_mode; /* these and the later fields are for requests */
@@ -73,7 +73,7 @@ size_t forward_args_bytes(const struct iovec *words, unsigned n);
 void forward_args_write(uint8_t *to, const struct iovec *words, unsigned n);
 /* Reads and validates the header, and says whether the input has the whole message. */
 enum forward_parsed forward_head_read(struct iovec input, struct forward_head *head);
-/* Splits the body into arguments, which point into it. False: it does not consist of `n` arguments. */
+/* Splits the body into arguments, which point into it. Returns false if it does not consist of `n` arguments. */
 bool forward_args_read(struct iovec body, struct iovec *words, unsigned n);
 
 enum forward_reply_kind {
@@ -86,7 +86,7 @@ enum forward_reply_kind {
 };
 
 struct forward_phases {
-    uint64_t number; /* of the request among those of its tunnel with FORWARD_TIMED, from 1 on */
+    uint64_t number; /* the request's position among its tunnel's requests with FORWARD_TIMED, from 1 on */
     struct trace_report report;
 };
 #define FORWARD_PHASES_SHORT_BYTES (sizeof(uint64_t) + TRACE_REPORT_SHORT_BYTES) /* without FORWARD_SCRATCH */

@@ -16,10 +16,10 @@ struct sentinel {
     struct sessions *sessions;
     struct server *server;
     struct list clients;
-    struct interests topics;                      /* of sentinel_client.subscriptions */
+    struct interests topics;                      /* the channels and patterns that clients subscribe to */
     struct timeout tick;                          /* time alone turns PRIMARY_ELECTING into PRIMARY_LOST */
     struct primary_view view;                     /* the newest view; subscribers have been notified of it */
-    unsigned sentinel_ports[REPLICA_SERVERS_MAX]; /* of view.members */
+    unsigned sentinel_ports[REPLICA_SERVERS_MAX]; /* the Sentinel port of each of view.members */
     bool has_served;                              /* there has been a leader since clients were last disconnected */
 };
 
@@ -30,11 +30,11 @@ struct sentinel_client {
     struct list subscriptions;
     unsigned n_subscriptions;
     int proto;
-    char *name;          /* NULL: none */
+    char *name;          /* the client's name, or NULL */
     bool knows_password; /* the client has given sentinel-requirepass */
     char *user;          /* the ACL user that the client has logged in as; NULL: none */
     uint64_t user_serial;
-    /* A query that waits for an election (NULL: none), and its timeout. */
+    /* The query that waits for an election, or NULL, and its timeout. */
     struct iovec *argv;
     unsigned argc;
     struct timeout deadline;
@@ -54,7 +54,7 @@ struct sentinel_command {
 
 /* --- commands.c --- */
 
-/* Finds the command and checks that the client may run it. NULL: an error or the help has been replied. */
+/* Finds the command and checks that the client may run it. Returns NULL after replying with an error or the help. */
 const struct sentinel_command *sentinel_command_find(const struct sentinel_client *client, struct call *call);
 /* True if the client knows sentinel-requirepass, or its user may run LOCKSTEP TRANSFER. */
 bool sentinel_may_fail_over(const struct sentinel_client *client);
@@ -77,7 +77,7 @@ void sentinel_run_role(struct sentinel_client *client, struct call *call);
 
 /* Takes a new view, and notifies subscribers of its differences from the last one. */
 void sentinel_refresh(struct sentinel *sentinel);
-/* SUBSCRIBE and PSUBSCRIBE; UNSUBSCRIBE and PUNSUBSCRIBE. */
+/* The first runs SUBSCRIBE and PSUBSCRIBE, the second UNSUBSCRIBE and PUNSUBSCRIBE. */
 void sentinel_run_subscribe(struct sentinel_client *client, struct call *call);
 void sentinel_run_unsubscribe(struct sentinel_client *client, struct call *call);
 void sentinel_unsubscribe_all(struct sentinel_client *client);

@@ -12,13 +12,13 @@ struct group;
 struct session;
 struct sessions;
 
-/* Most lines per second about failed logins and refusals, so that unauthenticated clients can't fill the disk. */
+/* Limits the lines per second on failed logins and refusals, so that unauthenticated clients can't fill the disk. */
 #define AUDIT_REFUSALS_MAX 100u
 
 /* What a client reads for a backup. */
 struct audit_read {
-    const struct group *group; /* NULL: nothing */
-    int64_t index, term;       /* of the snapshot; -1: it reads the log */
+    const struct group *group; /* the group that is read, or NULL */
+    int64_t index, term;       /* the snapshot's index and term, or -1 if the client reads the log */
 };
 
 /* All zero at the start. */
@@ -33,10 +33,10 @@ struct audit {
 
 /* Log the result of AUTH or HELLO. */
 void audit_login(struct session *session, struct iovec user, bool ok);
-/* Log an event, such as "login", of a client without a session (permissions_admit). `event` NULL: a failed login. */
+/* Log an event, such as "login", of a client without a session (permissions_admit). NULL is a failed login. */
 void audit_sessionless(struct sessions *sessions, struct iovec user, const char *from, const char *at,
                        const char *event);
-/* `session` is NULL for a command of a script. */
+/* Log a command that ACL rules have refused. `session` is NULL for a command of a script. */
 void audit_refusal(struct sessions *sessions, const struct session *session, const char *user,
                    const struct acl_decision *decision);
 
@@ -53,23 +53,23 @@ static inline bool audit_is_always_logged(const struct store_command *command)
 /* Log a command of a session with `is_audited`, or one for which audit_is_always_logged is true. */
 void audit_command(struct session *session, const struct command_entry *entry, const struct iovec *argv, unsigned argc);
 
-/* Log that a request's scripts have emptied or swapped databases (bits of enum exec_clears). `by_user`: the session's
- * user is still the one who sent the request. */
+/* Log that a request's scripts have emptied or swapped databases (bits of enum exec_clears). `by_user` is true if the
+ * session's user is still the one who sent the request. */
 void audit_script(struct session *session, uint8_t clears, bool by_user);
 
 /* Call these before and after a command that the node runs itself. `entry` is its subcommand, if it has one. */
 void audit_change_begin(const struct call *call, const struct command_entry *entry);
 void audit_change_end(const struct call *call, size_t reply_begin);
 /* Log the result of a change that is answered later. `reply` is empty if the client has disconnected. */
-#define AUDIT_NO_REPLY ((struct iovec){(void *)(uintptr_t) "+", 1}) /* the command has none */
+#define AUDIT_NO_REPLY ((struct iovec){(void *)(uintptr_t) "+", 1}) /* for a command that sends no reply */
 void audit_change_answered(struct session *session, struct iovec reply);
 
 /* A decision on a node that is to join (join/gate.h). */
 struct audit_admission {
     const char *address;
-    const char *credential; /* NULL: the node has shown none */
+    const char *credential; /* the credential that the node has shown, or NULL */
     bool is_checked;        /* the node has answered the probe */
-    const char *refusal;    /* NULL: the node is admitted */
+    const char *refusal;    /* why the node is refused, or NULL if it is admitted */
 };
 /* Add the decision to the line of the session's command. For a spare, `session` is NULL and a new line is written. */
 void audit_admission(struct sessions *sessions, struct session *session, const struct audit_admission *admission);

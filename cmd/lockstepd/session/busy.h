@@ -13,7 +13,7 @@ static inline bool busy_is_on(const struct config *config)
     return config->busy_reply_ms != BUSY_NEVER_MS && config->busy_reply_ms != 0;
 }
 
-/* The error for a valid request; NULL: it may go on. */
+/* Returns the error for a valid request that must be refused as busy, or NULL if the request may go on. */
 const char *busy_refusal(const struct session *session, const struct command_entry *entry, const struct iovec *argv,
                          unsigned argc);
 

@@ -10,7 +10,7 @@
 #include "cmd/lockstepd/session/dispatch.h"
 
 enum condition {
-    /* Of the session, and kept in session.conditions */
+    /* Conditions of the session, which are kept in session.conditions */
     WHEN_UNAUTHENTICATED = 1u << 0,
     WHEN_SUBSCRIBED = 1u << 1,
     WHEN_IN_MULTI = 1u << 2,
@@ -24,22 +24,22 @@ enum condition {
     WHEN_PENDING = 1u << 8,      /* the connection may be above a limit (users/connection_limits.h) */
     WHEN_RATE_LIMITED = 1u << 9, /* its user has a limit of requests per second */
     WHEN_LEFTOVERS = 1u << 10, /* when it was last checked, its user had too many requests of clients that have gone */
-    /* Of the node */
+    /* Conditions of the node */
     WHEN_LOADING = 1u << 11,
-    /* Of the request */
+    /* Conditions of the request */
     WHEN_INVALID = 1u << 12,     /* the command is unknown, or has the wrong number of arguments */
     WHEN_OWN_COMMAND = 1u << 13, /* the node runs the command, not the store */
     WHEN_SUSPECT = 1u << 14      /* see checks_is_suspect; only computed for a request that meets no other condition */
 };
 
-/* The session's part of the conditions. */
+/* Returns the session's part of the conditions. */
 unsigned checks_session_conditions(const struct session *session);
 /* True if the user may lack a permission for a valid request, the node is too busy for it, it needs a group that the
  * node lacks, it is always audited, or it uses a cursor of search. */
 bool checks_is_suspect(const struct session *session, const struct command_entry *entry, const struct iovec *argv,
                        unsigned argc);
 
-/* The conditions that a request meets now. `entry` is NULL for an unknown command. */
+/* Returns the conditions that a request meets now. `entry` is NULL for an unknown command. */
 static inline unsigned checks_conditions(const struct session *s, const struct command_entry *entry,
                                          const struct iovec *argv, unsigned argc)
 {
@@ -74,7 +74,7 @@ enum check_result {
 
 /* Why a request is refused. A refusal also aborts the open transaction, and a refused EXEC ends it. */
 struct check_refusal {
-    const char *error; /* borrowed, perhaps from `text`. NULL: the connection is being closed, and gets no reply */
+    const char *error; /* the text, perhaps borrowed from `text`; NULL if the connection closes without a reply */
     bool closes;       /* the connection closes after the reply */
     bool aborts_exec;  /* EXEC replies -EXECABORT, with the error as the reason */
     char text[CALL_ERROR_MAX];

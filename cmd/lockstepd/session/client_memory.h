@@ -6,7 +6,7 @@
 
 #include <stddef.h>
 
-/* The callbacks of server_config. */
+/* These implement callbacks of server_config. */
 size_t client_memory_bytes(const void *session);
 void client_memory_evict(void *sessions);
 

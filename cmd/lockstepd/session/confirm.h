@@ -1,5 +1,5 @@
 /* Makes administrative replies linearizable. A request with a CONFIRMED row in commands.def waits for a read barrier
- * (node/groups/read_barrier.h) before it runs. docs/reference/reads.md. Loop thread only. */
+ * (node/groups/read_barrier.h) before it runs. See docs/reference/reads.md. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_CONFIRM_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_CONFIRM_H
 
@@ -17,10 +17,10 @@ struct confirmation {
     bool has_waited;      /* the request is being routed again */
 };
 
-/* Call after all other reasons to defer a request. True: the request waits for a read barrier, and is routed again
- * later. False: it goes on now, possibly with request->refusal set. */
+/* Call after all other reasons to defer a request. Returns true if the request waits for a read barrier, and is routed
+ * again later. Otherwise it goes on now, possibly with request->refusal set. */
 bool confirm_defers(struct session *session, struct client_request *request);
-/* For a command that may run unconfirmed: true if this node's replica of `group` (NULL: of any group) may be stale. */
+/* True if a command runs unconfirmed, so that this node's replica of `group` (of any, for NULL) may be stale. */
 bool confirm_has_failed(const struct call *call, const struct group *group);
 
 #endif

@@ -17,7 +17,7 @@ struct wait;
 
 /* One request of a client, borrowed while it is routed. */
 struct client_request {
-    const struct command_entry *entry; /* NULL: there is no such command */
+    const struct command_entry *entry; /* the command, or NULL if it is unknown */
     const struct iovec *argv;
     unsigned argc;
     unsigned conditions; /* bits of enum condition (checks.h) */
@@ -27,18 +27,18 @@ struct client_request {
     unsigned slot;       /* if it is forwarded: the result of store_request_slot */
 };
 
-/* One request of a session; server_config.request. */
+/* Dispatches one request of a session. Implements server_config.request. */
 bool dispatch_request(void *session, struct conn *conn, const struct iovec *argv, unsigned argc);
-/* server_config.preview. */
+/* Implements server_config.preview. */
 void dispatch_preview(void *sessions, const struct server_preview *previews, unsigned n);
 /* Run a command that the node answers by itself, and count it. */
 void dispatch_run(const struct command_entry *entry, struct call *call);
-/* Defer the request in a wait, whose `run` is dispatch_again or leads to it. False: out of memory, and request->refusal
- * says so. */
+/* Defer the request in a wait, whose `run` is dispatch_again or leads to it. If memory is exhausted, it returns false
+ * and sets request->refusal. */
 bool dispatch_later(struct session *session, struct client_request *request, void (*run)(struct wait *wait));
 /* End the wait, and route its request. */
 void dispatch_again(struct wait *wait);
-/* Checks a request again that only waits for earlier replies: at the end of the input, it may not have to. */
+/* Re-checks a request that only waits for earlier replies. Once the input has ended, it may no longer have to wait. */
 void dispatch_again_if_deferred(struct wait *wait);
 /* True unless the request is forwarded to another shard. */
 bool dispatch_is_for_own_shard(const struct session *session, const struct client_request *request);

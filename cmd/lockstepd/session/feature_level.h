@@ -6,9 +6,9 @@
 
 struct sessions;
 
-/* False: a group or shard is known to be below this feature level. */
+/* True unless a group or shard is known to be below this feature level. */
 bool feature_level_may_be(const struct sessions *owner, unsigned level);
-/* False: some shard has not reported its feature level to this node yet. */
+/* True if every shard has reported its feature level to this node. */
 bool feature_level_is_known(const struct sessions *owner);
 
 #endif

@@ -8,8 +8,8 @@
 
 struct group;
 
-/* Call at startup. `is_new`: the node has just joined, or bootstraps a shard. True if the node inherits the password;
- * `config` then has it, if it is known. */
+/* Call at startup, with `is_new` if the node has just joined or bootstraps a shard. Returns true if the node inherits
+ * the password; `config` then has it, if it is known. */
 bool inherited_password_load(struct config *config, bool is_new);
 /* Copy the cluster's current password into `config`, on a node that inherits it. True if it has changed. */
 bool inherited_password_follow(struct config *config, struct group *first);

@@ -14,7 +14,7 @@ struct session;
 /* Queue a command of the open transaction, or refuse it. */
 void multi_queue(struct session *session, const struct command_entry *entry, const struct iovec *argv, unsigned argc,
                  struct resp_buffer *out);
-/* The command of this name was refused. An open transaction will not be executed, and a refused EXEC ends it. */
+/* Call when the named command was refused. An open transaction will not be executed, and a refused EXEC ends it. */
 void multi_reject(struct session *session, struct iovec name);
 #define MULTI_EXEC_ARITY "wrong number of arguments for 'exec' command"
 /* Refuse EXEC itself, and end the transaction with the same error as Redis. */
@@ -23,16 +23,16 @@ void multi_refuse_exec(struct session *session, const char *why, struct resp_buf
 void multi_discard(struct session *session);
 void multi_free(struct multi *multi); /* NULL is fine */
 
-/* The group of the keys that the open transaction watches and uses; the first group while there are none. */
+/* Returns the group of the keys that the open transaction watches and uses, or the first group if there are none. */
 struct group *multi_group(const struct session *session);
-/* The database of the next command that the open transaction queues. */
+/* Returns the database of the next command that the open transaction queues. */
 unsigned multi_database(const struct session *session);
-/* The arguments of a queued command; borrowed. A command that was refused for lack of memory has only its name. */
+/* Returns a queued command's arguments, borrowed. A command that was refused for lack of memory has only its name. */
 struct store_queued multi_command(const struct session *session, unsigned i);
-/* The number of commands in the open transaction, and the bytes of their arguments. */
+/* These return the number of commands in the open transaction, and the bytes of their arguments. */
 unsigned multi_count(const struct session *session);
 size_t multi_bytes(const struct session *session);
-/* NULL, or the error for a command of the store that can't be queued in a transaction, since all shards need it. */
+/* Returns an error if a command of the store can't be queued because all shards need it, and else NULL. */
 const char *multi_shards_refusal(const struct session *session, const struct iovec *argv, unsigned argc);
 
 #endif

@@ -34,19 +34,19 @@ struct permissions {
     bool is_unsaved;        /* the file lacks a change */
     bool uses_file;         /* the users were read from the file, as the replica may be older */
     bool users_unknown;     /* this node has joined a cluster, and has never known its users: clients must wait */
-    bool inherits;          /* it has no `requirepass` of its own: inherited_password.h */
+    bool inherits;          /* this node has no `requirepass` of its own (inherited_password.h) */
     /* The hash of `requirepass` with which this node would start; config->password follows the cluster's. */
     char configured_password[PASSWORD_HASH_BYTES];
     uint64_t provisional_us; /* time of the newest provisional login, on the scale of env; 0: none */
-    char error[320];         /* of the last permissions_check */
+    char error[320];         /* the error of the last permissions_check */
 };
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct permissions *permissions_new(struct sessions *sessions);
 void permissions_free(struct permissions *permissions); /* NULL is fine */
-/* The node has started. */
+/* Call when the node has started. */
 void permissions_attach(struct permissions *permissions);
-/* The node stops: writes the file of users if it lacks a change. */
+/* Call when the node stops. Writes the file of users if it lacks a change. */
 void permissions_detach(struct permissions *permissions);
 /* Call it every 100 ms or so. */
 void permissions_tick(struct permissions *permissions);
@@ -55,26 +55,26 @@ void permissions_tick(struct permissions *permissions);
 
 /* Loads the users from this node's replica of the first group. */
 void permissions_sync_users(struct permissions *permissions);
-/* CONFIG SET has changed the option `requirepass` of this node. */
+/* Call when CONFIG SET has changed the option `requirepass` of this node. */
 void permissions_password_changed(struct permissions *permissions);
 
 /* True if this node may lack a change of users that is older than an election timeout. */
 bool permissions_may_be_old(const struct permissions *permissions);
-/* The user and the version of its rules, as a leader compares them. */
+/* Returns the user and the version of its rules, as a leader compares them. */
 struct exec_user permissions_version(const struct permissions *permissions, const struct acl_user *user);
 
-/* The session begins as the user `default`, who is trusted if it needs no password. */
+/* Logs a new session in as the user `default`, and trusts it if that user needs no password. */
 void permissions_begin(struct session *session);
-/* A remote session takes the user as whom its client has logged in at another node. */
+/* Gives a remote session the user as whom its client has logged in at another node. */
 void permissions_delegate(struct session *session, struct acl_user *user);
-/* The leader has confirmed the users against which the login was checked. */
+/* Call when the leader has confirmed the users against which the login was checked. */
 void permissions_confirm(struct session *session);
 /* True if users are part of the cluster's settings, which requires that all nodes support it. Also true on a node that
  * has just started and does not know yet. */
 bool permissions_are_shared(const struct permissions *permissions);
-/* The revision that STORE_USERS_COMMAND must expect for this user. */
+/* Returns the revision that STORE_USERS_COMMAND must expect for this user. */
 uint64_t permissions_revision(const struct permissions *permissions, const struct acl_user *user);
-/* The text of the user `default` with another password (config/password.h). False: out of memory. */
+/* Writes the text of the user `default` with another password (config/password.h). Returns false if out of memory. */
 bool permissions_write_default(const struct permissions *permissions, const char *hash, struct resp_buffer *to);
 /* With the option `protected-mode`, a client of another machine gets an error, and its connection is closed, while the
  * user `default` needs no password. */
@@ -82,20 +82,20 @@ void permissions_protect(struct session *session);
 /* Authenticate the session as that user. False if, as far as this node knows, the user does not exist or the password
  * is wrong. */
 bool permissions_login(struct session *session, struct iovec name, struct iovec password);
-/* Authenticate the session as that user without a password. False: the user does not exist, or is disabled. */
+/* Authenticate the session as that user without a password. Returns false if the user is missing or disabled. */
 bool permissions_assume(struct session *session, struct iovec name);
-/* A login as `name` was refused: ACL LOG shows it. */
+/* Records in ACL LOG that a login as `name` was refused. */
 void permissions_note_refusal(struct session *session, struct iovec name);
 
 /* --- Clients without a session: those of the console and Sentinel ------------------------------------------------- */
 
-/* Authenticate a client. `from` is its address, `at` "console" or "sentinel". NULL if the user does not exist or the
- * password is wrong; ACL LOG then shows the attempt. */
+/* Authenticates a client and returns its user. `from` is its address, and `at` is "console" or "sentinel". Returns NULL
+ * if the user does not exist or the password is wrong; ACL LOG then shows the attempt. */
 const struct acl_user *permissions_admit(struct permissions *permissions, struct iovec name, struct iovec password,
                                          const char *from, const char *at);
 /* True if clients at the address `from` may connect without a password, provided that their user needs none. */
 bool permissions_trust_address(const struct permissions *permissions, const char *from);
-/* The user `default`, if clients at the address `from` need no password; otherwise NULL. */
+/* Returns the user `default` if clients at the address `from` need no password, and else NULL. */
 const struct acl_user *permissions_admit_anonymous(const struct permissions *permissions, const char *from);
 /* True if the user may run this subcommand, which has no keys. */
 bool permissions_permit(const struct permissions *permissions, const struct acl_user *user, const char *command,
@@ -115,7 +115,7 @@ bool permissions_allow_prefix(const struct session *session, const struct iovec 
 /* Like permissions_allow, but logs a refusal. Returns NULL, or an error that is borrowed until the next check. */
 const char *permissions_check(struct session *session, const struct command_entry *entry, const struct iovec *argv,
                               unsigned argc);
-/* Outside of a transaction, permissions_check leaves the keys of FT.* to this: call it for each prefix of the index. */
+/* Call it for each prefix of an FT.* command's index. Outside a transaction, permissions_check skips those keys. */
 const char *permissions_check_prefix(struct session *session, const struct iovec *argv, unsigned argc,
                                      struct iovec prefix);
 /* Like permissions_check, for a deferred command: the user may have changed, or the login may have become invalid. */
@@ -127,7 +127,7 @@ const char *permissions_check_again(struct session *session, const struct comman
 const char *permissions_check_script(void *sessions, uint64_t user, const struct store_queued *call);
 /* Callback of node_sessions, for executor_config.compare_user. */
 enum executor_rules permissions_compare_user(void *sessions, uint64_t user, uint16_t mark, uint64_t since_us);
-/* As exec_owner.check_again. */
+/* Implements exec_owner.check_again. */
 const char *permissions_check_waited(struct permissions *permissions, const struct store_request *request,
                                      struct exec_user *version);
 

@@ -12,9 +12,9 @@
 
 struct session;
 
-/* Limits per session. Above either, the connection is not read until both are down to half. */
+/* These limits apply per session. Above either, the connection is not read until both are down to half. */
 #define REPLIES_PENDING_MAX 4096u
-#define REPLIES_WAITING_BYTES_MAX ((size_t)1024 * 1024) /* of replies that wait behind requests */
+#define REPLIES_WAITING_BYTES_MAX ((size_t)1024 * 1024) /* for replies that wait for earlier requests */
 
 struct replies {
     /* public, read only */
@@ -31,7 +31,7 @@ struct reply_view {
     struct reply_element first;
     struct reply_reader whole, rest; /* `rest` is positioned after `first` */
 };
-/* Requires a record that has not failed. */
+/* Returns a view of a record, which must not have failed. */
 struct reply_view reply_view_of(const struct reply_record *record);
 /* Write the reader's next reply, with all elements inside it, as RESP. */
 void replies_render(struct reply_reader *reader, struct resp_buffer *out, int proto);
@@ -40,19 +40,19 @@ void replies_render(struct reply_reader *reader, struct resp_buffer *out, int pr
  * `reply` is NULL if there was no memory for it. `data` is exec_request.data. */
 typedef void replies_reader(struct session *session, struct reply_view *reply, void *data, struct resp_buffer *out);
 
-/* Create a request for submit.h, whose reply is next in order. `reader` NULL: the client gets the reply. Returns NULL
- * if out of memory. */
+/* Creates a request for submit.h, whose reply is next in order. The reply goes to `reader`, or to the client if that is
+ * NULL. Returns NULL if out of memory. */
 struct exec_request *replies_expect(struct session *session, replies_reader *reader);
 /* Takes `data`, which is freed when the request has ended. */
 void replies_give_data(struct exec_request *request, void *data);
 
-/* The connection closes. */
+/* Call when the connection closes. */
 void replies_closed(struct session *session);
 
 /* Call when writing a finished request's reply takes several loop iterations. Until replies_resume, later output is
  * buffered in `behind`, which must be empty and is borrowed. */
 void replies_wait(struct session *session, struct resp_buffer *behind);
-/* The reply has been written, or the connection closes. Frees what `behind` holds. */
+/* Call when the reply has been written, or the connection closes. Frees what `behind` holds. */
 void replies_resume(struct session *session);
 
 /* --- Replies of the node itself ----------------------------------------------------------------------------------- */
@@ -62,7 +62,7 @@ struct reply_position {
     struct resp_buffer *out;
     bool waits; /* an earlier request is pending; else `out` is the connection's */
     /* private */
-    size_t begin; /* of the reply in `out` */
+    size_t begin; /* the offset of the reply in `out` */
 };
 /* Reserve the next position in the order of replies. Call replies_written after writing the reply. */
 struct reply_position replies_reserve(struct session *session);
@@ -72,7 +72,7 @@ struct reply_position replies_next(struct session *session);
 /* Write an error as the next reply, unless replies are off. */
 void replies_error(struct session *session, const char *text);
 
-/* The text of a rendered reply that is an error, or else null. */
+/* Returns the text of a rendered error reply, or a null iovec for any other reply. */
 static inline struct iovec replies_error_text(struct iovec reply)
 {
     char *text = reply.iov_base;

@@ -7,7 +7,7 @@
 /* Sample the request. Call only if sampler_is_due has returned true. */
 void session_sample_now(struct session *session, const struct store_request *request);
 
-/* Either replies_expect, which takes the trace, or sampler_routed must follow. */
+/* Samples the command if that is due. Either replies_expect, which takes the trace, or sampler_routed must follow. */
 static inline void session_sample(struct session *session, const struct store_command *command,
                                   const struct iovec *argv, unsigned argc)
 {

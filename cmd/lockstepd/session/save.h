@@ -7,18 +7,18 @@
 
 struct sessions;
 
-/* Embedded by its owner. All zero: idle. */
+/* Embedded by its owner. Starts as zeros, which means idle. */
 struct save {
     /* public */
     void (*done)(struct save *save); /* optional; may be called from inside save_start, and may free the save */
     /* public, read only */
-    unsigned n_pending;         /* groups; 0: idle */
-    enum replica_status status; /* of a group that has failed */
+    unsigned n_pending;         /* the groups whose snapshot is not done; 0 if the save is idle */
+    enum replica_status status; /* the status of a group whose snapshot has failed */
     /* private */
     struct sessions *sessions;
     struct save_part {
-        struct replica_snapshot_request request; /* first */
-        struct replica *replica;                 /* NULL: not pending */
+        struct replica_snapshot_request request; /* must be first */
+        struct replica *replica;                 /* NULL unless the snapshot is pending */
     } parts[CONFIG_GROUPS_MAX];
 };
 
@@ -33,10 +33,10 @@ struct saves {
 
 /* Asks for snapshots of all that is applied now. A save that is under way starts anew. */
 void save_start(struct save *save, struct sessions *sessions);
-/* `done` is not called. Snapshots that have begun go on. */
+/* Cancels the save without calling `done`. Snapshots that have begun go on. */
 void save_cancel(struct save *save);
-/* LASTSAVE, in seconds since 1970. A save counts even if the newest snapshots were still up to date: scripts wait for
- * this time to change. */
+/* Returns LASTSAVE, in seconds since 1970. A save counts even if the newest snapshots were still up to date: scripts
+ * wait for this time to change. */
 uint64_t save_last_time_s(struct sessions *sessions);
 
 #endif

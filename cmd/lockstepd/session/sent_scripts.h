@@ -9,11 +9,11 @@
 
 struct sent_scripts;
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct sent_scripts *sent_scripts_new(void);
 void sent_scripts_free(struct sent_scripts *all);
 
-/* False: neither function below does anything for this command. */
+/* True if the command may run a script. For other commands, the next two functions do nothing. */
 static inline bool sent_scripts_concern(const struct store_command *command)
 {
     return (command->flags & (COMMAND_SCRIPT | COMMAND_GUARD)) != 0;
@@ -23,7 +23,7 @@ void sent_scripts_note(const struct session *session, const struct client_reques
 /* Like sent_scripts_note, and rewrites the request as EVAL if its destination may lack the script. Returns the new
  * arguments, to be freed before the next request is dispatched, or NULL if the request is unchanged. */
 struct iovec *sent_scripts_supply(const struct session *session, struct client_request *request);
-/* Borrowed until the next request is dispatched. Its base is NULL if the script is not known. */
+/* Returns a script's text, borrowed until the next request is dispatched. iov_base is NULL for an unknown script. */
 struct iovec sent_scripts_text(struct sent_scripts *all, struct iovec sha);
 
 #endif

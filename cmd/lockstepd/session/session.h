@@ -4,7 +4,7 @@
  *   dispatch.c      the entry point: sends a request to the executor, to a command of the node, or into a transaction
  *   checks.c        the ordered checks that may first defer or refuse it; skipped on the fast path
  *   client_state.h  remembers a failed SELECT, AUTH or WATCH, so that the checks refuse what depends on it
- *   permissions.h        whether the user may execute a command
+ *   permissions.h   whether the user may execute a command
  *   submit.h        hands requests to the executor or the router
  *   replies.h       keeps replies in the order of their requests
  *   multi.h         transactions; watch.h has the keys on which they depend
@@ -59,48 +59,48 @@ enum session_kind {
 
 /* Who the client is. Only permissions.c changes it. */
 struct session_login {
-    struct acl_user *user;  /* whom the client has logged in as, or `default` */
+    struct acl_user *user;  /* the user as whom the client has logged in, or `default` */
     uint64_t password_mark; /* acl_password_fingerprint of a provisional login; 0: none */
     uint32_t changes;       /* how often the user changed */
     bool is_trusted;        /* authenticated: by password, or none was needed when the client connected */
     bool is_provisional;    /* authenticated while this node's users may have been stale (permissions.h) */
 };
 
-/* What the client has chosen, and RESET takes back. */
+/* The settings that the client has chosen. RESET restores their defaults. */
 struct session_settings {
     int proto;         /* 2 or 3 */
-    unsigned database; /* see parts_update */
+    unsigned database; /* the selected database; call parts_update after a change */
     enum session_reply_mode reply_mode;
-    bool read_mode_is_chosen;      /* by the client: the option prefix-read-modes does not count */
-    bool pipeline_order_is_chosen; /* by CLIENT PIPELINE-ORDER, or for a read of memcached-port */
-    uint8_t pipeline_order;        /* if chosen: enum config_pipeline_order */
+    bool read_mode_is_chosen;      /* the client has chosen a read mode, so prefix-read-modes does not apply */
+    bool pipeline_order_is_chosen; /* set by CLIENT PIPELINE-ORDER, or for a read of memcached-port */
+    uint8_t pipeline_order;        /* an enum config_pipeline_order; valid if it is chosen */
     bool no_evict, no_touch, readonly;
 };
 
 struct session {
-    struct session_part first; /* in the first group */
-    struct session_part *at;   /* in the group of the newest request */
+    struct session_part first; /* its part in the first group */
+    struct session_part *at;   /* its part in the group of the newest request */
     struct sessions *owner;
     struct list link;         /* in owner->all */
     struct hashed by_id;      /* in owner->by_id */
     struct list monitor_link; /* in owner->monitors, after MONITOR */
-    struct conn *conn;        /* NULL: closed, and the session only waits for its requests to end */
+    struct conn *conn;        /* NULL after the close, while the session waits for its requests to end */
     unsigned paused;          /* bits of session_pause; 0: requests are taken */
     struct replies replies;
-    struct render render;                         /* of the reply that is being given */
+    struct render render;                         /* renders the reply that is being given */
     struct list subscriptions;                    /* the client's channels and patterns (subscribe.h) */
-    unsigned n_subscriptions[SUBSCRIPTION_KINDS]; /* by kind */
+    unsigned n_subscriptions[SUBSCRIPTION_KINDS]; /* indexed by enum subscription_kind */
     size_t subscription_bytes;                    /* memory of the subscriptions */
-    struct tracking *tracking;                    /* NULL: client-side caching is off */
+    struct tracking *tracking;                    /* NULL unless client-side caching is on */
     struct list redirected;                       /* trackings of other clients, whose messages go to this one */
     struct catch_up catch_up;                     /* waits for push messages that are due */
-    struct confirmation confirmation;             /* of an administrative command */
-    struct timeout hang_up;                       /* of a client whose input has ended during a query */
+    struct confirmation confirmation;             /* the read barrier of an administrative command */
+    struct timeout hang_up;                       /* set if the client's input has ended during a query */
     struct wait *wait;                            /* the command that is answered later; NULL: none */
-    struct multi *multi;                          /* NULL: there never was a transaction */
-    struct watch *watch;                          /* NULL: no key was ever watched */
+    struct multi *multi;                          /* NULL until the first transaction */
+    struct watch *watch;                          /* NULL until the first key is watched */
     struct session_routing *routing;              /* its queue in the router (submit.h); NULL: it has needed none */
-    struct remote *remote;    /* the client of any node that this session proxies (shards/remote.h), or NULL */
+    struct remote *remote;    /* the client that this session proxies (shards/forward/remote.h), or NULL */
     struct user_usage *usage; /* the row in which it counts (users/accounting.h); never NULL */
     enum session_kind kind;
     struct session_login login;
@@ -113,21 +113,21 @@ struct session {
     bool is_audited;                      /* the audit log has all commands of its user */
     struct audit_read read;               /* the backup read that was logged last: its further chunks need no line */
     struct audit_note *audited;           /* the change to be logged when it is answered; NULL: none */
-    bool wants_rdb, wants_only_functions; /* REPLCONF */
+    bool wants_rdb, wants_only_functions; /* set by REPLCONF */
     /* The client is cluster-aware: it gets -MOVED for keys of other shards, and commands over all keys cover only this
-     * shard. It has connected to redirect-port, or it is a node that forwards (shards/forward.h). */
+     * shard. It has connected to redirect-port, or it is a node that forwards (shards/forward/forward.h). */
     bool is_routed;
-    bool takes_redirects;                /* CLIENT CAPA */
+    bool takes_redirects;                /* set by CLIENT CAPA */
     bool speaks_memcached;               /* it has connected to memcached-port, and knows no redirects */
     bool closes;                         /* close the connection once all requests are answered */
     bool input_ended;                    /* the client can send nothing more */
-    char *name, *lib_name, *lib_version; /* NULL: none */
+    char *name, *lib_name, *lib_version; /* each is NULL until the client sets it */
     /* Limits */
     bool is_pending; /* it is not decided yet whether the client may stay (users/connection_limits.h) */
     struct timeout pending_deadline;
     struct throttle_share share;
     /* For CLIENT LIST */
-    uint64_t listed;                  /* by the latest filter ID that has named this client: sessions.lists_by_id */
+    uint64_t listed;                  /* the mark of the last ID filter that named it (sessions.lists_by_id) */
     uint64_t last_ms;                 /* when the last request came; scale of uv_now */
     const struct command_entry *last; /* its command, or subcommand */
 };
@@ -155,16 +155,16 @@ void session_set_text(char **field, struct iovec value); /* an empty value gives
 /* Call it after any change on which session.conditions depends. */
 void session_update_conditions(struct session *session);
 
-/* A session for this connection, as the user `default`. session_closed ends it. NULL: out of memory. */
+/* Creates a connection's session, as the user `default`. session_closed ends it. Returns NULL if out of memory. */
 struct session *session_new(struct sessions *sessions, struct conn *conn, enum session_kind kind);
 /* Asserts what holds for the session between two events. For the simulator. */
 void session_check(const struct session *session);
 
 /* --- For replies.c ------------------------------------------------------------------------------------------------ */
 
-/* The executor has answered all requests. */
+/* Call when the executor has answered all requests. */
 void session_answered(struct session *session);
-/* A request of a closed session has ended. Frees the session after the last one. */
+/* Call when a request of a closed session has ended. Frees the session after the last one. */
 void session_release(struct session *session);
 
 /* --- For sessions.c: the callbacks of server_config --------------------------------------------------------------- */

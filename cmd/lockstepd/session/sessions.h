@@ -27,13 +27,13 @@ struct sessions;
 /* Callbacks into the layers above, which wiring.c provides. */
 struct sessions_hooks {
     const struct own_commands *commands;       /* borrowed */
-    bool (*attach)(struct sessions *sessions); /* called by sessions_attach. False: out of memory */
+    bool (*attach)(struct sessions *sessions); /* called by sessions_attach; false if out of memory */
     void (*tick)(struct sessions *sessions);   /* every second */
     void (*iteration_end)(void *sessions);     /* as in node_sessions */
     bool (*figures)(struct sessions *sessions, uint64_t peer, const void *frame, size_t len); /* as in node_sessions */
-    /* A frame of JOBS_CHANNEL. False: it is malformed. */
+    /* Handles a frame of JOBS_CHANNEL. Returns false if it is malformed. */
     bool (*job_frame)(struct sessions *sessions, struct group *group, uint64_t peer, struct iovec frame);
-    /* Called when the session's user was removed. True: its own command did that, and it closes after the reply. */
+    /* Called when the session's user was removed. True if its own command did that: it then closes after the reply. */
     bool (*close_when_answered)(struct session *session);
     void (*stop)(void *ctx); /* stop the node soon, but not before returning */
     void *stop_ctx;
@@ -44,7 +44,7 @@ struct sessions_hooks {
 struct sessions {
     struct sessions_hooks hooks;
     struct node *node;
-    struct group *first_group; /* of the node: what INFO, CLUSTER and LOCKSTEP commands are about */
+    struct group *first_group; /* the group that INFO, CLUSTER and LOCKSTEP commands are about */
     struct executor *executor; /* of the first group */
     struct shards *shards;     /* of the first group */
     struct config *config;
@@ -66,19 +66,20 @@ struct sessions {
     /* Cached by sessions_follow_shards: shards_are_on for any group, and shards_is_outside for the first */
     bool is_sharded, is_outside;
     bool has_merge_groups;
-    /* Optional. While sharded, called before a valid and permitted request is executed outside of a transaction. True:
-     * the request concerns all shards and was taken over. Its reply is in `out`, or comes later (waiting/wait.h). */
+    /* Optional. While sharded, it is called before a valid, permitted request is executed outside a transaction.
+     * Returns true if it takes over a request for all shards. The reply is then in `out`, or comes later
+     * (waiting/wait.h). */
     bool (*takes_shared)(struct session *session, const struct client_request *request, struct resp_buffer *out);
-    /* Modules of the shards, which free them */
+    /* The node's shards free these two modules. */
     struct redirects *redirects;   /* shards/redirect.h */
-    struct forwarding *forwarding; /* shards/forward.h */
+    struct forwarding *forwarding; /* shards/forward/forward.h */
 
     struct block_pool spare;    /* request structs for reuse: replies.c */
     struct resp_buffer scratch; /* for replies that nobody wants (CLIENT REPLY OFF) */
     struct resp_buffer nowhere; /* takes the rest of a reply whose client has gone */
     uv_timer_t cron;
     uint64_t commands_processed;
-    uint64_t user_limits_hash; /* of the value of `per-user-limits` that is in force; 0: it is empty */
+    uint64_t user_limits_hash; /* a hash of the `per-user-limits` in force, or 0 if that is empty */
     uint64_t lists_by_id;      /* grows with each CLIENT LIST and KILL */
     struct observer observer;
     struct store_script_node script_node;
@@ -88,19 +89,19 @@ struct sessions {
     uint64_t clients_evicted;
     bool is_stopping;    /* the node has begun to stop */
     bool restarts;       /* the node stops in order to start again */
-    struct list mergers; /* search/merger.h */
+    struct list mergers; /* the merges of search results (search/merger.h) */
     unsigned n_begun_mergers;
     struct deferred_call merging;
-    struct list cursors; /* search/cursors.h */
+    struct list cursors; /* the cursors of FT.AGGREGATE (search/cursors.h) */
     uint64_t last_cursor_id;
-    struct services *services; /* of the layers above, and opaque here: control/services.h */
+    struct services *services; /* the layers above (control/services.h), which are opaque here */
 };
 
-/* Copies the hooks. NULL: out of memory. */
+/* Copies the hooks. Returns NULL if out of memory. */
 struct sessions *sessions_new(const struct sessions_hooks *hooks);
 /* Fills in the callbacks that node_start needs. */
 void sessions_callbacks(struct sessions *sessions, struct node_sessions *callbacks);
-/* Bind to a started node, before its loop runs. False: out of memory; sessions_stop is still needed. */
+/* Bind to a started node, before its loop runs. Returns false if out of memory; sessions_stop is still needed. */
 bool sessions_attach(struct sessions *sessions, struct node *node, uv_loop_t *loop);
 /* Close the timers, so that the loop can end. */
 void sessions_stop(struct sessions *sessions);
@@ -118,7 +119,7 @@ bool sessions_restarts(const struct sessions *sessions);
 /* Iterate over all sessions, oldest first. Both return NULL at the end. */
 struct session *sessions_first(const struct sessions *sessions);
 struct session *sessions_next(const struct session *session);
-/* By the id of its connection; NULL: there is none. */
+/* Returns the session whose connection has this id, or NULL if there is none. */
 struct session *sessions_find(const struct sessions *sessions, uint64_t id);
 
 #endif

@@ -5,7 +5,7 @@
 
 struct sessions;
 
-/* At the start, and after a change of the options slowlog-*, commandlog-* and latency-monitor-threshold. */
+/* Call at the start, and after a change of the options slowlog-*, commandlog-* and latency-monitor-threshold. */
 void slow_calls_configure(struct sessions *sessions);
 
 #endif

@@ -7,34 +7,34 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/staging/staging.h"
 
-/* session.routing */
+/* A session's state in the router, which session.routing points to. */
 struct session_routing {
-    struct router_queue queue; /* first */
+    struct router_queue queue; /* must be first */
     struct session *session;
     struct list link; /* in forwarding.clients, once it has been a plain client of several shards */
     struct staging staging;
 };
 
-/* The session's requests that the router has, or will get. */
+/* Counts the session's requests that the router has, or will get. */
 static inline unsigned submit_count_routed(const struct session *session)
 {
     return session->routing != NULL ? session->routing->queue.n_requests + session->routing->staging.n_requests : 0;
 }
-/* The memory of the session's routed requests, with replies and tunnels, in bytes. */
+/* Returns the memory of the session's routed requests, with replies and tunnels, in bytes. */
 size_t submit_bytes(const struct session *session);
-/* True if the connection is read on while a request waits at a change of group. Without shards it is not, so that this
- * node's tracking knows of all earlier requests in the group of a new one. But the order of a closed connection's
+/* True if the node keeps reading the connection while a request waits at a change of group. Without shards it stops, so
+ * that its tracking knows of all earlier requests in the group of a new one. But the order of a closed connection's
  * writes can be kept only for those that the router has. */
 bool submit_reads_ahead(const struct session *session);
 /* Pause or resume the session, by how much waits in session.routing. */
 void submit_apply_backpressure(struct session *session);
 
-/* Creates session.routing if there is none. NULL: out of memory. */
+/* Returns the session's queue, and creates session.routing on first use. Returns NULL if out of memory. */
 struct router_queue *submit_queue(struct session *session);
-/* For replies_expect: allocate what the next submission needs, so that it can't fail. False: out of memory. */
+/* Allocates what the next submission needs, so that it can't fail (replies_expect). Returns false if out of memory. */
 bool submit_reserve(struct session *session);
-/* A request with the session's settings, for the group of session.at. With FORWARD_COMMAND a remote session treats the
- * arguments as a client's command. `slot` is as in struct destination. */
+/* Returns a request with the session's settings, for the group of session.at. With FORWARD_COMMAND a remote session
+ * treats the arguments as a client's command. `slot` is as in struct destination. */
 struct router_input submit_input(const struct session *session, enum forward_kind kind, const struct store_request *in,
                                  unsigned slot);
 
@@ -56,7 +56,7 @@ static inline void submit_command(struct session *s, struct exec_request *reques
 }
 
 /* Submit a transaction, or a command that the node has built, to the shard that owns its keys. Its reply is next in
- * order, as with replies_expect. Takes `data`, which may be NULL. False: out of memory. */
+ * order, as with replies_expect. Takes `data`, which may be NULL. Returns false if out of memory. */
 bool submit_record(struct session *session, const struct store_request *in, replies_reader *reader, void *data);
 
 #endif

@@ -24,18 +24,18 @@ struct account {
     void *ctx;
     /* public, read only */
     uint64_t limit_bytes;
-    uint64_t used_bytes;    /* as last measured */
-    uint64_t data_bytes;    /* as of the last tick */
-    uint64_t claimed_bytes; /* of all claims */
+    uint64_t used_bytes;    /* the process's memory, as last measured */
+    uint64_t data_bytes;    /* the part that is not buffers, as of the last tick */
+    uint64_t claimed_bytes; /* the sum of all claims */
     uint64_t refusals;
     /* private */
-    uint64_t granted_bytes; /* since the last measurement */
+    uint64_t granted_bytes; /* granted since the last measurement */
     bool is_trimmed;        /* trimmed since the last tick, or since a large claim ended */
 };
 
 /* Call it at the start, and every 100 ms or so. `data_bytes` is the part of the process that is not buffers. */
 void account_tick(struct account *account, uint64_t limit_bytes, uint64_t data_bytes);
-/* The free bytes at the last measurement, less what was granted since. */
+/* Returns the free bytes at the last measurement, less what was granted since. */
 uint64_t account_free(const struct account *account);
 
 /* True if a holder of `held` bytes may allocate `more` now. Use it for work that waits if the answer is no. */
@@ -48,12 +48,12 @@ bool account_reserve(struct account *account, uint64_t held, uint64_t more);
 struct account_claim {
     /* public, read only */
     uint64_t bytes;
-    uint64_t due_us; /* of the next measurement; 0: the claim has not begun */
+    uint64_t due_us; /* the time of the next measurement, or 0 until the claim begins */
     /* private */
     uint64_t base_bytes; /* the last measurement; 0: there was none */
 };
 
-/* Call it often: it measures once per millisecond, and not in the first. False: the work must free its memory. */
+/* Call it often: it measures each millisecond, except the first. Returns false if the work must free its memory. */
 bool account_claim_check(struct account *account, struct account_claim *claim, uint64_t now_us);
 /* Call it after other work has run, whose memory is not this claim's. */
 void account_claim_resume(struct account *account, struct account_claim *claim);

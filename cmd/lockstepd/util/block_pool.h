@@ -19,7 +19,7 @@ struct block_pool {
     unsigned n;
 };
 
-/* Gives `bytes` that are not initialised, for block_pool_put. `bytes` is the same in each call. NULL: out of memory. */
+/* Gives an uninitialised block, for block_pool_put, or NULL if out of memory. `bytes` must be the same in each call. */
 static inline void *block_pool_get(struct block_pool *spares, size_t bytes)
 {
     struct pooled_block *block = spares->first;

@@ -1,5 +1,5 @@
-/* A hash table whose elements embed their links. It grows bit by bit, so that no caller waits long. Elements of the
- * same hash keep the order in which they came. One thread at a time. */
+/* A hash table whose elements embed their links. It rehashes incrementally, so that no caller waits long. Elements of
+ * the same hash keep the order in which they came. One thread at a time. */
 #ifndef LOCKSTEP_LOCKSTEPD_UTIL_BUCKETS_H
 #define LOCKSTEP_LOCKSTEPD_UTIL_BUCKETS_H
 
@@ -14,17 +14,17 @@ struct hashed {
     uint64_t hash;
 };
 
-/* All zero: empty. Must not be moved once an element was added. */
+/* The table is empty if it is all zero. It must not be moved once an element was added. */
 struct buckets {
     struct list *at;
     size_t size;      /* a power of two */
     struct list *old; /* during a rehash: the old buckets, of which `moved` are done; else NULL */
     size_t moved;
-    size_t n;         /* elements */
+    size_t n;         /* the number of elements */
     struct list only; /* the first bucket, so that adding never fails */
 };
 
-/* The elements belong to the caller. */
+/* Frees the table, but not its elements, which belong to the caller. */
 void buckets_fini(struct buckets *buckets);
 
 void buckets_add(struct buckets *buckets, struct hashed *element, uint64_t hash);
@@ -33,7 +33,7 @@ void buckets_move_before(struct hashed *element, struct hashed *other);
 /* Does nothing if the element is in no table. */
 void buckets_remove(struct buckets *buckets, struct hashed *element);
 
-/* The first element with this hash, the next one, the previous one, and the last one; NULL: there is none. */
+/* These return the first, next, previous and last element with the same hash, or NULL if there is none. */
 struct hashed *buckets_first(const struct buckets *buckets, uint64_t hash);
 struct hashed *buckets_next(const struct buckets *buckets, const struct hashed *element);
 struct hashed *buckets_previous(const struct buckets *buckets, const struct hashed *element);

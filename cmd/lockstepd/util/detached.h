@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-/* The thread has a small stack, and ends with the process at the latest. False: it can't be started. */
+/* Starts a thread with a small stack, which ends with the process at the latest. Returns false if it can't. */
 bool detached_run(void *(*run)(void *arg), void *arg);
 
 #endif

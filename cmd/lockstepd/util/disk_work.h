@@ -20,19 +20,19 @@ struct disk_work {
 void disk_work_queue(uv_loop_t *loop, struct disk_work *work, uv_work_cb run, uv_after_work_cb done);
 
 /* Writes a small file on another thread, by calling `write`, which sets errno if it returns false. Waits briefly
- * (io_thread.h). Returns 0 or an errno. EINPROGRESS: the write goes on in the background, before any later one. */
+ * (io_thread.h). Returns 0, an errno, or EINPROGRESS if the write goes on in the background, before later ones. */
 int disk_work_write(bool (*write)(const char *dir, const char *name, const void *bytes, size_t len), const char *dir,
                     const char *name, const void *bytes, size_t len);
-/* Waits until no such write is left, or the oldest one is `wait_ms` old. True: none is left. */
+/* Waits until no such write is left, or the oldest one is `wait_ms` old. Returns true if none is left. */
 bool disk_work_drain(unsigned wait_ms);
-/* The number of writes that have failed after EINPROGRESS. `*error` is the errno of the last one. */
+/* Returns the number of writes that have failed after EINPROGRESS. `*error` is the errno of the last one. */
 uint64_t disk_work_late_failures(int *error);
 
 struct disk_space {
     uint64_t total_bytes, free_bytes;
 };
-/* Of the file system with the data directory `dir`. If that does not answer at once, the last answer, or zeros. Any
- * thread. */
+/* Returns the space of the file system with the data directory `dir`. If that does not answer at once, it returns the
+ * last answer, or zeros. Any thread. */
 struct disk_space disk_work_space(const char *dir);
 
 #endif

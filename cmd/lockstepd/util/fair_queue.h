@@ -15,14 +15,14 @@ struct fair_flow {
     struct fair_queue *queue; /* the queue in which it waits, or last waited */
     uint64_t arrival;         /* orders flows with the same finish; 0: it does not wait */
     /* private */
-    uint64_t start, finish;                  /* of its next item, in virtual time */
+    uint64_t start, finish;                  /* its next item's start and finish, in virtual time */
     struct fair_flow *parent, *left, *right; /* in a skew heap */
 };
 
 /* Starts as zeros. */
 struct fair_queue {
     /* public, read only */
-    struct fair_flow *first; /* NULL: no flow waits */
+    struct fair_flow *first; /* the flow to serve next, or NULL if none waits */
     /* private */
     uint64_t now, arrivals;
     const struct fair_flow *served; /* the flow that was charged last. Only compared: it may be gone */
@@ -38,7 +38,7 @@ static inline bool fair_flow_waits(const struct fair_flow *flow)
 void fair_queue_put(struct fair_queue *queue, struct fair_flow *flow, uint64_t cost);
 /* Does nothing if the flow does not wait. */
 void fair_queue_remove(struct fair_flow *flow);
-/* The flow, which has waited, has been served this much work. Its position changes with the next fair_queue_put. */
+/* Charges a flow that has waited for the work that it was served. Its position changes with the next fair_queue_put. */
 void fair_queue_charge(struct fair_flow *flow, uint64_t cost);
 
 #endif

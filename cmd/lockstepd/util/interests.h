@@ -32,27 +32,27 @@ struct interests {
     /* public, read only; the owner may reorder the lists */
     struct list of_kind[TOPIC_KINDS]; /* topics, oldest first */
     size_t n_topics[TOPIC_KINDS];     /* the lengths of those lists */
-    struct buckets topics, pairs;     /* by kind and name; interests by party and topic */
+    struct buckets topics, pairs;     /* topics by kind and name, and interests by party and topic */
 };
 
 void interests_init(struct interests *all);
 /* Call it after the last interest was removed. */
 void interests_fini(struct interests *all);
 
-/* NULL: nobody is interested. */
+/* Returns the topic, or NULL if nobody is interested in it. */
 struct topic *topic_find(const struct interests *all, unsigned kind, struct iovec name);
 static inline struct iovec topic_name(const struct topic *topic)
 {
     return (struct iovec){(void *)(uintptr_t)topic->name, topic->len};
 }
 
-/* NULL: the party has no such interest. */
+/* Returns the party's interest in the name, or NULL if it has none. */
 struct interest *interest_find(const struct interests *all, const struct list *party, unsigned kind, struct iovec name);
-/* The party's interest in the name, which is added if there is none. Copies the name. NULL: out of memory. */
+/* Returns the party's interest in the name, and adds it if needed. Copies the name. Returns NULL if out of memory. */
 struct interest *interest_add(struct interests *all, struct list *party, unsigned kind, struct iovec name);
 /* Frees the interest, and its topic with the last one. */
 void interest_remove(struct interests *all, struct interest *interest);
-/* The memory that the interest takes if it is the only one in its topic. */
+/* Returns the memory that the interest takes if it is the only one in its topic. */
 static inline size_t interest_bytes(const struct interest *interest)
 {
     return sizeof *interest + sizeof *interest->topic + interest->topic->len;

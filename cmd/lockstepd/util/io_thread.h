@@ -32,14 +32,14 @@ struct io_thread {
         .mutex = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER                                        \
     }
 
-/* Calls `run` with a copy of the `len` bytes at `arg`, and returns its result, which is 0 or an errno. EINPROGRESS: the
- * call goes on in the background. ENOBUFS: it is not made. */
+/* Calls `run` with a copy of the `len` bytes at `arg`, and returns its result, which is 0 or an errno. Returns
+ * EINPROGRESS if the call goes on in the background, and ENOBUFS if the call is not made. */
 int io_thread_call(struct io_thread *t, int (*run)(const void *arg), const void *arg, size_t len, unsigned wait_ms);
-/* Waits for all calls, until the oldest one is `wait_ms` old. True: none is left. */
+/* Waits for all calls, until the oldest one is `wait_ms` old. Returns true if none is left. */
 bool io_thread_drain(struct io_thread *t, unsigned wait_ms);
-/* The number of calls that have failed after EINPROGRESS. `*error` is the result of the last one. */
+/* Returns the number of calls that have failed after EINPROGRESS. `*error` is the result of the last one. */
 uint64_t io_thread_late_failures(struct io_thread *t, int *error);
-/* Opens `path` for appending, in place of the file that `fd` refers to. False: that has failed, and errno says why. */
+/* Opens `path` for appending, in place of the file that `fd` refers to. Returns false and sets errno on failure. */
 bool io_thread_reopen(struct io_thread *t, int fd, const char *path, unsigned mode);
 
 #endif

@@ -6,12 +6,12 @@
 
 #include "net/resp.h"
 
-/* A string in quotes. Host names, addresses and what other nodes say need no more than a backslash before `"` and `\`;
- * other bytes can't stand in them. */
+/* Appends a string in quotes, and escapes only `"` and `\`. That suffices for host names, addresses and texts of other
+ * nodes, which can't contain other special bytes. */
 void json_text(struct resp_buffer *out, const char *text);
-/* A string in quotes, made of any bytes: those that are not UTF-8 are shown as \xNN, with two hexadecimal digits. */
+/* Appends any bytes as a string in quotes. Those that are not UTF-8 are shown as \xNN, with two hexadecimal digits. */
 void json_bytes(struct resp_buffer *out, struct iovec bytes);
-/* "HOST:PORT", an IPv6 host in brackets. */
+/* Appends "HOST:PORT", with an IPv6 host in brackets. */
 void json_address(struct resp_buffer *out, const char *host, unsigned port);
 
 #endif

@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-/* `kind`: any small number; another one gives other hashes. */
+/* `kind` is any small number. Different kinds give different hashes for the same name. */
 uint64_t name_hash(struct iovec name, uint64_t kind);
 
 #endif

@@ -1,5 +1,6 @@
-/* Small text files. A write replaces the whole file: after a crash it holds either the old text or the new one.
- * Writes and removals in a data directory include the file's mirror, if it has one (mirror.h). Blocking. */
+/* Small text files. A write replaces the whole file: after a crash it holds either the old text or the new one. Writes
+ * and removals in a data directory include the file's mirror, if it has one (mirror.h). Blocking. A function that
+ * returns false or NULL sets errno. */
 #ifndef LOCKSTEP_LOCKSTEPD_UTIL_SMALL_FILE_H
 #define LOCKSTEP_LOCKSTEPD_UTIL_SMALL_FILE_H
 
@@ -9,23 +10,22 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The text of `dir`/`name` with a NUL behind it, cut off after `size` - 1 bytes. False: errno says why. */
+/* Reads `dir`/`name` into `text`, truncated to `size` - 1 bytes and followed by a NUL. */
 bool small_file_read(const char *dir, const char *name, char *text, size_t size);
-/* Gives (fclose) a stream that reads the text. NULL: errno says why. */
+/* Gives (fclose) a stream that reads the text. */
 FILE *small_file_open(const char *dir, const char *name);
-/* True also if there is no such file. The removal is not durable yet. False: errno says why. */
+/* Removes the file, and succeeds also if there is none. The removal is not durable yet. */
 bool small_file_remove(const char *dir, const char *name);
-/* True if the file exists. For marker files, whose text may be unreadable. False: errno says why. */
+/* True if the file exists. For marker files, whose text may be unreadable. */
 bool small_file_exists(const char *dir, const char *name);
-/* The text is durable when this returns true. Creates `dir` and the directories above it if they are missing. A new
- * file is for this user only; otherwise it keeps its permissions. False: errno says why, and the old text is still
- * there. */
+/* Replaces the file durably; after a failure the old text is still there. Creates `dir` and its parents if they are
+ * missing. A new file is for this user only, and an existing one keeps its permissions. */
 bool small_file_write(const char *dir, const char *name, const char *text);
 /* Like small_file_write outside the data directory: `dir` must exist, and there is no mirror, whatever the name. */
 bool small_file_replace(const char *dir, const char *name, const char *text);
-/* For a file in a directory in which this user can't create another one: writes into the file itself. If the process is
- * killed meanwhile, the file has either text, maybe with empty lines behind it. If the power fails, it may have parts
- * of both, so a durable copy should exist elsewhere. False: errno says why. */
+/* Overwrites a file in place, for a directory in which this user can't create another one. If the process is killed
+ * meanwhile, the file has either text, maybe followed by empty lines. If the power fails, it may have parts of both, so
+ * a durable copy should exist elsewhere. */
 bool small_file_overwrite(const char *dir, const char *name, const char *text);
 
 /* True if `text` begins with `format`, such as "lockstep-groups ", and a version above `version_max`. */

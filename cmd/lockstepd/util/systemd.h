@@ -8,16 +8,16 @@
 
 #include <uv.h>
 
-/* Leaves the environment as it is, for the program that follows a restart. */
+/* Opens the socket. Leaves the environment as it is, for the program that follows a restart. */
 void systemd_open(void);
-/* The ports are open, and `loop` will run now. Adds a timer, which does not keep the loop alive: the caller closes it
- * with the loop's other handles. */
+/* Call when the ports are open, and `loop` will run now. Adds a timer, which does not keep the loop alive: the caller
+ * closes it with the loop's other handles. */
 void systemd_ready(uv_loop_t *loop);
-/* The start waits for other nodes, so `systemctl start` must return: its caller may be about to start them. */
+/* Lets `systemctl start` return while the start waits for other nodes: its caller may be about to start them. */
 void systemd_waiting(const char *status);
 void systemd_reloading(void);
 void systemd_reloaded(void);
-/* The process will execute a program again. To systemd the service stays active. */
+/* Call before the process executes a program again. To systemd the service stays active. */
 void systemd_restarting(void);
 void systemd_stopping(void);
 

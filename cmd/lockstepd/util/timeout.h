@@ -8,10 +8,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Embedded by its owner. All zero, but for `fired`: not set. */
+/* Embedded by its owner. Starts as zeros, except for `fired`, and is not set then. */
 struct timeout {
     /* public */
-    void (*fired)(struct timeout *timeout); /* it is no longer set, and may be set again */
+    void (*fired)(struct timeout *timeout); /* the timeout is cleared by then, and may be set again */
     /* private */
     uint64_t at_ms;
     bool is_set;
@@ -24,7 +24,7 @@ struct timeouts {
     /* private */
     uv_timer_t timer;
     struct timeout *soonest;
-    uint64_t timer_ms; /* when the timer fires, UINT64_MAX: it is stopped */
+    uint64_t timer_ms; /* when the timer fires, or UINT64_MAX if it is stopped */
 };
 
 void timeouts_init(struct timeouts *timeouts, uv_loop_t *loop);

@@ -8,13 +8,12 @@
 #define UUID_TEXT_BYTES 33u /* with the NUL */
 
 void uuid_format(const uint8_t uuid[16], char text[UUID_TEXT_BYTES]);
-/* False: `text` is no uuid. */
+/* Returns false if `text` is not a uuid. */
 bool uuid_parse(const char *text, uint8_t uuid[16]);
 
-/* The file `uuid` of a group's folder: the group's uuid, and the number of this copy. It is there if the copy was made
- * while the cluster ran (control/regions/renewal.h). Both functions block. False: there is no such file, or errno says
- * why.
- */
+/* These read and write the file `uuid` in a group's folder: the group's uuid, and the number of this copy. It exists if
+ * the copy was made while the cluster ran (control/regions/renewal.h). Both block. They return false after an I/O
+ * error, which errno names; the first also if the file is missing or malformed. */
 bool uuid_file_read(const char *folder, uint8_t uuid[16], unsigned *copy);
 bool uuid_file_write(const char *folder, const uint8_t uuid[16], unsigned copy);
 

@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <time.h>
 
-/* Since 1970. time() may be a tick behind it. */
+/* Returns the microseconds since 1970. time() may lag this clock by a tick. */
 static inline uint64_t wall_clock_us(void)
 {
     struct timespec now;

@@ -21,7 +21,7 @@ struct watchers {
     uv_prepare_t prepare; /* active while there are watchers */
     struct deferred_queue *steps;
     struct deferred_call again;
-    struct list unchecked, checked; /* in this round */
+    struct list unchecked, checked; /* the watchers that this round has yet to check, and has checked */
 };
 
 void watchers_init(struct watchers *watchers, uv_loop_t *loop, struct deferred_queue *steps);

@@ -8,16 +8,16 @@
 
 /* Each number is at least 1. */
 struct work_limits {
-    unsigned entries_in_flight; /* proposed and not applied yet */
-    unsigned round_trips;       /* after which the coordinator's batch takes no further request */
-    unsigned victims;        /* keys chosen for eviction in one loop iteration, or for one write; microseconds each */
-    size_t forward_bytes;    /* above which a frame of forwarded requests, or of their replies, is sent early */
-    size_t move_bytes;       /* of one batch of a slot move */
-    size_t one_shot_bytes;   /* above which a request joins an interactive batch, whose frames are sent in parts */
-    unsigned slow_commit_us; /* from this commit time on, requests spend CPU time to avoid waiting for a commit */
-    /* Estimated work in flight, beyond the time of a commit: while several sessions write, and several users. */
+    unsigned entries_in_flight; /* the most entries that are proposed and not applied yet */
+    unsigned round_trips;       /* after this many, the coordinator's batch takes no further request */
+    unsigned victims;           /* keys chosen for eviction per loop iteration or write; each takes microseconds */
+    size_t forward_bytes;       /* a larger frame of forwarded requests, or of their replies, is sent early */
+    size_t move_bytes;          /* the size of one batch of a slot move */
+    size_t one_shot_bytes;      /* a larger request joins an interactive batch, whose frames are sent in parts */
+    unsigned slow_commit_us;    /* from this commit time on, requests spend CPU time to avoid waiting for a commit */
+    /* Estimated work in flight beyond the time of a commit, when several sessions write and when several users do. */
     unsigned window_us, shared_window_us;
-    bool first_key_coordinates; /* that gives more coordinators, and more conflicts */
+    bool first_key_coordinates; /* the first key's shard coordinates: more coordinators, and more conflicts */
 };
 
 #define WORK_LIMITS_DEFAULT                                                                                            \

@@ -7,7 +7,7 @@
 #include "cmd/sync/sync.h"
 
 struct kafka_option {
-    const char *name, *value; /* name NULL: the end of the list */
+    const char *name, *value; /* a NULL name ends the list */
     bool is_fixed;            /* --kafka-option may not change it */
 };
 
@@ -19,7 +19,7 @@ struct kafka_client {
     int timeout_ms;
     rd_kafka_resp_err_t undelivered; /* why the first record was not delivered; 0: all were */
     /* private */
-    bool is_refused;   /* the password, or the broker's certificate */
+    bool is_refused;   /* the password or the broker's certificate was refused */
     char trouble[400]; /* the last connection error; librdkafka's calls report only a timeout */
 };
 
@@ -27,13 +27,13 @@ struct kafka_client {
 enum sync_status kafka_open_consumer(struct kafka_client *client, struct sync *sync);
 enum sync_status kafka_open_producer(struct kafka_client *client, struct sync *sync,
                                      const struct kafka_option *options);
-/* Also after a failure to open, and when all is zero. */
+/* Closes the client. It may also be called after a failed open, or if the client is all zero. */
 void kafka_close(struct kafka_client *client);
 
-/* Sets the message "Kafka: DOING OBJECT: the error". SYNC_STOP if credentials or permissions are the cause. */
+/* Sets the message "Kafka: DOING OBJECT: the error". Returns SYNC_STOP if credentials or permissions are the cause. */
 enum sync_status kafka_fail(struct kafka_client *client, rd_kafka_resp_err_t error, const char *doing,
                             const char *object);
-/* Asks a broker. `*n` 0: there is no such topic. */
+/* Asks a broker for the number of partitions. Sets `*n` to 0 if there is no such topic. */
 enum sync_status kafka_count_partitions(struct kafka_client *client, const char *topic, unsigned *n);
 /* Like kafka_count_partitions, but returns SYNC_STOP if there is no such topic. */
 enum sync_status kafka_find_topic(struct kafka_client *client, const char *topic, unsigned *n);

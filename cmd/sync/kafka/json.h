@@ -12,11 +12,11 @@ struct members {
 };
 
 /* Both borrow `text`, and decode its outermost strings in place, so a text can be read only once. Arrays and objects
- * inside it stay as they are. False: it is not JSON, or is nested more than 256 deep. */
+ * inside it stay as they are. Both return false if it is not JSON, or is nested more than 256 deep. */
 bool column_from_json(struct column *column, struct iovec text);
-/* Also false if it is no object, or has too many members. */
+/* This one also returns false if the text is not an object, or has too many members. */
 bool members_from_json(struct members *members, struct iovec text);
-/* NULL: there is none. */
+/* Returns the member with this name, or NULL if there is none. */
 const struct column *members_find(const struct members *members, const char *name);
 
 #endif

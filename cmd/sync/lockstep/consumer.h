@@ -15,7 +15,7 @@ struct consumer {
     bool exists, is_suspended;
     uint64_t acknowledged, trimmed; /* numbers of entries */
     uint64_t added;
-    char last_id[48]; /* of the newest entry in the journal; "": it is empty */
+    char last_id[48]; /* the id of the journal's newest entry, or "" if the journal is empty */
     /* private */
     struct link *link;
     char pin[CONSUMER_NAME_BYTES + 8]; /* a second consumer, which stops trimming while the first is created anew */
@@ -30,7 +30,7 @@ enum sync_status consumer_inspect(struct consumer *consumer);
 enum sync_status consumer_attach(struct consumer *consumer, uint64_t sent);
 /* Asks whether the cluster's feature level lets XRANGE send terms and units. An error reply is in `reply`. */
 enum sync_status consumer_ask_terms(struct consumer *consumer, struct reply_item *reply, bool *has_terms);
-/* `*is_foreign`: it has failed because the ledger has no entry with this number and id. */
+/* Acknowledges entries up to `n`. Sets `*is_foreign` if that fails because no entry has this number and id. */
 enum sync_status consumer_acknowledge(struct consumer *consumer, uint64_t n, const char *id, bool *is_foreign);
 
 #endif

@@ -11,18 +11,18 @@ struct mirror {
     struct link link;
     const char *prefix;
     struct batch unread;            /* the keys that are still to be read */
-    char cursor[LINK_CURSOR_BYTES]; /* of SCAN */
+    char cursor[LINK_CURSOR_BYTES]; /* the SCAN cursor of the initial copy */
 };
 
 /* Reads keys at one of the seeds. `prefix` and `seeds` are borrowed. mirror_close must follow, also after a failure. */
 enum sync_status mirror_open(struct mirror *mirror, struct sync *sync, const char *prefix, const struct seeds *seeds);
-/* Allowed if it is all zero. */
+/* The mirror may be all zero. */
 void mirror_close(struct mirror *mirror);
 
 /* True if the key holds the lease or the position of this connector. */
 bool mirror_is_own_key(const struct sync *sync, struct iovec key);
 
-/* For an entry of database 0 that has a key. mirror_read must follow before the batch is written. */
+/* Takes an entry of database 0 that has a key. mirror_read must follow before the batch is written. */
 enum sync_status mirror_take(struct mirror *mirror, const struct stream_item *item, struct batch *batch);
 /* Adds the present values of the keys that are to be read. */
 enum sync_status mirror_read(struct mirror *mirror, struct batch *batch);

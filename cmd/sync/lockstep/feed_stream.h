@@ -14,11 +14,11 @@ struct stream_item {
     unsigned n_fields;
 };
 
-/* False: the next bytes are no entry. */
+/* Reads the next entry. Returns false if the next bytes are not an entry. */
 bool stream_item_read(struct reply_cursor *cursor, struct stream_item *item);
-/* iov_base NULL: there is no such field. */
+/* Returns a field's value. Its iov_base is NULL if there is no such field. */
 struct iovec stream_item_field(const struct stream_item *item, const char *name);
-/* 0: there is no such field, or it is no number. */
+/* Returns a field's value as a number, or 0 if the field is missing or not a number. */
 uint64_t stream_item_number(const struct stream_item *item, const char *name);
 /* Adds the entry as a CHANGE_EVENT. */
 void stream_item_add(const struct stream_item *item, struct iovec key, struct batch *batch);

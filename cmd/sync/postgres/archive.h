@@ -5,9 +5,9 @@
 
 #include "cmd/sync/postgres/sink_rows.h"
 
-/* For a WIDE ledger. Alters the columns of an empty table; stops at any other table whose columns are too narrow. */
+/* Widens the columns of an empty table for a WIDE ledger. Stops at any other table whose columns are too narrow. */
 enum sync_status pg_archive_widen(const struct pg_table *table);
-/* Sets the message, which has the ALTER TABLE. Always SYNC_STOP. */
+/* Sets a message with the ALTER TABLE that widens the columns. Always returns SYNC_STOP. */
 enum sync_status pg_archive_too_narrow(const struct pg_table *table);
 /* Stops at a table that a crash would empty, and warns of a server that can lose commits. */
 enum sync_status pg_archive_check_durable(const struct pg_table *table);

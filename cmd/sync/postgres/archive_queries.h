@@ -5,9 +5,9 @@
 
 #include "cmd/sync/postgres/sink_rows.h"
 
-/* Creates those that are missing, but no index on a large table. Warns of what is left. */
+/* Creates the missing indexes and functions, except indexes on a large table. Warns of what is still missing. */
 enum sync_status pg_archive_queries_create(const struct pg_table *table);
-/* Prints the SQL for those that are missing. */
+/* Prints the SQL for the missing indexes and functions. */
 enum sync_status pg_archive_queries_print(const struct pg_table *table);
 
 #endif

@@ -6,7 +6,7 @@
 
 /* True for a connection string, a URI or a database name. libpq's error is withheld: it may quote the password. */
 bool conninfo_is_valid(const char *text);
-/* How many hosts it lists; at least 1. */
+/* Returns how many hosts the text lists, at least 1. */
 unsigned conninfo_hosts(const char *text);
 
 #endif

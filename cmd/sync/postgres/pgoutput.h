@@ -23,7 +23,7 @@ enum pgoutput_kind {
 };
 
 struct pgoutput_cell {
-    struct iovec text; /* iov_base NULL: NULL, or unchanged */
+    struct iovec text; /* iov_base is NULL for an SQL NULL, and for an unchanged value */
     bool is_unchanged; /* a TOAST value that was not sent */
     bool is_identity;  /* RELATION: the column is part of the replica identity */
 };
@@ -37,7 +37,7 @@ struct pgoutput_tuple {
 /* Borrows the decoded bytes. Only the fields of its kind are set. */
 struct pgoutput_message {
     enum pgoutput_kind kind;
-    uint64_t lsn;       /* KEEPALIVE: all before it was sent; BEGIN: of the commit record; COMMIT: of that one's end */
+    uint64_t lsn;       /* KEEPALIVE: all before it was sent. BEGIN: the commit record. COMMIT: that record's end */
     bool wants_reply;   /* KEEPALIVE */
     uint64_t commit_ms; /* BEGIN: Unix time */
     uint32_t xid;       /* BEGIN */
@@ -47,11 +47,11 @@ struct pgoutput_message {
     struct pgoutput_tuple after;  /* ROW; RELATION: the names of the columns */
 };
 
-/* The content of one CopyData message. False: it is malformed. */
+/* Decodes the payload of one CopyData message. Returns false if it is malformed. */
 bool pgoutput_decode(const void *bytes, size_t len, struct pgoutput_message *message);
 /* True if the TRUNCATE message names the relation. */
 bool pgoutput_truncates(const struct pgoutput_message *message, uint32_t relation);
-/* A status update. It lets the server release the WAL before `flushed`, which may be 0. */
+/* Encodes a status update, which lets the server release the WAL before `flushed`, which may be 0. */
 void pgoutput_status(uint8_t bytes[PGOUTPUT_STATUS_BYTES], uint64_t received, uint64_t flushed, uint64_t unix_ms);
 
 #endif

@@ -15,13 +15,13 @@ struct pg_position {
     uint32_t timeline;
     struct shapes shapes;
     uint64_t lsn;        /* every transaction whose commit record begins before it is done */
-    uint64_t split_lsn;  /* of the commit record of a transaction that is partly done; 0: none */
+    uint64_t split_lsn;  /* the commit record of a transaction that is partly done, or 0 */
     uint64_t split_done; /* how many changes of that transaction are done */
 };
 
 void pg_position_store(const struct pg_position *position, struct batch *batch);
 bool pg_position_parse(const char *text, struct pg_position *position);
-/* From PostgreSQL's form, such as 16/B374D848. 0 for an empty text. */
+/* Parses an LSN in PostgreSQL's form, such as 16/B374D848. Returns 0 for an empty text. */
 uint64_t lsn_parse(const char *text);
 
 #endif

@@ -19,16 +19,16 @@ struct pg_session {
     struct sync *sync;  /* borrowed; gets the messages */
     PGconn *connection; /* does not block */
     char state[6];      /* the SQLSTATE of the last failure; empty if the server gave none */
-    int pid;            /* of the server process */
+    int pid;            /* the id of the server process */
     bool is_pooled;     /* other clients may get its server process between transactions: it must leave nothing there */
     /* private */
     enum pg_purpose purpose;
 };
 
 enum sync_status pg_open(struct pg_session *session, struct sync *sync, enum pg_purpose purpose);
-/* To the first standby among the hosts of --postgres, without the first `skip` of them. */
+/* Connects to the first standby among the hosts of --postgres, leaving out the first `skip` hosts. */
 enum sync_status pg_open_standby(struct pg_session *session, struct sync *sync, unsigned skip);
-/* Cancels a statement that still runs. Allowed if it is all zero, or closed. */
+/* Closes the session, and cancels a statement that still runs. The session may be all zero, or closed already. */
 void pg_close(struct pg_session *session);
 
 /* Begins a transaction, which the caller ends with pg_run. */
@@ -44,7 +44,8 @@ enum sync_status pg_wait(struct pg_session *session, unsigned wait_ms);
 /* Waits for the outcome of what was sent with one of libpq's PQsend calls, or for the start of its COPY. Gives
  * `*result` as pg_run does. */
 enum sync_status pg_finish(struct pg_session *session, PGresult **result);
-/* Sets the message for a failed statement, or with NULL for the connection. SYNC_AGAIN if the failure is transient. */
+/* Sets the message for a failed statement, or for the connection if `result` is NULL. Returns SYNC_AGAIN if the failure
+ * is transient. */
 enum sync_status pg_failed(struct pg_session *session, const PGresult *result);
 
 #endif

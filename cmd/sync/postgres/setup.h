@@ -13,7 +13,7 @@ enum setup_mode {
     SETUP_MEND
 };
 
-/* SYNC_STOP: something is missing that the connector cannot provide itself; the message has the SQL. */
+/* Returns SYNC_STOP if the set-up lacks something that the connector can't provide. The message then has the SQL. */
 enum sync_status setup_run(struct tables *tables, enum setup_mode mode);
 /* Refreshes the tables, and mends the set-up if they have changed. */
 enum sync_status setup_review(struct tables *tables);

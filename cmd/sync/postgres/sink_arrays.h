@@ -24,9 +24,9 @@ void pg_arrays_fini(struct pg_arrays *arrays);
 /* Runs the statement with the arrays as $1, $2 ... */
 enum sync_status pg_arrays_run(struct pg_arrays *arrays, struct pg_session *session, const char *sql);
 
-/* iov_base NULL: NULL. */
+/* Appends an element, which is an SQL NULL if iov_base is NULL. */
 void pg_array_add(struct pg_array *array, struct iovec bytes);
-/* One JSON object with the fields of all these changes, in their order. A field without a value is null. */
+/* Appends one JSON object with the fields of all these changes, in their order. A field without a value is null. */
 void pg_array_add_fields(struct pg_array *array, const struct change *changes, size_t n);
 
 #endif

@@ -6,7 +6,7 @@
 #include "cmd/sync/postgres/session.h"
 
 #define PG_STATE_TABLE "lockstep_sync"
-#define PG_TABLE_BYTES 400u /* of a quoted name with its schema */
+#define PG_TABLE_BYTES 400u /* the size of a quoted name with its schema */
 #define PG_SQL_BYTES 2400u
 
 struct pg_table {
@@ -19,7 +19,7 @@ struct pg_table {
 struct pg_layout {
     const char *columns;    /* for CREATE TABLE */
     const char *privileges; /* for GRANT */
-    /* With an empty batch and `tries`, it runs its statements all the same. */
+    /* Writes the batch. With `tries`, it runs its statements even if the batch is empty. */
     enum sync_status (*write)(const struct pg_table *table, const struct batch *batch, bool tries);
 };
 

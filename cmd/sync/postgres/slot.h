@@ -14,7 +14,7 @@ enum sync_status slot_horizon(struct tables *tables, struct horizon *horizon);
 
 /* Opens `replication` anew, and sets the system, the timeline and the end of the WAL in `*server`. */
 enum sync_status slot_identify(struct pg_session *replication, struct sync *sync, struct pg_position *server);
-/* SYNC_STOP if somebody keeps using the slot. For a connector that has no claim to it. */
+/* Waits for the slot to be unused, for a connector with no claim to it. Returns SYNC_STOP if it stays in use. */
 enum sync_status slot_await_unused(struct tables *tables);
 /* Like slot_await_unused, for a connector without a position. Warns of an idle slot: a stopped connector may own it. */
 enum sync_status slot_check_unclaimed(struct tables *tables);

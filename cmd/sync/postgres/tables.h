@@ -6,13 +6,12 @@
 #include "cmd/sync/mapping.h"
 #include "cmd/sync/postgres/session.h"
 
-/* The table $2 and its partitions. Unlike pg_partition_tree it takes no lock, so it does not wait for an ALTER TABLE.
- */
+/* Selects table $2 and its partitions. Unlike pg_partition_tree it takes no lock, so ALTER TABLE can't block it. */
 #define TABLES_TREE_SQL                                                                                                \
     "WITH RECURSIVE tree(oid, is_root, attached) AS (SELECT to_regclass($2::text)::oid, true, NULL::text"              \
     " UNION ALL SELECT inhrelid, false, i.xmin::text FROM pg_inherits i JOIN tree ON inhparent = tree.oid) "
 
-#define TABLES_SNAPSHOT_BYTES 512u /* in a position */
+#define TABLES_SNAPSHOT_BYTES 512u /* the most that a position stores of a snapshot */
 
 enum value_kind { VALUE_TEXT = 't', VALUE_NUMBER = 'n', VALUE_BOOL = 'b', VALUE_JSON = 'j' };
 
@@ -43,7 +42,7 @@ struct shapes {
 
 struct table {
     struct mapping *mapping;
-    struct table_column *columns; /* those that pgoutput sends */
+    struct table_column *columns; /* the columns that pgoutput sends */
     unsigned n_columns;
     const char *name, *select; /* SQL: the quoted name, and the query for all rows */
     uint64_t rows;             /* an estimate */
@@ -53,7 +52,7 @@ struct table {
     bool must_copy;                  /* its keys must be cleared, and its rows copied */
     bool is_blocked;                 /* the stream lacks some of its changes until the set-up is mended */
     uint64_t retry_ms;               /* after a copy has failed, it is blocked until then */
-    unsigned n_failures;             /* of copies, since the last complete one */
+    unsigned n_failures;             /* failed copies since the last complete one */
     /* The state of the table's last copy. */
     char *snapshot;                     /* the transactions that it shows are in the copy */
     uint64_t flushed_lsn, inserted_lsn; /* the end of the WAL just after that snapshot */
@@ -65,28 +64,28 @@ struct tables {
     struct table all[SYNC_MAPS_MAX];
     unsigned n;
     uint32_t newest;
-    uint64_t seed;                 /* of `meaning` */
-    uint64_t stamp, checked_stamp; /* of all that the set-up depends on: at the last refresh, and at its last check */
+    uint64_t seed;                 /* the seed of the hash shape.meaning */
+    uint64_t stamp, checked_stamp; /* hashes of what the set-up depends on, at the last refresh and last check */
 };
 
-/* Connects. `tables` is all zero, and must be closed after a failure, too. */
+/* Connects. `tables` must be all zero, and must be closed after a failure, too. */
 enum sync_status tables_open(struct tables *tables, struct sync *sync);
 void tables_close(struct tables *tables);
 
 /* Reads the shapes, and sets `must_copy` where they have changed by more than newly created partitions. */
 enum sync_status tables_refresh(struct tables *tables);
-/* The first refresh, which compares with stored shapes. */
+/* Does the first refresh, which compares with stored shapes. */
 enum sync_status tables_resume(struct tables *tables, const struct shapes *stored);
-/* The shapes to store with the position `lsn`. */
+/* Fills in the shapes to store with the position `lsn`. */
 void tables_shapes(const struct tables *tables, uint64_t lsn, struct shapes *shapes);
-/* Reads the columns of table `t`. After tables_refresh, so that a change in between shows in the next shape. */
+/* Reads the columns of table `t`. Call it after tables_refresh, so that a change in between shows in the next shape. */
 enum sync_status tables_describe(struct tables *tables, unsigned t);
-/* The first one with `must_copy`; NULL: there is none. */
+/* Returns the first table with `must_copy`, or NULL if there is none. */
 struct table *tables_to_copy(struct tables *tables);
 
 /* True if the relation was the table, or one of its partitions, at the last refresh. */
 bool table_has(const struct table *table, uint32_t relation);
-/* Column `i` with a value in PostgreSQL's text form, which it borrows; iov_base NULL: NULL. */
+/* Returns column `i` with a value in PostgreSQL's text form, which it borrows. A NULL iov_base is an SQL NULL. */
 struct column table_column(const struct table *table, unsigned i, struct iovec text);
 
 #endif

@@ -8,7 +8,7 @@
 
 #include "cmd/topology/planners/planner.h"
 
-/* The region of the merge group of this name; NULL: none of its nodes answers. */
+/* Returns the region of the merge group of this name, or NULL if none of its nodes answers. */
 const struct region *ending_living_region(const struct regions *regions, const char *name);
 /* True if another merge group is serving, and so would keep the keys. */
 bool ending_has_recipient(const struct cluster_view *view, const struct regions *regions, const char *name);
@@ -17,14 +17,14 @@ bool ending_has_recipient(const struct cluster_view *view, const struct regions 
  * uuid. */
 bool ending_has_begun(const struct cluster_view *view, const char *name, char uuid[NODE_GROUP_UUID_BYTES]);
 
-/* ANSWER_OK: the merge group `into` has merged all of the group that ends, as this node sees both. ANSWER_OTHER_SLOTS:
- * it can't until the balancer has aligned them. */
+/* Asks `node` whether the merge group `into` has merged all of the group that ends. Returns ANSWER_OK if so, and
+ * ANSWER_OTHER_SLOTS if it can't until the balancer has aligned the two. */
 enum answer_kind ending_ask(struct plan *plan, const struct lost_group *ending, const struct region_group *into,
                             uint64_t node);
-/* `heir` gets the shares of bounded counters; NULL: sales may be lost, so they freeze. DONE: all nodes that answer have
- * retired their copies. */
+/* Closes the group. `heir` gets the shares of bounded counters; if it is NULL they freeze, since sales may be lost. The
+ * step is done when all nodes that answer have retired their copies. */
 enum plan_result ending_close(struct plan *plan, const struct lost_group *ending, const struct region_group *heir);
-/* Restarts the nodes without their retired copies. DONE: all have dropped them, and have caught up again. */
+/* Restarts the nodes without their retired copies. The step is done when all have dropped them and caught up. */
 enum plan_result ending_drop_copies(struct plan *plan, const struct lost_group *ending);
 
 #endif

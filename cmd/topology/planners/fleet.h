@@ -33,10 +33,10 @@ struct fleet_node {
     unsigned host, port;
     char region[FLEET_REGION_BYTES];
     const void *owner; /* for the caller */
-    /* Of a node that waits: */
-    uint64_t bytes; /* of data that it can hold */
+    /* These fields are for a node that waits. */
+    uint64_t bytes; /* how much data the node can hold */
     bool is_taken;
-    /* Of a member: */
+    /* These fields are for a member. */
     uint64_t id;
     enum { FLEET_UP, FLEET_DOWN, FLEET_DEAD } state;
     bool is_pooled, leads;
@@ -59,14 +59,14 @@ struct fleet {
     unsigned n_hosts, n_nodes;
 };
 
-/* Finds the host of this name, or adds it. FLEET_HOSTS_MAX: there are too many. */
+/* Finds the host of this name, or adds it. Returns its index, or FLEET_HOSTS_MAX if there are too many. */
 unsigned fleet_host(struct fleet *fleet, const struct place *place);
 
 struct fleet_step {
     unsigned shard;
-    const struct fleet_node *member; /* NULL: there is no step */
-    struct fleet_node *node;         /* NULL: the member must move, but no node can take its place */
-    bool cancels;                    /* instead: the member is the new node of a replacement, which is to end */
+    const struct fleet_node *member; /* the member to replace, or NULL if there is no step */
+    struct fleet_node *node;         /* its replacement, or NULL if the member must move but no node fits */
+    bool cancels;                    /* the step cancels the replacement whose new node is `member` */
 };
 /* Returns the next step, and changes `fleet` as if it had begun. */
 struct fleet_step fleet_next(struct fleet *fleet);

@@ -9,15 +9,15 @@
 
 #define RESTART_CHANNEL 7u
 
-/* All zero: no member is restarting. */
+/* The set of restarting members. It is empty if it is all zero. */
 struct restarts {
     uint64_t ids[LINKED_MAX]; /* the oldest announcement first; it is dropped if the list is full */
     unsigned n;
 };
 
-/* The frame that announces a restart. Its memory is static. */
+/* Returns the frame that announces a restart. Its memory is static. */
 struct iovec restarts_announcement(void);
-/* False: the frame is malformed. */
+/* Records a member's announcement. Returns false if the frame is malformed. */
 bool restarts_receive(struct restarts *restarts, uint64_t member, const void *frame, size_t len);
 /* Call it when the member has connected again. */
 void restarts_end(struct restarts *restarts, uint64_t member);

@@ -9,15 +9,15 @@
 
 struct shard_links;
 
-/* `port` are the links that listen; borrowed until shard_links_close. NULL: out of memory. */
+/* Borrows `port`, the links that listen, until shard_links_close. Returns NULL if out of memory. */
 struct shard_links *shard_links_new(struct node *node, uv_loop_t *loop, struct node_links *port);
 struct shard_links *node_shard_links(struct node *node);
 /* Send queued frames now, instead of later in this loop iteration. */
 void shard_links_flush(struct shard_links *links);
-/* No callback follows. Call shard_links_free when the loop has run empty. */
+/* Closes the links, and no callback follows. Call shard_links_free when the loop has run empty. */
 void shard_links_close(struct shard_links *links);
 void shard_links_free(struct shard_links *links);
-/* The redirect port of another member of this shard, even without links between shards. 0: it is not known. */
+/* Returns the redirect port of a member of this shard, or 0 if unknown. Works without links between shards. */
 unsigned shard_links_redirect_port(const struct shard_links *links, uint64_t member);
 
 #endif

@@ -13,7 +13,7 @@
 #define WAITERS_CHANNEL 4u
 /* A client that blocks on more keys or bytes is not registered with the leader, and competes for elements unqueued. */
 #define WAITER_KEYS_MAX 64u
-#define WAITER_BYTES_MAX 65536u /* of all names */
+#define WAITER_BYTES_MAX 65536u /* the total length of a client's names */
 
 enum waiter_message_type {
     WAITER_BLOCKED = 1, /* to the leader: a client has found nothing, and is blocked */
@@ -25,7 +25,7 @@ enum waiter_message_type {
 
 struct waiter_message {
     enum waiter_message_type type;
-    uint64_t term;   /* of the group */
+    uint64_t term;   /* the group's Raft term */
     uint64_t ticket; /* names the client among all that ever waited at its node; 0 in WAITER_REPEAT */
     bool took;       /* WAITER_LEAVES: the client has received an element */
     /* The remaining fields are for WAITER_BLOCKED. */
@@ -38,7 +38,7 @@ struct waiter_message {
 
 /* Append the frame to an empty buffer. */
 void waiter_message_encode(const struct waiter_message *message, struct resp_buffer *frame);
-/* Names are borrowed from the frame. False: malformed. */
+/* Decodes a frame, from which `message` borrows its names. Returns false if the frame is malformed. */
 bool waiter_message_decode(const void *frame, size_t len, struct waiter_message *message);
 
 #endif

@@ -5,9 +5,9 @@
 
 #include "cmd/lockstepd/node/node.h"
 
-/* The merge group of this node's region, unless it has ended; else NULL. */
+/* Returns the merge group of this node's region, or NULL if there is none or it has ended. */
 struct group *autonomy_group(struct node *node);
-/* For how much longer an ordinary election could explain that the group has no leader. */
+/* Returns for how much longer an ordinary election could explain that the group has no leader. */
 uint64_t autonomy_grace_ms(struct group *group);
 /* True if `group` is not this region's merge group, and has been leaderless for longer than an election explains. */
 bool autonomy_skips(struct node *node, struct group *group);

@@ -8,7 +8,7 @@
 
 struct node;
 
-/* Attach the module to the node's shards, which will free it. False: out of memory. */
+/* Attach the module to the node's shards, which will free it. Returns false if out of memory. */
 bool list_snapshot_attach(struct node *node);
 
 #endif

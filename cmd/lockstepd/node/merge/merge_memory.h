@@ -1,11 +1,11 @@
 /* The memory limits of a node's merge groups, each of which will hold the writes of all regions
- * (docs/internals/MERGE.md, section Memory). All are of the store_memory of one group. Pure. */
+ * (docs/internals/MERGE.md, section Memory). Each limit applies to the store_memory of one group. Pure. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_MERGE_MERGE_MEMORY_H
 #define LOCKSTEP_LOCKSTEPD_NODE_MERGE_MERGE_MEMORY_H
 
 #include "store/eviction.h"
 
-/* All zero: there are no limits. */
+/* If the struct is all zero, there are no limits. */
 struct merge_memory {
     /* As for executor_set_maxmemory, but for the clients of all regions together. */
     uint64_t limit_bytes, grace_bytes;
@@ -27,8 +27,8 @@ static inline bool merge_memory_reserves(enum store_policy policy, unsigned prot
 struct merge_load {
     uint64_t bytes;
     bool has_backlog; /* committed entries that are not applied */
-    /* result */
-    uint64_t missing_bytes; /* not 0: this copy must stop applying its log */
+    /* set by merge_memory_overflows */
+    uint64_t missing_bytes; /* the memory that this copy lacks; unless it is 0, the copy must stop applying its log */
 };
 
 /* Logs of leaders with more memory, or of version 0.3.0, can hold more than fits. The node *overflows* from when a

@@ -13,15 +13,15 @@ struct merging;
 /* Returns NULL if the node has no merge groups. All functions below accept NULL. */
 struct merging *node_merging(struct node *node);
 
-/* As in store_merger_config. */
+/* The fields have the same meaning as in store_merger_config. */
 struct merging_limits {
     size_t command_bytes_max, queue_bytes_max, step_bytes_max;
     uint32_t beat_ms, silence_ms;
-    struct merge_memory memory; /* until merging_set_memory */
+    struct merge_memory memory; /* the limits that apply until merging_set_memory is called */
 };
 struct merging_limits merging_limits_of(const struct config *config);
 
-/* Call it after the node's groups are open. `*merging` is NULL if none is a merge group. False: out of memory. */
+/* Call it once the groups are open. `*merging` is NULL if none is a merge group. Returns false if out of memory. */
 bool merging_new(struct node *node, const struct merging_limits *limits, struct merging **merging);
 /* Call it after the executors have stopped, and before the groups are closed. */
 void merging_stop(struct merging *merging);
@@ -41,16 +41,16 @@ void merging_tick(struct merging *merging);
 /* Another merge group, as the merge group of this node's region sees it. */
 struct merging_peer {
     struct group *group;
-    bool is_heard;   /* false: none of its deltas was ever merged, and the next two fields are 0 */
+    bool is_heard;   /* one of its deltas has been merged; otherwise the next two fields are 0 */
     uint64_t lag_ms; /* local time since its last delta was merged. Each group makes a delta every second */
     int64_t skew_ms; /* its clock is at least this far ahead, or behind if negative; 0: not known */
     uint64_t queue_bytes;
-    uint64_t missing_bytes; /* not 0: its changes wait at this node, because so much memory is missing */
+    uint64_t missing_bytes; /* the memory that this node lacks to merge its changes; they wait unless it is 0 */
     bool is_compared;
     unsigned percent;
 };
 struct merging_status {
-    struct group *own;          /* NULL: this node's region has no merge group, and all else is 0 */
+    struct group *own;          /* this region's merge group; if it is NULL, all other fields are 0 */
     uint64_t write_limit_bytes; /* store_merger_write_limit */
     struct store_merge_info info;
     struct store_merger_stats stats;

@@ -7,13 +7,13 @@
 #include "cmd/lockstepd/node/shards/shards.h"
 #include "store/reply_record.h"
 
-/* `reply` is at the start of one whole reply, borrowed until return. NULL: there is none, and the call may have been
- * executed. The leader is not known, has changed or was silent for 10 election timeouts, or this node stops. */
+/* `reply` is at the start of one whole reply, and is borrowed until return. It is NULL if the leader is unknown, has
+ * changed or was silent for 10 election timeouts, or if this node stops. The call may have been executed then. */
 typedef void shard_call_cb(void *ctx, struct reply_reader *reply);
 
-/* argv[0] names a service, or else a command of the store, also an internal one; reads are linearizable. The arguments
- * are copied. `done` may be NULL. Otherwise it is called exactly once, never inside this call, and before the modules'
- * `free`. False: out of memory, or the node stops; `done` is not called. */
+/* Calls a shard's leader. argv[0] names a service, or else a command of the store, which may be internal; reads are
+ * linearizable. The arguments are copied. `done`, unless it is NULL, is called exactly once: after this call returns,
+ * and before the modules' `free`. Returns false, and never calls `done`, if memory is exhausted or the node stops. */
 bool shard_call(struct shards *shards, unsigned shard, const struct iovec *argv, unsigned argc, shard_call_cb *done,
                 void *ctx);
 
@@ -37,7 +37,7 @@ struct shard_service {
     struct shard_service *next;
 };
 void shard_serve(struct shards *shards, struct shard_service *service);
-/* Where the reply goes. */
+/* Returns the object to which the service writes its reply. */
 struct store_reply *shard_answer_reply(struct shard_answer *answer);
 /* Send the reply, and free the answer. If no reply was given, the caller gets NULL. */
 void shard_answer_end(struct shard_answer *answer);

@@ -16,7 +16,7 @@ struct shards;
 /* Starts as zeros. */
 struct shard_confirmation {
     /* private */
-    bool is_given; /* until this process ends */
+    bool is_given; /* once set, it stays set until this process ends */
     unsigned ticks_awaited;
 };
 

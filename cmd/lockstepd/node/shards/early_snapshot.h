@@ -14,12 +14,12 @@ struct early_snapshot {
     struct shards_module module;
     struct replica_snapshot_request request;
     bool is_taking;
-    uint64_t await_until_us; /* shortly after this process last saw shards off */
+    uint64_t await_until_us; /* a time shortly after this process last saw that shards were off */
     uint64_t saved, taking;  /* digests of the shards: in the newest snapshot, and at the request */
     uint64_t retry_us;
 };
 
-/* For the first group's object. */
+/* `shards` must be the first group's object. */
 void early_snapshot_attach(struct early_snapshot *early, struct shards *shards);
 /* True from the moment when shards are turned on until that snapshot has ended, but for at most two seconds. The shard
  * is `joining` meanwhile. */

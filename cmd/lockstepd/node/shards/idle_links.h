@@ -10,12 +10,12 @@
 /* From this feature level of all shards on, idle links and tunnels close, and gossip has only changed owners. */
 #define IDLE_LINKS_LEVEL 12u
 
-/* For how long a link or a tunnel stays open without use. UINT64_MAX: a shard is below IDLE_LINKS_LEVEL. */
+/* Returns how long an unused link or tunnel stays open, or UINT64_MAX if a shard is below IDLE_LINKS_LEVEL. */
 uint64_t idle_links_timeout_ms(const struct shards *shards);
-/* Counts as a use of the link, like a frame, and opens it. A node may restart unnoticed while its link is closed. So a
+/* Opens the link, and counts as a use of it, like a frame. A node may restart unnoticed while its link is closed. So a
  * module calls this at each tick for as long as it relies on state at that node. */
 void idle_links_keep(struct shards *shards, struct shard_peer peer);
-/* Neither is true while the link opens or closes. Frames are held unless it is open. */
+/* A link that is opening or closing is neither open nor closed. Frames are held unless the link is open. */
 bool idle_links_is_open(const struct shards *shards, struct shard_peer peer);
 bool idle_links_is_closed(const struct shards *shards, struct shard_peer peer);
 /* True if this node leads a secondary shard, and so keeps its followers informed about the other shards. */

@@ -13,7 +13,7 @@ struct list_check {
     struct shard_service service;
     bool is_calling;
     uint64_t asked_us, retry_us;
-    uint64_t version; /* in the reply to that call; UINT64_MAX: there is none */
+    uint64_t version; /* the list's version in the last reply, or UINT64_MAX if there is no reply */
     uint64_t current_us;
 };
 
@@ -21,7 +21,7 @@ void list_check_init(struct shards *shards);
 /* Returns the latest instant (group_now_us) up to which this node's list is known to have every change, or 0. Asks the
  * first shard if that is more than `age_us` ago. The modules' `changed` follows the reply. */
 uint64_t list_check_poll(struct shards *shards, uint64_t age_us);
-/* The instant at which this node's lease ends; not 0. Renews it in time, if it is called with each tick. */
+/* Returns the instant at which this node's lease ends, never 0. Call it at each tick, so that it renews the lease. */
 uint64_t list_check_lease(struct shards *shards);
 
 #endif

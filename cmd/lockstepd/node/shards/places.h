@@ -5,8 +5,8 @@
 #include "cmd/lockstepd/node/shards/shards.h"
 #include "cmd/topology/place.h"
 
-/* Borrowed until the loop iteration ends. NULL: that node has not been linked since this one started, or runs version
- * 0.6.0 or older. */
+/* Returns a node's place, borrowed until the loop iteration ends. Returns NULL if that node has not been linked since
+ * this one started, or runs version 0.6.0 or older. */
 const struct place *shards_place(const struct shards *shards, struct shard_peer peer);
 
 #endif

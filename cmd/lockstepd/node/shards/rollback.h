@@ -20,9 +20,9 @@ struct rollback {
     /* public, read only */
     bool is_proven;
     /* private */
-    uint64_t told_us;        /* when the newest report arrived; 0: all reports have been compared */
+    uint64_t told_us;        /* when the newest report arrived, or 0 if all reports have been compared */
     bool has_list;           /* a secondary shard has reported a list of shards */
-    struct slot_set claimed; /* of other shards, at the directory's epochs */
+    struct slot_set claimed; /* the slots that other shards claim, at the directory's epochs */
 };
 
 /* Record that a secondary shard has reported a list of shards. */

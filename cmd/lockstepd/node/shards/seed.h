@@ -13,11 +13,11 @@ struct seed {
     struct shard_peer peer; /* the node being dialled at the seed's address; id 0: none */
     char host[SHARD_HOST_MAX + 1];
     unsigned peer_port;
-    unsigned ticks; /* of this attempt */
+    unsigned ticks; /* how long this attempt has lasted */
     unsigned next;  /* the index of the next candidate among the member entries of all shards */
 };
 
-/* For the shards of the first group, once they have a directory. */
+/* Call it with the first group's object, once that has a directory. */
 void seed_tick(struct shards *shards);
 /* Replaces the address if this node is dialled at the seed's. The host is borrowed from `seed`. */
 void seed_divert(const struct seed *seed, struct shard_peer peer, struct shard_address *address);

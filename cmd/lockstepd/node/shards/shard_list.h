@@ -27,18 +27,18 @@ bool shard_is_valid(const struct shard *shard);
 /* Returns the number of the shard with this uuid, or STORE_SHARDS_MAX if there is none. */
 unsigned shard_list_find(const struct shard_list *list, const uint8_t uuid[16]);
 
-/* All of these return the length. An empty row is "". */
+/* These write a text and return its length. The text of an empty row is "". */
 size_t shard_row_format(const struct shard_row *row, char text[SHARD_ROW_BYTES]);
 size_t shard_list_format_head(const struct shard_list *list, char text[SHARD_HEAD_BYTES]);
 size_t shard_list_format(const struct shard_list *list, char text[SHARD_LIST_BYTES]);
-/* False: the text is malformed. The shard's number is not part of a row's text. */
+/* These parse a text, and return false if it is malformed. The shard's number is not part of a row's text. */
 bool shard_row_parse(struct shard_row *row, struct iovec text);
 bool shard_list_parse(struct shard_list *list, struct iovec text);
 
 void shard_setting_name(unsigned number, char name[SHARD_SETTING_NAME_BYTES]);
-/* The version of the list in the store's settings; 0: there is no list. */
+/* Returns the version of the list in the store's settings, or 0 if there is no list. */
 uint64_t shard_list_stored_version(const struct store *store);
-/* False: there is none, or it is malformed. */
+/* Reads the list from the store's settings. Returns false if it is missing or malformed. */
 bool shard_list_load(struct shard_list *list, const struct store *store);
 
 #endif

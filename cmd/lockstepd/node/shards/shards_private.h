@@ -37,19 +37,19 @@ enum gossip_due {
     DUE_STATE = 1u << 2,
     DUE_OWNERS = 1u << 3,
     DUE_VIEWS = 1u << 4,
-    DUE_PROPOSAL = 1u << 5, /* to close the link; the next two reply to that */
+    DUE_PROPOSAL = 1u << 5, /* a proposal to close the link; the next two are replies to it */
     DUE_AGREEMENT = 1u << 6,
     DUE_REFUSAL = 1u << 7
 };
 
-/* idle_links.c has the diagram. */
+/* The states of a link that closes when it is idle. idle_links.c has the diagram. */
 enum idle_link_state { LINK_OPEN, LINK_PROPOSED, LINK_AGREED, LINK_CLOSED, LINK_OPENING };
 
 struct idle_link {
     enum idle_link_state state;
     bool is_wanted; /* it was used while it was closed */
     unsigned idle_ticks;
-    unsigned waited_ticks; /* in LINK_PROPOSED or LINK_OPENING */
+    unsigned waited_ticks; /* the time spent in LINK_PROPOSED or LINK_OPENING */
     struct held_frame *first, *last;
     uint64_t held_bytes;
 };
@@ -63,11 +63,11 @@ struct contact {
     bool leads;     /* this and the next two fields are what the member reported last */
     uint64_t term;
     uint64_t list_version;  /* the version that the member reported, or was sent since */
-    unsigned redirect_port; /* 0: it has not said */
+    unsigned redirect_port; /* 0 until the member has reported one */
     unsigned due;           /* bits of gossip_due */
     unsigned lag_ticks;     /* for how many ticks its list has been older than this node's */
-    struct place place;     /* outlasts the link; without a host: it has not said */
-    bool is_vouched_for;    /* views.h */
+    struct place place;     /* outlasts the link; has no host until the member has reported it */
+    bool is_vouched_for;    /* a view vouches for the member (views.h) */
     struct idle_link link;
 };
 
@@ -95,13 +95,13 @@ struct directory {
     bool addresses_changed; /* the transport has not been updated yet */
     bool has_due;           /* some contact is to be sent something */
     bool has_due_links;     /* a closed link may have to be opened */
-    bool owners_changed;    /* since this leader announced them */
+    bool owners_changed;    /* owners have changed since this leader announced them */
     struct iovec announced; /* the runs of slots at that time, as in gossip; may be empty */
 };
 
 /* The state of this node's group as the directory last saw it. */
 struct own_state {
-    uint64_t settings, slots, prefixes; /* digests */
+    uint64_t settings, slots, prefixes; /* digests of these parts of the store */
     uint64_t term, leader;
     unsigned level;
     bool leads;
@@ -124,15 +124,15 @@ enum shard_standing { STANDING_UNSHARDED, STANDING_INSIDE, STANDING_REMOVED };
 
 struct shards {
     struct node *node;
-    struct group *group; /* NULL: the first one */
+    struct group *group; /* its group, or NULL for the first group */
     struct shards *first, *next;
     uint8_t lost_uuid[16]; /* the uuid by which the list knows this shard, if has_lost_uuid */
     bool has_lost_uuid;    /* the shard's first group was replaced. Set only in `first` */
     struct shards_module *modules;
-    struct directory *directory; /* NULL: this node has never heard of shards */
-    unsigned own;                /* SHARD_UNLISTED: this node's shard is not in the list */
+    struct directory *directory; /* NULL until this node learns that there are shards */
+    unsigned own;                /* the number of this node's shard, or SHARD_UNLISTED if the list lacks it */
     struct own_state seen;
-    unsigned redirect_port;       /* 0: that of the configuration */
+    unsigned redirect_port;       /* overrides the configured redirect-port, unless it is 0 */
     bool has_changed;             /* the modules have not been notified yet */
     enum shard_standing standing; /* the standing that was logged last */
     struct directory_log log;
@@ -165,18 +165,18 @@ static inline unsigned shards_redirect_port(const struct shards *shards)
 
 /* --- shards.c ----------------------------------------------------------------------------------------------------- */
 
-/* The length of a frame that is given in chunks, and its copy. */
+/* These measure and copy a frame that is given in chunks. */
 size_t shards_frame_bytes(const struct iovec *chunks, unsigned n);
 void shards_frame_copy(uint8_t *to, const struct iovec *chunks, unsigned n);
-/* shard_transport_send, to the object of the same group. */
+/* Like shard_transport_send. The frame goes to the receiver's object for the same group. */
 bool shards_transmit(struct shards *shards, const struct shard_node *to, const struct iovec *pieces, unsigned n);
 void shards_notify_linked(struct shards *shards, struct shard_peer peer, bool connected);
 
 /* --- directory.c -------------------------------------------------------------------------------------------------- */
 
-/* Makes sure that each group has a directory. False: out of memory. */
+/* Makes sure that each group has a directory. Returns false if out of memory. */
 bool directory_open(struct shards *shards);
-/* shards_learn for the slots from `first` to below `end`, which is at most their shards_run_end. */
+/* Like shards_learn, for the slots from `first` to below `end`, which is at most their shards_run_end. */
 void directory_learn(struct shards *shards, unsigned first, unsigned end, unsigned owner, uint64_t epoch);
 /* These two are for the first group, and change the directories of all. A list is ignored unless it is newer, and of
  * this cluster. */
@@ -185,12 +185,12 @@ void directory_take_members(struct shards *shards, unsigned number, const struct
 /* Adopt the addresses that a follower reports for its shard. A follower may lag, so this applies only to unreachable
  * members, and only until the shard's leader is in contact. */
 void directory_take_addresses(struct shards *shards, unsigned number, const struct shard *from);
-/* The members of this node's shard, by its replica. */
+/* Fills in the members of this node's shard from its replica. */
 void directory_own_members(struct shards *shards, struct shard *shard);
-/* Returns NULL if the peer is no member of a listed shard, or this node's shard is not listed. */
+/* Returns the peer's contact, or NULL if the peer is no member of a listed shard, or this shard is not listed. */
 struct contact *directory_contact(const struct shards *shards, struct shard_peer peer);
 struct shard_node directory_node(const struct shards *shards, struct shard_peer peer);
-/* The inverse. The shard is SHARD_UNLISTED if the list lacks it. */
+/* This is the inverse of directory_node. The shard is SHARD_UNLISTED if the list lacks it. */
 struct shard_peer directory_peer(const struct shards *shards, const struct shard_node *node);
 void directory_take_level(struct shards *shards, unsigned number, unsigned level);
 /* Contacts of this shard have changed: work out who is linked and who leads. */
@@ -213,11 +213,11 @@ void gossip_tick(struct shards *shards);
 
 /* --- idle_links.c ------------------------------------------------------------------------------------------------- */
 
-/* Keeps a frame until the link is open. False: too much is held, or memory is exhausted. */
+/* Keeps a frame until the link is open. Returns false if too much is held, or memory is exhausted. */
 bool idle_links_hold(struct shards *shards, struct contact *c, const struct iovec *chunks, unsigned n);
 /* Drops the held frames. The state becomes LINK_OPEN. */
 void idle_links_reset(struct contact *c);
-/* The link has gone down. False: that is a failure, which the modules must see. */
+/* Call it when the link goes down. Returns true if that was expected, or false for a failure that modules must see. */
 bool idle_links_expects_down(struct shards *shards, struct contact *c);
 /* These three handle flags of the other node's state. */
 void idle_links_take_ask(struct shards *shards, struct contact *c);
@@ -238,7 +238,7 @@ void directory_log_tick(struct shards *shards);
 
 /* --- calls.c ------------------------------------------------------------------------------------------------------ */
 
-/* Attaches itself, as the first module. NULL: out of memory. */
+/* Creates the module for calls, and attaches it as the first module. Returns NULL if out of memory. */
 struct shard_calls *shard_calls_attach(struct shards *shards);
 /* End all calls of this node, and take no more. */
 void shard_calls_stop(struct shard_calls *calls);

@@ -4,7 +4,7 @@
 
 #include "cmd/lockstepd/node/shards/shards.h"
 
-/* False: out of memory. */
+/* Returns false if out of memory. */
 bool transaction_links_attach(struct shards *shards);
 
 #endif

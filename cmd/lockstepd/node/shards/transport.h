@@ -13,7 +13,7 @@
 #define SHARD_LINKS_MAX (STORE_SHARDS_MAX * REPLICA_SERVERS_MAX + 16u)
 
 struct shard_node {
-    uint8_t uuid[16]; /* of its shard */
+    uint8_t uuid[16]; /* the uuid of the node's shard */
     uint64_t id;
 };
 
@@ -34,18 +34,18 @@ struct shard_address {
 /* --- Downwards. None of these calls upwards ----------------------------------------------------------------------- */
 
 /* Keep links to exactly these nodes, of which this node is none. Other links end in both directions, and no state is
- * reported for them. `own_name` is that of this node's shard, or "". False: out of memory; call it again. */
+ * reported for them. `own_name` is that of this node's shard, or "". Returns false if out of memory: retry then. */
 bool shard_transport_want(struct node *node, const char *own_name, const struct shard_address *peers, unsigned n);
-/* One frame, concatenated from `pieces` (copied). False: the link is down or full, and the frame was dropped. */
+/* Sends one frame, concatenated from `pieces` (copied). Returns false, and drops it, if the link is down or full. */
 bool shard_transport_send(struct node *node, const struct shard_node *to, const struct iovec *pieces, unsigned n);
-/* Bytes that the network has not taken yet. */
+/* Returns the bytes that are queued for that node and not sent yet. */
 uint64_t shard_transport_bytes(struct node *node, const struct shard_node *to);
-/* How often the link has failed, or failed to come up, since the node became wanted. */
+/* Returns how often the link has failed, or failed to come up, since the node became wanted. */
 unsigned shard_transport_failures(struct node *node, const struct shard_node *to);
 
 /* --- Upwards. A loop iteration ends after them -------------------------------------------------------------------- */
 
-/* The frame is borrowed until return, and 8-byte aligned. False: it is malformed. */
+/* Delivers a frame, which is 8-byte aligned and borrowed until return. Returns false if it is malformed. */
 bool shards_receive(struct shards *shards, const struct shard_node *from, const void *frame, size_t len);
 /* The link to a wanted node came up or went down. */
 void shards_link_state(struct shards *shards, const struct shard_node *to, bool connected);

@@ -15,7 +15,7 @@
 struct wire_view {
     uint8_t channel, kind, shard, level, unused[4];
     uint8_t uuid[16];
-    uint64_t term, leader;                 /* 0 and 0: the shard has no leader */
+    uint64_t term, leader;                 /* both are 0 if the shard has no leader */
     uint64_t ids;                          /* a digest of the ids of all members */
     uint64_t members[REPLICA_SERVERS_MAX]; /* a digest of each, in the order of the row; 0: it is unreachable */
 };
@@ -23,16 +23,16 @@ struct wire_view {
 /* The views of one shard. Private, and starts as zeros. */
 struct views {
     struct wire_view received, sent;
-    struct shard_peer source; /* of `received`; id 0: there is none */
+    struct shard_peer source; /* the sender of `received`; its id is 0 if there is none */
     unsigned orphan_ticks;    /* for how long the source has not been the leader that this node listens to */
     bool has_changed;         /* this node's own view may differ from `sent` */
 };
 
 /* Part of directory_review: updates the contacts of a shard from the received view. */
 void views_apply(struct shards *shards, unsigned number);
-/* False: the frame is malformed. */
+/* Handles a view from another node. Returns false if the frame is malformed. */
 bool views_receive(struct shards *shards, struct shard_peer from, const uint8_t *frame, size_t len);
-/* Sends all views that this node owes the peer. False: the link has not taken one. */
+/* Sends all views that this node owes the peer. Returns false if the link has refused one of them. */
 bool views_send_all(struct shards *shards, struct shard_peer to);
 /* Sends the views that have changed. */
 void views_flush(struct shards *shards);

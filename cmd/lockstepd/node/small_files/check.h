@@ -24,17 +24,17 @@ struct small_files_finding {
 struct small_files_check {
     const char *dir;
     enum small_files_round round;
-    unsigned n; /* of findings */
+    unsigned n; /* the number of findings */
     /* private */
     struct small_files_finding findings[(DATA_DIR_GROUPS_MAX + 1) * MIRRORED_FILES];
 };
 
-/* Any thread. */
+/* Runs the check. Any thread may call it. */
 void small_files_check(struct small_files_check *check);
 /* Logs and counts the findings (damage.h). Returns 0, or an errno if a damaged file could not be restored. Loop thread
  * only. */
 int small_files_log(const struct small_files_check *check, struct log *log);
-/* Removes all mirrors durably. False: errno says why. */
+/* Removes all mirrors durably. Returns false and sets errno on failure. */
 bool small_files_drop_mirrors(const char *dir);
 
 #endif

@@ -10,8 +10,8 @@
 void small_files_report(struct log *log, const char *dir, const char *name, const char *what);
 /* Like small_files_report for a repair that failed with this errno. Repeated attempts count the file once. */
 void small_files_report_failure(struct log *log, const char *dir, const char *name, int error);
-/* The number of damaged files since the start of the process. `*last` is the path of the last one inside the data
- * directory, such as "group-1/nodes", or "". It is valid until the next report. */
+/* Returns how many damaged files this process has found. `*last` is the path of the last one inside the data directory,
+ * such as "group-1/nodes", or "". It is valid until the next report. */
 uint64_t small_files_damaged(const char **last);
 
 #endif

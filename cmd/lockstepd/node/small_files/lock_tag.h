@@ -10,9 +10,9 @@
 
 /* True if the file has any process id, and the tag. */
 bool lock_tag_is_set(const char *dir);
-/* True if it was read, or is missing, and has anything but this process's id and the tag. */
+/* True if the file is missing or unreadable (EIO), or holds anything but this process's id and the tag. */
 bool lock_tag_is_damaged(const char *dir);
-/* Writes this process's id and the tag durably. The caller has locked `dir`. False: errno says why. */
+/* Writes this process's id and the tag durably, or returns false and sets errno. The caller has locked `dir`. */
 bool lock_tag_set(const char *dir);
 
 #endif

@@ -12,8 +12,8 @@ struct small_files_scrubber {
     /* private */
     uv_timer_t timer;
     struct disk_work work;
-    uint64_t late_failures; /* of disk_work.h, which were logged */
-    unsigned intervals;     /* since the start */
+    uint64_t late_failures; /* how many of disk_work_late_failures have been logged */
+    unsigned intervals;     /* the timer's intervals since the start */
     bool is_working;
     struct log *log;
     struct small_files_check check;

@@ -20,7 +20,7 @@ struct offer {
 struct offer_answer {
     char magic[8];
     uint8_t group[16];
-    uint64_t id;                       /* under which the spare is to start; 0: it waits */
+    uint64_t id;                       /* the id under which the spare is to start, or 0 if it must wait */
     char problem[168];                 /* for the spare's log; "": none */
     char members[OFFER_MEMBERS_BYTES]; /* lines HOST:PORT:PEERPORT, the leader first; "": no leader is known */
 };
@@ -28,7 +28,7 @@ struct offer_answer {
 /* Store the sender's process number (node/join/profile.h). Version 0.4.0 accepts no larger offer, but ignores the
  * bytes after the address, so as many bytes of the number as fit go there. */
 void offer_set_process(struct offer *offer, uint64_t process);
-/* 0: the sender runs version 0.4.0. */
+/* Returns the sender's process number, or 0 if the sender runs version 0.4.0. */
 uint64_t offer_process(const struct offer *offer);
 bool offer_is_of(const struct offer *offer, uint64_t process);
 

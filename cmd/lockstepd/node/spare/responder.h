@@ -7,8 +7,8 @@
 
 struct responder;
 
-/* `config` is borrowed, and must keep its options. So is `pool`, which is NULL unless the node is of the pool. NULL:
- * `error` (CONFIG_ERROR_MAX bytes) says what to do. */
+/* Borrows `config`, which must keep its options, and `pool`, which is NULL unless the node is in the pool. On failure
+ * it returns NULL, and `error` (CONFIG_ERROR_MAX bytes) says what to do. */
 struct responder *responder_open(const struct config *config, struct pool_node *pool, char *error);
 /* The peer port is free when this returns. */
 void responder_close(struct responder *responder);

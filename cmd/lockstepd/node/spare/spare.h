@@ -12,23 +12,23 @@
 
 #include "cmd/lockstepd/node/node.h"
 
-/* A spare finds its cluster through `join`, member lines, or a data directory that belongs to one. Without any of them
- * it would bootstrap a cluster of its own. Changes nothing. False: `error` (CONFIG_ERROR_MAX bytes) says what to do. */
+/* True unless a spare has no way to find its cluster: `join`, member lines, or a data directory that belongs to one. It
+ * would then bootstrap a cluster of its own, and `error` (CONFIG_ERROR_MAX bytes) says what to do. Changes nothing. */
 bool spare_knows_cluster(const struct config *config, char *error);
-/* Before the loop runs. Blocks while this node is a spare; SIGTERM and SIGINT end the process meanwhile. If the cluster
- * has given this node an id, now or earlier, `config` gets it, and loses its member lines. On failure `error`
+/* Call it before the loop runs. Blocks while this node is a spare; SIGTERM and SIGINT end the process meanwhile. If the
+ * cluster has given this node an id, now or earlier, `config` gets it, and loses its member lines. On failure `error`
  * (CONFIG_ERROR_MAX bytes) says what to do. */
 enum start_error spare_prepare(struct config *config, struct node_dir *dir, char *error);
-/* Writes the file `spare-id`. False: errno says why. */
+/* Writes the file `spare-id`. Returns false and sets errno on failure. */
 bool spare_store_id(const struct config *config);
 /* True if a group of this running node has data, or a leader. */
 bool spare_has_data(struct node *node);
 /* True if this running node has no data, and the cluster refuses its id. */
 bool spare_is_due(struct node *node);
 /* After spare_is_due, when the node has stopped: set its folders aside, so that it starts as a spare. It will also
- * offer itself to `claimant`, unless that has no host. False: errno says why. */
+ * offer itself to `claimant`, unless that has no host. Returns false and sets errno on failure. */
 bool spare_become(const struct node_dir *dir, const struct config_member *claimant);
-/* Make spare_prepare wait as a spare as soon as the data directory `dir` has no first group. False: errno says why. */
+/* Makes spare_prepare wait as a spare once the data directory `dir` has no first group. On failure it sets errno. */
 bool spare_begin_waiting(const char *dir);
 
 #endif

@@ -22,21 +22,21 @@ struct tiering {
     /* public, read only */
     struct store_tier_config for_stores; /* config.tier points to it */
     struct scratch_status disk;
-    enum tiering_state state; /* of the disk */
-    /* The cold data that the disk can hold, which other nodes are told; and what this node counts on while it leads.
-     * That is less while the disk fails or hangs: the others need not stop their writes for it. */
+    enum tiering_state state; /* the disk's health */
+    /* Both are the cold data that the disk can hold. The first is reported to other nodes. This node uses the second
+     * while it leads; it is lower while the disk fails or hangs, for which other nodes need not stop their writes. */
     uint64_t capacity_bytes, own_capacity_bytes;
     /* private */
     bool has_logged_failure;
 };
 
-/* `data_bytes`: the memory for the data of all groups. */
+/* `data_bytes` is the memory for the data of all groups. */
 void tiering_init(struct tiering *tiering, struct config *config, const struct memory_budget *budget,
                   uint64_t data_bytes);
-/* Call it every 100 ms or so. `used_bytes`: the real memory of all datasets, without holes and garbage. */
+/* Call it every 100 ms or so. `used_bytes` is the real memory of all datasets, without holes and garbage. */
 void tiering_tick(struct tiering *tiering, struct node *node, uint64_t data_bytes, uint64_t used_bytes);
 
-/* The cold data that a scratch file of this size can hold. The other half is for garbage. */
+/* Returns the cold data that a scratch file of this size can hold. The other half is for garbage. */
 static inline uint64_t tiering_capacity(uint64_t file_bytes)
 {
     return file_bytes / 2;

@@ -5,7 +5,7 @@
 
 #include "cmd/lockstepd/session/dispatch.h"
 
-/* Call just before executing a valid, permitted request. True: it is such a FUNCTION LOAD, and is answered. */
+/* Call just before executing a valid, permitted request. Returns true if it has answered such a FUNCTION LOAD. */
 bool reload_answer_if_redundant(struct session *session, const struct client_request *request, struct resp_buffer *out);
 
 #endif

@@ -17,12 +17,12 @@ struct reply_view;
 
 /* The state of one session's wait for its follower to catch up. */
 struct catch_up {
-    struct group *group; /* that the session waits for, or has timed out on; NULL: none */
+    struct group *group; /* the group that the session waits for or has timed out on, or NULL */
     uint64_t index, revision;
     bool is_covered; /* the next request had arrived with the last one, and needs no wait of its own */
 };
 
-/* True: the request is deferred until the follower has caught up, and is then dispatched again. */
+/* Returns true if it defers the request until the follower has caught up. The request is then dispatched again. */
 bool catch_up_defers(struct session *session, struct client_request *request);
 /* As wait_pass_on, for a command that has blocked: notifications up to the change that woke it are sent first. */
 void catch_up_pass_on(struct wait *wait, struct reply_view *reply);

@@ -16,9 +16,9 @@ struct listening_group {
     struct group *group;
 };
 
-/* Embedded by its owner. All zero: nobody listens. */
+/* Embedded by its owner. Starts as zeros, without listeners. */
 struct listening {
-    /* public: set before the first listen_begin. Must not call the store. */
+    /* public: set before the first listen_begin. The callbacks must not call the store. */
     void (*changed)(void *ctx, struct group *group, const struct store_change *change);
     void (*settled)(void *ctx, struct group *group); /* as that of struct store_observer; may be NULL */
     executor_added_cb *added; /* optional, and for one listening of a node only: see executor_on_added */

@@ -12,7 +12,7 @@
  * All arguments are borrowed until return. */
 typedef void notify_cb(void *ctx, unsigned place, struct iovec channel, struct iovec message);
 
-/* `events`: config.keyspace_events. */
+/* Calls `publish` for each message that the change produces. `events` is config.keyspace_events. */
 void notify_change(uint32_t events, const struct store_change *change, notify_cb *publish, void *ctx);
 
 #endif

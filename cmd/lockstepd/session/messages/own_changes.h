@@ -16,7 +16,7 @@ struct session;
 /* The NOLOOP state of one client. */
 struct own_changes;
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct own_changes *own_changes_new(struct session *session);
 /* Sends the invalidations that are held back, unless the connection has closed, and frees `own`. */
 void own_changes_free(struct own_changes *own);

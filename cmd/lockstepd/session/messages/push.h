@@ -15,11 +15,11 @@ struct push_head {
     struct iovec second;
 };
 
-/* The RESP version of the session's push messages. A remote session's must be distinguishable from its replies. */
+/* Returns the RESP version of the session's push messages. In a remote session they must differ from replies. */
 int push_proto(const struct session *to);
-/* The buffer for writing a body, created if `*body` is NULL. Call shared_release after the last push_send. */
+/* Returns the buffer for a body, and creates `*body` if it is NULL. Call shared_release after the last push_send. */
 struct resp_buffer *push_body(struct shared **body);
-/* `head` NULL: the body is the whole message. If there was no memory for the body, the connection is closed. */
+/* Sends a message; without `head` the body is all of it. Closes the connection if there was no memory for the body. */
 void push_send(struct session *to, const struct push_head *head, struct shared *body);
 
 #endif

@@ -1,6 +1,6 @@
 /* Pub/sub: which clients of this node listen to which channels. A message is a command in the log (store/commands/
  * publish.c): each node delivers it when it applies the entry, so all clients see messages in one order, and after the
- * writes before them. Messages of other shards come through a relay (shards/relay.h). Loop thread only. */
+ * writes before them. Messages of other shards come through a relay (shards/relay/relay.h). Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_MESSAGES_SUBSCRIBE_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_MESSAGES_SUBSCRIBE_H
 
@@ -21,20 +21,20 @@ enum subscription_kind { SUBSCRIBE_CHANNEL, SUBSCRIBE_PATTERN, SUBSCRIBE_SHARD, 
 /* All subscriptions of a node. */
 struct subscriptions;
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct subscriptions *subscriptions_new(struct sessions *sessions);
 /* Call after the last subscription has ended. */
 void subscriptions_free(struct subscriptions *subscriptions);
-/* The number of distinct channels or patterns to which clients of this node subscribe. */
+/* Returns the number of distinct channels or patterns to which clients of this node subscribe. */
 unsigned subscriptions_count(const struct subscriptions *subscriptions, enum subscription_kind kind);
 
-/* Events for the cluster-wide subscriber counts (node/subscriber_counts.h): a frame has arrived (false: it is
- * malformed); a link of the first group came up or went down; a second has passed. */
+/* These pass events to the cluster-wide subscriber counts (node/subscriber_counts.h): a frame, a link of the first
+ * group that came up or went down, and a tick each second. The first returns false for a malformed frame. */
 bool subscriptions_receive(struct subscriptions *subscriptions, uint64_t peer, const void *frame, size_t len);
 void subscriptions_linked(struct subscriptions *subscriptions, uint64_t peer, bool connected);
 void subscriptions_tick(struct subscriptions *subscriptions);
 
-/* The reply to the PUBLISH or SPUBLISH in `argv`: how many subscribers of the whole cluster will get the message. */
+/* Returns the reply to the PUBLISH or SPUBLISH in `argv`: how many subscribers in the cluster will get the message. */
 unsigned subscriptions_receivers(const struct subscriptions *subscriptions, const struct iovec *argv);
 /* Deliver a message to this node's clients. */
 void subscriptions_publish(struct subscriptions *subscriptions, struct iovec channel, struct iovec message);
@@ -44,7 +44,7 @@ void subscriptions_publish(struct subscriptions *subscriptions, struct iovec cha
 /* Marks the ids of other shards' nodes in the subscriber counts. No node id has this bit. */
 #define SUBSCRIPTIONS_FAR_PEER ((uint64_t)1 << 63)
 
-/* Part of the relay's format. Clients of redirect-port get only the first kind from other shards. */
+/* These values are in the relay's format. Clients of redirect-port get only the first kind from other shards. */
 enum message_kind { MESSAGE_PUBLISHED, MESSAGE_NOTIFICATION, MESSAGE_OF_SHARD_CHANNEL, MESSAGE_KINDS };
 
 struct subscriptions_relay {
@@ -58,9 +58,9 @@ struct subscriptions_relay {
     void (*rely)(void *ctx, uint64_t question);
     void *ctx;
 };
-/* Borrows `relay`. NULL: there is none any more. */
+/* Sets the relay, which is borrowed. NULL removes it. */
 void subscriptions_set_relay(struct subscriptions *subscriptions, const struct subscriptions_relay *relay);
-/* The subscriber counts, after sending all pending updates of them. */
+/* Sends all pending updates of the subscriber counts, and returns the counts. */
 struct subscriber_counts *subscriptions_subscriber_counts(struct subscriptions *subscriptions);
 /* Visits the topics in the subscriber counts that match a message of this kind and channel. */
 void subscriptions_match(const struct subscriptions *subscriptions, enum message_kind kind, struct iovec channel,

@@ -4,8 +4,8 @@
  *   the key changes in this replica         the client gets an invalidation, and the node forgets the read
  *   BCAST                                   the client gets invalidations for all keys under its prefixes
  *
- * An invalidation is sent after the replies to all requests that it has sent. So the last thing that it receives about
- * a key is never a stale value. Loop thread only. */
+ * An invalidation is sent after the replies to all requests that its client has sent. So the last thing that the client
+ * receives about a key is never a stale value. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_MESSAGES_TRACKING_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_MESSAGES_TRACKING_H
 
@@ -27,10 +27,10 @@ struct tracking_stats {
     uint64_t clients;
     uint64_t keys;     /* distinct keys that some client has read */
     uint64_t reads;    /* pairs of a client and a key that it has read */
-    uint64_t prefixes; /* of BCAST */
+    uint64_t prefixes; /* prefixes that BCAST clients track */
 };
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct trackings *trackings_new(struct sessions *sessions);
 /* Call after the last session has ended. */
 void trackings_free(struct trackings *trackings);
@@ -42,7 +42,7 @@ void trackings_trim(struct trackings *trackings);
 /* Sends every tracking client an invalidation of all keys. */
 void trackings_invalidate_all(struct trackings *trackings);
 
-/* Turn tracking on, or add prefixes. False: out of memory, and tracking is off. */
+/* Turn tracking on, or add prefixes. If memory is exhausted, it returns false, and tracking is off. */
 bool tracking_begin(struct session *session, const struct tracking_scope *scope, bool noloop);
 /* Tracks the keys that this command is about to read. Does nothing unless the client has tracking on. */
 void tracking_read(struct session *session, const struct store_command *command, const struct iovec *argv,
@@ -50,7 +50,7 @@ void tracking_read(struct session *session, const struct store_command *command,
 /* As tracking_read, for each retry of a blocking command. A preceding CLIENT CACHING covers the retries, too. */
 void tracking_read_again(struct session *session, const struct store_command *command, const struct iovec *argv,
                          unsigned argc);
-/* The client's latest request was a script that has read nothing. As in Redis, its keys are not tracked. */
+/* Call if the client's latest request was a script that read nothing. As in Redis, its keys are not tracked. */
 void tracking_read_nothing(struct session *session);
 /* Call after dispatching a command: CLIENT CACHING applies only to the next command or transaction. */
 void tracking_routed(struct session *session, const struct command_entry *entry);
@@ -69,24 +69,24 @@ bool tracking_may_redirect(const struct session *from, const struct session *to)
 /* Call when the session's user or its rules have changed. Closes the connections whose REDIRECT is no longer allowed:
  * their clients would otherwise keep stale copies. */
 void tracking_user_changed(struct session *session);
-/* The client's NOLOOP state; NULL: it is notified of its own changes, too. */
+/* Returns the client's NOLOOP state, or NULL if the client is notified of its own changes, too. */
 struct own_changes *tracking_own_changes(const struct session *session);
-/* Memory for what the client has read, in bytes. */
+/* Returns the memory that tracking the client's reads takes, in bytes. */
 size_t tracking_bytes(const struct session *session);
-/* For CLIENT LIST: the letters of its field `flags`, and the connection that gets the messages: 0 if it is this one, -1
- * if tracking is off. */
+/* For CLIENT LIST, these return the letters of the field `flags`, and the id of the connection that gets the messages.
+ * That id is 0 for this connection, and -1 if tracking is off. */
 const char *tracking_flags(const struct session *session);
 int64_t tracking_redirect(const struct session *session);
 
-/* --- With shards: remote sessions track the keys of a plain client (shards/forward.h) ----------------------------- */
+/* --- With shards: remote sessions track the keys of a plain client (shards/forward/forward.h) --------------------- */
 
-/* The mode and prefixes of a client that has tracking on. Borrowed. */
+/* Returns the mode and prefixes of a client that has tracking on. The result is borrowed. */
 const struct tracking_scope *tracking_scope_of(const struct session *session);
 /* True if the keys that the current request reads will be tracked. */
 bool tracking_covers_request(const struct session *session);
 /* Passes a remote session's invalidation on to the client: an array of key names, or null, as RESP3. */
 void tracking_pass_on(struct session *session, struct iovec keys);
-/* A remote session of another node has answered the request. Its keys count for this node's limit and statistics. */
+/* Counts the keys of a request that another node's remote session has answered in this node's limit and statistics. */
 void tracking_mirror(struct session *session, const struct store_request *request, bool is_tracked);
 /* For a remote session: invalidate the keys that its latest request reads, after the reply. */
 void tracking_invalidate_reads(struct session *session, const struct store_request *request);

@@ -8,7 +8,7 @@
 struct call;
 struct session;
 
-#define TRACKING_PREFIXES_MAX 500u /* of one client: each is compared with all others */
+#define TRACKING_PREFIXES_MAX 500u /* per client, since each prefix is compared with all others */
 
 enum tracking_mode {
     TRACKING_ALL,    /* track all keys that the client reads */
@@ -21,7 +21,7 @@ enum tracking_mode {
 struct tracking_scope {
     enum tracking_mode mode;
     unsigned n_prefixes;
-    struct iovec *prefixes; /* of BCAST. An empty prefix matches all keys */
+    struct iovec *prefixes; /* the prefixes of BCAST; an empty one matches all keys */
 };
 bool tracking_has_prefix(const struct tracking_scope *scope, struct iovec prefix);
 
@@ -30,13 +30,13 @@ struct tracking_options {
     struct session *to;
     bool bcast, optin, optout, noloop;
     unsigned n_prefixes;
-    struct iovec prefixes[TRACKING_PREFIXES_MAX]; /* the first ones, if there are more. Borrowed from the call */
+    struct iovec prefixes[TRACKING_PREFIXES_MAX]; /* borrowed from the call; any beyond the maximum are not stored */
     bool has_since;
     struct since_position since;
 };
-/* False: an error was written to call->out. */
+/* Parses the options. Returns false after writing an error to call->out. */
 bool tracking_options_parse(struct call *call, struct tracking_options *options);
-/* Checks the options against each other and the scope in force, if any. False: an error was written to call->out. */
+/* Checks the options against each other and the current scope, if any. Returns false after an error to call->out. */
 bool tracking_options_check(struct call *call, const struct tracking_options *options,
                             const struct tracking_scope *now);
 

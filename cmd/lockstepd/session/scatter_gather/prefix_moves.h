@@ -5,11 +5,11 @@
 
 #include "cmd/lockstepd/node/node.h"
 
-/* A counter that rises whenever a group hands a prefix over, or opens one. */
+/* Returns a counter that rises whenever a group hands a prefix over, or opens one. */
 unsigned prefix_moves_version(struct node *node);
 /* True if a migration leaves some keys visible in no group, or in two. */
 bool prefix_moves_are_in_transit(struct node *node);
-/* Counts the prefixes that moved to a group that SCAN reads earlier. 0 below the feature level of conversions. */
+/* Counts the prefixes that moved to a group that SCAN reads earlier; 0 below the feature level of conversions. */
 unsigned prefix_moves_count_backward(struct node *node);
 
 #endif

@@ -10,12 +10,12 @@ struct reduction {
     const struct wait *wait; /* has the command's arguments */
     bool spans_shards;
     unsigned n_groups;
-    unsigned position; /* of the group that is asked: destination_position_of */
+    unsigned position; /* the destination_position_of the group that is being asked */
     unsigned n_taken;  /* replies so far, without errors */
-    unsigned n_slots;  /* of the shard that replies */
+    unsigned n_slots;  /* the number of slots of the shard that replies */
     /* set by the reducer */
     bool is_complete;                                               /* no further group is to be asked */
-    enum { LISTS_NO_KEYS, LISTS_MERGE_KEYS, LISTS_ANY_KEYS } lists; /* see prefix_moves.h */
+    enum { LISTS_NO_KEYS, LISTS_MERGE_KEYS, LISTS_ANY_KEYS } lists; /* which keys the reply lists (prefix_moves.h) */
     uint8_t prefix_moves;                                           /* SCAN: the low byte of the next cursor */
     uint64_t n;
     uint64_t from, cursor;                      /* SCAN: positions within the group */
@@ -28,14 +28,14 @@ struct reducer {
     const char *name, *subcommand;
     /* Optional: choose the first `position`. */
     void (*begin)(struct reduction *reduction);
-    /* Takes a reply other than an error. False: it is malformed. If NULL, the client gets the first reply. */
+    /* Takes a non-error reply; returns false if it is malformed. Without `take`, the client gets the first reply. */
     bool (*take)(struct reduction *reduction, struct reply_view *reply);
     void (*finish)(const struct reduction *reduction, struct resp_buffer *out);
     /* Optional. True if this error is tolerated, so that the other destinations are still asked. */
     bool (*tolerates)(struct reduction *reduction, struct iovec error);
 };
 
-/* `subcommand` may be empty. NULL: the command has no reducer. */
+/* Returns the command's reducer, or NULL if it has none. `subcommand` may be empty. */
 const struct reducer *reducer_find(const struct store_command *command, struct iovec subcommand);
 
 #endif

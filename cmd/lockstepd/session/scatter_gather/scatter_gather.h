@@ -10,14 +10,14 @@
 #include "cmd/lockstepd/session/dispatch.h"
 #include "store/store.h"
 
-/* True if the command covers all keys, and there are several groups. Not for a remote session: it is given a group. */
+/* True if the command covers all keys and there are several groups. A remote session is given one, and gets false. */
 bool scatter_gather_spans_groups(const struct session *session, const struct store_command *command);
 /* True if a non-cluster client's command is scattered to all shards. */
 bool scatter_gather_spans_shards(const struct store_command *command);
 /* True if the request needs all groups, and would miss one that was added while the client's node was down. */
 bool scatter_gather_misses_group(const struct session *session, const struct store_request *request);
-/* The error for a non-cluster client's SWAPDB, or for its command over all keys inside IDMP, CHECK or a transaction if
- * no coordinator has all keys. Otherwise NULL. */
+/* Returns the error for a non-cluster client's SWAPDB, or for its command over all keys inside IDMP, CHECK or a
+ * transaction if no coordinator has all keys. Returns NULL for any other command. */
 const char *scatter_gather_shards_refusal(const struct session *session, const struct store_request *command);
 /* True if the request has a command over all keys inside IDMP, CHECK or a transaction. */
 bool scatter_gather_needs_coordinator(const struct store_request *request);

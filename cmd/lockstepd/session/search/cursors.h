@@ -12,13 +12,13 @@ struct search_cursor;
 struct cursor_request {
     bool deletes;
     uint64_t id;
-    uint32_t count; /* 0: as before */
+    uint32_t count; /* the rows per page; 0 keeps the cursor's current count */
 };
 
-/* The functions that return a text return NULL, or an error. */
+/* The functions that return a text return NULL on success, and else an error. */
 const char *cursor_parse_request(const struct iovec *argv, unsigned argc, struct cursor_request *request);
 /* Replies with the first page of `rows` (store_search_merge_aggregate), and takes the record if rows are left.
- * `definition` is the index's. */
+ * `definition` is the definition of the index. */
 const char *cursor_open(struct session *session, struct reply_record *rows, struct store_search_paging paging,
                         struct iovec definition, struct store_reply *to);
 /* Finds a cursor of the session's user. It is borrowed until the loop runs again. */

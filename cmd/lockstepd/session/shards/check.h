@@ -18,12 +18,12 @@ struct shard_check_row {
     const char *reason;  /* static, such as "keys of several slots" */
     const char *advice;  /* static */
     uint64_t count;
-    /* Of the first such request: two of its keys, or the pattern; never a value. Printable ASCII, perhaps cut. */
+    /* Two keys of the first such request, or its pattern, but never a value. It is printable ASCII, maybe truncated. */
     char example[SHARD_CHECK_EXAMPLE_BYTES];
 };
 
 struct shard_check_findings {
-    uint64_t count; /* of requests, including those for which no row was left */
+    uint64_t count; /* the number of requests, including those for which no row was left */
     struct shard_check_row rows[SHARD_CHECK_ROWS_MAX];
     unsigned n_rows;
 };
@@ -32,7 +32,7 @@ struct shard_check {
     /* public, read only. The results stay until the next check starts */
     bool is_running;
     uint64_t began_ms, end_ms; /* scale of uv_now */
-    uint64_t requests;         /* all that were checked */
+    uint64_t requests;         /* the number of requests that were checked */
     struct shard_check_findings refused, slow;
     struct together suggested; /* prefixes that would keep slow scripts in one slot */
     /* private */
@@ -42,14 +42,14 @@ struct shard_check {
 /* Starts or restarts a check. It ends by itself after `seconds`, at most SHARD_CHECK_SECONDS_MAX. */
 void shard_check_start(struct sessions *sessions, unsigned seconds);
 void shard_check_stop(struct sessions *sessions);
-/* Borrowed. All zeros if there never was a check. */
+/* Returns the running or last check, borrowed. It is all zeros if there never was one. */
 const struct shard_check *shard_check_get(const struct sessions *sessions);
 
 /* --- For redirect.c and script_calls.c ---------------------------------------------------------------------------- */
 
-/* A client has sent a command that may block, and so may never reach the executor. */
+/* Call when a client has sent a command that may block, and so may never reach the executor. */
 void shard_check_blocking(struct shard_check *check, const struct store_request *request);
-/* A script has called this command of the store. Each request counts at most once as slow, and once as refused. */
+/* Call when a script has called this store command. A request counts at most once as slow, and once as refused. */
 void shard_check_script(struct shard_check *check, const struct store_command *command,
                         const struct store_script_call *call);
 

@@ -8,13 +8,13 @@
 
 struct sessions;
 
-/* The error that such a node replies. It says that the shard is outside the cluster only if that is certain. */
+/* Returns the error that such a node replies. It says that the shard is outside the cluster only if that is certain. */
 const char *outside_error(const struct sessions *sessions);
-/* True: the request is deferred until the replica is current, and is then dispatched again. */
+/* Returns true if it defers the request until the replica is current. The request is then dispatched again. */
 bool outside_defers(struct session *session, struct client_request *request);
-/* NULL, or the error for a request that was not deferred. */
+/* Returns the error for a request that was not deferred, or NULL if the request may go on. */
 const char *outside_refusal(const struct session *session, const struct client_request *request);
-/* Defers or refuses a node command that needs the cluster. True: it runs again later, or has got the error. */
+/* Defers or refuses a node command that needs the cluster. Returns true if it has done either. */
 bool outside_defers_or_refuses(struct call *call);
 
 #endif

@@ -27,7 +27,7 @@ struct redirects {
     struct shard_member first_shard_contact;
 };
 
-/* Sets sessions.redirects, which the node's shards module frees. False: out of memory. */
+/* Sets sessions.redirects, which the node's shards module frees. Returns false if out of memory. */
 bool redirects_attach(struct sessions *sessions);
 
 /* True if this connection was accepted on redirect-port. */
@@ -38,10 +38,10 @@ bool redirect_is_cluster_mode(const struct session *session);
  * are sent to `port` of their own shard, which forwards. But under `standalone` that port takes no cluster clients.
  * They then get the slots of the first group, and -MOVED where another group differs. */
 bool redirect_names_shards(const struct session *session);
-/* The node of a shard that clients are sent to: its leader, or while that is lost, a node that is linked. Every node
- * takes every command of its shard. NULL: no member is known. */
+/* Returns the node of a shard that clients are sent to: its leader, or while that is lost, a node that is linked. Every
+ * node takes every command of its shard. Returns NULL if no member is known. */
 const struct shard_member *redirect_contact(const struct shard *shard);
-/* The port of a member for cluster clients: its redirect-port, or if it has none, its `port`, which forwards. */
+/* Returns a member's port for cluster clients: its redirect-port, or else its `port`, which forwards. */
 unsigned redirect_port_at(const struct shard_member *member);
 /* As redirect_port_at, for a member of this node's shard. With regions, or with one shard, it is the member's `port`,
  * except for clients that have been on redirect-port since the cluster had several shards. */
@@ -57,14 +57,15 @@ bool redirect_refuses(struct session *session, const struct store_command *comma
 /* Writes -MOVED and returns true if this is a client of redirect-port, and this node knows that another shard has the
  * slot in the group of session.at. */
 bool redirect_refuses_slot(const struct session *session, unsigned slot, struct resp_buffer *out);
-/* For a node whose shard was removed. Idle clients still have the node in their slot maps, and most libraries don't
- * reload those after -CLUSTERDOWN. True: `error` is a -MOVED to the first shard, which can't be removed. */
+/* On a node whose shard was removed, returns true and sets `error` to a -MOVED to the first shard, which can't be
+ * removed. Idle clients still have the node in their slot maps, and most don't reload those after -CLUSTERDOWN. */
 bool redirect_from_outside(const struct session *session, const struct store_request *request,
                            char error[CALL_ERROR_MAX]);
 
 /* True if each request of this client must be checked by redirect_refuses_together. */
 bool redirect_checks_together(const struct session *session);
-/* Refuses keys of a prefix that is kept in one slot, as cluster clients compute other slots. True: error written. */
+/* Refuses keys of a prefix that is kept in one slot, since cluster clients compute other slots for them. Returns true
+ * if it has written the error. */
 bool redirect_refuses_together(const struct session *session, const struct store_request *request,
                                struct resp_buffer *out);
 

@@ -7,7 +7,7 @@
 
 struct sessions;
 
-/* Call after redirects_attach. A port that can't be opened is only logged. False: out of memory. */
+/* Call after redirects_attach. A port that can't be opened is only logged. Returns false if out of memory. */
 bool redirect_port_attach(struct sessions *sessions);
 
 #endif

@@ -11,13 +11,13 @@ struct session;
 struct sessions;
 struct user_usage;
 
-/* The row of the session's user, or the row `nobody`. Borrowed until the next tick, unless it is assigned. */
+/* Returns the row of the session's user, or `nobody`. It is borrowed until the next tick, unless it is assigned. */
 struct user_usage *accounting_row(const struct session *session);
-/* From now on the session counts in this row; NULL: for nobody. */
+/* Makes the session count in this row from now on, or for nobody if `row` is NULL. */
 void accounting_assign(struct session *session, struct user_usage *row);
-/* As meter.timed. */
+/* Implements meter.timed. */
 void accounting_add_time(void *sessions, const struct meter_call *call, uint64_t ns);
-/* As node_sessions.config_changed: follows the option `per-user-limits`. */
+/* Implements node_sessions.config_changed: follows the option `per-user-limits`. */
 void accounting_follow_limits(void *sessions);
 /* Removes the rows of deleted users. Call it every second. */
 void accounting_tick(struct sessions *sessions);

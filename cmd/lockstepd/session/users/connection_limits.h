@@ -24,10 +24,10 @@ void connection_limits_update(struct session *session);
 /* Call it when the connection closes. */
 void connection_limits_closed(struct session *session);
 
-/* These two give NULL, or a static error after which the connection must close. */
-/* The session has just passed AUTH or HELLO. */
+/* The next two return NULL if the client may stay, or a static error after which the connection must close. */
+/* Call it when the session has just passed AUTH or HELLO. */
 const char *connection_limits_login(struct session *session, bool is_hello);
-/* A pending session has sent this request, which may be invalid. */
+/* Call it when a pending session has sent this request, which may be invalid. */
 const char *connection_limits_check(struct session *session, const struct client_request *request);
 
 /* True if no limit may delay the request: it logs in, or an administrator needs it to inspect or repair the cluster. */

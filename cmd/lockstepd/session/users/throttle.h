@@ -19,7 +19,7 @@ struct session;
 /* A session's share of a round. Starts as zeros. */
 struct throttle_share {
     uint64_t round_ms; /* when the round began; scale of uv_now */
-    uint64_t requests; /* that it may still send */
+    uint64_t requests; /* how many requests the session may still send in the round */
 };
 
 /* Takes a token for the request, or defers it and returns true. A deferred request has its token when it is dispatched

@@ -26,7 +26,7 @@ void run_blocking(struct call *call);
 /* All clients of a node that wait for keys. */
 struct blocks;
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct blocks *blocks_new(struct sessions *sessions);
 /* Call after the last blocked client has left. */
 void blocks_free(struct blocks *blocks);

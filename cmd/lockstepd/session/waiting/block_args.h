@@ -16,7 +16,7 @@ struct picked_args {
     unsigned argc;
     char n_keys[12];
 };
-/* `types` has the type of each key. False: none has the right one. */
+/* Keeps the keys that have the right type, given the type of each in `types`. Returns false if none has. */
 bool block_args_pick(struct picked_args *picked, const struct waiter *w, const struct store_command *command,
                      struct reply_reader *types);
 

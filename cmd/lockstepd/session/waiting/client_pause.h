@@ -7,17 +7,17 @@
 struct client_request;
 struct session;
 
-/* All zero: no pause. */
+/* Starts as zeros, without a pause. */
 struct client_pause {
     /* public, read only */
-    uint64_t end_ms; /* scale of uv_now; 0: there is no pause */
+    uint64_t end_ms; /* when the pause ends (scale of uv_now), or 0 if there is none */
     /* private */
-    bool all;                     /* not only writes */
-    const struct session *passes; /* exempt while its request, with read-only scripts, is dispatched */
+    bool all;                     /* all requests are paused, not only writes */
+    const struct session *passes; /* a session that is exempt while its request with read-only scripts is dispatched */
     struct timeout timeout;
 };
 
-/* True: the request is deferred, and is dispatched again after the pause. */
+/* Returns true if it defers the request, which is then dispatched again after the pause. */
 bool client_pause_defers(struct session *session, struct client_request *request);
 
 #endif

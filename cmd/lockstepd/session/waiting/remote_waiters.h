@@ -21,33 +21,33 @@ struct waiter;
 struct remote_waiters {
     /* private, but released by blocks_free */
     struct buckets by_ticket; /* this node's waiters that a leader knows, and other nodes' that it wakes */
-    size_t bytes;             /* of the clients of other nodes */
+    size_t bytes;             /* the memory used for the clients of other nodes */
     bool stopped;
     struct {
         uint64_t leader, term;
-    } groups[CONFIG_GROUPS_MAX]; /* as last seen */
+    } groups[CONFIG_GROUPS_MAX]; /* each group's leader and term, as last seen */
 };
 
-/* The node stops: forget the clients of other nodes. */
+/* Forgets the clients of other nodes. Call when the node stops. */
 void remote_waiters_stop(struct blocks *blocks);
 
 /* --- For clients of this node ------------------------------------------------------------------------------------- */
 
 /* Registers a client that has begun to block with the leader, if another node leads. */
 void remote_waiters_register(struct waiter *waiter);
-/* Call when a key changes for which the client waits. True: the leader decides who is next, so await its wake-up. */
+/* Call when a key changes that the client waits for. True if the client must await the leader's wake-up. */
 bool remote_waiters_expect_wakeup(struct waiter *waiter);
 /* Unregisters the client, and reports to the leader whether it has got an element (waiter.took). */
 void remote_waiters_leave(struct waiter *waiter);
 
-/* How long the leader waits for a node to answer a wake-up. */
+/* Returns how long the leader waits for a node to answer a wake-up. */
 uint64_t remote_waiters_answer_ms(const struct waiter *waiter);
 
 /* --- Events ------------------------------------------------------------------------------------------------------- */
 
-/* A frame of WAITERS_CHANNEL from another node. False: it is malformed. */
+/* Handles a frame of WAITERS_CHANNEL from another node. Returns false if it is malformed. */
 bool remote_waiters_receive(struct blocks *blocks, struct group *group, uint64_t from, const void *frame, size_t len);
-/* The group's link to a node came up or went down. */
+/* Call when the group's link to a node came up or went down. */
 void remote_waiters_linked(struct blocks *blocks, struct group *group, uint64_t node, bool connected);
 /* Call when the leader or the term of some group may have changed. */
 void remote_waiters_leaders_changed(struct blocks *blocks);

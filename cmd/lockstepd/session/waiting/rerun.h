@@ -12,12 +12,12 @@ struct sessions;
 struct rerun_condition {
     /* True if the replica has caught up. Called repeatedly. */
     bool (*is_ready)(struct sessions *sessions, uint64_t since_us);
-    uint64_t since_us; /* for is_ready */
+    uint64_t since_us; /* passed to is_ready */
     uint32_t ms_max;   /* after this time the command runs in any case */
 };
 
-/* True: the command runs again later, with call->is_last_try, and is answered then. False: it must be answered now.
- * That happens in a transaction, at the last try, and if memory is exhausted. */
+/* Returns true if the command will run again later, with call->is_last_try, and be answered then. Returns false if it
+ * must be answered now: in a transaction, at the last try, or if memory is exhausted. */
 bool rerun_later(struct call *call, const struct rerun_condition *again);
 
 #endif

@@ -17,10 +17,10 @@ struct call;
 
 struct since_position {
     uint64_t revision;
-    uint32_t group; /* as since_parse found it; 0: none was given */
-    bool is_now;    /* $ */
+    uint32_t group; /* the group that counted the revision, or 0 if none was given */
+    bool is_now;    /* the position is `$` */
 };
-/* "$", "REVISION" or "REVISION@GROUP". */
+/* Parses "$", "REVISION" or "REVISION@GROUP". Returns false for any other text. */
 bool since_parse(struct iovec text, struct since_position *position);
 /* Answers the command, for the keys with these prefixes. Changes since the command began are already being sent. */
 void since_begin(struct call *call, const struct since_position *position, const struct iovec *prefixes, unsigned n);

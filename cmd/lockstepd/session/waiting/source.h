@@ -12,7 +12,7 @@ struct node;
 
 /* True if some keys of the prefix belong to another group, which counts its own revisions. */
 bool source_is_divided(struct node *node, const struct group *group, struct iovec prefix);
-/* When the prefix came to the group, as a revision. Earlier changes are in the feed of the group that had it. */
+/* Returns the revision at which the prefix came to the group. Earlier changes are in its former group's feed. */
 uint64_t source_came_at(struct group *group, struct iovec prefix);
 /* True if the replica may lag after a start: it may not know yet that there is a feed, or who has the prefix. */
 bool source_is_loading(struct group *group);

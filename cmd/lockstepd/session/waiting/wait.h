@@ -57,10 +57,10 @@ struct wait {
     /* Called last, once: release everything that was begun, and the memory. */
     void (*release)(struct wait *wait);
     /* The client's command, if it has no keys and the wait submits other commands for it. Its permission is checked
-     * again before `begin`, and when a request has waited. NULL: none. */
+     * again before `begin`, and when a request has waited. Otherwise it is NULL. */
     const char *command, *subcommand;
-    uint64_t deadline_ms; /* scale of uv_now; WAIT_NO_DEADLINE */
-    size_t bytes;         /* that count for the client's memory */
+    uint64_t deadline_ms; /* on the scale of uv_now, or WAIT_NO_DEADLINE */
+    size_t bytes;         /* the wait's size, which counts as the client's memory */
     /* The wait may never end. So the connection is closed when its input ends, since the client may have gone. */
     bool endless;
     bool is_blocking; /* CLIENT UNBLOCK can end it */
@@ -72,10 +72,10 @@ struct wait {
     const char *error; /* replaces the next try, and ends the command: CLIENT UNBLOCK ERROR */
     /* public, read only */
     enum wait_state state;
-    enum exec_outcome outcome; /* of the last wait_ask */
+    enum exec_outcome outcome; /* the outcome of the last wait_ask */
     bool late;                 /* the deadline has passed: this try is the last one */
-    struct session *session;   /* NULL: see wait_init */
-    struct iovec *argv;        /* see wait_new */
+    struct session *session;   /* the waiting session, or NULL for another node's client (wait_init) */
+    struct iovec *argv;        /* the copy of the command's arguments that wait_new has made */
     unsigned argc;
     /* private */
     struct sessions *sessions;
@@ -83,8 +83,8 @@ struct wait {
     struct timeout timeout;
     struct watcher watcher;
     wait_reader *reader;
-    size_t reply_begin;    /* in the output: set by wait_call; SIZE_MAX: nothing has been written */
-    bool mute;             /* CLIENT REPLY OFF or SKIP */
+    size_t reply_begin;    /* the answer's offset in the output (wait_call), or SIZE_MAX if nothing is written */
+    bool mute;             /* the answer is dropped, because of CLIENT REPLY OFF or SKIP */
     const char *no_memory; /* the error if memory runs out: -UNKNOWN once a write was submitted */
 };
 
@@ -99,10 +99,10 @@ static inline bool wait_is_scheduled(const struct wait *wait)
 }
 
 /* Gives `size` zeroed bytes that begin with a wait. It has a copy of the arguments and no deadline, and its `release`
- * is wait_free. NULL: out of memory. */
+ * is wait_free. Returns NULL if out of memory. */
 void *wait_new(struct session *session, size_t size, const struct iovec *argv, unsigned argc);
 void wait_free(struct wait *wait);
-/* As wait_new, for the command that is running. NULL: the error has been replied. */
+/* Like wait_new, for the running command. If memory is exhausted, it replies with an error and returns NULL. */
 void *wait_new_for(struct call *call, size_t size);
 /* Makes the wait a blocking command with the timeout in its arguments (store_block_time). If they ask for no blocking,
  * or the timeout is invalid, the client gets the reply of the first try that is not refused. Returns the error text for
@@ -139,25 +139,25 @@ void wait_retry(struct wait *wait, bool again);
 /* A request that the session makes for the command, in the group `session.at`. */
 struct wait_request {
     wait_reader *reader;
-    const struct iovec *argv; /* borrowed until return. NULL: out of memory */
+    const struct iovec *argv; /* borrowed until return; NULL if there was no memory to build them */
     unsigned argc;
-    const struct store_command *command; /* NULL: the one that argv[0] names */
+    const struct store_command *command; /* the command, or NULL for the one that argv[0] names */
     bool is_internal_read, has_waited;   /* as in struct exec_request */
-    bool is_linearizable;                /* whatever the session's read mode is */
-    struct exec_user user;               /* with an id: instead of the session's */
+    bool is_linearizable;                /* a read is linearizable, whatever the session's read mode is */
+    struct exec_user user;               /* replaces the session's user if it has an id */
 };
 /* Submits a request for the command. If memory runs out, now or for the reply, the wait ends with an error. */
 void wait_ask(struct wait *wait, const struct wait_request *question);
 /* True if the reply is an error with this prefix. For errors such as WRONGTYPE; refusals are in wait.outcome. */
 bool wait_reply_is(const struct reply_view *reply, const char *error);
-/* The static error text if the outcome means that the request was not executed, but a retry may succeed; else NULL. */
+/* Returns a static error if the outcome means that the request was not executed but may be retried, and else NULL. */
 const char *wait_refusal(enum exec_outcome outcome);
 
 /* --- Ends --------------------------------------------------------------------------------------------------------- */
 
-/* A call for writing the answer, in a callback or before wait_end. Borrowed until the next wait_call. */
+/* Returns a call for writing the answer, in a callback or before wait_end. It is valid until the next wait_call. */
 struct call wait_call(struct wait *wait);
-/* The answer has been written: releases the wait, and the session takes requests again. */
+/* Releases the wait after the answer has been written. The session then takes requests again. */
 void wait_end(struct wait *wait);
 /* As wait_end, after writing this error or reply as the answer. */
 void wait_fail(struct wait *wait, const char *error);
@@ -165,8 +165,7 @@ void wait_pass_on(struct wait *wait, struct reply_view *reply);
 /* Runs the node command in wait.argv again, with call.is_last_try, so that it writes the answer. */
 void wait_run_again(struct wait *wait);
 
-/* CLIENT UNBLOCK: the command ends soon, as if its time were over or with an error. False: the client is not blocked.
- */
+/* Ends the command soon, as a timeout or with an error (CLIENT UNBLOCK). Returns false if it is not blocked. */
 bool session_unblock(struct session *session, bool with_error);
 /* True if the session counts as blocked, for INFO and CLIENT LIST. */
 bool session_is_blocked(const struct session *session);

@@ -21,8 +21,8 @@ struct forwarding {
     /* public, read only */
     struct router *router;
     struct remotes remotes;
-    struct list clients; /* session_routing */
-    bool has_misrouted;  /* misrouted.c */
+    struct list clients; /* a list of struct session_routing */
+    bool has_misrouted;  /* an executor has parked a misrouted request (misrouted.h) */
     /* private */
     struct sessions *sessions;
     struct shards_module modules[CONFIG_GROUPS_MAX];
@@ -31,13 +31,12 @@ struct forwarding {
     struct slot_set away[]; /* by node_number_of: slots that this node's replica does not own */
 };
 
-/* Sets sessions.forwarding, which the node's shards module frees. False: out of memory. */
+/* Sets sessions.forwarding, which the node's shards module frees. Returns false if out of memory. */
 bool forward_attach(struct sessions *sessions);
 
 /* True if this is a non-cluster client of several shards, and one request may use several slots. */
 bool forward_spans(const struct session *session);
-/* For a valid request, if session_forwards holds or session.routing is set. Sets `is_forwarded`, `slot` and `refusal`.
- */
+/* Sets `is_forwarded`, `slot` and `refusal` of a valid request. Requires session_forwards or session.routing. */
 void forward_classify(const struct session *session, struct client_request *request);
 /* After forward_classify: true if the request must wait for earlier ones, since the router can't order them. */
 bool forward_must_wait(const struct session *session, const struct client_request *request);

@@ -8,7 +8,7 @@
 struct session_part;
 struct sessions;
 
-/* Call when the executor finds a request of this session misrouted. True: it parks it until misrouted_reroute. */
+/* Call when the executor finds a request misrouted. Returns true if it is to park that until misrouted_reroute. */
 bool misrouted_keep(const struct session_part *part);
 /* Call it every 100 ms or so. */
 void misrouted_reroute(struct sessions *sessions);

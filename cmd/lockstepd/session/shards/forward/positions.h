@@ -6,12 +6,12 @@
 
 #include "store/store.h"
 
-/* The number of such ids in a command; 0 unless it is XREAD. */
+/* Returns the number of such ids in a command, which is 0 unless the command is XREAD. */
 unsigned positions_count(const struct store_request *command);
-/* Gives the probe's arguments, for free(). They borrow the command's. NULL: out of memory. */
+/* Gives the probe's arguments, for free(). They borrow the command's. Returns NULL if out of memory. */
 struct iovec *positions_probe(const struct store_request *command, unsigned *argc);
-/* Gives a copy of the command's arguments with pinned ids, for free(). `reply` is that of the probe, as RESP. NULL: it
- * is malformed, or memory is exhausted. */
+/* Gives a copy of the command's arguments with pinned ids, for free(). `reply` is the probe's reply, as RESP. Returns
+ * NULL if the reply is malformed, or memory is exhausted. */
 struct iovec *positions_pin(const struct store_request *command, struct iovec reply);
 
 #endif

@@ -36,9 +36,9 @@ void remotes_tick(struct remotes *remotes);
 
 /* Evicts the client (client_memory.c): drops the unsent replies now, and has the client's node disconnect it. */
 void remote_evict(struct remote *remote);
-/* For replies.c: the tag of the session's latest request. All tries of a blocking command share it. */
+/* Returns the tag of the session's latest request, for replies.c. All tries of a blocking command share it. */
 const struct store_tag *remote_tag(const struct remote *remote);
-/* The enum exec_reach of the session's latest request. */
+/* Returns the enum exec_reach of the session's latest request. */
 uint8_t remote_reach(const struct remote *remote);
 /* True if the session has a proxy waiter for a blocked client (waiting/shards/proxy_waiter.h). */
 bool remote_has_proxy_waiter(const struct remote *remote);

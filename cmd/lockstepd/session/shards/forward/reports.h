@@ -20,7 +20,7 @@ void phase_reports_init(struct phase_reports *reports,
                         void (*send)(struct phase_reports *reports, struct forward_phases phases));
 /* Requests that have not ended will report nothing. */
 void phase_reports_fini(struct phase_reports *reports);
-/* A request with FORWARD_TIMED is about to be routed. Sets `pace->current`, if there is memory. */
+/* Call before routing a request with FORWARD_TIMED. Sets `sampler->current`, unless memory is exhausted. */
 void phase_reports_begin(struct phase_reports *reports, struct latency_sampler *sampler);
 
 #endif

@@ -10,11 +10,12 @@
 
 /* An idle shard sends nothing unasked, so its nodes are asked at this interval. */
 #define RELAY_RENEW_TICKS 30u
-/* Ticks without progress until messages count as lost: if some node is ahead of the merged stream, and if none is. */
+/* Messages count as lost after this many ticks without progress. The first limit applies if some node is ahead of the
+ * merged stream, and the second if none is. */
 #define RELAY_BEHIND_TICKS 20u
 #define RELAY_SILENT_TICKS (RELAY_RENEW_TICKS + 95u)
 
-/* A position in a shard's log, the same on all its nodes. All zero: before the first message. */
+/* A position in a shard's log, the same on all its nodes. Zeros are the position before the first message. */
 struct relay_position {
     uint64_t index, ordinal;
 };
@@ -24,24 +25,24 @@ static inline bool relay_is_before(struct relay_position a, struct relay_positio
     return a.index < b.index || (a.index == b.index && a.ordinal < b.ordinal);
 }
 
-/* All zero at first. */
+/* Starts as zeros. */
 struct relay_merge {
     /* public, read only */
     struct relay_position covered; /* all messages up to here were delivered, or had no subscriber */
-    unsigned ticks;                /* without progress */
+    unsigned ticks;                /* the ticks since the last progress */
     /* private */
     struct relay_position newest; /* the highest position that any frame has named */
     bool is_heard;                /* a frame has confirmed `covered` since the subscribers came */
 };
 
-/* A frame for the span after `after`, up to and including `last`. True: deliver its message, if it has one. */
+/* Takes a frame for the span (`after`, `last`]. Returns true if its message, if any, is to be delivered. */
 bool relay_merge_take(struct relay_merge *merge, struct relay_position after, struct relay_position last);
 /* As relay_merge_take while there is no subscriber: skips all messages up to `last`. */
 void relay_merge_skip(struct relay_merge *merge, struct relay_position last);
 /* True if no message is missing before the newest position that any frame has named. */
 bool relay_merge_is_whole(const struct relay_merge *merge);
-/* Call every 100 ms or so while there are subscribers. True: messages may be lost, so disconnect the subscribers. A
- * shard that stays silent causes that once, and once more when it is back. */
+/* Call every 100 ms or so while there are subscribers. Returns true if messages may be lost: then disconnect the
+ * subscribers. A shard that stays silent causes that once, and once more when it is back. */
 bool relay_merge_tick(struct relay_merge *merge);
 
 #endif

@@ -1,5 +1,5 @@
-/* Sends the messages of this shard's log to the nodes of other shards that ask for them (relay.h). Also the frames of
- * SHARD_CHANNEL_RELAY: docs/internals/FORMATS.md, section Relay. Loop thread only.
+/* Sends the messages of this shard's log to the nodes of other shards that ask for them (relay.h). Also declares the
+ * frames of SHARD_CHANNEL_RELAY: docs/internals/FORMATS.md, section Relay. Loop thread only.
  *
  * A stream whose receiver listens to another replica is a *standby*: it holds its frames, and drops those that the
  * receiver confirms. It never drops another frame. It sends them, in their order, when they are too old or too many,
@@ -38,11 +38,11 @@ enum relay_type {
 
 struct relay_head {
     uint8_t channel, version, type;
-    uint8_t kind;           /* RELAY_MESSAGE: enum message_kind. Else its flag, or 0 */
-    uint32_t channel_bytes; /* RELAY_MESSAGE */
-    /* RELAY_ASK: its number, which rises with each new topic. Else: that of the RELAY_ASK being answered. */
+    uint8_t kind;           /* an enum message_kind in a RELAY_MESSAGE; otherwise the frame's flag, or 0 */
+    uint32_t channel_bytes; /* the length of the channel's name in a RELAY_MESSAGE */
+    /* The number of a RELAY_ASK, which rises with each new topic. Other frames have that of the ask they answer. */
     uint64_t question;
-    uint64_t counts_frame; /* RELAY_ASK: subscriber_counts_reported */
+    uint64_t counts_frame; /* in a RELAY_ASK, the sender's subscriber_counts_reported */
     struct relay_position after, last;
 };
 static_assert(sizeof(struct relay_head) == 56, "wire format");
@@ -52,7 +52,7 @@ static inline struct relay_head relay_head_of(enum relay_type type)
     return (struct relay_head){.channel = SHARD_CHANNEL_RELAY, .version = RELAY_VERSION, .type = (uint8_t)type};
 }
 
-/* The body follows the head. False: the frame is malformed. */
+/* Reads a frame's head, which the body follows. Returns false if the frame is malformed. */
 bool relay_head_read(const uint8_t *frame, size_t len, struct relay_head *head);
 
 /* The stream of messages to one node of another shard. Embedded by the owner. */
@@ -85,16 +85,16 @@ static inline bool relay_stream_is_open(const struct relay_stream *stream)
 
 /* Embedded by its owner. */
 struct relay_source {
-    /* public: set after relay_source_init. NULL: the id is of no node of another shard */
+    /* public: set after relay_source_init. `find` returns NULL unless the id is that of another shard's node */
     struct relay_stream *(*find)(void *ctx, uint64_t counts_id);
     void *ctx;
     /* private */
     struct sessions *sessions;
-    struct shards *shards; /* of the group whose messages it sends */
+    struct shards *shards; /* the object of the group whose messages it sends */
     struct subscriber_counts *census;
     struct listening listening;
     bool listens;
-    bool is_sealed;               /* as of the last tick */
+    bool is_sealed;               /* RELAY_SEALED held at the last tick */
     bool has_skipped;             /* a snapshot has replaced entries since `newest` */
     uint64_t index, n_changes;    /* the last entry that changed something, and its changes so far */
     struct relay_position newest; /* a position after the last message */
@@ -110,7 +110,7 @@ void relay_source_ask(struct relay_source *source, struct relay_stream *stream, 
 void relay_source_confirm(struct relay_source *source, struct relay_stream *stream, const struct relay_head *confirm);
 /* Sends the held frames of all streams. */
 void relay_source_flush(struct relay_source *source);
-/* Frees the frames that it holds. Does nothing if it is not open. */
+/* Closes the stream and frees its held frames. Does nothing if the stream is not open. */
 void relay_stream_close(struct relay_stream *stream);
 /* Call it every 100 ms or so. */
 void relay_source_tick(struct relay_source *source);

@@ -37,12 +37,12 @@ void staging_answer(struct staging *st, enum exec_outcome outcome, struct iovec 
 /* Abandons the run. Its remaining requests have had no effect. */
 void staging_fall_back(struct staging *st);
 
-/* An upper bound on the subrequests that read for the request, by current slot owners. 0: it can't be validated. */
+/* Returns the most subrequests that the request needs, by current slot owners, or 0 if it can't be validated. */
 unsigned validated_parts(const struct staging *st, const struct router_input *input);
 void validated_start(struct staging *st);
 void validated_free(struct staging *st);
 
-/* The subrequests that the request adds to a batch: 1, or 0 if it can't be batched. */
+/* Returns how many subrequests the request adds to a batch: 1, or 0 if it can't be batched. */
 unsigned batched_parts(const struct staging *st, const struct router_input *input);
 void batched_start(struct staging *st);
 

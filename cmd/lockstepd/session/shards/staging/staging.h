@@ -18,14 +18,14 @@ struct staging {
     /* public, read only */
     unsigned n_requests;
     size_t request_bytes;
-    struct resp_buffer replies; /* that await their validation */
+    struct resp_buffer replies; /* the replies that await their validation */
     /* private */
     struct session *session;
     struct list requests; /* struct staged, oldest first */
     struct staged *reserved;
-    unsigned last_shard; /* of the last request that was not held */
+    unsigned last_shard; /* the shard of the last request that was not held */
     struct deferred_call step;
-    bool has_grown;     /* since the last step */
+    bool has_grown;     /* a request was added since the last step */
     unsigned n_running; /* the run is this many of the oldest requests; 0: there is none */
     struct router_operation operation;
     struct validated *validated;
@@ -38,7 +38,7 @@ void staging_fini(struct staging *staging);
 void staging_input_ended(struct staging *staging);
 /* As router_reserve. */
 bool staging_reserve(struct staging *staging);
-/* As router_submit, if the request is to be held back. False: the caller submits it to the router. */
+/* Like router_submit if the request is to be held back. Otherwise it returns false, and the caller submits it. */
 bool staging_takes_over(struct staging *staging, struct exec_request *request, const struct router_input *input);
 
 #endif

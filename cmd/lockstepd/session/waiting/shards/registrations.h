@@ -6,12 +6,12 @@
 
 #include "cmd/lockstepd/session/waiting/waiter.h"
 
-/* The client has found nothing, and is about to park. Registers wherever no registration is pending. A wake-up sets
- * waiter.found, and schedules a try; so does a failure, without `found`. Both are dropped unless the client is parked,
- * since the next renewal checks the keys again. Borrows `waiter` until registrations_end. False: some are missing,
- * because memory is exhausted or the node stops. */
+/* Registers at each shard where no registration is pending. Call it when the client has found nothing and is about to
+ * park. A wake-up sets waiter.found and schedules a try; a failure only schedules the try. Both are dropped unless the
+ * client is parked, since the next renewal checks the keys again. Borrows `waiter` until registrations_end. Returns
+ * false if some registrations are missing, because memory is exhausted or the node stops. */
 bool registrations_renew(struct list *registrations, struct waiter *waiter);
-/* The client leaves all queues. The list is empty afterwards. */
+/* Removes the client from all queues. The list is empty afterwards. */
 void registrations_end(struct list *registrations);
 
 #endif
