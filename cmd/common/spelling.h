@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#define SPELLING_BYTES 64u /* words and names of this length or more are similar to nothing */
+#define SPELLING_BYTES 64u /* a word or name of this length or more never matches */
 
 struct spelling {
     /* public, read only */
@@ -14,16 +14,16 @@ struct spelling {
     /* private */
     const char *word;
     size_t len;
-    unsigned distance; /* a better name's edit distance is below this */
+    unsigned distance; /* a name replaces `nearest` if its edit distance is below this */
 };
 
-/* Borrows `word`. A short word may have one mistake, a long one two. */
+/* Starts a search for `word`, which it borrows. A short word may have one mistake, a long one two. */
 static inline struct spelling spelling_of(const char *word, size_t len)
 {
     return (struct spelling){.word = word, .len = len, .distance = len < 8 ? 2 : 3};
 }
 
-/* The edit distance: how many letters must be added, removed, replaced, or swapped with the next one. */
+/* Returns the edit distance: how many letters must be added, removed, replaced, or swapped with the next one. */
 static inline unsigned spelling_distance(const char *a, size_t a_len, const char *b, size_t b_len)
 {
     unsigned char steps[SPELLING_BYTES][SPELLING_BYTES]; /* [i][j]: from the first i letters of a to the first j of b */
@@ -49,7 +49,7 @@ static inline unsigned spelling_distance(const char *a, size_t a_len, const char
     return steps[a_len][b_len];
 }
 
-/* Call it for each valid name. Borrows `name`. */
+/* Compares the word with one valid name, which it borrows. Call it for each such name. */
 static inline void spelling_compare(struct spelling *spelling, const char *name)
 {
     const unsigned distance = spelling_distance(spelling->word, spelling->len, name, strlen(name));

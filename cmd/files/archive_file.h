@@ -16,15 +16,15 @@
 #define ARCHIVE_ENTRY_BYTES_MAX ((uint32_t)1 << 28)
 
 void archive_name_format(char name[ARCHIVE_NAME_BYTES], uint64_t first_index);
-/* False if `name` is not that of an archive file. */
+/* Parses the first index from a file name. Returns false if `name` is not that of an archive file. */
 bool archive_name_parse(const char *name, uint64_t *first_index);
 
 struct archive_head {
     uint8_t cluster[16];
-    uint64_t first_index; /* of the first entry of the file */
-    uint64_t prev_term;   /* of the entry before it, 0: not known */
-    uint64_t salt; /* differs between files, so that a record of another file is recognised; 0 for a writer: choose one
-                      at random */
+    uint64_t first_index; /* the index of the file's first entry */
+    uint64_t prev_term;   /* the term of the entry before the first one; 0: unknown */
+    /* The salt differs between files, which reveals a record of another file. Given 0, a writer picks a random one. */
+    uint64_t salt;
 };
 
 /* --- Reading ----------------------------------------------------------------------------------------------------- */
@@ -39,16 +39,15 @@ enum archive_end {
 
 struct archive_reader;
 
-/* NULL: `error` says what is wrong with the file. */
+/* Opens a file for reading. On failure, returns NULL, and `error` says what is wrong with the file. */
 struct archive_reader *archive_reader_open(const char *path, char error[ARCHIVE_ERROR_MAX]);
 const struct archive_head *archive_reader_head(const struct archive_reader *reader);
-/* Reads the next entry, which is valid until the next call. Checks all checksums, and the order of indexes and terms.
- */
+/* Reads the next entry, which is valid until the next call. Checks checksums, and the order of indexes and terms. */
 enum archive_end archive_reader_next(struct archive_reader *reader, struct wal_entry *entry);
 const char *archive_reader_error(const struct archive_reader *reader);
 /* True if this error, of archive_reader_open or archive_reader_error, says that a newer version wrote the file. */
 bool archive_error_is_newer(const char *error);
-/* Where the last entry ends in the file, in bytes. */
+/* Returns the byte offset in the file at which the last entry ends. */
 uint64_t archive_reader_offset(const struct archive_reader *reader);
 void archive_reader_close(struct archive_reader *reader);
 
@@ -56,13 +55,13 @@ void archive_reader_close(struct archive_reader *reader);
 
 struct archive_writer;
 
-/* Begin a new file in `dir`, or continue one without a seal: what follows its last whole entry is removed, and
- * `*next_index` is the entry that comes next. NULL: `error` says why. */
+/* Returns the first function begins a new file in `dir`. The second continues an unsealed file: it removes what follows
+ * the last whole entry, and sets `*next_index` to the next entry. On failure, both return NULL and set `error`. */
 struct archive_writer *archive_writer_create(const char *dir, const struct archive_head *head,
                                              char error[ARCHIVE_ERROR_MAX]);
 struct archive_writer *archive_writer_resume(const char *dir, uint64_t first_index, uint64_t *next_index,
                                              uint64_t *last_term, char error[ARCHIVE_ERROR_MAX]);
-/* Adds the next entry, which is copied. It is on stable storage after archive_writer_sync. False: `error` says why. */
+/* Adds a copy of the next entry, which is durable after archive_writer_sync. On failure, `error` says why. */
 bool archive_writer_add(struct archive_writer *writer, const struct wal_entry *entry, char error[ARCHIVE_ERROR_MAX]);
 bool archive_writer_sync(struct archive_writer *writer, char error[ARCHIVE_ERROR_MAX]);
 uint64_t archive_writer_bytes(const struct archive_writer *writer);

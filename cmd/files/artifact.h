@@ -5,7 +5,7 @@
 #include <stddef.h>
 
 enum artifact {
-    ARTIFACT_NONE,    /* nothing there, or it can't be read: errno */
+    ARTIFACT_NONE,    /* the path is missing or unreadable; errno says why */
     ARTIFACT_UNKNOWN, /* something else */
     ARTIFACT_DATADIR,
     ARTIFACT_ARCHIVE, /* a directory with base backups and archived entries */
@@ -20,7 +20,7 @@ enum artifact {
 
 enum artifact artifact_of(const char *path);
 const char *artifact_name(enum artifact artifact);
-/* The last part of a path. */
+/* Returns the last part of a path. */
 const char *artifact_basename(const char *path);
 
 #endif

@@ -4,9 +4,9 @@
 
 #include <stdint.h>
 
-/* The memory limit. `root` is prepended to all paths. UINT64_MAX: there is no limit. 0: it can't be read now. */
+/* Returns the memory limit, UINT64_MAX if there is none, or 0 if it can't be read now. `root` prefixes all paths. */
 uint64_t cgroup_memory_bytes(const char *root);
-/* The CPU quota, rounded down, but at least 1. */
+/* Returns the CPU quota in cores, rounded down, but at least 1. */
 uint64_t cgroup_cores(const char *root);
 
 #endif

@@ -14,10 +14,10 @@
 
 /* Finds the folder with the files of a group. `path` may be
  *
- * - a node's data directory: returns the folder of its group number `group`, or of its only group if `group` is 0;
- * - a group's folder, a data directory of an older version, or anything else: returns `path`.
+ * - a node's data directory: returns the folder of its group number `group`, or of its only group if `group` is 0; - a
+ * group's folder, a data directory of an older version, or anything else: returns `path`.
  *
- * False: `error` says what to do. */
+ * On failure, `error` says what to do. */
 bool datadir_folder(const char *path, uint32_t group, char folder[DATADIR_PATH_MAX], char error[DATADIR_ERROR_MAX]);
 
 struct datadir {
@@ -30,19 +30,19 @@ struct datadir {
     struct snapshot_dir *snapshots;
     unsigned wal_files;            /* segments in the directory */
     bool has_peers;                /* the node has met other nodes */
-    struct wal *wal;               /* after datadir_open_wal */
+    struct wal *wal;               /* the log, set by datadir_open_wal */
     char notes[DATADIR_NOTES_MAX]; /* log messages of the recovery code, one per line */
 };
 
-/* Open the folder of a group. False: `error` says why; nothing is open then. The data directory stays locked against
- * nodes until datadir_close. Damaged slots are no error here: see slots_status. */
+/* Opens the folder of a group, and locks the data directory against nodes until datadir_close. On failure, `error` says
+ * why, and nothing is open. Damaged slots are no failure: slots_status reports them. */
 bool datadir_open(struct datadir *d, const char *folder, char error[DATADIR_ERROR_MAX]);
 /* Like datadir_open, for a process that has locked the data directory already. */
 bool datadir_open_locked(struct datadir *d, const char *folder, char error[DATADIR_ERROR_MAX]);
-/* As wal_evidence_collect and wal_evidence_suffices. */
+/* Calls wal_evidence_collect for the group, and sets `*suffices` by wal_evidence_suffices. */
 enum wal_status datadir_collect_evidence(struct datadir *d, struct wal_config *config, bool *suffices);
-/* Recovers the log after the snapshot that ends with (index, term); 0: there is no snapshot. WAL_CORRUPT: the log is
- * damaged, or its repair is not finished; salvage.h reads what is left. */
+/* Recovers the log after the snapshot that ends with (index, term), which are 0 without a snapshot. Returns WAL_CORRUPT
+ * if the log is damaged, or its repair is not finished; salvage.h then reads what is left. */
 enum wal_status datadir_open_wal(struct datadir *d, uint64_t index, uint64_t term, char error[DATADIR_ERROR_MAX]);
 void datadir_close(struct datadir *d);
 

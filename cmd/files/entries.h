@@ -1,5 +1,5 @@
 /* Reads log entries in order from any of these: the log of a data directory, one file of that log, an archive, or one
- * file of an archive. Only a single file of a log still gives the requests that were dropped. */
+ * file of an archive. Dropped requests are left out, except when a single file of a log is read. */
 #ifndef LOCKSTEP_FILES_ENTRIES_H
 #define LOCKSTEP_FILES_ENTRIES_H
 
@@ -36,7 +36,7 @@ struct entries {
     uint64_t *firsts; /* first indexes of the archive's files, ascending */
     size_t n_firsts, at_file;
     struct archive_reader *reader;
-    struct env *env; /* of a single segment */
+    struct env *env; /* the env through which a single segment is read */
     uint8_t *segment;
     uint64_t segment_bytes;
     uint64_t offset, seq, chain;
@@ -48,14 +48,14 @@ struct entries {
 void entries_open_log(struct entries *entries, struct datadir *datadir, uint64_t from);
 /* Reads what is left of a damaged log. Borrows `salvage`. */
 void entries_open_salvage(struct entries *entries, struct salvage *salvage);
-/* Reads from an archive. Begins with the file that holds entry `from`; 0: with the first file. */
+/* Reads from an archive. Begins with the file that holds entry `from`, or with the first file if `from` is 0. */
 bool entries_open_archive(struct entries *entries, const char *dir, uint64_t from);
 /* Reads the entries of an archive that follow a base backup, whose last entry is `from` - 1 of `term`. Refuses entries
  * of another cluster or another history. */
 bool entries_open_archive_behind(struct entries *entries, const char *dir, uint64_t from, const uint8_t cluster[16],
                                  uint64_t term);
-/* Read from one file of an archive, or of a log. At the end of a single log file, the reader can't know whether later
- * records are missing. */
+/* These read from one file of an archive, or of a log. At the end of a single log file, the reader can't know whether
+ * later records are missing. */
 bool entries_open_archive_file(struct entries *entries, const char *path);
 bool entries_open_segment(struct entries *entries, const char *path);
 /* Reads the next entry, which is valid until the next call. Entries below `from` may come first. A single log file

@@ -16,7 +16,7 @@ enum file_env_mode {
 };
 
 struct file_env_config {
-    const char *dir; /* NULL: only `file` */
+    const char *dir; /* the directory; NULL: the env has only `file` */
     /* If set, every name means this one path; a name that ends in .part or .tmp means the path with that ending. */
     const char *file;
     bool ignores_endings; /* names that end in .part or .tmp mean `file`, too */
@@ -28,10 +28,10 @@ struct file_env_config {
     void *ctx;
 };
 
-/* NULL: `error` says why and what to do; errno is EBUSY if another process has locked the directory. Free with
- * file_env_free. */
+/* Creates an env, which file_env_free frees. On failure, returns NULL, and `error` says why and what to do; errno is
+ * EBUSY if another process has locked the directory. */
 struct env *file_env_new(const struct file_env_config *config, char error[FILE_ENV_ERROR_MAX]);
-/* Runs one waiting request, or waits for the earliest timer and fires it. False: there is neither. */
+/* Runs one waiting request, or waits for the earliest timer and fires it. Returns false if there is neither. */
 bool file_env_run_one(struct env *env);
 /* Runs the waiting requests, then frees the env. All files and timers must be closed before. */
 void file_env_free(struct env *env);

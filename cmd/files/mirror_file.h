@@ -21,7 +21,7 @@ struct mirrored_file {
 
 extern const struct mirrored_file mirrored_files[MIRRORED_FILES];
 
-/* NULL: files of this name have no mirror. */
+/* Returns the row of mirrored_files for this name, or NULL if such files have no mirror. */
 const struct mirrored_file *mirror_find(const char *name);
 /* Formats the checksum with which the mirror of these bytes begins. */
 void mirror_format_sum(const char *bytes, size_t len, char sum[MIRROR_SUM_BYTES + 1]);

@@ -10,32 +10,32 @@
 
 struct new_group {
     uint8_t uuid[16];
-    uint64_t made_ms; /* since 1970, and the same for all nodes that begin with data; 0: unknown */
-    uint64_t id;      /* of this node */
+    uint64_t made_ms; /* the creation time since 1970, equal on all nodes that begin with data; 0: unknown */
+    uint64_t id;      /* this node's id */
     const struct configuration_server *servers;
     unsigned n_servers;
     const struct configuration_settings *settings;
 };
 
-/* Makes a uuid that contains its creation time, as all new groups should have. False: no random bytes are available. */
+/* Makes a uuid that contains its creation time, as all new groups should have. Fails without random bytes. */
 bool new_group_uuid(uint8_t uuid[16]);
 /* Returns the uuid's creation time in ms since 1970, or 0 if it contains none. */
 uint64_t new_group_made_ms(const uint8_t uuid[16]);
 
-/* If the dataset is a merge group's, sets its origin to that of this uuid, and retires the old origin. False:
+/* If the dataset is a merge group's, sets its origin to that of this uuid, and retires the old origin. On failure,
  * dataset->error says why. new_group_write does this, too. */
 bool new_group_take_origin(const uint8_t uuid[16], struct dataset *dataset);
 
-/* False: a newer version has written the dataset, and a group of this one would silently lose some of its rules. */
+/* True if the dataset can begin a group. It can't if a newer version wrote it, whose rules would be silently lost. */
 bool new_group_check(const struct dataset *dataset, char error[NEW_GROUP_ERROR_MAX]);
 
 /* Writes the snapshot, and then the file `state`, into the empty folder of `env`. Both are durable when this returns
  * true. There is no log: the node creates one that begins after the snapshot (docs/internals/FORMATS.md, section
  * Restored directory).
  *
- * No revision is given a second time: clients keep revisions, as places in the change feed for example. So the data get
- * a higher revision than any earlier group with keys of the same history can have given. It depends on made_ms and the
- * data, so that all nodes of a restored cluster come to the same one. dataset->meta.revision keeps the old one. */
+ * Revisions are never reused, because clients keep them, for example as positions in the change feed. So the data gets
+ * a higher revision than any earlier group with keys of the same history can have assigned. All nodes of a restored
+ * cluster compute the same revision from made_ms and the data. dataset->meta.revision keeps the old one. */
 bool new_group_write(const struct new_group *group, struct dataset *dataset, struct env *env,
                      char error[NEW_GROUP_ERROR_MAX]);
 /* Writes only `state`, for which id and uuid are enough. A node without data has the term 0. */

@@ -13,7 +13,7 @@ struct point_end {
     uint64_t index, term, digest;
 };
 
-/* When a data directory with a damaged log yields the data before the damage. */
+/* Says in which cases a data directory with a damaged log yields the data before the damage. */
 enum point_salvage {
     POINT_SALVAGE_NEVER,
     POINT_SALVAGE_KNOWN, /* only if the node has noticed the damage, and so has reported a shorter log */
@@ -22,14 +22,14 @@ enum point_salvage {
 
 struct point {
     enum point_salvage salvage;
-    bool by_revision, by_time; /* at most one of them; neither: the newest data */
+    bool by_revision, by_time; /* at most one is set; without either, the newest data is loaded */
     uint64_t revision;
     uint64_t time_ms;            /* entries of a later cluster time are left out */
     const struct point_end *end; /* an archive is read up to this entry at most; NULL: no such bound */
     bool locked;                 /* the source is a data directory, which this process has locked already */
 };
 
-/* Fills in `dataset`; call dataset_fini in any case. False: `error` says why and what to do. `progress` may be NULL. */
+/* Fills in `dataset`; call dataset_fini in any case. On failure, `error` says what to do. `progress` may be NULL. */
 bool point_load(const char *path, const struct point *point, struct dataset *dataset, char error[POINT_ERROR_MAX],
                 void (*progress)(uint64_t done, uint64_t of));
 /* Prints a line that names the lost entries, if the dataset comes from a damaged log. */

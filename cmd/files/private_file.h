@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* As fopen for writing. A file of this name is replaced, since others may be able to read it. */
+/* Creates a file for writing, like fopen. Replaces an existing file, since others may be able to read that one. */
 static inline FILE *private_file_create(const char *path)
 {
     (void)unlink(path);

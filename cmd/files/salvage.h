@@ -11,7 +11,7 @@
 struct salvage {
     /* public */
     struct log_position last; /* the last entry that continues the snapshot without a gap */
-    /* The node may have acknowledged entries after `last`, up to this one. 0: none. UINT64_MAX: any number. */
+    /* The node may have acknowledged entries after `last`, up to this index. 0 means none, UINT64_MAX any number. */
     uint64_t lost_last;
     /* private */
     struct wal_salvage *files;
@@ -20,15 +20,15 @@ struct salvage {
     unsigned n_entries;
 };
 
-/* Finds the entries after the snapshot that ends at `base`; zero: there is none. Borrows `d`. Call salvage_close in any
- * case. */
+/* Finds the entries after the snapshot that ends at `base`, which is zero without a snapshot. Borrows `d`. Call
+ * salvage_close in any case. */
 enum wal_status salvage_open(struct salvage *salvage, struct datadir *d, struct log_position base);
-/* Gives the next entry up to `last`, valid until the next call; after the last one its index is 0. False: it can't be
- * read. */
+/* Reads the next entry, which is valid until the next call. After `last`, the entry's index is 0. Returns false if the
+ * entry can't be read. */
 bool salvage_next(struct salvage *salvage, struct wal_entry *entry);
 void salvage_close(struct salvage *salvage);
 
-/* "entries 5 to 9 are lost", or the like. */
+/* Describes the loss, as in "entries 5 to 9 are lost". */
 void salvage_format_loss(char text[SALVAGE_LOSS_BYTES], uint64_t last_intact, uint64_t lost_last);
 
 #endif

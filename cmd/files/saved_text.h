@@ -7,7 +7,7 @@
 
 #define SAVED_TEXT_BLANKS " \t\r\n"
 
-/* The bytes of the UTF-8 byte order mark at the start of `text`; 0: there is none. */
+/* Returns the length of the UTF-8 byte order mark at the start of `text`, or 0 if there is none. */
 static inline size_t saved_text_mark_bytes(const char *text, size_t len)
 {
     return len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
@@ -20,7 +20,7 @@ static inline bool saved_text_is_utf16(const char *text, size_t len)
            (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0 || text[0] == '\0' || text[1] == '\0');
 }
 
-/* Names a character of the text that is invisible or looks like ASCII, and says what to do. NULL: there is none. */
+/* Returns advice about a character of the text that is invisible or looks like ASCII, or NULL if there is none. */
 static inline const char *saved_text_lookalike(const char *text, size_t len)
 {
     static const struct {
@@ -76,8 +76,8 @@ static inline const char *saved_text_value(const char *text, size_t *len)
     return text + 1;
 }
 
-/* Names what a password or token has that its owner probably did not mean, and says what to do. The words follow "has",
- * and quote nothing of the secret. NULL: there is nothing, or `secret` is NULL. */
+/* Describes a probably unintended character in a password or token, and says what to do. The text follows the word
+ * "has", and quotes nothing of the secret. Returns NULL if there is no flaw, or `secret` is NULL. */
 static inline const char *saved_text_secret_flaw(const char *secret)
 {
     const size_t len = secret != NULL ? strlen(secret) : 0;

@@ -22,23 +22,23 @@ struct scratch_file {
     /* private */
     int fd;
     pthread_mutex_t mutex;
-    pthread_rwlock_t length_lock; /* keeps writes out while space is freed: their segment may be among it */
-    uint8_t *is_used;             /* by segment */
-    uint8_t *has_space;           /* by segment: it was allocated since its disk space was last given back */
+    pthread_rwlock_t length_lock; /* blocks writes while space is freed, since that may include their segment */
+    uint8_t *is_used;             /* a flag for each segment */
+    uint8_t *has_space;           /* for each segment: it was allocated since its disk space was last freed */
     uint32_t n_used, n_with_space, first_free;
     bool lacks_holes; /* its file system can't punch holes; under `length_lock` */
     uint32_t end;     /* the file has no data from this segment on */
 };
 
 /* Makes a file in `dir` that may grow to `bytes`, and removes those that dead processes have left there. Creates `dir`
- * if its parent exists. `wants_direct`: use O_DIRECT where that works. Returns 0 or an errno. */
+ * if its parent exists. With `wants_direct`, uses O_DIRECT where that works. Returns 0 or an errno. */
 int scratch_file_open(struct scratch_file *file, const char *dir, uint64_t bytes, bool wants_direct);
 /* Removes the file. No request may be running. */
 void scratch_file_close(struct scratch_file *file);
 
-/* The size of the segments in use. Does no I/O. */
+/* Returns the size of the segments in use. Does no I/O. */
 uint64_t scratch_file_used_bytes(struct scratch_file *file);
-/* The size that the file can reach with the free space of its file system. Blocks. */
+/* Returns the size that the file can reach with the free space of its file system. Blocks. */
 uint64_t scratch_file_usable_bytes(struct scratch_file *file);
 /* Gives the disk space of some free segments back to the file system: by truncating the file, and by punching holes
  * where the file system can. Call it periodically. Blocks. */

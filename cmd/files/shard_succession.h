@@ -8,14 +8,15 @@ struct shard_succession {
     unsigned number;
     const char *list; /* the text of the cluster's newest list of shards. NULL: this is not the shard's first group */
     const char *row;  /* the shard's row with its new uuid and members */
-    uint64_t now_ms;  /* since 1970; only with a list */
+    uint64_t now_ms;  /* the time since 1970; needed only with `list` */
 };
 
-/* `store` is as for store_recovery_begin. The first shard gets a shard list with its new row, which outranks any list
- * that its lost nodes can write. Any other shard waits for such a list. False: a text is malformed, or no memory. */
+/* Begins the recovery in `store`, as store_recovery_begin does. The first shard gets a shard list with its new row,
+ * which outranks any list that its lost nodes can write. Any other shard waits for such a list. Returns false if a text
+ * is malformed, or memory runs out. */
 bool shard_succession_begin(struct store *store, const struct shard_succession *succession);
 
-/* Line `i` of the text of a list: 0 is its head, and the rows follow. Empty if there is none. */
+/* Returns line `i` of a list's text, or nothing if there is no such line. Line 0 is the head, and the rows follow. */
 struct iovec shard_succession_line(const char *list, unsigned i);
 
 #endif

@@ -32,7 +32,7 @@ static inline bool shard_name_is_valid(const char *name)
     return len > 0 && len <= SHARD_NAME_MAX && strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-") == len;
 }
 
-/* The value of SHARD_LIST_SETTING: the version of the list, the first shard's uuid, and the prefixes that stay
+/* Formats the value of SHARD_LIST_SETTING: the version of the list, the first shard's uuid, and the prefixes that stay
  * together, if any. Returns the length. */
 static inline size_t shard_head_format(char text[SHARD_HEAD_BYTES], uint64_t version, const char *uuid,
                                        const struct together *together)
@@ -43,7 +43,7 @@ static inline size_t shard_head_format(char text[SHARD_HEAD_BYTES], uint64_t ver
     return len + together_format(together, text + len);
 }
 
-/* Parses the prefixes from a value of SHARD_LIST_SETTING. False: they are malformed. */
+/* Parses the prefixes from a value of SHARD_LIST_SETTING. Returns false if they are malformed. */
 static inline bool shard_head_together(struct iovec head, struct together *together)
 {
     char *text = head.iov_base;

@@ -18,7 +18,7 @@
 /* A group that replaces a lost one keeps this many bytes of the old uuid, also in the first shard. */
 #define SHARD_KEPT_BYTES 12u
 
-/* `cluster` is the uuid of any shard of the cluster. */
+/* Makes the uuid of a further shard. `cluster` is the uuid of any shard of the cluster. */
 static inline void shard_uuid_make(const uint8_t *cluster, uint32_t distinction, uint8_t uuid[16])
 {
     const uint32_t mark = (uint32_t)XXH3_64bits(cluster, SHARD_CLUSTER_BYTES);

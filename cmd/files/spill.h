@@ -7,10 +7,10 @@
 
 #include "store/store.h"
 
-/* `dir` (borrowed) is for the file; NULL, the default: $TMPDIR, or else /var/tmp. The process ends with `exit_code`, by
- * default 1, if a value can't be read back, or if memory and the file are full in the middle of a change. */
+/* Borrows `dir` as the scratch file's directory; the default, NULL, means $TMPDIR or else /var/tmp. The process exits
+ * with `exit_code` (default 1) if a value can't be read back, or if memory and the file fill up during a change. */
 void spill_configure(const char *dir, int exit_code);
-/* Call it before the store has keys. */
+/* Lets the store spill its values. Call it before the store has keys. */
 void spill_attach(struct store *store);
 /* Adapts the store's limits to the memory that is left. Call it between changes; it is cheap. Returns NULL, or a static
  * message if neither memory nor the file has room for more. */

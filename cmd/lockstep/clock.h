@@ -4,9 +4,9 @@
 
 #include <stdint.h>
 
-/* A monotonic clock, for durations and deadlines. */
+/* Reads a monotonic clock, for durations and deadlines. */
 uint64_t now_ms(void);
-/* Wall-clock time since 1970. */
+/* Returns the wall-clock time since 1970. */
 uint64_t wall_ms(void);
 /* Sleeps. Returns early if a signal arrives. */
 void pause_ms(unsigned ms);

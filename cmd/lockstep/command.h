@@ -23,7 +23,7 @@ struct subcommand {
     const char *name;
     int (*run)(int argc, char **argv);
     const char *summary;
-    const char *heading; /* in the help; commands with the same one are adjacent */
+    const char *heading; /* the heading in the help; commands with the same one are adjacent */
 };
 
 int command_dev(int argc, char **argv);

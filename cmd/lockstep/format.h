@@ -9,17 +9,16 @@
 
 #include "cmd/lockstep/options.h"
 
-/* HOST:PORT; an IPv6 host stands in brackets. */
+/* Formats HOST:PORT, with an IPv6 host in brackets. */
 void address_format(char text[ADDRESS_TEXT_MAX], const struct address *address);
-/* "12 B", "1.5 MiB" */
+/* Formats a size, such as "12 B" or "1.5 MiB". */
 void bytes_format(char *text, size_t size, uint64_t bytes);
 #define SPAN_BYTES 32u
-/* Seconds as "12s" or "3h05m". Returns `text`. */
+/* Formats seconds as "12s" or "3h05m". Returns `text`. */
 const char *span_format(char text[SPAN_BYTES], uint64_t s);
-/* Makes a JSON string. If the bytes are not UTF-8, each byte becomes the character of its number, and *binary is set.
- */
+/* Makes a JSON string. If the bytes are not UTF-8, each becomes the character of its number, and *binary is set. */
 json_t *json_bytes(const void *data, size_t len, bool *binary);
-/* As json_bytes, for a NUL-terminated string. */
+/* Like json_bytes, for a NUL-terminated string. */
 json_t *json_from_text(const char *text);
 /* Prints an indented JSON object to standard output, and frees it. */
 void json_print(json_t *object);

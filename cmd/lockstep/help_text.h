@@ -10,7 +10,7 @@
  * last word repeats if it ends with "...". */
 void help_text_word(const char *text, int index, char word[HELP_TEXT_WORD_BYTES]);
 
-/* The next item of the block that `at` is in; NULL: there is none, or `at` is NULL. */
+/* Returns the next item of the block that `at` is in, or NULL if there is none or `at` is NULL. */
 const char *help_text_next_item(const char *at);
 
 /* Prints "Did you mean" to standard error if `word` is none of the actions in `usage`, but similar to one. */

@@ -6,8 +6,8 @@
 
 /* Shows "12 of 340 MiB" on standard error, if that is a terminal: once a second, and not in the first second. */
 void progress_show(uint64_t bytes, uint64_t of_bytes);
-/* Like progress_show, with a bar, the rate of `things` ("keys") and the remaining time: "[####    ]  52 %  520000 keys,
- * 85000/s, 5 s left". At `begun_ms` (now_ms), `done` was `begun`; both count up to `of`. */
+/* Like progress_show, with a bar, the rate of `things` ("keys") and the remaining time: "[#### ] 52 % 520000 keys,
+ * 85000/s, 5 s left". `done` counts up to `of`, and had the value `begun` at `begun_ms` (now_ms). */
 struct progress {
     uint64_t done, of, begun, begun_ms;
     uint64_t n; /* things done since begun_ms */

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Writes the path at which it should be. False: this program's own path is not known. */
+/* Writes the path at which lockstepd should be. Returns false if this program's own path is unknown. */
 bool server_program_find(char *path, size_t size);
 /* `lockstep import --config`. Only the server knows its options, so this process becomes `lockstepd --from-redis`.
  * Returns an exit code only if that fails, or if the command line also names a source of data. */

@@ -9,7 +9,7 @@
 struct table {
     const char *const *headings; /* borrowed */
     unsigned n_columns;
-    unsigned n_left; /* so many columns are aligned to the left, the rest to the right */
+    unsigned n_left; /* how many columns are aligned to the left; the rest are aligned to the right */
     json_t *cells;   /* private; starts as NULL */
 };
 

@@ -10,15 +10,15 @@
 #include <stddef.h>
 #include <stdio.h>
 
-/* Call it once, before anything is printed. */
+/* Installs the filter. Call it once, before anything is printed. */
 void terminal_guard(void);
-/* Standard output without the filter: for the line editor, which controls the terminal, and for values that go to a
- * file or another program as they are. */
+/* Returns standard output without the filter, for the line editor, which controls the terminal, and for values that go
+ * to a file or another program as they are. */
 FILE *terminal_unguarded(void);
 /* For json_dump_callback: writes whole characters to a FILE. Those that the filter would show as \xNN, which is not
  * JSON, become \uNNNN. */
 int terminal_json_cb(const char *text, size_t len, void *file);
-/* Clears the screen, if standard output is one. */
+/* Clears the screen, if standard output is a terminal. */
 void terminal_clear(void);
 /* While this is on, what is printed to `stdout` goes to standard error. For a change with --json, whose standard output
  * is the new state alone. */
@@ -28,12 +28,12 @@ bool terminal_can_ask(void);
 
 /* --- The filter, for its test ------------------------------------------------------------------------------------- */
 
-/* Starts as zeros. */
+/* Zero-initialize this struct. */
 struct terminal_filter {
     unsigned char held[4]; /* the beginning of a character whose end has not come yet */
     size_t n_held;
 };
-#define TERMINAL_GROWTH 4u /* a byte becomes at most so many */
+#define TERMINAL_GROWTH 4u /* the most bytes that the filter makes of one byte */
 
 /* Filters `len` bytes into `out`, which has room for TERMINAL_GROWTH * (len + 4). Returns the length. */
 size_t terminal_filter(struct terminal_filter *filter, const char *text, size_t len, char *out);

@@ -6,14 +6,14 @@
 #include <stdint.h>
 
 struct timestamp {
-    uint64_t first_ms, last_ms; /* of the year, month, day and so on that it names, since 1970 */
+    uint64_t first_ms, last_ms; /* the bounds of the named year, month, day and so on, since 1970 */
     bool has_time, has_offset;  /* without an offset it was read as UTC */
 };
 
-/* RFC 3339, of which any end may be left out, and the offsets of ISO 8601. A fraction is cut to milliseconds. */
+/* Parses RFC 3339 or a leading part of it, with the offsets of ISO 8601. A fraction is cut to milliseconds. */
 bool timestamp_parse(const char *text, struct timestamp *timestamp);
-/* For one instant: ms since 1970, or a date with a time. It needs an offset unless the local time is UTC, since either
- * could be meant. */
+/* Parses one instant: ms since 1970, or a date with a time. The time needs an offset unless the local time is UTC,
+ * since either could be meant. */
 bool timestamp_parse_instant(const char *text, uint64_t *ms);
 
 #endif

@@ -8,11 +8,11 @@
 
 struct cleanup_options {
     char *history; /* the history to forget; NULL: prune instead */
-    uint32_t keep; /* 0: as the repository says */
+    uint32_t keep; /* how many backups to keep; 0: use the repository's setting */
     bool is_dry, verifies, json;
 };
 
-/* Returns the exit code. */
+/* Prunes the repository, or forgets a history. Returns the exit code. */
 int cleanup_run(const char *repository, const struct cleanup_options *options);
 
 #endif

@@ -6,15 +6,15 @@
 #include "cmd/lockstep/client/connection.h"
 
 struct notice {
-    const char *place;              /* of the repository: an absolute path, or s3://BUCKET/PREFIX */
-    uint64_t history;               /* of the first group of the first shard at that point; 0: it has no id */
+    const char *place;              /* the repository's absolute path, or s3://BUCKET/PREFIX */
+    uint64_t history;               /* the history id of the first shard's first group at `point_ms`; 0: none */
     uint64_t point_ms;              /* the newest point that can be restored, since 1970; 0: none is left */
-    uint64_t age_ms_max;            /* when that point is older, the next one is overdue; 0: never */
+    uint64_t age_ms_max;            /* the age of that point at which the next one is overdue; 0: never */
     uint64_t rehearsal_ms;          /* the point of the last good rehearsal; 0: none */
-    uint64_t rehearsal_deadline_ms; /* of the next one, since 1970; 0: none is expected; 1: the last one has failed */
+    uint64_t rehearsal_deadline_ms; /* when the next is due, since 1970; 0: never; 1: the last rehearsal failed */
 };
 
-/* True if a node has accepted the notice, or if the nodes are too old to accept any. */
+/* Sends the notice. Returns true if a node has accepted it, or if the nodes are too old to accept notices. */
 bool notice_send(const struct seeds *seeds, unsigned timeout_ms, const struct notice *notice,
                  char error[CONNECTION_ERROR_MAX]);
 

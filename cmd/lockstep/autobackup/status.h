@@ -11,7 +11,7 @@ enum status_depth {
     STATUS_VERIFIED /* reads all files */
 };
 
-/* Returns the exit code. */
+/* Prints the status of the repository. Returns the exit code. */
 int status_print(const char *repository, enum status_depth depth, bool json);
 /* Appends "WHATOF: WHY" to an array, unless `why` is empty. */
 void status_add_problem(json_t *problems, const char *what, const char *of, const char *why);

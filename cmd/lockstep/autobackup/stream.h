@@ -45,7 +45,7 @@ static inline bool stream_is_current(const struct stream *stream)
 /* The context of both tasks. */
 struct stream_task {
     struct stream *stream;
-    struct log_name name; /* a copy: the stream's name and leader may change meanwhile */
+    struct log_name name; /* a copy, since the stream's name and leader may change meanwhile */
     struct address leader;
     unsigned timeout_ms;
     uint64_t upload_ms;

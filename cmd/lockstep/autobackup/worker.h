@@ -20,16 +20,16 @@ struct note {
         NOTE_POINTS
     } kind;
     struct log_name name;
-    uint64_t since_ms; /* belongs to NOTE_NAME */
+    uint64_t since_ms; /* valid only for NOTE_NAME */
     struct span span;
 };
 
-/* Starts as zeros, in memory that is shared with the children. */
+/* Zero-initialize this struct, in memory that is shared with the children. */
 struct worker {
     /* public */
-    pid_t pid;                     /* 0: it does not run */
+    pid_t pid;                     /* 0 if the worker is not running */
     unsigned failures;             /* consecutive failures */
-    char error[STORAGE_ERROR_MAX]; /* of the last failure */
+    char error[STORAGE_ERROR_MAX]; /* the reason for the last failure */
     bool captures; /* set by the owner, for a task that executes a program: its output is kept, not logged */
     /* private */
     int output, messages; /* in-memory files, while a task with `captures` runs */
@@ -46,8 +46,8 @@ void worker_start(struct worker *worker, const struct storage *repository,
                   bool (*task)(struct storage *repository, void *ctx), void *ctx);
 /* True if the worker has just ended. The back-off after a failure doubles up to `retry_ms_max`. */
 bool worker_reap(struct worker *worker, const struct storage *repository, unsigned retry_ms_max);
-/* For reaping a worker with `captures`. If the program has succeeded, this gets its standard output and error, and may
- * turn the result into a failure. If the program has failed, its last message is the error. */
+/* Checks the standard output and error of a worker with `captures` whose program has succeeded, and may turn the result
+ * into a failure. If the program has failed, its last message is the error. */
 typedef bool worker_check(void *ctx, const char *output, const char *messages, char error[STORAGE_ERROR_MAX]);
 bool worker_reap_checked(struct worker *worker, const struct storage *repository, unsigned retry_ms_max,
                          worker_check *check, void *ctx);
@@ -55,9 +55,9 @@ void worker_kill(struct worker *worker, const struct storage *repository);
 /* Counts a failure of a worker that does not run. */
 void worker_fail(struct worker *worker, const char *why, unsigned retry_ms_max);
 
-/* Called in the worker. Blocks until the service has received the earlier notes. */
+/* Sends a note from the worker. Blocks until the service has received the earlier notes. */
 void worker_send(struct worker *worker, const struct note *note);
-/* Called in the service, also after the worker has ended. False: no note is pending. */
+/* Receives a note in the service, also after the worker has ended. Returns false if no note is pending. */
 bool worker_receive(struct worker *worker, struct note *note);
 
 #endif

@@ -28,7 +28,7 @@ struct bench_options {
     double rate;   /* requests per second over all connections, 0: closed loop */
     uint32_t wait; /* replicas to WAIT for after each pipeline, 0: none */
     double warmup_s, time_s;
-    uint64_t requests; /* 0: time_s decides */
+    uint64_t requests; /* how many requests to make; 0: run for time_s instead */
     uint64_t seed;
     bool json, progress;
     struct workload_options workload;
@@ -51,12 +51,12 @@ struct bench_worker {
     /* Results, which the main thread reads after joining the worker. */
     struct histogram histograms[WORKLOAD_OPS_MAX];
     uint64_t misses;     /* null replies */
-    uint64_t unsent;     /* open loop: due by the end, never sent */
-    uint64_t unanswered; /* sent, no reply by the end */
+    uint64_t unsent;     /* in an open loop: requests that were due by the end, but never sent */
+    uint64_t unanswered; /* requests that were sent, but had no reply by the end */
     uint64_t disconnects;
     uint64_t retries;                      /* with spares: requests that a server refused, sent again to another one */
     uint64_t last_ns;                      /* time of the last successful reply in the measured phase */
-    uint64_t longest_gap_ns;               /* between two successful replies of this worker */
+    uint64_t longest_gap_ns;               /* the longest time between two successful replies of this worker */
     char error_text[BENCH_ERROR_TEXT_MAX]; /* text of the first error */
     char failure[BENCH_ERROR_TEXT_MAX];    /* why the worker had to stop; empty: it did not */
 };
@@ -68,22 +68,22 @@ struct bench {
     uint64_t start_ns, measure_ns, end_ns; /* start of load, of measuring, and its planned end (UINT64_MAX: none) */
     _Atomic bool stop;                     /* the workers are to end early */
     _Atomic unsigned running;              /* workers that haven't finished */
-    /* Results, of the main thread. */
-    uint64_t *per_second; /* completed in each second of the measured phase */
+    /* Results, which the main thread writes. */
+    uint64_t *per_second; /* the requests completed in each second of the measured phase */
     size_t n_per_second, per_second_capacity;
     double cpu_s, seconds;
 };
 
 uint64_t bench_now_ns(void);
 
-/* Opens the connections of the worker. NULL: worker->failure says why. Run it with bench_load_run in a thread, then
- * close it. */
+/* Opens the worker's connections. On failure, returns NULL and sets worker->failure. Run the load with bench_load_run
+ * in a thread, then close it. */
 struct bench_load;
 struct bench_load *bench_load_open(struct bench_worker *worker);
 void bench_load_run(struct bench_load *load);
 void bench_load_close(struct bench_load *load);
 
-/* Print the results to stdout; returns the exit code. */
+/* Prints the results to stdout, and returns the exit code. */
 int bench_report(const struct bench *bench);
 
 #endif

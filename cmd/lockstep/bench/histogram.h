@@ -22,8 +22,8 @@ struct histogram {
 void histogram_init(struct histogram *histogram);
 void histogram_record(struct histogram *histogram, uint64_t value);
 void histogram_merge(struct histogram *into, const struct histogram *from);
-/* The smallest value that at least `percent` (0 to 100) of the recorded values don't exceed, never above max. 0: no
- * value was recorded. */
+/* Returns the smallest value that at least `percent` (0 to 100) of the recorded values don't exceed, never above max,
+ * or 0 if no value was recorded. */
 uint64_t histogram_percentile(const struct histogram *histogram, double percent);
 double histogram_mean(const struct histogram *histogram);
 

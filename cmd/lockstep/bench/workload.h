@@ -57,20 +57,20 @@ struct workload_source {
     uint64_t next_key, key_stride;
 };
 
-/* The options must lie within their bounds, and key_bytes must be at least workload_key_bytes_needed. */
+/* Initializes a workload. The options must be within their bounds, and key_bytes at least workload_key_bytes_needed. */
 bool workload_init(struct workload *workload, const struct workload_options *options);
 void workload_fini(struct workload *workload);
 uint32_t workload_key_bytes_needed(uint64_t keys);
 
 /* Adds an operation. Spaces separate the template's arguments; {key} and {value} stand for a key and a value, {counter}
  * for a counter's key, and {id} for a text that is unique to each request and seed. Text may precede these in an
- * argument. False: *why says what is wrong. */
+ * argument. On failure, *why says what is wrong. */
 bool workload_add(struct workload *workload, const char *name, const char *template, uint32_t weight, const char **why);
 /* Adds the operations of a mix such as "set:1,get:9". workload_names lists the names. */
 bool workload_add_mix(struct workload *workload, const char *mix, const char **why);
 const char *workload_names(void);
 
-/* With the distribution `sequential`, all threads together visit every key once before any key comes again. */
+/* Initializes a thread's state. With `sequential`, the threads together visit every key once before any key repeats. */
 void workload_source_init(struct workload_source *source, unsigned thread, unsigned threads, uint64_t seed);
 /* Chooses the next operation and returns its number. */
 unsigned workload_choose(const struct workload *workload, struct workload_source *source);

@@ -11,19 +11,19 @@
 #define AUTHORITY_DAYS 3650 /* validity of the CA's own certificate */
 
 struct certificate_request {
-    const char *name;         /* of the files, and the first name of the certificate: letters, digits, '-', '.', '_' */
+    const char *name;         /* names the files, and is the certificate's first name: letters, digits, '-', '.', '_' */
     const char *const *hosts; /* further names: host names, and IP addresses */
     unsigned n_hosts;
     bool is_client; /* the certificate has no names that count, so it does not serve for a node */
     int days;       /* validity; a negative number makes an expired certificate */
 };
 
-/* Make the directory, if it is not there, and an authority in it. False: `error` says why. */
+/* Creates the directory, if it is missing, and an authority in it. On failure, `error` says why. */
 bool authority_init(const char *dir, char error[AUTHORITY_ERROR_MAX]);
-/* Make a certificate. A key that exists is used again, so that a certificate can be renewed while it is in use; but not
- * that of a revoked one. */
+/* Issues a certificate. An existing key is reused, so that a certificate can be renewed while it is in use. The key of
+ * a revoked certificate is not reused. */
 bool authority_issue(const char *dir, const struct certificate_request *request, char error[AUTHORITY_ERROR_MAX]);
-/* Add the certificate in this file to the revocation list. */
+/* Adds the certificate in this file to the revocation list. */
 bool authority_revoke(const char *dir, const char *path, char error[AUTHORITY_ERROR_MAX]);
 
 #endif

@@ -12,18 +12,18 @@ struct feed_entry {
     /* public */
     char id[FEED_POSITION_BYTES];
     enum feed_entry_kind kind;
-    uint64_t joined_ms;    /* of FEED_ENTRY_JOIN */
-    struct feed_move move; /* of FEED_ENTRY_MOVE */
+    uint64_t joined_ms;    /* valid only for FEED_ENTRY_JOIN */
+    struct feed_move move; /* valid only for FEED_ENTRY_MOVE */
     /* private */
     struct reply_cursor fields;
     int64_t n_items;
 };
 
-/* Puts the cursor before the first entry, and returns how many there are. -1: the reply is something else. */
+/* Puts the cursor before the first entry. Returns the number of entries, or -1 if the reply has another shape. */
 int64_t feed_entries_begin(struct reply_cursor *cursor, const char *data, size_t len);
-/* False: it is malformed. */
+/* Reads the next entry. Returns false if it is malformed. */
 bool feed_entry_read(struct reply_cursor *cursor, struct feed_entry *entry);
-/* Prints the entry on one line. `shard` is the name of its shard; "": the cluster has only one. */
+/* Prints the entry on one line. `shard` is the name of its shard, or "" if the cluster has only one. */
 void feed_entry_print(FILE *out, const struct feed_entry *entry, const char *shard, bool as_json);
 
 /* The keys that the flush of one shard has removed. */
@@ -33,7 +33,7 @@ struct feed_flush {
     struct together together;
 };
 
-/* From the entry's fields `slots` and `together`. False: they are malformed. */
+/* Parses an entry's fields `slots` and `together`. Returns false if they are malformed. */
 bool feed_flush_read(struct feed_flush *flush, struct iovec slots, struct iovec together);
 bool feed_flush_has(const struct feed_flush *flush, struct iovec key);
 

@@ -17,7 +17,7 @@
 struct feed_shard_position {
     char position[FEED_POSITION_BYTES];
     unsigned slots;    /* how many slots the shard owns at that position */
-    uint64_t since_ms; /* a shard of this number that has joined later is another one */
+    uint64_t since_ms; /* a shard with this number that joined after this time is a different shard */
     uint64_t history;  /* the id of the group whose feed was read, or of the shard's first group; 0: unknown */
     /* The consumer has passed this shard's `give` event, but not the target's `open` yet. Epoch 0: no such event. */
     unsigned target;
@@ -40,16 +40,17 @@ bool feed_is_position(const char *text);
 void feed_positions_init(struct feed_positions *positions, const char *position);
 /* True if this shard's feed may still deliver changes. */
 bool feed_positions_need(const struct feed_positions *positions, unsigned shard);
-/* Advances past a move. False: an event of another shard must come first. Source and target < STORE_SHARDS_MAX. */
+/* Advances past a move. Returns false if an event of another shard must come first. The move's source and target must
+ * be below STORE_SHARDS_MAX. */
 bool feed_positions_pass(struct feed_positions *positions, const struct feed_move *move);
 
-/* Read or write the lines of the positions file. False: they are malformed, or can't be written. */
+/* These read and write the lines of the positions file. They return false for malformed lines or a failed write. */
 bool feed_positions_read(struct feed_positions *positions, FILE *file);
 bool feed_positions_write(const struct feed_positions *positions, FILE *file);
 
 enum feed_load { FEED_LOADED, FEED_NO_FILE, FEED_UNREADABLE /* see errno */, FEED_MALFORMED };
 enum feed_load feed_positions_load(struct feed_positions *positions, const char *path);
-/* Replaces the file atomically and durably. False: errno says why. */
+/* Replaces the file atomically and durably. On failure, errno says why. */
 bool feed_positions_save(const struct feed_positions *positions, const char *path);
 
 #endif

@@ -18,16 +18,16 @@ enum feed_outcome {
     FEED_FAILED
 };
 
-/* Starts as zeros, but for the public fields. */
+/* Zero-initialize this struct, except for the public fields. */
 struct feed_source {
     /* public */
-    const char *stream; /* its name; borrowed */
-    const char *group;  /* that owns its keys in the shards; borrowed. "": there are no regions */
+    const char *stream; /* the stream's name; borrowed */
+    const char *group;  /* the group that owns the stream's keys; borrowed. "": there are no regions */
     unsigned timeout_ms;
-    bool wants_leader; /* only the leader knows where the feed ends */
+    bool wants_leader; /* read from the leader, since only it knows where the feed ends */
     bool is_quiet;     /* failed attempts are not printed */
     /* public, read only */
-    char shard[33];   /* its name; "": the cluster has only one */
+    char shard[33];   /* the shard's name; "": the cluster has only one */
     char cluster[33]; /* the uuid, as of the last connection that found a leader */
     /* History ids at the connected node: first that of `group` or the first group; without a merge group, then all */
     struct history_id histories[1 + NODE_GROUPS_MAX];
@@ -40,7 +40,7 @@ struct feed_source {
     /* private */
     struct seeds seeds;
     struct address address;
-    uint64_t id; /* of the node */
+    uint64_t id; /* the connected node's id */
     struct stall stall;
     uint64_t asked_ms;
     unsigned node;                          /* how many nodes were tried since the last answer */
@@ -50,24 +50,24 @@ struct feed_source {
     uint64_t lost_ms;                       /* when the last answer was lost; 0: a node answers */
 };
 
-/* As cluster_view_choose. For a merge group, only the nodes of its region stay: the others have feeds of their own. */
+/* Like cluster_view_choose. For a merge group, keeps only its region's nodes: the others have feeds of their own. */
 bool feed_source_narrow(struct cluster_view *view, const char *group, char error[CONNECTION_ERROR_MAX]);
 /* Like shard_add_seeds, but for a merge group adds only the nodes of its region. */
 void feed_source_add_seeds(const json_t *shard, const char *group, struct seeds *seeds);
-/* Connects to a node of the unsharded cluster that `view` shows. False: `error` says why. */
+/* Connects to a node of the unsharded cluster that `view` shows. On failure, `error` says why. */
 bool feed_source_connect(struct feed_source *source, const struct cluster_view *view);
 /* Connects to the redirect-port of a node of `shard`, an element of a reply to LOCKSTEP SHARD STATUS. */
 bool feed_source_connect_shard(struct feed_source *source, const json_t *shard);
 void feed_source_disconnect(struct feed_source *source);
-/* Gets the cluster time at which the shard joined; 0: the node's feed is too short. False: `error` says why. */
+/* Gets the cluster time at which the shard joined, or 0 if the node's feed is too short. Sets `error` on failure. */
 bool feed_source_joined(struct feed_source *source, uint64_t *joined_ms);
-/* True if the shard owns exactly these slots at the end of the node's feed. False: `error` says why. */
+/* True if the shard owns exactly these slots at the end of the node's feed. On failure, `error` says why. */
 bool feed_source_owns(struct feed_source *source, const char *ranges);
 
 /* Waits until the node has all changes that were acknowledged before this call. A node of version 0.3 or older can't
- * confirm that, and is believed. False: as above. */
+ * confirm that, and is trusted. On failure, `error` says why. */
 bool feed_source_confirm(struct feed_source *source);
-/* Asks for the changes after a position. With `waits`, the node waits a second for them. False: as above. */
+/* Asks for the changes after a position. With `waits`, the node waits a second for them. Sets `error` on failure. */
 bool feed_source_ask(struct feed_source *source, const char *position, bool waits);
 /* True if the reply has begun to arrive, or is overdue. */
 bool feed_source_is_due(struct feed_source *source);
@@ -76,10 +76,10 @@ enum feed_outcome feed_source_receive(struct feed_source *source, const char **d
 
 /* Call one of these three after each outcome but FEED_FAILED. If the last two return false, give up: see `error`. */
 void feed_source_answered(struct feed_source *source, bool has_changes);
-/* False: all other nodes lack the next change, too. */
+/* Records that this node lacks the next change. Returns false if all other nodes lack it, too. */
 bool feed_source_gone(struct feed_source *source);
-/* False: for a long time no node has answered that may have the next change, and somebody waits for the end. `why`
- * replaces `error`, unless it is NULL. */
+/* Disconnects after a lost answer. Returns false if no node that may have the next change has answered for a long time,
+ * and either `is_awaited` is set or some node lacks that change. `why` replaces `error`, unless it is NULL. */
 bool feed_source_lost(struct feed_source *source, const char *why, bool is_awaited);
 
 #endif

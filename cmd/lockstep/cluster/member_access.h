@@ -7,13 +7,13 @@
 
 struct access_request {
     const struct seeds *seeds; /* of the shard */
-    struct node_name node;     /* its id counts only for member_allow */
+    struct node_name node;     /* only member_allow uses the node's id */
     uint32_t wait_s;
     bool json;
 };
 
 int member_allow(const struct access_request *request);
-/* `seconds` NULL: a day. The token is made here, and only its public key is sent. */
+/* Makes a join token that is valid for `seconds`, or for a day if that is NULL. Only its public key is sent. */
 int member_token(const struct access_request *request, const char *seconds);
 int member_revoke_tokens(const struct access_request *request);
 

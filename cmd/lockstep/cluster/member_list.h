@@ -4,7 +4,7 @@
 
 #include "cmd/lockstep/options.h"
 
-/* Without `all` it prints the bare ids of the seeds' shard, which scripts parse. Returns the exit code. */
+/* Prints the members, and returns the exit code. Without `all`, prints bare ids of the seeds' shard, for scripts. */
 int member_list(const struct seeds *seeds, uint32_t wait_s, bool all, bool json);
 
 #endif

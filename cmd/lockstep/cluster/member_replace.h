@@ -7,14 +7,14 @@
 #include "cmd/lockstep/options.h"
 
 struct replace_request {
-    const struct seeds *seeds; /* of the node's shard */
+    const struct seeds *seeds; /* nodes of the same shard as `node` */
     struct node_name node;
     const char *address; /* address of the spare; NULL: any */
-    uint32_t wait_s;     /* the time in which the new node catches up does not count */
+    uint32_t wait_s;     /* how long to wait, not counting the time in which the new node catches up */
     bool json;
 };
 
-/* Returns the exit code. */
+/* Runs the command, and returns the exit code. */
 int member_replace(const struct replace_request *request);
 
 #endif

@@ -6,7 +6,7 @@
 #include "cmd/lockstep/options.h"
 
 struct pool_init {
-    const struct seeds *hosts; /* the first node of each */
+    const struct seeds *hosts; /* the first node of each host */
     uint32_t n_shards, wait_s, timeout_ms;
     /* Founds the cluster of these initial members, as `lockstep init` does without a pool. Returns an exit code. */
     int (*found)(void *ctx, const struct seeds *founders);
@@ -14,9 +14,9 @@ struct pool_init {
     struct seeds members; /* the result: nodes of the cluster */
 };
 
-/* Returns an exit code. EXIT_PARTLY: the cluster exists and is in use, which the caller reports. */
+/* Returns an exit code: EXIT_PARTLY if the cluster already exists and is in use, which the caller reports. */
 int pool_init_run(struct pool_init *init);
-/* For `lockstep dev`: all of `lockstep init --shards --if-new` (init.c). False: a message says why it has failed. */
+/* Runs `lockstep init --shards --if-new` for `lockstep dev` (init.c). On failure, prints why and returns false. */
 bool init_pool_if_new(const struct seeds *hosts, unsigned n_shards);
 
 #endif

@@ -4,8 +4,8 @@
 
 #include "cmd/lockstep/options.h"
 
-/* Count for `seconds` or until Ctrl-C, and print the sum. 0 seconds: print what the last check has counted. Returns the
- * exit code. */
+/* Counts for `seconds` or until Ctrl-C, and prints the sum. If `seconds` is 0, prints what the last check has counted.
+ * Returns the exit code. */
 int shard_check(const struct seeds *seeds, uint32_t seconds, bool json);
 
 #endif

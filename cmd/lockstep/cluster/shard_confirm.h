@@ -4,8 +4,8 @@
 
 #include "cmd/lockstep/options.h"
 
-/* Confirms the shard of the first seed that waits for it. Tries again for `wait_s` while some seed may still come to
- * wait. Prints the outcome, and returns the exit code. */
+/* Confirms the shard of the first seed that awaits confirmation. Retries for `wait_s` while some seed may still reach
+ * that state. Prints the outcome, and returns the exit code. */
 int shard_confirm(const struct seeds *seeds, uint32_t wait_s);
 
 #endif

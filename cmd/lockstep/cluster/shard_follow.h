@@ -5,7 +5,7 @@
 
 #include "cmd/lockstep/cluster/shard_ask.h"
 
-/* Print why the last request has failed. Returns EXIT_FAILED. */
+/* Prints why the last request has failed. Returns EXIT_FAILED. */
 int shard_fail(const struct shard_asker *asker);
 /* Sends `words` as shard_ask does, and waits for the outcome unless `detaches`. Gives up when the work has been paused
  * for asker->wait_s. Returns the exit code. If the goal is reached and `done` is not NULL, gives the last status there

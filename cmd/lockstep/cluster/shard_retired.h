@@ -4,7 +4,7 @@
 
 #include "cmd/lockstep/cluster/shard_ask.h"
 
-/* `before` and `after` are replies to STATUS from around the removal. Prints the outcome, and returns an exit code. */
+/* Prints the outcome, and returns an exit code. `before` and `after` are STATUS replies from around the removal. */
 int shard_report_retired(const char *name, const json_t *before, const json_t *after, uint32_t wait_s);
 
 #endif

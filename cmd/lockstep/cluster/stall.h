@@ -11,7 +11,7 @@ struct stall {
     const struct seeds *seeds;
     const char *group; /* the group that is followed; "": any */
     unsigned timeout_ms;
-    uint64_t node; /* id of the last node that stood still, 0: none did. Choose another one if possible */
+    uint64_t node; /* the last node that stalled, which the caller should avoid; 0: none did */
     /* private */
     bool told;                           /* the stall was reported, and nothing new has arrived since */
     uint64_t check_ms;                   /* when to poll next; 0: the node has just sent something */
@@ -20,8 +20,8 @@ struct stall {
 
 /* Call when the node has sent something new. */
 void stall_end(struct stall *stall);
-/* Call when node `id` had nothing new. Periodically asks all nodes whether they have newer entries. True: continue with
- * another node. The reason was printed. */
+/* Call when node `id` had nothing new. Periodically asks all nodes whether they have newer entries. Returns true, after
+ * printing the reason, if the caller should continue with another node. */
 bool stall_check(struct stall *stall, uint64_t id, const struct address *address);
 
 #endif

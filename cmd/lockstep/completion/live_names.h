@@ -6,8 +6,8 @@
 
 #include "cmd/lockstep/options.h"
 
-/* `kind` is NODE, SHARD, GROUP, REGION or COMMAND, in any case. Gives an object whose keys are the words (json_decref).
- * For another kind it is empty, and no node is asked. */
+/* Gives an object (json_decref) whose keys are the names of one `kind`: NODE, SHARD, GROUP, REGION or COMMAND, in any
+ * letter case. For another kind the object is empty, and no node is asked. */
 json_t *live_names_get(const char *kind, const struct seeds *seeds, unsigned timeout_ms);
 
 #endif

@@ -15,14 +15,14 @@
 
 struct continuity {
     /* Set by the caller; texts are borrowed */
-    const char *what;   /* "the archive" */
+    const char *what;   /* names the stored data in messages, such as "the archive" */
     const char *remedy; /* advice if the group does not continue the data: a sentence without its full stop */
     uint64_t id;        /* history id of the stored data. 0: it was stored below HISTORY_FEATURE_LEVEL */
-    struct log_end end; /* only for continuity_ask, and only without an id */
+    struct log_end end; /* only continuity_ask uses this, and only if `id` is 0 */
     bool adopts;        /* the operator has confirmed what `end` can't prove */
     /* Results */
     struct history_id live;
-    char message[CONTINUITY_MESSAGE_MAX]; /* "" if the ids are the same */
+    char message[CONTINUITY_MESSAGE_MAX]; /* the message for the operator; "" if the ids are the same */
 };
 
 enum continuity_result {
@@ -33,7 +33,8 @@ enum continuity_result {
     CONTINUITY_FOREIGN
 };
 
-/* Checks a consumer's position. A consumer deletes nothing and has no entry to compare, so no id means adopted. */
+/* Checks a consumer's position. One without an id is adopted: a consumer deletes nothing, and has no entry to
+ * compare. */
 enum continuity_result continuity_compare(struct continuity *stored, const struct history_id *live);
 /* For a copy of a log: asks one node. Without an id, the copy is adopted only if the node's log has its last entry, or
  * if the node has dropped that entry and `adopts` is set. */

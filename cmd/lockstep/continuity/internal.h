@@ -4,10 +4,10 @@
 
 #include "cmd/lockstep/continuity/continuity.h"
 
-/* Returns `verdict`. */
+/* Formats the message, and returns `verdict`. */
 enum continuity_result continuity_say(struct continuity *stored, enum continuity_result verdict, const char *format,
                                       ...) __attribute__((format(printf, 3, 4)));
-/* `evidence` is "", or a clause that begins with a comma. */
+/* Writes the message for CONTINUITY_ADOPTED, and returns that. `evidence` is "", or a clause starting with a comma. */
 enum continuity_result continuity_adopt(struct continuity *stored, const char *evidence);
 
 #endif

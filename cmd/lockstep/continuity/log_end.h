@@ -8,9 +8,9 @@
 #include "consensus/wal/wal.h"
 
 struct log_end {
-    uint8_t uuid[16]; /* of the group */
+    uint8_t uuid[16]; /* the group's uuid */
     uint64_t index, term;
-    uint64_t digest;  /* of the entry. 0: the copy ends with a snapshot */
+    uint64_t digest;  /* the entry's digest; 0: the copy ends with a snapshot */
     uint64_t time_ms; /* cluster time of that snapshot */
 };
 

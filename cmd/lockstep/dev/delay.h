@@ -15,7 +15,7 @@ struct delay_route {
     const atomic_bool *is_cut;
 };
 
-/* Listen, and pass connections on for as long as the loop runs. Bytes are delayed by `delay_ms` in each direction.
+/* Listens, and forwards connections for as long as the loop runs. Bytes are delayed by `delay_ms` in each direction.
  * Returns 0, or a libuv error for `*failed`. */
 int delay_open(uv_loop_t *loop, const struct delay_route *routes, unsigned n, unsigned delay_ms,
                const struct delay_route **failed);

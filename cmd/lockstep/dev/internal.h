@@ -16,21 +16,21 @@
 #define DEV_CONSOLE_PORT_OFFSET 1000u
 #define DEV_SENTINEL_PORT_OFFSET 2000u
 #define DEV_REDIRECT_PORT_OFFSET 2000u /* lockstepd's default; with shards there is no Sentinel port there */
-#define DEV_DELAY_PORT_OFFSET 5000u    /* of the proxy port at which other regions reach the peer port */
+#define DEV_DELAY_PORT_OFFSET 5000u /* the offset of the proxy port through which other regions reach the peer port */
 #define DEV_PATH_BYTES_MAX 4096
 #define DEV_LINE_BYTES_MAX 4096
 
 struct dev_node {
-    unsigned number; /* from 1 */
-    unsigned region; /* from 0; without regions 0 */
-    unsigned shard;  /* from 0; without shards 0 */
+    unsigned number; /* counts from 1 */
+    unsigned region; /* counts from 0; 0 without regions */
+    unsigned shard;  /* counts from 0; 0 without shards */
     bool is_outside; /* its shard was removed */
     unsigned port, peer_port;
     unsigned console_port, sentinel_port, memcached_port; /* 0: none */
     char dir[DEV_PATH_BYTES_MAX], log[DEV_PATH_BYTES_MAX + 8];
     pid_t pid;  /* 0: not running */
     bool died;  /* the node ended without being asked */
-    bool asked; /* to be killed, together with its region */
+    bool asked; /* the node was killed on request, together with its region */
     int log_fd;
     off_t log_start; /* end of the log file before this start */
     int output_fd;   /* with --logs: the read end of the pipe from the node; -1: none */
@@ -39,14 +39,14 @@ struct dev_node {
 };
 
 struct dev {
-    uint32_t nodes_wanted;              /* in each region of each shard */
+    uint32_t nodes_wanted;              /* the number of nodes in each region of each shard */
     uint32_t n_regions;                 /* 0: the cluster has no regions */
-    uint32_t n_shards;                  /* from 1 */
-    uint32_t n_hosts;                   /* 0: there is no pool. Otherwise each has nodes_wanted nodes */
+    uint32_t n_shards;                  /* at least 1 */
+    uint32_t n_hosts;                   /* the pool's hosts, each with nodes_wanted nodes; 0: there is no pool */
     bool is_divided;                    /* the shards were admitted, and given their slots */
     char obstacle[256];                 /* the last error while setting up the shards */
-    uint32_t rtt_ms;                    /* between regions */
-    uint32_t n_nodes;                   /* in all shards and regions */
+    uint32_t rtt_ms;                    /* the round-trip time between regions */
+    uint32_t n_nodes;                   /* the number of nodes in all shards and regions */
     uint32_t port, election_timeout_ms; /* 0: not given */
     uint32_t sentinel;                  /* port of the first node's Sentinel; 0: none; UINT32_MAX: not given */
     uint32_t memcached;                 /* the first node's Memcached port; 0: none */
@@ -58,7 +58,7 @@ struct dev {
     int n_flags;
     struct dev_node nodes[DEV_NODES_MAX];
     pid_t delay_pid;                      /* the process that delays what regions send each other; 0: none */
-    atomic_bool (*cuts)[DEV_REGIONS_MAX]; /* is each pair of regions partitioned? Shared with the delay process */
+    atomic_bool (*cuts)[DEV_REGIONS_MAX]; /* true for each partitioned pair of regions; shared with delay_pid */
     int signal_fd;
     bool has_input; /* standard input has not ended */
     bool stopping;
@@ -77,37 +77,37 @@ static inline bool dev_has_delay(const struct dev *dev)
 
 /* --- process.c: the processes of nodes ---------------------------------------------------------------------------- */
 
-/* Call it first in each child process: it ends with its parent, and Ctrl-C does not reach it. */
+/* Makes a child process end with its parent, and shields it from Ctrl-C. Call it first in each child. */
 void dev_child_begins(pid_t parent);
 bool dev_node_start(struct dev *dev, struct dev_node *node);
-/* With --logs: copy what the node has printed to its log and to standard error. */
+/* With --logs, copies what the node has printed to its log and to standard error. */
 void dev_node_output(struct dev_node *node);
-/* Show the last lines that the node has logged since its start: they probably say why it ended. */
+/* Shows the last lines that the node has logged since its start: they probably say why it ended. */
 void dev_node_show_log(const struct dev_node *node);
 
 /* --- regions.c: the regions of the cluster ------------------------------------------------------------------------ */
 
 const char *dev_region_name(unsigned region);
-/* False: there is no region of this name. */
+/* Finds the number of the named region. Returns false if there is no such region. */
 bool dev_region_find(const struct dev *dev, const char *name, unsigned *region);
-/* The value of lockstepd's option --peer-via: how `node` reaches the nodes of other regions. */
+/* Formats the value of lockstepd's option --peer-via: how `node` reaches the nodes of other regions. */
 void dev_region_via(const struct dev *dev, const struct dev_node *node, char *text, size_t size);
-/* Start the process that delays what regions send each other, if there is anything to delay. */
+/* Starts the process that delays what regions send each other, if there is anything to delay. */
 bool dev_delay_start(struct dev *dev);
-/* Carry out a line such as `cut eu` or `heal`. False: it begins with neither word. */
+/* Executes a line such as `cut eu` or `heal`. Returns false if it begins with neither word. */
 bool dev_links_command(struct dev *dev, const char *line);
-/* Say which port belongs to which region, and what to try. */
+/* Prints which port belongs to which region, and what to try. */
 void dev_regions_explain(const struct dev *dev);
-/* Kill all nodes of a region that still run, or if there are none, start all. */
+/* Kills all running nodes of a region. If none runs, starts them all. */
 void dev_region_switch(struct dev *dev, unsigned region);
 
 /* --- shards.c: the shards of the cluster -------------------------------------------------------------------------- */
 
-/* False: the data directory has another number of shards, which a message says. */
+/* Checks the number of shards in an existing data directory. If it differs, prints a message and returns false. */
 bool dev_shards_prepare(struct dev *dev);
-/* Take the next step towards a cluster with all its shards up. True: that is reached. */
+/* Takes the next step towards a cluster with all its shards up. Returns true once they are. */
 bool dev_shards_step(struct dev *dev);
-/* Say which ports and slots belong to which shard, and what to try. */
+/* Prints which ports and slots belong to which shard, and what to try. */
 void dev_shards_explain(struct dev *dev);
 
 #endif

@@ -7,7 +7,7 @@
 #include "cmd/lockstep/files/fetch.h"
 
 /* True if each group is known to continue its file in the set, if it has one. `fetch` gives the timeout, and the group
- * of a set of shards. `adopts` is --adopt. False: the reason was printed. */
+ * of a set of shards. `adopts` is --adopt. Prints the reason before it returns false. */
 bool backup_replace_is_safe(const struct backup_set *set, const struct fetch *fetch, const struct seeds *seeds,
                             bool adopts);
 

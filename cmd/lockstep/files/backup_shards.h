@@ -15,7 +15,7 @@ struct shard_snapshot {
 /* True if the first seed that answers reports a sharded cluster. */
 bool backup_shards_exist(const struct seeds *seeds, unsigned timeout_ms);
 /* Takes a consistent snapshot of fetch->group in all shards. Fills in the members of `set`, and `cuts` for each of
- * them. Retries for some time. False: fetch->error says why. */
+ * them. Retries for some time. On failure, fetch->error says why. */
 bool backup_shards_snapshot(struct fetch *fetch, const struct seeds *seeds, struct backup_set *set,
                             struct shard_snapshot cuts[STORE_SHARDS_MAX]);
 

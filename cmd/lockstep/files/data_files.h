@@ -6,11 +6,11 @@
 
 #include "cmd/lockstep/storage/storage.h"
 
-/* Is called after storage_check_key, with its result; also, with false, for a folder that can't be listed. False ends
- * the search. */
+/* Gets each file, with the result of storage_check_key. For a folder that can't be listed, `is_readable` is false.
+ * Returns false to end the search. */
 typedef bool data_files_each(void *ctx, struct storage *storage, const char *file, bool is_readable);
 
-/* Files are named in full. False: `each` has ended the search. */
+/* Calls `each` with the full name of each file. Returns false if `each` has ended the search. */
 bool data_files_visit(const char *place, data_files_each *each, void *ctx);
 
 #endif

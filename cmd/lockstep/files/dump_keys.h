@@ -6,7 +6,7 @@
 
 #include "store/store.h"
 
-/* Prints all keys in no particular order, without those that have expired. False: out of memory. */
+/* Prints all keys in no particular order, without those that have expired. Returns false if memory runs out. */
 bool dump_keys(struct store *store, bool json);
 
 #endif

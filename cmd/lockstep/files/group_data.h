@@ -8,9 +8,9 @@
 
 struct group_data {
     /* Set by the caller; the rest starts as zeros */
-    const char *backup; /* "": the cluster at `seeds` */
+    const char *backup; /* the backup to read; "": take snapshots of the cluster at `seeds` */
     struct seeds seeds;
-    struct fetch fetch; /* its group, timeout_ms and quiet */
+    struct fetch fetch; /* the caller sets its `group`, `timeout_ms` and `quiet` */
     const char *beside; /* the paths of the cluster's snapshots begin with this */
     struct iovec key;   /* only the shard of this key is wanted; no iov_base: all are */
     /* Read only */
@@ -18,13 +18,13 @@ struct group_data {
     bool is_of_one_shard;  /* the backup covers only one shard; known after group_data_load */
     char error[PATH_MAX + S3_ERROR_MAX];
     /* Private */
-    unsigned slot; /* of `key`. Only a loaded store tells whether the key stays together with others */
+    unsigned slot; /* the slot of `key`. Only a loaded store shows whether the key stays together with others */
 };
 
-/* Copies the snapshots, or reads the backup's list. False: `error` says why. Call group_data_fini in any case. */
+/* Copies the snapshots, or reads the backup's list. On failure, `error` says why. Call group_data_fini in any case. */
 bool group_data_init(struct group_data *dataset);
 /* Lends `use` a store with the keys of snapshot `i` of set.n. With `key`, only i = 0 gives keys: those of the key's
- * shard. False: `error` says why, or is empty if `use` has failed. */
+ * shard. On failure, `error` says why, or is empty if `use` has failed. */
 bool group_data_load(struct group_data *dataset, unsigned i, bool (*use)(void *ctx, struct store *store), void *ctx);
 /* Deletes the copies. */
 void group_data_fini(struct group_data *dataset);

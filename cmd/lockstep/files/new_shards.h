@@ -20,9 +20,9 @@ struct slot_owners {
 struct new_shards {
     struct {
         char name[SHARD_NAME_MAX + 1];
-        struct new_cluster members; /* only its nodes */
-    } at[STORE_SHARDS_MAX];         /* by number */
-    unsigned n;                     /* 1: the cluster is not sharded */
+        struct new_cluster members; /* only the `nodes` of this struct are used */
+    } at[STORE_SHARDS_MAX];         /* indexed by shard number */
+    unsigned n;                     /* the number of shards; 1: the cluster is not sharded */
     unsigned own;
     bool has_regions;
     bool has_source;          /* new_shards_take has seen a source with slots */
@@ -31,11 +31,11 @@ struct new_shards {
     struct slot_owners tables[NEW_CLUSTER_GROUPS_MAX], *table; /* `table` is that of the group that is being loaded */
     unsigned n_tables;
     bool is_table_new, keeps_slots;
-    char old_names[STORE_SHARDS_MAX][SHARD_NAME_MAX + 1]; /* by old number; "": there is no such shard */
+    char old_names[STORE_SHARDS_MAX][SHARD_NAME_MAX + 1]; /* indexed by old shard number; "": there is no such shard */
 };
 
 /* Parses "ID[.SHARD]=HOST:PORT...,...", and puts the nodes of the shard `own` (NULL: the first) into `cluster`. Shards
- * are numbered as they appear. False: a message was printed. */
+ * are numbered as they appear. On failure, prints a message. */
 bool new_shards_parse(struct new_shards *shards, const char *list, const char *own, struct new_cluster *cluster);
 /* True if the store belongs to a cluster that is sharded, or once was. */
 bool new_shards_were_there(const struct store *store);
@@ -47,18 +47,19 @@ void new_shards_name_old(struct new_shards *shards, unsigned number, const char 
  * names are those of the new shards, each slot stays in the shard of its source. */
 void new_shards_keep_slots(struct new_shards *shards, uint64_t numbers);
 /* Adds to `dataset`, which is all zeros at first, what `source` has for this shard among the keys of `slots`. The first
- * source also gives users, options, functions and the header. Ends `source`. Call dataset_fini for `dataset` in any
- * case. False: `error` says why. */
+ * source also gives users, options, functions and the header. Calls dataset_fini for `source`. Call dataset_fini for
+ * `dataset` in any case. On failure, `error` says why. */
 bool new_shards_take(struct new_shards *shards, struct dataset *dataset, struct dataset *source,
                      const struct slot_set *slots, char error[POINT_ERROR_MAX]);
-/* Turns what new_shards_take has collected into the data of this node's shard. `group` is the one at this index among
- * the groups, with its settings, and with its uuid in the first shard, which is replaced. False: `error` says why. */
+/* Turns what new_shards_take has collected into the data of this node's shard. `place` is the index of `group` among
+ * the groups. The group comes with its settings and its uuid in the first shard; that uuid is replaced. On failure,
+ * `error` says why. */
 bool new_shards_finish(const struct new_shards *shards, struct new_cluster_group *group, unsigned place,
                        char error[NEW_CLUSTER_ERROR_MAX]);
-/* As new_cluster_write, for what new_shards_take has collected. `cluster` has the first shard's uuid. */
+/* Like new_cluster_write, for what new_shards_take has collected. `cluster` has the first shard's uuid. */
 bool new_shards_write(const struct new_shards *shards, const struct new_cluster *cluster, struct dataset *dataset,
                       struct target_dir *to, char error[NEW_CLUSTER_ERROR_MAX]);
-/* As new_cluster_advice, for several shards. */
+/* Like new_cluster_advice, for several shards. */
 void new_shards_advice(const struct new_shards *shards, const struct new_cluster *cluster, const char *again,
                        const struct target_dir *to);
 

@@ -6,14 +6,15 @@
 #include "cmd/lockstep/files/restore_fit.h"
 #include "cmd/lockstep/files/restore_ledgers.h"
 
-/* Starts as zeros. */
+/* Zero-initialize this struct. */
 struct restore_findings {
     struct restore_ledgers ledgers;
-    struct restore_fit fit;            /* of this node's shard */
-    const struct restore_fit *old_fit; /* of all old shards, for the rehearsal; NULL: the source is no repository */
+    struct restore_fit fit; /* how this node's shard fits its limits */
+    /* How all old shards fit their limits, for the rehearsal. NULL if the source is no repository. */
+    const struct restore_fit *old_fit;
 };
 
-/* `first` is the dataset of the first group. Adds fields to `report`, and returns it. */
+/* Adds the findings to `report`, and returns it. `first` is the dataset of the first group. */
 static inline json_t *restore_findings_add(const struct restore_findings *f, const struct store *first, json_t *report)
 {
     json_t *warnings = restore_fit_warnings(&f->fit, first, true);
@@ -26,7 +27,7 @@ static inline json_t *restore_findings_add(const struct restore_findings *f, con
     return report;
 }
 
-/* As restore_findings_add, for a report in text. */
+/* Like restore_findings_add, for a report in text. */
 static inline void restore_findings_print(const struct restore_findings *f, const struct store *first,
                                           bool has_other_shards)
 {

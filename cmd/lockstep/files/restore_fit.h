@@ -1,5 +1,5 @@
-/* Whether restored data fits its limits: `maxmemory` and `database-limits`, which are part of the backup and hold for
- * each group of each shard, and the memory of this host. It only warns, since the operator can raise them all. */
+/* Checks whether restored data fits its limits: `maxmemory` and `database-limits`, which are part of the backup and
+ * hold for each group of each shard, and the memory of this host. It only warns: the operator can raise them all. */
 #ifndef LOCKSTEP_LOCKSTEP_FILES_RESTORE_FIT_H
 #define LOCKSTEP_LOCKSTEP_FILES_RESTORE_FIT_H
 
@@ -9,7 +9,7 @@
 #include "consensus/members/region.h"
 #include "store/store.h"
 
-/* Starts as zeros. */
+/* Zero-initialize this struct. */
 struct restore_fit {
     /* private */
     struct fit_peak {
@@ -21,8 +21,8 @@ struct restore_fit {
 
 /* Adds the data of one group of a shard. `group` is "" without regions. */
 void restore_fit_add(struct restore_fit *fit, const struct store *store, const char *shard, const char *group);
-/* Gives an array (json_decref) with a message for each exceeded limit. `first`, of the first group, has the options.
- * With `is_for_this_host`, all that was added is also compared with this host's memory. */
+/* Gives an array (json_decref) with a message for each exceeded limit. `first` is the first group's store, with the
+ * options. With `is_for_this_host`, all that was added is also compared with this host's memory. */
 json_t *restore_fit_warnings(const struct restore_fit *fit, const struct store *first, bool is_for_this_host);
 /* Prints such an array to standard error. */
 void restore_fit_print(const json_t *warnings);

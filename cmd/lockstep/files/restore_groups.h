@@ -12,11 +12,11 @@
 struct restore_groups {
     char *const *sources; /* GROUP=FILE, the first group first */
     unsigned n;
-    const struct point *point;     /* up to where archives are replayed */
-    struct restore_point *instant; /* not NULL: all groups come from there, and `sources` is its repository */
+    const struct point *point;     /* the point up to which archives are replayed */
+    struct restore_point *instant; /* if set, all groups come from this point, and `sources` is its repository */
     struct new_cluster *cluster;   /* this node's shard, with the uuid of the first one */
     struct new_shards *shards;
-    struct target_dir *to; /* after target_dir_prepare */
+    struct target_dir *to; /* the target, which has passed target_dir_prepare */
     const char *node_list; /* --nodes as it was given */
     bool json;
     const char *old_dir;          /* `lockstep recover`: the data directory of the node that is left; NULL otherwise */
@@ -27,7 +27,7 @@ struct restore_groups {
 
 /* True if the operand has the form GROUP=FILE, and no file has that name. */
 bool restore_groups_wanted(const char *operand);
-/* Returns the exit code. */
+/* Runs the command, and returns the exit code. */
 int restore_groups_run(const struct restore_groups *r);
 /* Like restore_groups_run, but reads `old_dir`; `sources` is not used. */
 int recover_groups_run(struct restore_groups *r);

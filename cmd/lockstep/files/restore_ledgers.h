@@ -10,7 +10,7 @@
 #define RESTORE_LEDGERS_NAMED 10u
 #define RESTORE_LEDGERS_KEY_BYTES 128u
 
-/* Starts as zeros. */
+/* Zero-initialize this struct. */
 struct restore_ledgers {
     bool suspends; /* set by the owner */
     /* private */
@@ -22,7 +22,7 @@ struct restore_ledgers {
 };
 
 /* Counts the archived ledgers of one group, and suspends them if that is wanted. `level` is the group's feature level.
- * Equal stores stay equal. False: `error` says why, and the store is unchanged. */
+ * Equal stores stay equal. On failure, `error` says why, and the store is unchanged. */
 bool restore_ledgers_take(struct restore_ledgers *ledgers, struct store *store, unsigned level,
                           char error[NEW_CLUSTER_ERROR_MAX]);
 /* Names the ledgers and the next step, if there are any. */

@@ -9,16 +9,16 @@
 
 struct restore_point {
     /* public, read only */
-    struct storage repository; /* has the error */
+    struct storage repository; /* holds the error after a failure */
     uint64_t time_ms;
     char groups[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX]; /* the first group comes first; only "" without regions */
     unsigned n_groups;
-    struct restore_fit fit; /* of the old shards that were loaded */
+    struct restore_fit fit; /* how the old shards that were loaded fit their limits */
     /* private */
     json_t *batch;
     size_t at;
     struct claim pin;
-    size_t sample; /* as in log_files.h; not 0: nothing is pinned */
+    size_t sample; /* as in log_files.h; if it is nonzero, nothing is pinned */
     char *denied;  /* as in log_files.h */
 };
 
@@ -26,14 +26,14 @@ struct restore_point {
 bool restore_point_init(struct restore_point *point, const char *repository, uint64_t time_ms);
 void restore_point_fini(struct restore_point *point);
 /* Fills `dataset`, which is all zeros. The index of `end` is the time of the point, so that --data names it. Call
- * dataset_fini in any case. False: point->repository.error says why. */
+ * dataset_fini in any case. On failure, point->repository.error says why. */
 bool restore_point_load(struct restore_point *point, const char *group, struct new_shards *shards,
                         struct dataset *dataset, struct point_end *end);
-/* The digest in restore_point_load's `end` covers each old shard's log. Adds that of shard `position`, from 0. */
+/* Adds the digest of the old shard at `position` (from 0) to `so_far`, as restore_point_load does for its `end`. */
 uint64_t restore_point_digest(uint64_t so_far, unsigned position, uint64_t digest);
 
 /* Takes the steps of a restore of the newest point, but only opens the files, and of many only a sample. Writes
- * nothing. False: `error` is what the restore would say. `denied` is as in log_files.h. */
+ * nothing. On failure, `error` is what the restore would say. `denied` is as in log_files.h. */
 bool restore_point_probe(const char *repository, char *denied, char error[STORAGE_ERROR_MAX]);
 
 #endif

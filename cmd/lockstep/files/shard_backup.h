@@ -11,10 +11,10 @@ struct shard_wanted {
     bool is_first_group;
 };
 
-/* `source` is a backup or an archive of that shard, a backup of all shards or groups, also a partial one, or a
- * repository. The store keeps its table of slots, if it has one. A backup that is older than the shard may give the
- * data of another one, so the caller checks shard and cluster. Call dataset_fini in any case. False: `error` says why.
- */
+/* Loads the shard's data. `source` is a backup or an archive of that shard, a backup of all shards or groups, also a
+ * partial one, or a repository. The store keeps its table of slots, if it has one. A backup that is older than the
+ * shard may give the data of another one, so the caller checks shard and cluster. Call dataset_fini in any case. On
+ * failure, `error` says why. */
 bool shard_backup_load(const char *source, const struct shard_wanted *wanted, struct dataset *dataset,
                        char error[POINT_ERROR_MAX]);
 

@@ -8,12 +8,12 @@
 #define SHARD_SOURCE_ONE_INSTANT                                                                                       \
     "a backup of all shards shows one instant. Other moments take a repository of lockstep autobackup"
 
-/* `dataset` was loaded from the file or archive `name`, and becomes that of this node's shard. Warns if it lacks slots.
- * False: `error` says why. */
+/* Reduces `dataset`, which was loaded from the file or archive `name`, to the keys of this node's shard. Warns if it
+ * lacks slots. On failure, `error` says why. */
 bool shard_source_divide(struct new_shards *shards, const char *name, struct dataset *dataset,
                          char error[POINT_ERROR_MAX]);
-/* Fills `dataset`, which is all zeros, from a backup of all shards. The data end as those of the first shard, with a
- * digest of all. Call dataset_fini in any case. False: as above. */
+/* Fills the zeroed `dataset` from a backup of all shards. `end` gets the first shard's last entry, and a digest of all
+ * shards. Call dataset_fini in any case. On failure, `error` says why. */
 bool shard_source_load(struct new_shards *shards, const struct backup_set *set, struct dataset *dataset,
                        struct point_end *end, char error[POINT_ERROR_MAX]);
 

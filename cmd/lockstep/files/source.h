@@ -8,16 +8,16 @@
 
 struct source {
     /* public, read only */
-    const char *name;       /* as the user gave it; borrowed */
-    const char *path;       /* the same, or that of the copy */
-    struct storage storage; /* has the error, which does not repeat `name` */
+    const char *name;       /* the name that the user gave; borrowed */
+    const char *path;       /* equals `name`, or is the path of the local copy */
+    struct storage storage; /* holds the error after a failure; the error does not repeat `name` */
     /* private */
     struct spool spool;
 };
 
-/* Call source_fini in any case. */
+/* Makes the source available at `path`. Call source_fini in any case. */
 bool source_init(struct source *source, const char *name);
-/* Also takes a node's data directory, or a file in it. Those are never encrypted. */
+/* Like source_init, but also accepts a node's data directory, or a file in it. Those are never encrypted. */
 bool source_init_any(struct source *source, const char *name);
 void source_fini(struct source *source);
 /* Replaces the path of the copy in a message with the source's name. `source` may be NULL. */
@@ -25,7 +25,7 @@ void source_reword(const struct source *source, char *text, size_t size);
 
 /* True if the name is a prefix in object storage, with its last slash, that has files of a log archive. */
 bool source_is_remote_archive(const char *name);
-/* point_load for a source. */
+/* Like point_load, for a source that may be encrypted or in object storage. */
 bool source_load(const char *name, const struct point *point, struct dataset *dataset, char error[POINT_ERROR_MAX]);
 
 #endif

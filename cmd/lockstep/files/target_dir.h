@@ -25,7 +25,7 @@ bool target_dir_check(const struct target_dir *target, char error[TARGET_DIR_ERR
 /* Like target_dir_check, but first undoes what an interrupted command has done there. Call it before the source is
  * read, which may be in the same directory. */
 bool target_dir_prepare(const struct target_dir *target, char error[TARGET_DIR_ERROR_MAX]);
-/* Creates the directory if it is missing. False also if this user can't write to it. */
+/* Creates the directory if it is missing. Also fails if this user can't write to it. */
 bool target_dir_make(const struct target_dir *target, char error[TARGET_DIR_ERROR_MAX]);
 
 /* Writes the files of a node into `dir`, which is locked, and has the folder of the first group. It syncs all that it
@@ -35,7 +35,7 @@ typedef bool target_dir_fill(void *ctx, const char *dir, char error[TARGET_DIR_E
  * meanwhile, or after a crash. After a failure the directory has its old files again; if it had none, no node starts
  * there. */
 bool target_dir_write(struct target_dir *target, target_dir_fill *fill, void *ctx, char error[TARGET_DIR_ERROR_MAX]);
-/* After target_dir_write: where the files of the data directory `dir` are now. */
+/* Writes the path at which the files of the data directory `dir` are after target_dir_write. */
 void target_dir_locate(const struct target_dir *target, const char *dir, char path[PATH_MAX]);
 
 #endif

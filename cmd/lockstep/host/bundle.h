@@ -20,7 +20,7 @@ struct bundle_file {
 extern const struct bundle_file bundle_files[];
 enum { BUNDLE_SCRIPT, BUNDLE_UNIT };
 
-/* Starts as zeros. Borrows all that is added. */
+/* Zero-initialize this struct. Borrows all that is added. */
 struct bundle {
     struct bundle_file files[BUNDLE_FILES_MAX];
     unsigned n;
@@ -28,7 +28,7 @@ struct bundle {
 void bundle_add(struct bundle *bundle, const char *path, const void *bytes, size_t len);
 /* Maps a file for as long as the process runs, and adds it as `path`. */
 bool bundle_add_file(struct bundle *bundle, const char *path, const char *source);
-/* SHA-256, in hexadecimal. */
+/* Computes the SHA-256 of the bytes, in hexadecimal. */
 void bundle_hash(const void *bytes, size_t len, char hash[BUNDLE_HASH_BYTES]);
 
 /* Writes the files below DIR/HOST. */
@@ -37,7 +37,7 @@ bool bundle_write(const struct bundle *bundle, const char *dir, const char *host
 bool bundle_write_file(const char *path, unsigned mode, const void *bytes, size_t len);
 
 /* Runs an action of remote.sh on a host of hosts.json. `arguments` are lines, as the action describes them. Gives the
- * lines NAME=VALUE that it has printed, as an object (json_decref). NULL: it has failed. */
+ * lines NAME=VALUE that it has printed, as an object (json_decref), or NULL if the action has failed. */
 json_t *bundle_run(const struct bundle *bundle, const json_t *host, const char *action, const char *arguments);
 
 #endif

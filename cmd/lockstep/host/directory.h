@@ -22,22 +22,22 @@
 struct directory_path {
     char text[PATH_MAX];
 };
-/* The path of the file NAMESUFFIX. "": there is neither the variable nor a home directory. */
+/* Returns the path of the file NAMESUFFIX, or "" if there is neither DIRECTORY_VARIABLE nor a home directory. */
 struct directory_path directory_path(const char *name, const char *suffix);
 
-/* Gives hosts.json (json_decref), which lists no hosts if there is no such file. NULL: it is damaged. */
+/* Gives hosts.json (json_decref), or NULL if it is damaged. If the file is missing, the result lists no hosts. */
 json_t *directory_load(void);
 /* Makes the directory if it is missing, and keeps other commands from changing it until this process ends. */
 bool directory_lock(void);
 /* Makes the CA, the password and the certificates that are missing, and then writes hosts.json. */
 bool directory_save(json_t *cluster);
-/* The index of this host in "hosts". -1: it is not listed. */
+/* Returns the index of this host in "hosts", or -1 if it is not listed. */
 int directory_find(const json_t *cluster, const char *host);
 bool directory_password(char password[DIRECTORY_PASSWORD_BYTES]);
-/* The first node of each host, and the nodes of --join, as many as fit. */
+/* Lists the first node of each host, and the nodes of --join, as many as fit. */
 void directory_seeds(const json_t *cluster, struct seeds *seeds);
 
-/* True if a node at the usual default address, such as one of `lockstep dev`, takes precedence. Says so. */
+/* True if a local node at a default address (`lockstep dev`) takes precedence over the hosts. Prints a note if so. */
 bool directory_is_shadowed(void);
 /* Writes the default of --addr, which is "" if no hosts are listed. With `only_one`, it is the first seed that accepts
  * a connection. */

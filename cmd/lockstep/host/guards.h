@@ -1,5 +1,5 @@
-/* Checks that keep `lockstep host add` from installing what would harm running members. False: a message says what to
- * do. */
+/* Checks that keep `lockstep host add` from installing what would harm running members. A check that fails prints what
+ * to do, and returns false. */
 #ifndef LOCKSTEP_LOCKSTEP_HOST_GUARDS_H
 #define LOCKSTEP_LOCKSTEP_HOST_GUARDS_H
 

@@ -11,7 +11,7 @@
 #define HOST_CONSOLE_OFFSET 1000u
 #define HOST_PEER_OFFSET 10000u
 
-/* Zero and NULL: not given. */
+/* An option that was not given is zero or NULL. */
 struct host_options {
     struct seeds seeds;
     uint32_t nodes, port, wait_s;
@@ -19,14 +19,14 @@ struct host_options {
     bool yes, json, cancel, detach;
 };
 
-/* `targets` are [USER@]HOST, and are overwritten. None: all hosts of the operator's directory. */
+/* Adds the hosts in `targets`, which are [USER@]HOST and get overwritten. With none, acts on all listed hosts. */
 int host_add(const struct host_options *options, char **targets, unsigned n);
 int host_list(const struct host_options *options);
 int host_drain(const struct host_options *options, const char *name);
 int host_remove(const struct host_options *options, const char *name);
 
 /* Restarts the nodes of a host of hosts.json, and waits until its members have caught up. `installed` is what remote.sh
- * has reported of the installation. It then records `digest`. False: a message says why not. */
+ * has reported of the installation. The host then records `digest`. On failure, prints why. */
 bool host_restart(const json_t *host, const json_t *installed, const char *digest, uint32_t wait_s);
 
 #endif

@@ -19,10 +19,10 @@ const char *ledger_archive_location(char place[PATH_MAX], const char *pattern, c
 struct ledger_options {
     const char *operand; /* the operand after the keys */
     char *archive, *backup, *consumer, *match, *from, *to, *clearing, *head_text;
-    char **keys; /* of an audit or a replay */
+    char **keys; /* the keys of an audit or a replay */
     unsigned n_keys;
     struct chain head;
-    struct period period; /* from `from` to `to` */
+    struct period period; /* the period from `from` to `to` */
     enum listing_format format;
     uint32_t database;           /* UINT32_MAX: not given */
     uint32_t interval_s, hold_s; /* 0: not given */

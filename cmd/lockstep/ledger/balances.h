@@ -7,11 +7,11 @@
 /* The first member of each item in a tsearch(3) tree. Free a tree with tdestroy(tree, free). */
 struct named {
     struct iovec name;
-    uint64_t leg; /* of a hold: how many of its legs follow */
+    uint64_t leg; /* for a hold: how many of its legs follow */
 };
-/* NULL: there is none. */
+/* Returns the item with this key, or NULL if there is none. */
 void *named_find(void *const *tree, struct named key);
-/* Adds `size` bytes of zeros with a copy of the key, unless it is there. */
+/* Returns the item with this key. If it is missing, adds one of `size` zeroed bytes, with a copy of the key. */
 void *named_add(void **tree, struct named key, size_t size);
 void named_remove(void **tree, struct named key);
 /* Calls `each` for all items, ordered by leg and name. */
@@ -30,7 +30,7 @@ struct hold {
     bool is_inferred; /* inferred from the entry that ends the hold: no memo, and the amount may be too low */
 };
 
-/* Starts as zeros. */
+/* Zero-initialize this struct. */
 struct balances {
     void *accounts, *holds;
     /* The DATA of the transfer or hold that the last applied entry belongs to. Only its first entry carries it. */
@@ -41,10 +41,10 @@ struct balances {
 /* Frees the balances and zeroes the struct. */
 void balances_fini(struct balances *balances);
 void balances_set(struct balances *balances, struct iovec account, money_t amount);
-/* Copies the hold. */
+/* Adds a copy of the hold. */
 void balances_hold(struct balances *balances, const struct hold *hold);
 struct named balances_hold_key(const struct record *entry);
-/* Apply a journal entry: this one only to the holds and the memo, the next function also to the balances. */
+/* These apply a journal entry: the first only to the holds and the memo, the second also to the balances. */
 void balances_follow_holds(struct balances *balances, const struct record *entry, const struct journal_leg *leg);
 bool balances_follow(struct balances *balances, struct ledger_client *client, const struct record *entry);
 

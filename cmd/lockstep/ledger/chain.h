@@ -7,16 +7,16 @@
 
 #define CHAIN_HASH_MAX (2 * sizeof(struct ledger_hash) + 1)
 
-/* All zeros: there is no chain. */
+/* The struct is all zeros if there is no chain. */
 struct chain {
     bool exists;
     struct ledger_identity identity;
-    uint64_t start; /* so many entries came before the chain */
-    uint64_t n;     /* the entry after which it has this hash; at least `start` */
+    uint64_t start; /* the number of entries before the chain began */
+    uint64_t n;     /* the last entry that `hash` covers; at least `start` */
     struct ledger_hash hash;
 };
 
-/* From the fields "id" and "chain-start", and the one with the hash after entry `n`. */
+/* Builds a chain from the fields "id" and "chain-start", and `hash_field`, which has the hash after entry `n`. */
 struct chain chain_of(const struct record *record, const char *hash_field, uint64_t n);
 struct chain_text {
     char identity[CHAIN_HASH_MAX], start[RECORD_DIGITS_MAX], hash[CHAIN_HASH_MAX];
@@ -29,10 +29,9 @@ bool chain_parse_head(const char *text, struct chain *head);
 
 bool chain_is_same_ledger(const struct chain *a, const struct chain *b);
 bool chain_is_same_point(const struct chain *a, const struct chain *b);
-/* True if an entry may have a field of this name, which the chain does not cover. Older archivers have left those out.
- */
+/* True for the fields that an entry may have, but the chain does not cover. Older archivers left those out. */
 bool chain_omits(struct iovec field);
-/* Advances if this is the next entry. False: it is invalid. */
+/* Advances the chain if this is its next entry. Returns false if that entry is invalid. */
 bool chain_add(struct chain *chain, const struct record *entry);
 
 #endif

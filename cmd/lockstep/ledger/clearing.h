@@ -12,23 +12,23 @@
 #define CLEARING_SKEW_MS UINT64_C(60000)
 
 /* The units of one ledger's clearing accounts. A key may contain colons, so only the unit tells where the partner's key
- * ends in "clearing:KEY:UNIT". Starts as zeros. */
+ * ends in "clearing:KEY:UNIT". Zero-initialize it. */
 struct clearing_units {
     void *accounts;
 };
 void clearing_units_fini(struct clearing_units *units);
-/* To be called for each entry, if the ledger may lack the accounts that the entries open. */
+/* Records the unit of an account that the entry opens. Call it for each entry if the ledger may lack such accounts. */
 void clearing_units_follow(struct clearing_units *units, const struct record *entry);
-/* Gives the partner's key, borrowed from `account`; null if that is no clearing account. Asks the ledger once for each
- * account. */
+/* Sets `key` to the partner's key, borrowed from `account`, or to null if that is no clearing account. Asks the ledger
+ * once for each account. */
 bool clearing_partner(struct clearing_units *units, struct ledger_client *client, struct iovec account,
                       struct iovec *key);
 
-/* The position of a key in options->keys; options->n_keys if it is not there. */
+/* Returns the index of a key in options->keys, or options->n_keys if it is not there. */
 unsigned clearing_key_index(const struct ledger_options *options, struct iovec key);
 
-/* Checks that the clearing accounts between options->keys cancel out. `with_partners`: also those with ledgers that are
- * not named, if they exist and this user may read them. Gives the audit's JSON report (json_decref), or NULL. */
+/* Checks that the clearing accounts between options->keys cancel out. `with_partners` adds those with ledgers that are
+ * not named, if these exist and this user may read them. Gives the audit's JSON report (json_decref), or NULL. */
 json_t *clearing_compare_sums(struct ledger_client *client, const struct ledger_options *options, bool with_partners);
 
 #endif

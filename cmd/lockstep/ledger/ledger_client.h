@@ -27,7 +27,8 @@ struct ledger_client {
 
 /* Sets the error, which may be among the arguments. Returns false. */
 __attribute__((format(printf, 2, 3))) bool ledger_client_fail(struct ledger_client *client, const char *format, ...);
-/* Like ledger_client_fail, for a reply of the wrong shape, for an error reply, and for a failure of client->target. */
+/* These call ledger_client_fail for a reply of the wrong shape, for an error reply, and for a failure of
+ * client->target. */
 bool ledger_client_malformed(struct ledger_client *client);
 bool ledger_client_refused(struct ledger_client *client, const struct reply_item *reply);
 bool ledger_client_unreachable(struct ledger_client *client);
@@ -50,9 +51,9 @@ struct iovec ledger_client_reply(const struct ledger_client *client);
 /* Splits the reply of a command like SCAN. */
 bool ledger_client_page(struct ledger_client *client, struct iovec reply, char cursor[LEDGER_CLIENT_CURSOR_MAX],
                         struct reply_cursor *items);
-/* LEDGER.INFO, borrowed until the next command. */
+/* Runs LEDGER.INFO. `info` borrows the reply until the next command. */
 bool ledger_client_info(struct ledger_client *client, struct record *info);
-/* Sets `has_terms` by a reply of LEDGER.INFO in a transaction. Outside one, a read knows no feature level. */
+/* Sets `has_terms` from a reply to LEDGER.INFO inside a transaction. Outside one, a read sees no feature level. */
 void ledger_client_note_level(struct ledger_client *client, const struct record *info);
 bool ledger_client_ask_level(struct ledger_client *client);
 /* For commands on several ledgers: fails if the nodes serve only one shard. Commands keep their order. */

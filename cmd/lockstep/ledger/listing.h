@@ -14,14 +14,14 @@ struct listing_column {
 };
 
 struct listing {
-    const char *name;                     /* of the array in JSON */
+    const char *name;                     /* the name of the array in JSON */
     const struct listing_column *columns; /* the last one has no name */
-    struct lines rows;                    /* from record_to_json; the caller frees them */
+    struct lines rows;                    /* lines from record_to_json, which the caller frees */
     bool is_reversed;                     /* the last row is printed first */
 };
 
-/* The fields of `summary` (NULL: none) follow the table, or stand beside the array. CSV has only rows. Returns an exit
- * code. */
+/* Prints the rows, and returns an exit code. The fields of `summary`, which may be NULL, follow the table, or stand
+ * beside the JSON array. CSV has only rows. */
 int listing_print(const struct listing *listing, enum listing_format format, const struct record *summary);
 
 #endif

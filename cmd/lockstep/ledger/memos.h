@@ -5,7 +5,7 @@
 
 #include "cmd/lockstep/ledger/balances.h"
 
-/* Starts as zeros. */
+/* Zero-initialize this struct. */
 struct memos {
     /* private */
     struct balances wanted; /* a hold for each id, which is inferred until its memo is found */

@@ -6,20 +6,20 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-/* In two's complement. Arithmetic wraps, so that no file can cause undefined behaviour. */
+/* An amount in two's complement. Arithmetic wraps, so that no file can cause undefined behaviour. */
 __extension__ typedef unsigned __int128 money_t;
 
 #define MONEY_TEXT_MAX 64u
 
 bool money_parse(struct iovec text, money_t *amount);
-/* Returns the text, which begins somewhere in `room`. */
+/* Formats an amount. Returns the text, which begins somewhere in `room`. */
 const char *money_format(char room[MONEY_TEXT_MAX], money_t amount);
 
-/* Decimal digits, the lowest first. Starts as zeros. */
+/* Decimal digits, the lowest first. Zero-initialize it. */
 struct money_total {
     uint8_t digits[MONEY_TEXT_MAX - 2];
 };
-/* The amount is not negative. */
+/* Adds an amount, which must not be negative. */
 void money_total_add(struct money_total *total, money_t amount);
 char *money_total_format(char room[MONEY_TEXT_MAX], const struct money_total *total);
 

@@ -10,7 +10,7 @@
 
 /* An id by which the two clearing accounts did not change by opposite amounts. */
 struct payoff_part {
-    money_t sums[2]; /* by which the clearing account of each ledger grows */
+    money_t sums[2]; /* the amounts by which the clearing account of each ledger grows */
     uint64_t ms;
     void *owner;   /* for the caller */
     size_t payoff; /* the result: the parts of one settlement share a number; 0: it belongs to none */

@@ -13,7 +13,7 @@ EVP_MD_CTX *trailer_begin(void);
 void trailer_cover(EVP_MD_CTX *sum, const struct lines *lines);
 /* Ends the checksum, and writes it in hexadecimal. */
 void trailer_digest(EVP_MD_CTX *sum, char digest[TRAILER_DIGEST_MAX]);
-/* All of these steps for a file that is in memory. */
+/* Computes the checksum of a file in memory, in one call. */
 void trailer_digest_of(const struct lines *lines, char digest[TRAILER_DIGEST_MAX]);
 void trailer_write(struct lines *to, const char *digest);
 

@@ -11,16 +11,16 @@ struct name {
     struct iovec text;
     unsigned database;
 };
-/* Begins as zeros. */
+/* Zero-initialize this struct. */
 struct names {
     /* public */
     struct name *at;
     size_t n;
     /* private */
     size_t capacity;
-    size_t *table; /* by hash: 1 + index; 0: free. Twice as long as `capacity` */
+    size_t *table; /* a hash table of 2 * `capacity` entries, each 1 + an index, or 0 if it is free */
 };
-/* A name that is there already changes nothing. False: not enough memory. */
+/* Adds a name, unless the set has it already. Returns false if memory runs out. */
 bool names_add(struct names *names, unsigned database, struct iovec text);
 bool names_has(const struct names *names, unsigned database, struct iovec text);
 void names_clear(struct names *names);

@@ -18,7 +18,7 @@ struct audit {
     /* Results */
     struct catalog found;
     struct listing points;
-    struct log_files *files; /* of each log of `found` */
+    struct log_files *files; /* the files of each log of `found` */
     size_t n_files;
     uint64_t cost;                      /* requests that the next audit will have to repeat */
     char loss[STORAGE_ERROR_MAX];       /* names a file that was good, and is missing or damaged; "": none is */
@@ -27,16 +27,16 @@ struct audit {
 
 /* Fills in only the logs of `found` and their names. */
 bool audit_names(struct audit *audit);
-/* False: the storage has failed, and the results mean nothing. Call audit_fini in any case. */
+/* Runs the audit. If the storage fails, returns false, and the results mean nothing. Call audit_fini in any case. */
 bool audit_run(struct audit *audit);
 void audit_fini(struct audit *audit);
 
 /* Gives the repository's status (json_decref), and takes its catalog out of it. A status of release 0.4.0 has none. */
 json_t *audit_read_status(struct storage *repository, struct catalog *catalog);
-/* Takes a status, adds the settings and the catalog, and replaces the repository's. */
+/* Takes a status, adds the settings and the catalog, and replaces the repository's status with it. */
 bool audit_write_status(struct storage *repository, json_t *status, const struct repository_settings *settings,
                         const struct catalog *catalog);
-/* The time of the newest point that the last status knows, even if it is lost; 0: there is none, or no status. */
+/* Returns the time of the newest point in the last status, even a lost one, or 0 if there is no point or status. */
 uint64_t audit_newest_known(struct storage *repository);
 
 #endif

@@ -9,13 +9,13 @@
 #define SPAN_FILES_MAX 1024u
 
 struct span {
-    uint64_t first, last;           /* keys of its files */
+    uint64_t first, last;           /* the keys (listing.h) of the span's first and last file */
     uint64_t end;                   /* its last entry, or the time of its last point */
-    uint64_t count;                 /* of files; 0: restore points whose files are missing */
+    uint64_t count;                 /* the number of files; 0: the span has restore points whose files are missing */
     uint64_t names, stamps;         /* sums over the files, which a listing must reproduce */
     bool is_lost;                   /* a damaged file, or points that can't be restored */
-    json_t *needs;                  /* of readable points: for each log's folder, the lowest and the highest index */
-    char key_id[KEY_ID_DIGITS + 1]; /* of entries: all the files have this key; "": they are plain, or it is unknown */
+    json_t *needs;                  /* for readable points: the lowest and highest index, by each log's folder */
+    char key_id[KEY_ID_DIGITS + 1]; /* for entries: the key of all the files; "": they are plain, or it is unknown */
 };
 
 /* A list of spans, ascending and without overlaps. */
@@ -25,13 +25,13 @@ struct series {
 };
 
 struct catalog_log {
-    struct log_name name; /* only `folder` and `uuid` if since_ms is 0 */
+    struct log_name name; /* only its `folder` and `uuid` are set if since_ms is 0 */
     uint64_t since_ms;
     struct series bases, entries;
     bool has_new_loss; /* the audit that made this catalog has missed a file that was good */
 };
 
-/* Starts as zeros. */
+/* Zero-initialize this struct. */
 struct catalog {
     struct catalog_log *logs;
     size_t n_logs;
@@ -39,15 +39,15 @@ struct catalog {
 };
 
 struct span span_of_file(const struct listed *file, uint64_t end);
-/* Gives `needs` (json_decref). */
+/* Returns the span of one batch of points. The caller frees its `needs` with json_decref. */
 struct span span_of_batch(const json_t *batch, uint64_t stamp);
 /* True if the listing has exactly the span's files between its keys, all unchanged. */
 bool span_matches(const struct span *span, const struct listing *listing);
 
 void catalog_fini(struct catalog *catalog);
-/* NULL: there is none. Pointers to logs are valid until one is added. */
+/* Returns the log in this folder, or NULL if there is none. Pointers to logs are valid until a log is added. */
 struct catalog_log *catalog_find(const struct catalog *catalog, const char *folder);
-/* Adds the log if it is new. */
+/* Returns the log in this folder, and adds it if it is new. */
 struct catalog_log *catalog_log(struct catalog *catalog, const char *folder);
 void catalog_remove_log(struct catalog *catalog, struct catalog_log *log);
 
@@ -58,19 +58,19 @@ void catalog_add_points(struct catalog *catalog, struct span span);
 void catalog_remove_base(struct catalog_log *log, uint64_t index);
 /* Makes the next audit read the log's files for these indexes again. */
 void catalog_doubt(struct catalog_log *log, uint64_t from, uint64_t to);
-/* Forgets all before file `n` of the listing from which the series was made. */
+/* Forgets everything before file `n` of the listing from which the series was made. */
 void catalog_trim(struct series *series, const struct listing *listing, size_t n);
 
-/* The newest good base backup up to this index; 0: there is none, or `log` is NULL. */
+/* Returns the newest good base backup up to this index, or 0 if there is none, or `log` is NULL. */
 uint64_t catalog_base(const struct catalog_log *log, uint64_t index);
-/* The last entry that can be reached from that base backup; 0 without one. */
+/* Returns the last entry that can be reached from the base backup that catalog_base finds, or 0 without one. */
 uint64_t catalog_reach(const struct catalog_log *log, uint64_t index);
 bool catalog_can_restore(const struct catalog *catalog, json_t *needs);
-/* The lowest index of the log that a span with a point from `from_ms` on needs; UINT64_MAX: none does. */
+/* Returns the log's lowest index that a span with a point from `from_ms` on needs, or UINT64_MAX if none does. */
 uint64_t catalog_need(const struct catalog *catalog, const char *folder, uint64_t from_ms);
-/* The highest index of the log that any point has, even a lost one; 0: none has the log. */
+/* Returns the highest index of the log that any point has, even a lost one, or 0 if none has the log. */
 uint64_t catalog_last_need(const struct catalog *catalog, const char *folder);
-/* The newest points that can be restored; NULL: there are none. */
+/* Returns the newest points that can be restored, or NULL if there are none. */
 const struct span *catalog_newest(const struct catalog *catalog);
 /* True if the log is older than the newest restore point, and that point does not include it. */
 bool catalog_has_ended(const struct catalog *catalog, const struct catalog_log *log);
@@ -79,7 +79,7 @@ bool catalog_has_ended(const struct catalog *catalog, const struct catalog_log *
 
 /* Gives an object (json_decref). */
 json_t *catalog_pack(const struct catalog *catalog);
-/* False: the object is no catalog, and `catalog` is empty. */
+/* Parses the result of catalog_pack. If the object is no catalog, returns false and leaves `catalog` empty. */
 bool catalog_unpack(struct catalog *catalog, const json_t *object);
 /* Sets the members of a status that say what can be restored. */
 void catalog_describe(const struct catalog *catalog, json_t *status);

@@ -5,11 +5,11 @@
 
 #include <stdbool.h>
 
-/* FINDING_UNREADABLE: a key is missing, or a newer version wrote a file. */
+/* FINDING_UNREADABLE means that an encryption key is missing, or that a newer version wrote a file. */
 enum repository_finding { FINDING_GOOD, FINDING_UNREADABLE, FINDING_BAD };
 
 struct repository_checker {
-    bool is_quick; /* only checksums: no data is loaded */
+    bool is_quick; /* verify only checksums, and load no data */
     void (*report)(void *ctx, enum repository_finding finding, const char *name, const char *text);
     void *ctx;
 };

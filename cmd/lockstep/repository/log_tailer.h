@@ -15,8 +15,8 @@ struct log_tailer {
     unsigned timeout_ms;
     /* The last file grows in place, which only a plain directory allows. Otherwise each flush stores a file. */
     bool appends;
-    /* Each may be NULL. False: it has set the error. */
-    bool (*confirm)(void *ctx); /* after a reply with entries, before they are believed; may use the connection */
+    /* Each callback may be NULL. One that returns false must have set the error. */
+    bool (*confirm)(void *ctx); /* called after a reply with entries, before they are trusted; may use the connection */
     bool (*inspect)(void *ctx, const struct wal_entry *entry);
     void (*stored)(void *ctx, const struct listed *file, uint64_t last);
     void *ctx;
@@ -28,7 +28,7 @@ struct log_tailer {
     /* private */
     struct address node;
     struct archive_writer *writer;
-    uint64_t first; /* entry of its file */
+    uint64_t first; /* the first entry of the writer's file */
 };
 
 enum log_tailer_result {
@@ -39,7 +39,7 @@ enum log_tailer_result {
     LOG_TAILER_FAILED /* only log_tailer_fini may follow */
 };
 
-/* Continues after the last file of entries, and advances `end` to its last entry. STORAGE_DAMAGED: that file is bad. */
+/* Resumes after the last file of entries, and moves `end` to its last entry. A bad file causes STORAGE_DAMAGED. */
 bool log_tailer_resume(struct log_tailer *tailer, struct log_end *end);
 bool log_tailer_connect(struct log_tailer *tailer, const struct address *node);
 void log_tailer_disconnect(struct log_tailer *tailer);

@@ -7,9 +7,9 @@
 
 struct prune {
     /* Set by the caller; the rest starts as zeros */
-    struct audit *audit; /* has run, and was not bounded */
+    struct audit *audit; /* an audit that has run, and was not bounded */
     bool is_dry;
-    void (*each)(void *ctx, const char *file); /* after each deletion; may be NULL */
+    void (*each)(void *ctx, const char *file); /* called after each deletion; may be NULL */
     void *ctx;
     /* Read only */
     bool is_pinned; /* a running restore keeps files that are due */
@@ -21,13 +21,13 @@ struct prune {
     const struct log_files *forgotten;
 };
 
-/* Both take what is to go out of audit->found, which the caller publishes before prune_run. Call prune_fini in any
- * case.
+/* Both planning functions remove what is to be deleted from audit->found, which the caller publishes before prune_run.
+ * Call prune_fini in any case.
  *
- * Keeps the newest `keep` backups, and the restore points since the oldest of them. Also keeps what is pinned, the
- * newest point that can be restored, and the last backup of each history. */
+ * prune_plan keeps the newest `keep` backups, and the restore points since the oldest of them. Also keeps what is
+ * pinned, the newest point that can be restored, and the last backup of each history. */
 bool prune_plan(struct prune *prune, unsigned keep);
-/* Deletes one history, which is named by its id or its folder, if it has ended and no restore point needs it. */
+/* Plans to delete one history, named by its id or folder, if it has ended and no restore point needs it. */
 bool prune_plan_forget(struct prune *prune, const char *history);
 
 bool prune_run(struct prune *prune);

@@ -15,7 +15,7 @@
 #define REPOSITORY_KEEP_DEFAULT 7u
 
 struct repository_settings {
-    uint32_t keep;      /* backups; 0: not recorded */
+    uint32_t keep;      /* how many backups to keep; 0: not recorded */
     bool is_encrypted;  /* writers need a key */
     bool has_histories; /* release 0.4.0 would misread its files, and must refuse it */
 };
@@ -29,7 +29,7 @@ enum repository_state {
     REPOSITORY_INTACT
 };
 
-/* Every result but REPOSITORY_INTACT sets the error. */
+/* Examines the repository, and reads its settings. Every result but REPOSITORY_INTACT sets the error. */
 enum repository_state repository_examine(struct storage *repository, struct repository_settings *settings);
 bool repository_save(struct storage *repository, const struct repository_settings *settings);
 /* Adds the settings to a status. */
@@ -37,10 +37,10 @@ void repository_describe(const struct repository_settings *settings, json_t *sta
 
 /* True if `name` is a repository. In object storage, only a name that ends with a slash is looked up. */
 bool repository_is_named(const char *name);
-/* storage_init for a repository that this version can read. Call storage_fini in any case. */
+/* Like storage_init, for a repository that this version can read. Call storage_fini in any case. */
 bool repository_open(struct storage *repository, const char *name);
 
-/* Sets the member "checksum". Takes the object, and gives it back. NULL: out of memory. */
+/* Sets the member "checksum". Takes the object, and gives it back. Returns NULL if memory runs out. */
 json_t *repository_seal(json_t *object);
 /* Checks and removes the member "checksum". */
 bool repository_unseal(json_t *object);

@@ -5,13 +5,13 @@
 
 #include "cmd/lockstep/repository/log_files.h"
 
-/* All zeros after a base backup. */
+/* The tally is all zeros after a base backup. */
 struct tally {
     uint64_t first, last, count;
     bool is_saved;
 };
 
-/* Counts the files anew. `*has_loss`: the saved tally has files that are missing now. */
+/* Counts the files anew. Sets `*has_loss` if the saved tally has files that are missing now. */
 bool tally_init(struct tally *tally, const struct log_files *files, bool *has_loss);
 void tally_add(struct tally *tally, uint64_t first_index);
 bool tally_save(struct tally *tally, struct storage *archive);

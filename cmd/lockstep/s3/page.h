@@ -14,7 +14,7 @@ struct s3_page {
     char next[S3_TOKEN_MAX]; /* result: the continuation token; "": this is the last page */
 };
 
-/* False: it is no complete page for this prefix. `each` may have been called by then, so check first. */
+/* Parses a page, which must be complete and for this prefix. `each` may be called before a failure, so check first. */
 bool s3_page_parse(struct s3_page *page, const char *xml, size_t len);
 
 #endif

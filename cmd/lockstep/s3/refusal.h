@@ -5,12 +5,12 @@
 #include "cmd/lockstep/s3/client.h"
 #include "cmd/lockstep/s3/credentials/cache.h"
 
-/* Never S3_EXPIRED, which depends on the source of the credentials. */
+/* Classifies a failed request. Never returns S3_EXPIRED, which depends on the source of the credentials. */
 enum s3_refusal s3_refusal_of(const struct s3_request *request);
 enum aws_rejection s3_refusal_rejection(const struct s3_request *request);
 /* True if the same request may succeed a moment later. */
 bool s3_refusal_is_transient(const struct s3_request *request);
-/* CompleteMultipartUpload has met another write of the object. Amazon's API reference then demands a new upload. */
+/* True if CompleteMultipartUpload met another write of the object. Amazon's API reference then demands a new upload. */
 bool s3_refusal_ends_upload(const struct s3_request *request);
 
 #endif

@@ -18,11 +18,11 @@ struct signature_input {
     const char *body_hash;
 };
 
-/* SHA-256 in hexadecimal digits. False: out of memory. */
+/* Computes SHA-256 in hexadecimal digits. Returns false if memory runs out. */
 bool signature_hash(const void *bytes, size_t len, char hash[SIGNATURE_HASH_MAX]);
-/* The value of the header Content-MD5. False: OpenSSL is configured without MD5. */
+/* Computes the value of the header Content-MD5. Returns false if OpenSSL is configured without MD5. */
 bool signature_md5(const void *bytes, size_t len, char md5[SIGNATURE_MD5_MAX]);
-/* Gives the value of the header Authorization, for free(). NULL: out of memory. */
+/* Gives the value of the header Authorization, for free(). Returns NULL if memory runs out. */
 char *signature_authorization(const struct signature_input *in);
 
 #endif

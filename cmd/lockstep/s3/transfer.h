@@ -12,13 +12,13 @@
 #define S3_PART_BYTES (UINT64_C(8) << 20)
 #define S3_PARTS_MAX 10000u /* Amazon's limit; larger files have larger parts */
 
-/* Fails if the object exists, as far as the credentials let this process see that. */
+/* Checks that the object does not exist yet, as far as the credentials let this process see that. */
 bool s3_can_create(struct s3 *s3, char error[S3_ERROR_MAX]);
-/* Never replaces an object, if the storage knows conditional writes. `quiet`: shows no progress. */
+/* Uploads a file. Never replaces an object, if the storage knows conditional writes. `quiet` hides the progress. */
 bool s3_upload(struct s3 *s3, const char *path, bool quiet, char error[S3_ERROR_MAX]);
 /* Like s3_upload, for an object that exists. Does not bring it back if it is deleted meanwhile. */
 bool s3_replace(struct s3 *s3, const char *path, bool quiet, char error[S3_ERROR_MAX]);
-/* Creates the file. After a failure, its content is incomplete. */
+/* Downloads the object to a new file. After a failure, the file's content is incomplete. */
 bool s3_download(struct s3 *s3, const char *path, char error[S3_ERROR_MAX]);
 
 #endif

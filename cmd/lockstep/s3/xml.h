@@ -8,11 +8,11 @@
 /* Called at the end of an element. `path` is like "/Error/Code", without namespaces. False rejects the document. */
 typedef bool s3_xml_each(void *ctx, const char *path, const char *text);
 
-/* False: the document is malformed, incomplete or rejected, has a DTD, or exceeds a limit on nesting or on a text.
- * `each` may have been called by then. NULL only checks. */
+/* Calls `each` for all elements, or only checks the document if `each` is NULL. Fails if the document is malformed,
+ * incomplete or rejected, has a DTD, or exceeds a limit on nesting or text. `each` may have been called by then. */
 bool s3_xml_walk(const char *xml, size_t len, s3_xml_each *each, void *ctx);
-/* Copies the text of the first element that has one, and whose path ends in `suffix`. False, with an empty `text`:
- * there is none, it does not fit, or any part of the document is bad. */
+/* Copies the text of the first element that has one, and whose path ends in `suffix`. Returns false, with an empty
+ * `text`, if there is none, the text does not fit, or any part of the document is bad. */
 bool s3_xml_find(const char *xml, size_t len, const char *suffix, char *text, size_t size);
 
 #endif

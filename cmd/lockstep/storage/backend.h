@@ -9,8 +9,7 @@ struct storage_backend {
     bool (*has)(struct storage *storage, const char *file);
     bool (*remove)(struct storage *storage, const char *file);
     const char *(*get)(struct storage *storage, const char *file);
-    bool (*peek)(struct storage *storage, const char *file, void *start,
-                 size_t *len); /* the first *len bytes at most */
+    bool (*peek)(struct storage *storage, const char *file, void *start, size_t *len); /* reads at most *len bytes */
     bool (*can_put)(struct storage *storage, const char *file);
     /* Creates a local file that `put` can take. */
     FILE *(*stage)(struct storage *storage, const char *file, enum storage_mode mode, char path[PATH_MAX]);
@@ -23,15 +22,15 @@ struct storage_backend {
 
 extern const struct storage_backend storage_directory, storage_bucket;
 
-/* The whole name of a file, in storage->path. */
+/* Writes the full name of a file to storage->path, and returns it. */
 char *storage_path(struct storage *storage, const char *file);
-/* The path of a local file with this name, which is needed for `file`: in the scratch directory, or in a spool. */
+/* Makes the path of a local file `name`, which is needed for `file`, in the scratch directory or in a spool. */
 bool storage_temporary(struct storage *storage, const char *file, const char *name, char path[PATH_MAX]);
 /* Fails if the writer's lease has ended. */
 bool storage_may_change(struct storage *storage);
-/* For a failed call about the directory. Returns false. */
+/* Sets the storage's error and failure from errno. Returns false. */
 bool storage_fail_errno(struct storage *storage, const char *file);
-/* Gives a local file to storage->owner. False: errno says why. */
+/* Gives a local file to storage->owner. On failure, errno says why. */
 bool storage_hand_over(const struct storage *storage, const char *path);
 
 #endif

@@ -11,7 +11,7 @@
 #define CLAIM_RENEW_MS_MIN 1000u
 #define CLAIM_RENEW_MS_MAX 10000u
 
-/* All zeros: none. */
+/* The struct is all zeros while there is no claim. */
 struct claim {
     /* private */
     struct claim_state *state; /* shared with the child */
@@ -22,13 +22,13 @@ struct claim {
 /* Takes the lease, and makes all changes through `storage` depend on it. Waits for another writer's lease to expire,
  * and fails if that is renewed instead. `renew_ms` is clamped to the bounds above. */
 bool claim_lease(struct claim *claim, struct storage *storage, uint64_t renew_ms);
-/* False: the lease is lost for good, so the writer must end. storage->error says why. Makes no request. */
+/* True while the lease is held. Otherwise sets storage->error, and the writer must end for good. Makes no request. */
 bool claim_is_valid(struct claim *claim, struct storage *storage);
 
 /* Asks the writer to delete nothing that is needed from `from` on. If that fails, as with read-only access, it prints a
  * warning. */
 void claim_pin(struct claim *claim, struct storage *storage, uint64_t from);
-/* The lowest `from` of all pins; UINT64_MAX: there is none. The writer also removes expired ones. */
+/* Finds the lowest `from` of all pins, or UINT64_MAX if there is none. In the writer, also removes expired pins. */
 bool claim_find_pins(struct storage *storage, uint64_t *from);
 
 /* Ends the lease or pin. After a lease has ended, its storage must not be changed any more. */

@@ -27,7 +27,7 @@
 #define KEY_ID_DIGITS 16u
 
 struct key {
-    char id[KEY_ID_DIGITS + 1]; /* no secret */
+    char id[KEY_ID_DIGITS + 1]; /* the key's id, which is not secret */
     uint8_t secret[KEY_BYTES];
 };
 
@@ -38,18 +38,18 @@ struct keys {
     bool allows_plain;
 };
 
-/* For KEYS_RULE: checks the file, and makes it that of this process. False: a message was printed. */
+/* Checks the key file of KEYS_RULE, and makes it that of this process. On failure, prints a message. */
 bool keys_take(void *ctx, char *path);
-/* NULL: this process has no key file. */
+/* Returns the path of this process's key file, or NULL if it has none. */
 const char *keys_path(void);
-/* The option with a blank before it, for commands that are printed as advice; "": it was not given. */
+/* Returns the option after a blank, for commands that are printed as advice, or "" if it was not given. */
 const char *keys_given(void);
 
-/* `path` NULL gives no keys, and allows plain files. Call keys_fini in any case. */
+/* Reads a key file. If `path` is NULL, there are no keys, and plain files are allowed. Call keys_fini in any case. */
 bool keys_init(struct keys *keys, const char *path, char error[KEYS_ERROR_MAX]);
 /* Wipes the secrets. */
 void keys_fini(struct keys *keys);
-/* NULL: there is no such key. */
+/* Returns the key with this id, or NULL if there is none. */
 const struct key *keys_find(const struct keys *keys, const char *id);
 /* Puts a random key before all others, atomically and durably. Creates the file if there is none. */
 bool keys_add(const char *path, char error[KEYS_ERROR_MAX]);

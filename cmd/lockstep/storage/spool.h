@@ -10,15 +10,15 @@
 
 struct spool {
     /* public, read only */
-    char dir[PATH_MAX / 2]; /* "": nothing to delete */
-    char path[PATH_MAX];    /* of a file in it */
+    char dir[PATH_MAX / 2]; /* the directory; "": there is nothing to delete */
+    char path[PATH_MAX];    /* the path of a file in the directory */
 };
 
 /* Makes the directory. The last part of `name` becomes that of `path`. */
 bool spool_open(struct spool *spool, const char *name, char error[S3_ERROR_MAX]);
 /* While `keeps`, a signal ends only the request that is under way (s3_interrupt), so that this process can clean up. */
 void spool_keep_on_signal(bool keeps);
-/* Deletes the directory with its files. All zero is fine. */
+/* Deletes the directory with its files. Accepts a zeroed struct. */
 void spool_close(struct spool *spool);
 
 #endif

@@ -12,14 +12,14 @@ struct acl_decision {
     struct iovec object; /* the command, key, channel or database that is not allowed; borrowed from the arguments */
 };
 
-/* Check a client's command, in the database that is selected for it. The caller has checked its arity already. */
+/* Checks a client's command, in the database that is selected for it. The caller has checked its arity already. */
 struct acl_decision acl_check(const struct acl_user *user, const struct command_table *table,
                               const struct command_entry *entry, const struct store_queued *call);
 /* Like acl_check, for a command that a script calls. */
 struct acl_decision acl_check_called(const struct acl_user *user, const struct command_table *table,
                                      const struct command_entry *entry, const struct store_queued *call);
-/* NULL, or the text of the error for a command that uses keys which it does not name: SORT with BY or GET, and FT.*.
- * They need all keys. */
+/* Checks a command that uses keys which it does not name: SORT with BY or GET, and FT.*. They need access to all keys.
+ * Returns NULL if the command is allowed, or else the text of the error. */
 const char *acl_check_patterns(const struct acl_user *user, const struct command_table *table,
                                const struct command_entry *entry, const struct store_queued *call);
 /* True if the user may run this FT.* command on an index with this key prefix. */
@@ -30,7 +30,7 @@ bool acl_check_channel(const struct acl_user *user, struct iovec channel, bool i
 /* True if the user may receive a message on a channel to which it has subscribed. Keyspace notifications need a
  * selector that has their database and some channel that matches. */
 bool acl_check_message(const struct acl_user *user, struct iovec channel);
-/* For an XREAD of a change feed: the databases whose events the user must not get, as a mask. */
+/* Returns the mask of the databases whose events the user must not get from an XREAD of a change feed. */
 uint32_t acl_check_feed(const struct acl_user *user, const struct command_table *table,
                         const struct store_queued *call);
 

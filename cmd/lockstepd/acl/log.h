@@ -18,7 +18,7 @@ struct acl_refusal {
     char object[ACL_LOG_TEXT_MAX], user[ACL_LOG_TEXT_MAX], client[ACL_LOG_TEXT_MAX];
 };
 
-/* All zero: empty. */
+/* A zeroed struct is an empty log. */
 struct acl_log {
     /* public, read only */
     struct acl_refusal *entries[ACL_LOG_ENTRIES_MAX]; /* the newest first */
@@ -28,7 +28,7 @@ struct acl_log {
     uint64_t next_id;
 };
 
-/* Add an entry like `like`, whose id, count and `created_ms` are ignored. Without memory it is only counted. */
+/* Adds a copy of `like`, ignoring its id, count and `created_ms`. If memory runs out, only counts the refusal. */
 void acl_log_add(struct acl_log *log, const struct acl_refusal *like);
 void acl_log_clear(struct acl_log *log); /* the totals stay */
 

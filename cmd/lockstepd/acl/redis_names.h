@@ -4,8 +4,8 @@
 
 #include <stdbool.h>
 
-/* `name` is a rule without its sign, in any letter case: "migrate", "cluster|reset" or "@json". Of the categories, only
- * those of modules are known. */
+/* True if Redis or Valkey knows `name`, a rule without its sign, in any letter case: "migrate", "cluster|reset" or
+ * "@json". Of the categories, only those of modules are known. */
 bool redis_names_have(const char *name);
 
 #endif

@@ -5,13 +5,13 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* All zero: there are none. */
+/* A zeroed struct is an empty list. */
 struct acl_strings {
     char **at;
     unsigned n;
 };
 
-/* False: out of memory, and the list is as before. */
+/* Appends a copy of the text. If memory runs out, returns false and leaves the list unchanged. */
 bool acl_strings_add(struct acl_strings *words, const char *text, size_t len);
 /* Returns the index of an equal string, or `words->n` if there is none. */
 unsigned acl_strings_find(const struct acl_strings *words, const char *text);

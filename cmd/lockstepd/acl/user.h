@@ -14,7 +14,7 @@ struct acl_user {
     /* public, read only */
     char *name;
     uint64_t id;       /* derived from the name, so all nodes know the user by it; never 0 */
-    uint64_t revision; /* of the setting that the user was read from; 0: there is none */
+    uint64_t revision; /* the revision of the setting that the user was read from; 0: there is none */
     uint64_t version;  /* like `revision`, but also kept in the file of users; or ACL_VERSION_UNKNOWN */
     uint64_t serial;   /* a random number: a user who was removed and created again has another one. 0: none */
     bool enabled;
@@ -27,25 +27,25 @@ struct acl_user {
     bool has_database_rules; /* some selector has another rule than `alldbs` */
 };
 
-/* A user who may do nothing. NULL: out of memory. */
+/* Creates a user who may do nothing. Returns NULL if memory runs out. */
 struct acl_user *acl_user_new(struct iovec name);
 void acl_user_free(struct acl_user *user); /* NULL is fine */
-/* The id that a user of this name has. */
+/* Returns the id that a user of this name has. */
 uint64_t acl_user_id(struct iovec name);
 
-/* Change the user by one rule of ACL SETUSER. NULL, or the text of an error. */
+/* Changes the user by one rule of ACL SETUSER. Returns NULL, or the text of an error. */
 const char *acl_user_apply(struct acl_user *user, const struct command_table *table, struct iovec rule);
-/* The serial number in the text of a user. */
+/* Returns the serial number in the text of a user. */
 uint64_t acl_user_serial(struct iovec text);
-/* Read the text of a user into an empty one. Rules about commands and categories that this version does not have do
- * nothing, and are kept for newer nodes. NULL, or the text of an error. */
+/* Reads the text of a user into an empty one. Rules about commands and categories that this version does not have do
+ * nothing, and are kept for newer nodes. Returns NULL, or the text of an error. */
 const char *acl_user_read(struct acl_user *user, const struct command_table *table, struct iovec text);
-/* With tabs as separators, this is the text that is stored. */
+/* Writes the user's rules. With tabs as separators, this is the text that is stored. */
 void acl_user_write(const struct acl_user *user, struct resp_buffer *to, char separator);
 
 /* True if the user is enabled, and has this password. */
 bool acl_user_check_password(const struct acl_user *user, struct iovec password);
-/* A fingerprint by which a password can be checked again later. 0: the password is too long for any user. */
+/* Returns a fingerprint by which the password can be checked again later, or 0 if it is too long for any user. */
 uint64_t acl_password_fingerprint(const struct acl_user *user, struct iovec password);
 /* Like acl_user_check_password, with the result of acl_password_fingerprint. */
 bool acl_user_check_fingerprint(const struct acl_user *user, uint64_t mark);

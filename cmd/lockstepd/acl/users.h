@@ -34,23 +34,23 @@ struct acl_listener {
     void *ctx;
 };
 
-/* Initialise the table with only the user `default`. False: out of memory. */
+/* Initializes the table with only the user `default`. Returns false if memory runs out. */
 bool acl_users_init(struct acl_users *users, const struct command_table *table);
 void acl_users_fini(struct acl_users *users);
 
-/* NULL: there is none. */
+/* These return the user with this name or id, or NULL if there is none. */
 struct acl_user *acl_users_find(const struct acl_users *users, struct iovec name);
 struct acl_user *acl_users_find_id(struct acl_users *users, uint64_t id);
 
-/* Returns a copy of the user to edit, or a new user if there is none. Call acl_user_free. NULL: out of memory. */
+/* Gives a copy of the user to edit, or a new user if there is none (acl_user_free). Returns NULL without memory. */
 struct acl_user *acl_users_copy(const struct acl_users *users, struct iovec name);
 
-/* Set this node's `requirepass`, given as a hash (config/password.h). */
+/* Sets this node's `requirepass`, given as a hash (config/password.h). */
 void acl_users_set_password(struct acl_users *users, const char *hash);
-/* Read all users whose settings have changed since the last call. False: none has. */
+/* Reads all users whose settings have changed since the last call. Returns false if none has. */
 bool acl_users_follow(struct acl_users *users, const struct store *store, const struct acl_listener *listener);
 
-/* The file of users in this directory. `load` returns false if there is none. `save` says in errno why it failed. */
+/* These load and save the file of users in `dir`. Loading fails if there is none. A failed save sets errno. */
 bool acl_users_load(struct acl_users *users, const char *dir);
 bool acl_users_save(const struct acl_users *users, const char *dir);
 

@@ -19,7 +19,7 @@
 struct group;
 struct session;
 
-/* All borrowed until the command returns. */
+/* All pointers are borrowed until the command returns. */
 struct call {
     struct session *session;
     const struct command_entry *command; /* for a container such as CONFIG: the entry of the subcommand */
@@ -33,7 +33,7 @@ struct call {
     bool is_invalid;     /* set by call_invalid */
 };
 
-/* Replies. An error begins with its code, as in "ERR no such user", and without "-". */
+/* These write replies. An error begins with its code, as in "ERR no such user", and without "-". */
 void call_error(struct call *call, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Like call_error, for a mistake of the client that Redis would refuse, too. A command that sets the connection's state
  * must use it for those: after any other -ERR the connection is unusable (session/client_state.h). */
@@ -44,14 +44,14 @@ void call_bulk_text(struct call *call, const char *text);
 /* These write a name and its value, as in a map. */
 void call_pair_text(struct call *call, const char *name, const char *text);
 void call_pair_number(struct call *call, const char *name, uint64_t value);
-void call_syntax_error(struct call *call); /* by call_invalid */
-void call_not_integer(struct call *call);  /* by call_invalid */
-/* Text of several lines: verbatim in RESP3. */
+void call_syntax_error(struct call *call); /* replies through call_invalid */
+void call_not_integer(struct call *call);  /* replies through call_invalid */
+/* Replies with text of several lines, as a verbatim string in RESP3. */
 void call_text(struct call *call, const struct resp_buffer *text);
-/* "ERR wrong number of arguments for 'name' command" and "ERR unknown command ..." in Redis's words. */
+/* These write "ERR wrong number of arguments for 'name' command" and "ERR unknown command ..." in Redis's words. */
 void reply_wrong_arity(struct resp_buffer *out, const char *name);
 void reply_unknown_command(struct resp_buffer *out, const struct iovec *argv, unsigned argc);
-/* The texts of these two errors. Both give the length. */
+/* These format the texts of the same two errors, and return the length. */
 size_t call_format_wrong_arity(char text[CALL_ERROR_MAX], const char *name);
 size_t call_format_unknown_command(char text[CALL_ERROR_MAX], const struct iovec *argv, unsigned argc);
 
@@ -67,13 +67,13 @@ static inline bool arg_is_http(struct iovec name)
 bool call_check_client_name(struct call *call, struct iovec name);
 /* True if argv[i] is a password or an ACL rule, which must never be shown. */
 bool arg_is_secret(const struct iovec *argv, unsigned argc, unsigned i);
-/* Copies at least one argument, with its bytes, into one block: free(). NULL: out of memory. */
+/* Copies one or more arguments, with their bytes, into one block (free). Returns NULL if memory runs out. */
 struct iovec *args_copy(const struct iovec *argv, unsigned argc);
-/* The size of that block. */
+/* Returns the size of the block that args_copy allocates. */
 size_t args_bytes(const struct iovec *argv, unsigned argc);
 /* Copies into text (capacity > 0), cut if longer, NUL-terminated; returns false if it was cut or holds a NUL byte. */
 bool arg_text(struct iovec argument, char *text, size_t capacity);
-/* The argument of SELECT. False: it names none of the `databases`. */
+/* Parses the argument of SELECT. Returns false if it names none of the `databases`. */
 bool arg_database(struct iovec argument, unsigned databases, unsigned *database);
 
 /* Appends formatted text to a buffer. */

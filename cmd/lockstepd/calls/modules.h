@@ -8,11 +8,11 @@
 
 #include "net/resp.h"
 
-/* The reply of MODULE LIST, which is also part of HELLO's. */
+/* Writes the reply of MODULE LIST, which is also part of HELLO's. */
 void modules_write_list(struct resp_buffer *out, int proto);
 /* Writes the modules' lines of INFO. */
 void modules_write_info(struct resp_buffer *out);
-/* The store_category of a module's commands. 0: there is no such module. */
+/* Returns the store_category of a module's commands, or 0 if there is no such module. */
 uint32_t modules_category(struct iovec name);
 
 #endif

@@ -17,7 +17,7 @@ enum confirm_flag {
     CONFIRM_FIRST = 1u << 0,     /* the first group */
     CONFIRM_OPTIONS = 1u << 1,   /* the first group, if an argument names a cluster-wide option or has a '*' */
     CONFIRM_UNSHARDED = 1u << 2, /* the first group, unless there are shards: then their leaders are asked */
-    CONFIRM_NAMED = 1u << 3,     /* skips the search for most calls */
+    CONFIRM_NAMED = 1u << 3,     /* the group that a trailing `GROUP name` names, or else the first */
     CONFIRM_ALL = 1u << 4,       /* all groups but merge groups */
     CONFIRM_LED = 1u << 5,       /* the groups that this node leads: a deposed leader decides nothing */
     /* Modifiers */
@@ -27,7 +27,7 @@ enum confirm_flag {
 };
 
 struct confirm_rule {
-    const char *name;   /* of the subcommand's row; NULL ends a list */
+    const char *name;   /* the name of the subcommand's row; NULL ends a list */
     const char *action; /* its first argument; NULL: any */
     unsigned flags;     /* bits of confirm_flag */
 };
@@ -63,18 +63,18 @@ struct own_commands {
 
 struct command_table;
 
-/* Borrows `own`. NULL if memory is exhausted. */
+/* Builds the table, which borrows `own`. Returns NULL if memory runs out. */
 struct command_table *command_table_new(const struct own_commands *own);
 void command_table_free(struct command_table *table);
-/* Case-insensitive; NULL if unknown. Subcommands are found by command_find_sub. */
+/* Finds a command by its name in any letter case, or returns NULL. Use command_find_sub for subcommands. */
 const struct command_entry *command_table_find(const struct command_table *table, const void *name, size_t len);
-/* Entry `i` in the order of the rows, subcommands included; NULL after the last. */
+/* Returns entry `i` in the order of the rows, subcommands included, or NULL after the last. */
 const struct command_entry *command_table_at(const struct command_table *table, unsigned i);
-/* The index of an entry in this table: the inverse of command_table_at. */
+/* Returns the index of an entry in this table: the inverse of command_table_at. */
 unsigned command_table_index(const struct command_table *table, const struct command_entry *entry);
 unsigned command_table_count(const struct command_table *table);
 
-/* Bits of store_category. A container's flags are ignored: they only describe how it is replicated. */
+/* Returns the bits of store_category. A container's flags are ignored: they only describe how it is replicated. */
 uint32_t command_categories(const struct command_entry *command);
 
 /* True if the command reads or writes the dataset, or uses the channels of pub/sub. */
@@ -84,17 +84,17 @@ static inline bool command_needs_data(const struct command_entry *entry)
            (entry->row->flags & (COMMAND_PUBSUB | COMMAND_ALL_KEYS)) != 0;
 }
 
-/* The subcommand that `word` names; NULL if there is none, or `command` is no container. */
+/* Returns the subcommand that `word` names, or NULL if there is none or `command` is no container. */
 const struct command_entry *command_find_sub(const struct command_entry *command, struct iovec word);
-/* The subcommand that a call names, or else the command itself. */
+/* Returns the subcommand that a call names, or else the command itself. */
 const struct command_entry *command_leaf(const struct command_entry *command, const struct iovec *argv, unsigned argc);
-/* The next subcommand of `container` after `at`, which is the container or one of its subcommands; NULL at the end. */
+/* Returns the subcommand after `at`, which is `container` or one of its subcommands, or NULL at the end. */
 const struct command_entry *command_next_sub(const struct command_entry *container, const struct command_entry *at);
 
-/* Bits of confirm_flag for a call; 0: it runs at once. */
+/* Returns the bits of confirm_flag for a call, or 0 if it runs at once. */
 unsigned command_confirm_flags(const struct command_entry *command, const struct iovec *argv, unsigned argc);
 
-/* Run a command that has `run`. Its arity is checked already. */
+/* Runs a command that has `run`. The caller has checked its arity. */
 void command_run(const struct command_entry *command, struct call *call);
 
 #endif

@@ -4,8 +4,8 @@
 
 #include "cmd/lockstepd/calls/command.h"
 
-/* Asks for the permit. Within PERMIT_ASK_MS, unless a job waits to restart this node, `done` is called to write the
- * reply, unless the client has gone. */
+/* Asks for the permit, and calls `done` to write the reply if the client is still connected. That happens within
+ * PERMIT_ASK_MS, unless a job waits to restart this node. */
 void stop_wait_for_permit(struct call *call, void (*done)(struct call *call, bool is_held));
 
 #endif

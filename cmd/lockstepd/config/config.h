@@ -30,8 +30,8 @@ struct certificates;
 struct config_member {
     uint64_t id;
     char host[120];                     /* short enough to fit twice into a member's address: node/address.h */
-    unsigned port;                      /* clients */
-    unsigned peer_port;                 /* other nodes */
+    unsigned port;                      /* the port for clients */
+    unsigned peer_port;                 /* the port for other nodes */
     char region[CONFIG_REGION_MAX + 1]; /* "": there are no regions */
 };
 
@@ -50,26 +50,26 @@ struct config_group {
 #define CONFIG_OPTIONS_MAX 128u
 /* Room for the longest value of `database-limits`, and its NUL. */
 #define CONFIG_DATABASES_TEXT_BYTES 328u
-/* The same for `per-user-limits`, which has the longest values of all options of the whole cluster. */
+/* Room for the longest value of `per-user-limits`, which has the longest values of all cluster-wide options. */
 #define CONFIG_USER_LIMITS_BYTES 2048u
 
 /* A member of this shard whose value of a setting is not the cluster's. */
 struct config_difference {
-    const struct config_option *option; /* NULL: there is none */
+    const struct config_option *option; /* the option that differs; NULL: there is none */
     uint64_t node;
     unsigned n_more;            /* how many further differences there are */
     bool is_named;              /* the node's file or flags name its value */
-    char value[48], wanted[48]; /* the node's and the cluster's, possibly cut off */
+    char value[48], wanted[48]; /* the node's value and the cluster's, possibly truncated */
 };
 
 struct config {
-    uint64_t id;          /* of this node, from 1 */
+    uint64_t id;          /* this node's id, from 1 */
     char *dir;            /* data directory */
     char *bind;           /* addresses and names to listen on, as they were given */
-    char addresses[2048]; /* the same, numeric and separated by blanks: set by config_resolve (machine.h) */
+    char addresses[2048]; /* `bind` as numeric addresses between blanks; set by config_resolve (machine.h) */
     char host[120];       /* the address by which a node without a member line names itself */
-    char *unixsocket;     /* path; NULL: none */
-    char *unixsocketperm; /* octal */
+    char *unixsocket;     /* the socket's path; NULL: none */
+    char *unixsocketperm; /* the socket's permissions, in octal */
     char *include;        /* the last `include` path; NULL: none */
     unsigned port;        /* for clients without TLS; 0: none */
     unsigned tls_port;    /* for clients with TLS; 0: none */
@@ -107,11 +107,11 @@ struct config {
     char *spare;                        /* the address at which this node can replace a member; NULL: it is no spare */
     struct config_member spare_address; /* the same, parsed by config_finish */
     uint32_t spare_after_s, spare_after_min_s;
-    char join_token[PASSWORD_HASH_BYTES]; /* as CONFIG_PASSWORD says; "": none */
+    char join_token[PASSWORD_HASH_BYTES]; /* hashed as for CONFIG_PASSWORD; "": none */
     bool wait_for_init;
-    char *host_name, *zone;          /* NULL: the host of its address; none */
-    char *pool, *pool_seeds;         /* config/pool.h; NULL: the node is not of the pool; none */
-    unsigned pool_nodes, pool_index; /* both from 1 */
+    char *host_name, *zone;          /* if NULL, the host name is that of the node's address, and there is no zone */
+    char *pool, *pool_seeds;         /* see config/pool.h; if NULL, the node is not in the pool, or has no seeds */
+    unsigned pool_nodes, pool_index; /* both count from 1 */
     uint32_t election_timeout_ms;
     uint32_t heartbeat_ms;              /* config_finish replaces 0 by a tenth of the election timeout */
     uint32_t clock_rate_error_ppm;      /* parts per million */
@@ -124,11 +124,11 @@ struct config {
     char *prefix_read_modes;            /* other modes for some keys; NULL: none */
     struct prefix_modes prefix_modes;   /* the same, parsed by config_finish */
     unsigned databases;                 /* how many databases clients can use; at least 1 */
-    uint64_t memory_bytes;              /* that this process may use: set by node_start, 0 before */
-    uint64_t maxmemory;                 /* of store_memory in each group; 0: maxmemory_default */
+    uint64_t memory_bytes;              /* the memory that this process may use; set by node_start, 0 before */
+    uint64_t maxmemory;                 /* the limit of store_memory in each group; 0: maxmemory_default */
     int maxmemory_policy;               /* enum store_policy */
-    char password[PASSWORD_HASH_BYTES]; /* of clients, as CONFIG_PASSWORD says; "": they need none */
-    uint32_t keyspace_events;           /* by bit: the letters of CONFIG_EVENT_LETTERS */
+    char password[PASSWORD_HASH_BYTES]; /* the clients' password, as for CONFIG_PASSWORD; "": they need none */
+    uint32_t keyspace_events;           /* a bit for each letter of CONFIG_EVENT_LETTERS */
     struct store_database_rules database_rules;
     char *tier_dir; /* NULL: no tiering */
     uint64_t tier_bytes;
@@ -160,7 +160,7 @@ struct config {
     bool redirect;            /* answer -MOVED instead of forwarding */
     bool standalone;          /* look like one Redis primary */
     uint32_t maxclients;
-    uint32_t maxclients_wanted;                 /* before descriptors_prepare has lowered it; 0: it has not */
+    uint32_t maxclients_wanted;                 /* `maxclients` before descriptors_prepare lowered it; 0: not lowered */
     char user_limits[CONFIG_USER_LIMITS_BYTES]; /* config/user_limits.h */
     uint64_t client_output_bytes, client_query_bytes, proto_max_bulk_len;
     uint64_t tracking_keys_max; /* 0: no limit but that of the clients' memory */
@@ -169,9 +169,9 @@ struct config {
     int64_t large_request_bytes, large_reply_bytes; /* COMMANDLOG keeps those of this size; negative: none */
     uint64_t large_requests_max, large_replies_max;
     uint64_t latency_threshold_ms; /* LATENCY keeps events that take so long; 0: none */
-    uint32_t timeout_s;            /* for idle clients, 0: none */
+    uint32_t timeout_s;            /* the timeout for idle clients; 0: none */
     uint32_t tcp_keepalive_s;
-    uint32_t io_threads; /* including the one that executes commands; 0 until main has chosen */
+    uint32_t io_threads; /* the threads, including the one that executes commands; 0 until main has chosen */
     bool io_threads_always;
     bool search_ends_at_eof;
     uint64_t search_budget_us, search_dialect; /* the store reads these settings itself */
@@ -181,22 +181,22 @@ struct config {
     int64_t list_node_size;
     uint64_t list_compress_depth, stream_node_bytes, stream_node_entries, hll_sparse_bytes, busy_reply_ms;
     bool enable_debug_command;
-    int loglevel;                          /* enum log_level */
-    char *logfile;                         /* NULL: standard error */
-    char *pidfile;                         /* NULL: none */
-    char *audit_log;                       /* NULL: none */
-    char *audit_users;                     /* a list; NULL: none */
-    struct log *log;                       /* borrowed, set by main; NULL: standard error */
-    struct audit_file *audit;              /* borrowed, set by main; NULL: there is no audit log */
-    struct certificates *certificates;     /* borrowed, set by main; NULL: this node has none */
-    struct account *account;               /* borrowed, set by node_start; NULL before */
-    char *file;                            /* absolute path of the configuration file; NULL: none */
-    unsigned n_rewrites;                   /* counts CONFIG REWRITE */
-    char *more_errors;                     /* a line for each error after the first; NULL: none */
-    bool unshared[CONFIG_OPTIONS_MAX];     /* by option number: CONFIG SET has changed this option of the whole cluster
-                                              on this node only, since the feature level was too low */
-    bool inherited[CONFIG_OPTIONS_MAX];    /* by option number: config_inherit has set it, and unless it is given since,
-                                              that value is in force */
+    int loglevel;                      /* enum log_level */
+    char *logfile;                     /* NULL: standard error */
+    char *pidfile;                     /* NULL: none */
+    char *audit_log;                   /* NULL: none */
+    char *audit_users;                 /* a list of users; NULL: none */
+    struct log *log;                   /* borrowed, set by main; NULL: standard error */
+    struct audit_file *audit;          /* borrowed, set by main; NULL: there is no audit log */
+    struct certificates *certificates; /* borrowed, set by main; NULL: this node has none */
+    struct account *account;           /* borrowed, set by node_start; NULL before */
+    char *file;                        /* absolute path of the configuration file; NULL: none */
+    unsigned n_rewrites;               /* counts CONFIG REWRITE */
+    char *more_errors;                 /* a line for each error after the first; NULL: none */
+    /* By option number: CONFIG SET changed this cluster-wide option only here, since the feature level was too low. */
+    bool unshared[CONFIG_OPTIONS_MAX];
+    /* By option number: true if config_inherit has set the option. That value holds until the option is given. */
+    bool inherited[CONFIG_OPTIONS_MAX];
     struct config_difference difference;   /* set by node/inherited/inherited.c */
     bool rewritten[CONFIG_OPTIONS_MAX];    /* by option number: it was given at the last CONFIG REWRITE */
     bool included[CONFIG_OPTIONS_MAX];     /* private: by option number: an included file has the option */
@@ -213,7 +213,7 @@ enum config_pipeline_order { PIPELINE_ORDER_CONNECTION, PIPELINE_ORDER_SLOT, PIP
 enum config_shard_balance { SHARD_BALANCE_MANUAL, SHARD_BALANCE_AUTO, SHARD_BALANCE_ELASTIC };
 #define SHARD_BALANCE_ELASTIC_LEVEL 12u /* older nodes can't read that value */
 
-/* The limit in force; 0: none. */
+/* Returns the memory limit in force, or 0 if there is none. */
 static inline uint64_t config_maxmemory(const struct config *config)
 {
     return config->maxmemory != 0 ? config->maxmemory : config->maxmemory_default + config->maxmemory_cold;
@@ -224,14 +224,14 @@ static inline uint64_t config_maxmemory_clients(const struct config *config)
     return config->maxmemory_clients != 0 ? config->maxmemory_clients : config->maxmemory_clients_safe;
 }
 
-/* The client port that this node advertises. */
+/* Returns the client port that this node advertises. */
 static inline unsigned config_client_port(const struct config *config)
 {
     return config->port != 0 ? config->port : config->tls_port;
 }
 
-/* Where cluster clients get -MOVED. Unless the option is given, it is open only while the cluster has several shards.
- * 0: the default would be above the highest port. */
+/* Returns the port at which cluster clients get -MOVED, or 0 if the default would be above the highest port. Unless the
+ * option is given, the port is open only while the cluster has several shards. */
 static inline unsigned config_redirect_port(const struct config *config)
 {
     const unsigned usual = config_client_port(config) + 2000;
@@ -272,17 +272,17 @@ enum config_change {
     CONFIG_CLUSTER, /* CONFIG SET changes it on all nodes at once: the value is part of the replicated dataset
                      * (node/cluster_options.h). What file and flags say is the first value of a new cluster */
     /* Settings that a node inherits unless its file or flags name them (node/inherited/inherited.h): */
-    CONFIG_INHERITED,          /* at once; CONFIG SET changes it on this node */
-    CONFIG_INHERITED_FIXED,    /* at once */
-    CONFIG_INHERITED_AT_START, /* when it starts */
-    CONFIG_INHERITED_PORT      /* when it starts, and only from its own shard */
+    CONFIG_INHERITED,          /* inherited at once; CONFIG SET changes it on this node */
+    CONFIG_INHERITED_FIXED,    /* inherited at once; CONFIG SET can't change it */
+    CONFIG_INHERITED_AT_START, /* inherited when the node starts */
+    CONFIG_INHERITED_PORT      /* inherited when the node starts, and only from its own shard */
 };
 
 struct config_option {
     const char *name;
     enum config_type type;
-    size_t offset;        /* of the field in struct config */
-    uint64_t min, max;    /* of a number or size; of a text: its length in bytes */
+    size_t offset;        /* the offset of the field in struct config */
+    uint64_t min, max;    /* the bounds of a number or size, or of a text's length in bytes */
     const char *fallback; /* the default, as text; "" for none */
     enum config_change change;
     const char *help; /* whole sentences, for --help and the reference */
@@ -312,22 +312,21 @@ static inline bool config_needs_level_11(const struct config_option *option)
            option->type == CONFIG_USER_LIMITS || option->offset == offsetof(struct config, search_dialect);
 }
 
-/* Option `i` of the table, NULL after the last. */
+/* Returns option `i` of the table, or NULL after the last. */
 const struct config_option *config_option_at(unsigned i);
-/* The option's index in the table. */
+/* Returns the option's index in the table. */
 unsigned config_option_number(const struct config_option *option);
-/* By its exact name, in lower case. NULL: there is none. */
+/* Returns the option with exactly this lower-case name, or NULL if there is none. */
 const struct config_option *config_option_find(const char *name);
 /* Like config_option_find for an argument of a command, in any letter case. */
 const struct config_option *config_option_named(struct iovec name);
 
-/* Sets all defaults. False: out of memory. Free with config_fini. */
+/* Sets all defaults. Returns false if memory runs out. Free with config_fini. */
 bool config_init(struct config *config);
 void config_fini(struct config *config);
-/* The field of an option of type CONFIG_TEXT. */
+/* Returns the field of an option of type CONFIG_TEXT. */
 char **config_text(struct config *config, const struct config_option *option);
-/* Parses and stores one value. False: nothing has changed, and `error` (CONFIG_ERROR_MAX bytes) says what is allowed.
- */
+/* Parses and stores a value. On failure, nothing changes, and `error` (CONFIG_ERROR_MAX bytes) says what is allowed. */
 bool config_set(struct config *config, const struct config_option *option, const char *value, char *error);
 /* Writes the value as it would stand in a file. Returns its length, at most capacity - 1. */
 size_t config_get(const struct config *config, const struct config_option *option, char *text, size_t capacity);
@@ -335,7 +334,7 @@ size_t config_get(const struct config *config, const struct config_option *optio
 void config_show(const struct config *config, const struct config_option *option, char *text, size_t capacity);
 /* Writes a size in the largest unit that divides it: "64mb". */
 void config_show_size(uint64_t bytes, char *text, size_t capacity);
-/* The choices that an option of this type allows, such as "all, leader". "": the type is no enumeration. */
+/* Returns the choices that an option of this type allows, such as "all, leader", or "" if it is no enumeration. */
 const char *config_choices(enum config_type type);
 /* True if the file or a flag gave this option. */
 bool config_is_given(const struct config *config, const struct config_option *option);
@@ -353,16 +352,16 @@ bool config_read_flags(struct config *config, int argc, char **argv, int first, 
  * been read. Errors are reported as by config_read_file. */
 bool config_finish(struct config *config, char *error);
 
-/* Gives an option the cluster's value, or with NULL its default, unless it is given. Call it after config_finish.
- * False: the value does not fit the other options, nothing has changed, and `error` says why. */
+/* Gives an option the cluster's value, or with NULL its default, unless it is given. Call it after config_finish. If
+ * the value does not fit the other options, changes nothing, sets `error` and returns false. */
 bool config_inherit(struct config *config, const struct config_option *option, const char *value, char *error);
 
-/* The part of config_finish about certificates: also for a change of these options. */
+/* Checks the options about certificates, as config_finish does. Call it also when these options change. */
 bool config_check_tls(const struct config *config, char *error);
 
 bool config_is_region(const char *name);
-/* The regions of the members, each once, in the order of the members' ids: so all nodes have the same first region,
- * however their member lines are ordered. Returns their number; borrowed. */
+/* Lists the members' regions (borrowed), each once, and returns their number. They are in the order of the members'
+ * ids, so that all nodes have the same first region, however their member lines are ordered. */
 unsigned config_regions(const struct config *config, const char *regions[REPLICA_SERVERS_MAX]);
 /* Parses "ID HOST:PORT[:PEERPORT] [REGION]". An IPv6 host stands in brackets. PEERPORT defaults to PORT + 10000. */
 bool config_parse_member(const char *text, struct config_member *member, char *error);
@@ -372,12 +371,12 @@ struct config_via {
     char host[120];
     unsigned port;
 };
-/* False: node `id` is reached at its own address. */
+/* Finds the address that `peer-via` gives for node `id`. Returns false if the node is reached at its own address. */
 bool config_find_via(const struct config *config, uint64_t id, struct config_via *via);
 /* True if the two use the same port on the same host, for clients or for nodes. */
 bool config_members_clash(const struct config_member *a, const struct config_member *b);
 #define CONFIG_TOKEN_BYTES 256u
-/* Copies the next token of a blank-separated list, and moves `*text` past it. False: there is none. */
+/* Copies the next token of a blank-separated list, and moves `*text` past it. Returns false if there is none. */
 bool config_next_token(const char **text, char word[CONFIG_TOKEN_BYTES]);
 /* Parses digits with an optional unit, as Redis does. */
 bool config_parse_size(const char *text, uint64_t *size);

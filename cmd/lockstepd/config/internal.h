@@ -11,21 +11,22 @@
 #define CONFIG_PEER_PORT_DISTANCE 10000u
 
 #define CONFIG_VALUE_BYTES_MAX 4096u
-#define CONFIG_NAME_BYTES 64u /* of an option, with the NUL */
+#define CONFIG_NAME_BYTES 64u /* the size of an option's name, with the NUL */
 
 /* A line of a configuration file, taken apart. */
 struct config_line {
-    char name[CONFIG_NAME_BYTES]; /* in lower case */
+    char name[CONFIG_NAME_BYTES]; /* the option's name, in lower case */
     const struct config_option *option;
-    char value[CONFIG_VALUE_BYTES_MAX]; /* without quotes and escapes */
+    char value[CONFIG_VALUE_BYTES_MAX]; /* the value, without quotes and escapes */
     const char *end;                    /* where the value ends in the line; a comment may follow */
 };
-/* The end of the line that begins at `at`: before LF, CR LF or CR, or `end`. `*next`: where the next line begins. */
+/* Returns the end of the line at `at`, before LF, CR LF or CR, or else `end`. Sets `*next` to the next line's start. */
 const char *config_line_end(const char *at, const char *end, const char **next);
-/* Reads the line from `at` to `end`. False: it has no option, or one that is not right; then `error` (CONFIG_ERROR_MAX
- * bytes) says why, and is "" for a line without an option. */
+/* Parses the line from `at` to `end`. Returns false if it has no valid option. Then `error` (CONFIG_ERROR_MAX bytes)
+ * says why, or is "" for a line without an option. */
 bool config_read_line(const char *at, const char *end, struct config_line *line, char *error);
-/* Finds the option for a name in any letter case, and writes that to `name` in lower case. NULL: `error` says why. */
+/* Finds the option for a name in any letter case, which it lowercases into `name`. On failure, returns NULL and sets
+ * `error`. */
 const struct config_option *config_read_name(const char *at, size_t len, char name[CONFIG_NAME_BYTES], char *error);
 /* Writes a value so that config_read_line reads the same one. */
 void config_write_value(FILE *out, const char *value);
@@ -40,8 +41,7 @@ struct config_tolerance {
     void (*skipped)(void *ctx, const char *name, const char *why);
     void *ctx;
 };
-/* As config_read_file, but only a file that can't be read is an error. Of an option given twice, the last line counts.
- */
+/* Like config_read_file, but only an unreadable file is an error. Of an option given twice, the last line counts. */
 bool config_read_tolerantly(struct config *config, const char *path, const struct config_tolerance *tolerance,
                             char *error);
 
@@ -59,13 +59,13 @@ struct config_advice {
     bool matters;        /* without the line, the node is less protected than the Redis was, or lacks commands */
     bool harmless;       /* no client or script can miss the option, whatever its value */
 };
-/* NULL: Redis has no option of this name. */
+/* Returns the advice on an option of Redis, or NULL if Redis has no option of this name. */
 const struct config_advice *config_advice_of_redis(const char *name);
-/* The same, but also NULL if the name is nearly that of an option of lockstepd. */
+/* Like config_advice_of_redis, but also returns NULL if the name is nearly that of an option of lockstepd. */
 const struct config_advice *config_advice_unless_mistyped(const char *name);
 /* True if the option peer-via is well-formed. */
 bool config_via_is_good(const struct config *config);
-/* Reads the digits at `*text` and moves behind them. False: there are none, or the number is above 2^64 - 1. */
+/* Reads the digits at `*text` and moves past them. Fails if there are none, or the number is above 2^64 - 1. */
 bool config_parse_digits(const char **text, uint64_t *number);
 
 /* config_set and config_get for CONFIG_DATABASES and CONFIG_DATABASE_LIMITS. The getters return as snprintf does. */

@@ -14,16 +14,16 @@ enum log_level { LOG_LEVEL_ERROR, LOG_LEVEL_WARNING, LOG_LEVEL_INFO, LOG_LEVEL_D
 
 struct log;
 
-/* Opens `path` for appending; NULL: standard error. Lines above `level` are dropped. Returns NULL, with errno set, if
- * the file can't be opened. */
+/* Opens `path` for appending, or standard error if `path` is NULL. Lines above `level` are dropped. Returns NULL, with
+ * errno set, if the file can't be opened. */
 struct log *log_new(const char *path, int level, uint64_t node_id);
 void log_free(struct log *log);
-/* Opens the path again, after a rotation. False: that failed, and the old file is still in use. */
+/* Opens the path again, after a rotation. On failure, the old file stays in use. */
 bool log_reopen(struct log *log);
 void log_set_level(struct log *log, int level);
 void log_set_node(struct log *log, uint64_t node_id);
-/* Writes one line. Control characters in `text` become spaces. `log` NULL: standard error, level info, node 0. If many
- * lines of one kind come, some are left out: log_limit.h. */
+/* Writes one line. Control characters in `text` become spaces. If `log` is NULL, uses standard error, level info and
+ * node 0. The rate limit (log_limit.h) may drop the line. */
 void log_write(struct log *log, int level, uint64_t term, const char *text);
 /* Like log_write, with a format and without a term. The text is truncated at LOG_LINE_MAX. */
 void log_printf(struct log *log, int level, const char *format, ...) __attribute__((format(printf, 3, 4)));

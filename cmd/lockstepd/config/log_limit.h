@@ -12,21 +12,21 @@
 #define LOG_LIMIT_KINDS 64u /* kinds tracked at a time; further ones count as one kind */
 #define LOG_LIMIT_TEXT_MAX 160u
 
-/* Starts as zeros. */
+/* Zero-initialize this struct. */
 struct log_limit {
     /* private */
     struct {
         uint64_t hash; /* hash of the line's first letters */
         uint64_t since_ms;
         unsigned lines, left_out;
-        char text[64]; /* of the first line that was left out */
+        char text[64]; /* the text of the first line that was dropped */
     } kinds[LOG_LIMIT_KINDS];
     unsigned n;
 };
 
 /* True if this line may be written. */
 bool log_limit_allows(struct log_limit *limit, const char *text, uint64_t now_ms);
-/* Get a line that reports the dropped lines of a kind whose period has ended. False: there is nothing to report. */
+/* Gets a line that reports the dropped lines of a kind whose period has ended. Returns false if there is none. */
 bool log_limit_summary(struct log_limit *limit, uint64_t now_ms, char text[LOG_LIMIT_TEXT_MAX]);
 
 #endif

@@ -8,9 +8,9 @@
 #define PASSWORD_HASH_BYTES 66u /* with a NUL */
 #define PASSWORD_BYTES_MAX 511u /* a longer one never matches, so that clients can't keep a node busy hashing */
 
-/* The hash of a password. What is a hash already stays as it is, and "" stays "": no password. */
+/* Hashes a password. A text that is already a hash is copied unchanged, and so is "", which means no password. */
 void password_hash(const char *password, char hash[PASSWORD_HASH_BYTES]);
-/* The hash of any password, also of an empty one or of one that looks like a hash. */
+/* Hashes any password, even an empty one or one that looks like a hash. */
 void password_hash_bytes(struct iovec password, char hash[PASSWORD_HASH_BYTES]);
 /* Compares in constant time. */
 bool password_hashes_equal(const char a[PASSWORD_HASH_BYTES], const char b[PASSWORD_HASH_BYTES]);

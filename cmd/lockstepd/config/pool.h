@@ -5,7 +5,7 @@
 
 #include "cmd/lockstepd/config/config.h"
 
-/* Call it before the other steps of config_finish. It makes the node a spare with its own address. */
+/* Makes a pool node a spare with its own address. Call it before the other steps of config_finish. */
 bool config_finish_pool(struct config *config, char *error);
 /* Parses "HOST[:PORT[:PEERPORT]] [REGION]", as in the options pool and pool-seeds. */
 bool config_parse_pool_address(const char *text, struct config_member *member);

@@ -9,7 +9,7 @@
 #define CONFIG_CHANGES_MAX 80u         /* options that CONFIG SET changes */
 #define CONFIG_CHANGED_BYTES_MAX 4096u /* no such option has a longer value, with its NUL */
 
-/* The values in force of all options that CONFIG SET changes. Too large for the stack. */
+/* The values in force of all options that CONFIG SET changes. The struct is too large for the stack. */
 struct config_changes {
     /* private */
     struct {
@@ -22,10 +22,10 @@ struct config_changes {
 };
 
 void config_changes_get(const struct config *config, struct config_changes *changes);
-/* Leave this option as it is in the file, whether the file has it or not. */
+/* Leaves this option as it is in the file, whether the file has it or not. */
 void config_changes_omit(struct config_changes *changes, const struct config_option *option);
-/* Gives malloc'd text, free(); NULL: out of memory. Values that are not in `text` yet go to the end, unless they are
- * the defaults or the cluster keeps them. */
+/* Gives the rewritten text (free), or NULL if memory runs out. Values that are not in `text` yet go to the end, unless
+ * they are the defaults or the cluster keeps them. */
 char *config_rewrite(const char *text, const struct config_changes *changes);
 
 #endif

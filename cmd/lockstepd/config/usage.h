@@ -20,7 +20,7 @@ struct exit_meaning {
     const char *meaning; /* whole sentences */
 };
 
-/* Row `i` of the table, NULL after the last. */
+/* Returns row `i` of the table of exit codes, or NULL after the last. */
 const struct exit_meaning *exit_meaning_at(unsigned i);
 
 void usage_print(void);

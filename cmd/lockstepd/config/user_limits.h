@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* What one user may use of each node. 0: no limit. */
+/* What one user may use of each node. A value of 0 means no limit. */
 struct user_limits {
     uint32_t connections;
     uint32_t requests; /* per second */
@@ -22,9 +22,9 @@ struct user_limits_entry {
     struct user_limits limits;
 };
 
-/* Reads the entry at `*text` of a valid value, and moves to the next one. False: there is none left. */
+/* Reads the entry at `*text` of a valid value, and moves to the next one. Returns false if there is none left. */
 bool user_limits_next(const char **text, struct user_limits_entry *entry);
-/* The limits of a user in a valid value. */
+/* Returns the limits of a user in a valid value. */
 struct user_limits user_limits_find(const char *text, const char *user);
 
 #endif

@@ -24,7 +24,7 @@
 #define STATE_DOWN_S 3u
 #define STATE_MERGE_LAG_MS 10000u
 
-/* "3.blue", or "3" if `shard` is "". */
+/* A node's name, such as "3.blue", or "3" if `shard` is "". */
 struct state_name {
     char text[22 + SHARD_NAME_MAX];
 };
@@ -34,22 +34,22 @@ struct state_node {
     uint64_t id;
     struct state_name name;
     char host[128];
-    unsigned port; /* for clients */
+    unsigned port; /* the port for clients */
     char region[CONFIG_REGION_MAX + 1];
     struct place place; /* all empty: not known */
     bool is_self;
-    bool is_up;                  /* this node has a link to it */
-    uint64_t silent_s;           /* for how long the link has been down */
-    enum lost_data lost_data;    /* this node or that one has come back without its data */
-    bool differs;                /* its data has diverged from the majority's */
-    bool has_metrics;            /* `figures` are at most a few seconds old */
-    uint64_t unreported_s;       /* for how long it has been up without sending metrics */
-    uint64_t weaker_s;           /* for how long it has lacked a protection that another node has */
-    uint64_t requests, failed;   /* in the last full 10 seconds */
-    char delaying_user[96];      /* user_label_of one that keeps others waiting there, cut off; "": none */
-    struct health_status health; /* overview_health */
-    struct link_report links[STATE_NODES_MAX]; /* in the order of facts.nodes */
-    const uint64_t *readings;                  /* of enum node_metric */
+    bool is_up;                                /* this node has a link to it */
+    uint64_t silent_s;                         /* for how long the link has been down */
+    enum lost_data lost_data;                  /* this node or that one has come back without its data */
+    bool differs;                              /* its data has diverged from the majority's */
+    bool has_metrics;                          /* `readings` are at most a few seconds old */
+    uint64_t unreported_s;                     /* for how long it has been up without sending metrics */
+    uint64_t weaker_s;                         /* for how long it has lacked a protection that another node has */
+    uint64_t requests, failed;                 /* in the last full 10 seconds */
+    char delaying_user[96];                    /* user_label_of a user who delays others there, truncated; "": none */
+    struct health_status health;               /* the result of overview_health */
+    struct link_report links[STATE_NODES_MAX]; /* in the order of cluster_state.nodes */
+    const uint64_t *readings;                  /* the node's metrics, indexed by enum node_metric */
     const struct time_series *history;         /* NULL in tests */
 };
 
@@ -65,23 +65,23 @@ struct state_group {
     bool survives_region;
     uint64_t leader;             /* 0: this node knows no leader */
     uint64_t leaderless_s;       /* for how long it has known none */
-    bool votes[STATE_NODES_MAX]; /* in the order of facts.nodes */
+    bool votes[STATE_NODES_MAX]; /* in the order of cluster_state.nodes */
     uint64_t term, keys;
     unsigned level;              /* the feature level in use */
     bool is_retired;             /* another group has taken its place */
-    uint64_t memory, memory_max; /* bytes; 0: no limit */
+    uint64_t memory, memory_max; /* the memory used and its limit, in bytes; a limit of 0 means none */
     bool evicts;                 /* the maxmemory policy evicts keys */
-    uint64_t protected_bytes;    /* of the databases outside evict-databases */
+    uint64_t protected_bytes;    /* the bytes in the databases outside evict-databases */
     struct store_database databases[STORE_DATABASES];
     bool is_copy;               /* another region's merge group: clients of this node never use it */
     bool is_disputed;           /* replicas have diverged, and no majority says which is right */
     bool is_recovering;         /* it was rebuilt, and has not reconciled its slots with the other shards */
     unsigned locked_slots;      /* slots locked by a cross-shard transaction */
     uint64_t locked_s;          /* for how long they have been locked */
-    const char *locked_by;      /* the shard that decides that */
-    struct state_repair repair; /* of this node's copy */
+    const char *locked_by;      /* the shard that decides the transaction */
+    struct state_repair repair; /* the repair of this node's copy */
     struct stall_info stall;
-    char stall_user[64]; /* user_label_of who has sent the fatal request, cut off; "": not known */
+    char stall_user[64]; /* user_label_of the fatal request's sender, truncated; "": unknown */
     struct ownership_faults owners;
     struct ledgers_report ledgers;
 };
@@ -108,7 +108,7 @@ struct known_repository;
 struct state_shard {
     const struct shard *listed;
     uint64_t silent_s[STATE_NODES_MAX];          /* for how long this node has had no link to each member */
-    const struct place *places[STATE_NODES_MAX]; /* of each member; NULL: not known */
+    const struct place *places[STATE_NODES_MAX]; /* the place of each member; NULL: unknown */
     /* Of the groups in which this node reaches no leader, the one in which the shard owns most slots. */
     const char *leaderless_group; /* NULL: there is none */
     unsigned slots;
@@ -122,13 +122,13 @@ enum launcher { LAUNCHER_UNKNOWN, LAUNCHER_SYSTEMD, LAUNCHER_DEV, LAUNCHER_KUBER
 
 struct cluster_state {
     enum launcher launcher;
-    bool speaks_tls;  /* at the port that `self` names */
+    bool speaks_tls;  /* the port that `self` names uses TLS */
     bool is_secured;  /* a new node needs certificates or a password */
     uint64_t next_id; /* lowest id that no node has ever had */
-    uint64_t now_s;   /* since 1970 */
+    uint64_t now_s;   /* the current time since 1970 */
     const char *cluster;
-    uint64_t id;                    /* of this node */
-    char shard[SHARD_NAME_MAX + 1]; /* of this node, `nodes` and `groups`; "": it is in no list of shards */
+    uint64_t id;                    /* this node's id */
+    char shard[SHARD_NAME_MAX + 1]; /* the shard of `nodes` and `groups`; "": it is in no list of shards */
     struct state_node nodes[STATE_NODES_MAX];
     unsigned n_nodes; /* 0: this node waits to be added to a cluster */
     struct state_group groups[STATE_GROUPS_MAX];
@@ -137,24 +137,24 @@ struct cluster_state {
     uint64_t maxmemory, maxmemory_safe; /* the option, and each group's part of the limit if that were 0 */
     bool evicts_all_keys;               /* the policy is allkeys-* */
     struct config_difference difference;
-    const char *dormant_option;    /* cluster_options_dormant */
-    char unknown_user[64];         /* user_label_of the first one in per-user-limits, cut off; "": none */
+    const char *dormant_option;    /* the result of cluster_options_dormant */
+    char unknown_user[64];         /* user_label_of the first unknown user in per-user-limits, truncated; "": none */
     const struct state_node *self; /* NULL: this node is no member */
     bool is_removed;               /* this node was removed from the cluster */
-    uint64_t refused_by;           /* members refuse this node */
+    uint64_t refused_by;           /* the number of members that refuse this node */
     char refused_why[192];
     bool has_met_other_history;   /* members refuse this node because it has another history id */
-    bool awaits_init, is_claimed; /* it is empty, and waits for `lockstep init`, or yields to a cluster that knows it */
+    bool awaits_init, is_claimed; /* this empty node awaits `lockstep init`, or yields to a cluster that knows it */
     char founding_why[BOOTSTRAP_TEXT_BYTES];
-    bool is_unconfirmed;                             /* node/shards/confirmation.h */
-    bool is_outdated;                                /* node/shards/rollback.h */
-    unsigned protection_of_shard, protection_of_any; /* enum protection: what any node of this shard, or of any, has */
+    bool is_unconfirmed; /* the shard's confirmation is overdue (node/shards/confirmation.h) */
+    bool is_outdated;    /* the shard was started from old data (node/shards/rollback.h) */
+    unsigned protection_of_shard, protection_of_any; /* the protections of any node of this shard, and of any shard */
     uint64_t poll_round_s;                           /* the reports of other shards may be this old */
-    bool has_shards;                                 /* shards_are_known_to_exist; `shard` may be "" */
-    bool is_outside;                                 /* this node's shard is not part of the cluster */
-    struct state_shard shards[STORE_SHARDS_MAX];     /* the others */
+    bool has_shards;                             /* the result of shards_are_known_to_exist; `shard` may still be "" */
+    bool is_outside;                             /* this node's shard is not part of the cluster */
+    struct state_shard shards[STORE_SHARDS_MAX]; /* the other shards */
     unsigned n_shards;
-    struct config_member spares[REPLACEMENT_SPARES_MAX]; /* without ids */
+    struct config_member spares[REPLACEMENT_SPARES_MAX]; /* the spares, which have no ids */
     unsigned n_spares;
     struct refused_spare refused_spares[REPLACEMENT_SPARES_MAX];
     unsigned n_refused_spares;
@@ -165,25 +165,25 @@ struct cluster_state {
     uint64_t restore_point_s;                  /* the newest restore point, since 1970; 0: not known */
     const struct job_table *jobs;              /* NULL: there are none */
     const struct known_repository *repository; /* has the newest restore point; NULL: unknown, or a secondary shard */
-    uint64_t restore_point_age_ms_max;         /* 0: no limit */
+    uint64_t restore_point_age_ms_max;         /* the age at which a restore point is overdue; 0: no limit */
     uint64_t rehearsal_s;                      /* the last successful rehearsal, since 1970; 0: not known */
     uint64_t rehearsal_deadline_ms;            /* as in node/backups/repositories.h */
 };
 
 struct sessions;
-/* `facts` borrows from `sessions` until the next loop event. */
+/* Fills in `facts`, which borrows from `sessions` until the next loop event. */
 void cluster_state_measure(struct cluster_state *facts, struct sessions *sessions);
-/* Member `i` of another shard, without metrics. */
+/* Returns member `i` of another shard, without metrics. */
 struct state_node cluster_state_member(const struct state_shard *shard, unsigned i);
-/* The nodes of all shards that have not answered for STATE_DOWN_S. */
+/* Counts the nodes of all shards that have not answered for STATE_DOWN_S. */
 unsigned cluster_state_count_down(const struct cluster_state *facts);
-/* The other shards without a recent report. */
+/* Counts the other shards without a recent report. */
 unsigned cluster_state_count_unchecked(const struct cluster_state *facts);
 
 /* Feature levels of a shard. */
 struct state_levels {
-    unsigned used;  /* the lowest of its groups */
-    unsigned known; /* the highest that all of its nodes understand; 0: a node has not said */
+    unsigned used;  /* the lowest level that any of its groups uses */
+    unsigned known; /* the highest level that all its nodes understand; 0: a node has not reported it */
 };
 struct state_levels cluster_state_levels(const struct cluster_state *facts);
 

@@ -8,13 +8,14 @@
 struct console;
 struct sessions;
 
-/* `sessions` is borrowed until console_free. `https` says whether the port uses TLS. NULL: out of memory. */
+/* Creates the console, which borrows `sessions` until console_free. `https` says whether the port uses TLS. Returns
+ * NULL if memory runs out. */
 struct console *console_new(struct sessions *sessions, bool https);
 void console_free(struct console *console); /* NULL is fine */
 
 /* Paths that take POST, for http_config. */
 extern const char *const console_posts[];
-/* Answers a request. False: the path does not belong to the console. */
+/* Answers a request. Returns false if the path does not belong to the console. */
 bool console_answer(struct console *console, const struct http_request *request, struct http_answer *answer);
 
 #endif

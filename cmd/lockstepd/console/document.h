@@ -12,23 +12,23 @@ struct sessions;
 /* What the reader may see beside the state of the cluster. */
 struct document_permissions {
     const char *user;   /* the logged-in user; NULL: no login is required */
-    bool slow_commands; /* SLOWLOG GET */
-    bool hot_keys;      /* HOTKEYS GET */
-    bool key_names;     /* in warnings */
+    bool slow_commands; /* the user may run SLOWLOG GET */
+    bool hot_keys;      /* the user may run HOTKEYS GET */
+    bool key_names;     /* the user may see key names in warnings */
 };
 /* True if the user may see key names in warnings, which requires permission to read all keys. */
 bool document_names_keys(const struct acl_user *user);
 
-/* The whole document. `out` has failed if memory is exhausted. */
+/* Writes the whole document. If memory runs out, `out` is marked as failed. */
 void document_write(struct resp_buffer *out, struct sessions *sessions, const struct document_permissions *permissions);
-/* A health_poll_report_cb. */
+/* Appends the health report of this node's shard. This is a health_poll_report_cb. */
 void document_write_report(void *sessions, struct resp_buffer *out, bool with_view);
 
 struct findings {
     struct cluster_state facts;
     struct warnings warnings;
 };
-/* Runs cluster_state_measure and warnings_find. The caller frees the result with free(). NULL: out of memory. */
+/* Runs cluster_state_measure and warnings_find. Gives the result (free), or NULL if memory runs out. */
 struct findings *findings_measure(struct sessions *sessions);
 /* Writes the warnings as a JSON array. Unless `key_names` is set, first removes key names from `warnings`. */
 void document_write_warnings(struct resp_buffer *out, struct warnings *warnings, bool key_names);

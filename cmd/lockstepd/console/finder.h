@@ -38,7 +38,7 @@ static inline unsigned percent(uint64_t part, uint64_t whole)
     return whole > 0 && part != NODE_METRIC_UNKNOWN ? (unsigned)((double)part * 100 / (double)whole) : 0;
 }
 
-/* Where to write one more warning. If the list is full, a critical warning replaces one that is not. */
+/* Returns the place for one more warning. If the list is full, a critical warning replaces a non-critical one. */
 static inline struct warning *next_warning(struct finder *f, enum warning_severity severity)
 {
     struct warnings *w = f->found;
@@ -91,7 +91,7 @@ static inline void explain(struct warning *w, const char *format, ...)
     WRITE(w->text, format);
 }
 
-/* `host` NULL: the command can be typed anywhere. `command` NULL: there is none. */
+/* Adds a step to a warning. `host` is NULL if the command can be typed anywhere, and `command` if there is none. */
 static inline void step(struct warning *w, const char *text, const char *host, const char *command, ...) FORMAT(4);
 static inline void step(struct warning *w, const char *text, const char *host, const char *command, ...)
 {
@@ -134,7 +134,7 @@ static inline struct flags_for flags_for(const struct cluster_state *facts, cons
     return flags;
 }
 
-/* A step whose command only works under systemd. Otherwise the text stands alone. */
+/* Adds a step whose command only works under systemd. Otherwise the text stands alone. */
 static inline void service_step(const struct finder *f, struct warning *w, const char *text, const char *host,
                                 const char *command)
 {
@@ -180,7 +180,7 @@ static inline struct of_group of_group(const struct cluster_state *facts, const 
     return of;
 }
 
-/* With shards, a warning is also read at other nodes than the one that has found it. */
+/* This node's name in a warning. With shards it is "Node 3.blue", since the warning is also read at other nodes. */
 struct this_node {
     char text[sizeof(struct state_name) + 8];
 };
@@ -215,7 +215,7 @@ static inline struct span span_of(uint64_t s)
     return span;
 }
 
-/* `lockstep recover` must not be advised then: its cluster would lack the keys of the other shards. */
+/* True if there are shards. `lockstep recover` must not be advised then: the other shards' keys would be lost. */
 static inline bool is_sharded(const struct cluster_state *facts)
 {
     return facts->has_shards || facts->shard[0] != '\0';
@@ -240,15 +240,15 @@ void finder_check_domains(struct finder *f, const struct state_group *group);
 void finder_check_health(struct finder *f, const struct state_node *node);
 void finder_check_indexes(struct finder *f, const struct state_node *node, uint64_t troubles);
 void finder_check_memory(struct finder *f, const struct state_group *group);
-/* Call it after finder_check_memory. */
+/* Call this function after finder_check_memory. */
 void finder_check_refusals(struct finder *f);
 /* Adds the step that raises maxmemory safely, as an alternative to the steps before. */
 void finder_raise_maxmemory(const struct finder *f, struct warning *w);
 void finder_check_repair(struct finder *f, const struct state_group *group);
 void finder_check_stall(struct finder *f, const struct state_group *group);
-/* `node` must have recent metrics. */
+/* Checks a node for damaged files. `node` must have recent metrics. */
 void finder_check_damage(struct finder *f, const struct state_node *node);
-/* The same. `troubles` has bits of enum trouble. */
+/* `node` must have recent metrics here, too. `troubles` has bits of enum trouble. */
 void finder_check_unfinished(struct finder *f, const struct state_node *node, uint64_t troubles);
 void finder_check_invariants(struct finder *f);
 void finder_check_exposure(struct finder *f);
@@ -256,7 +256,7 @@ void finder_check_backups(struct finder *f);
 void finder_check_jobs(struct finder *f);
 void finder_check_users(struct finder *f);
 void finder_check_shards(struct finder *f);
-/* Call it after finder_check_shards. */
+/* Call this function after finder_check_shards. */
 void finder_check_levels(struct finder *f);
 
 #endif

@@ -12,23 +12,24 @@
 #include "cmd/lockstepd/console/health_report.h"
 
 #define HEALTH_POLL_SHARDS_PER_S 2u
-#define HEALTH_POLL_VIEWS_PER_S 16u /* instead, while somebody uses the console */
+#define HEALTH_POLL_VIEWS_PER_S 16u /* the polling rate while somebody uses the console */
 
 struct health_poll;
 
 /* Appends the report of this node's shard. */
 typedef void health_poll_report_cb(void *ctx, struct resp_buffer *out, bool with_view);
 
-/* `shards` is that of the first group, and frees the result. `loop` gives the time. NULL: out of memory. */
+/* Attaches the poller to the first group's `shards`, which frees it. `loop` gives the time. Returns NULL if memory runs
+ * out. */
 struct health_poll *health_poll_attach(struct shards *shards, const uv_loop_t *loop, health_poll_report_cb *report,
                                        void *ctx);
-/* Call it every second. */
+/* Sends the polls that are due. Call it every second. */
 void health_poll_tick(struct health_poll *poll);
 /* Call when the console is used: the polls of the next half minute also ask for the shards' views. */
 void health_poll_want_views(struct health_poll *poll);
-/* How long it takes to poll all other shards. */
+/* Returns how long it takes to poll all other shards. */
 uint64_t health_poll_round_s(const struct health_poll *poll);
-/* `shard` borrows until the next loop event. False: there is no other shard with this number. */
+/* Fills in `shard`, which borrows until the next loop event. Returns false if no other shard has this number. */
 bool health_poll_get(const struct health_poll *poll, unsigned number, struct state_shard *shard);
 
 #endif

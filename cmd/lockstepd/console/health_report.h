@@ -12,21 +12,21 @@
 
 struct health_report {
     unsigned counts[WARNING_SEVERITIES];
-    bool is_checked; /* see warnings.is_checked */
+    bool is_checked; /* as in struct warnings */
     struct state_levels levels;
-    unsigned protection;      /* facts.protection_of_shard; 0 from versions before 0.5.0 */
+    unsigned protection;      /* cluster_state.protection_of_shard; 0 from versions before 0.5.0 */
     uint64_t restore_point_s; /* as in cluster_state.h; 0 from versions before 0.5.0 */
     uint64_t rehearsal_s;     /* rounded down to a minute; 0 from versions before 0.6.0 */
-    struct iovec warnings;    /* for health_report_next */
+    struct iovec warnings;    /* the encoded warnings, which health_report_next reads */
     struct iovec view;        /* groups, nodes and events, as a JSON object; may be empty */
 };
 
 /* Appends a report without a view. The caller may append one. */
 void health_report_write(struct resp_buffer *out, const struct warnings *warnings, struct state_levels levels,
                          unsigned protection, uint64_t restore_point_s, uint64_t rehearsal_s);
-/* The report borrows the bytes. False: they are malformed. */
+/* Parses a report, which borrows the bytes. Returns false if they are malformed. */
 bool health_report_read(struct health_report *report, struct iovec bytes);
-/* Takes the first warning off `rest`. Its `shard` is empty. False: there is none. */
+/* Takes the first warning off `rest`. Its `shard` is empty. Returns false if there is none. */
 bool health_report_next(struct iovec *rest, struct warning *warning);
 /* True if the report has a warning with this code about this node (0: about no node). `report` may be NULL. */
 bool health_report_has(const struct health_report *report, const char *code, uint64_t node);

@@ -15,14 +15,14 @@ struct login {
     uint64_t until_ms;
 };
 
-/* All zero: nobody has logged in. */
+/* A zeroed struct has no logins. */
 struct logins {
     struct login at[LOGINS_MAX];
 };
 
-/* Returns the new token, valid until the next call. NULL: the system has no random numbers. */
+/* Adds a login. Returns its token, which is valid until the next call, or NULL if the system has no random numbers. */
 const char *logins_add(struct logins *logins, const struct acl_user *user, struct iovec password, uint64_t now_ms);
-/* The user of a token; NULL: the browser has to log in. `token` need not end with a NUL. */
+/* Returns the user of a token, or NULL if the browser has to log in. `token` need not end with a NUL. */
 const struct acl_user *logins_find(struct logins *logins, struct acl_users *users, struct iovec token, uint64_t now_ms);
 void logins_remove(struct logins *logins, struct iovec token);
 

@@ -37,7 +37,7 @@ enum overview_event_kind {
     EVENT_SHARD_DOWN,
     EVENT_SHARD_UP,
     EVENT_REPLACING,
-    EVENT_REPLACED, /* `node` by `to` */
+    EVENT_REPLACED, /* `node` was replaced by `to` */
     EVENT_REPLACEMENT_CANCELLED
 };
 
@@ -45,11 +45,11 @@ struct overview_event {
     enum overview_event_kind kind;
     uint64_t time_s;                /* since 1970 */
     uint64_t node;                  /* 0: none */
-    unsigned group;                 /* of EVENT_LEADER and EVENT_LEADERLESS */
+    unsigned group;                 /* the group of EVENT_LEADER and EVENT_LEADERLESS */
     uint64_t took_ms;               /* how long the node was away, or the group without a leader */
     uint64_t to;                    /* EVENT_HANDOVER: the node to which `node` transferred leadership */
     uint64_t cause;                 /* EVENT_HANDOVER: enum replica_handover_cause */
-    char shard[SHARD_NAME_MAX + 1]; /* of EVENT_SHARD_DOWN and EVENT_SHARD_UP */
+    char shard[SHARD_NAME_MAX + 1]; /* the shard of EVENT_SHARD_DOWN and EVENT_SHARD_UP */
 };
 
 struct overview {
@@ -62,36 +62,36 @@ struct overview {
         uint64_t leaderless_ms; /* since when no leader is known; 0: one is */
         struct ownership ownership;
     } groups[CONFIG_GROUPS_MAX];
-    struct health_poll *poll; /* of the other shards; set by wiring.c */
+    struct health_poll *poll; /* polls the other shards; set by wiring.c */
     uint64_t backup_s;        /* when a client has last fetched a whole snapshot, in seconds since 1970; 0: not known */
     unsigned protection_of_shard, protection_of_any; /* as in cluster_state.h */
     /* private */
     uint64_t seconds, disk_total, cpu_us, cpu_ms, failures;
     unsigned refusals[10];          /* error_counts.refusals of each of the last seconds */
-    uint64_t lookups, cold_lookups; /* of tiering, at the last measurement */
+    uint64_t lookups, cold_lookups; /* the counters of tiering at the last measurement */
     struct overview_snapshots {
         uint64_t taken, failed;
         bool fail;
     } snapshots[CONFIG_GROUPS_MAX];
-    struct replacement replacement; /* at the last tick */
-    unsigned protection_of_others;  /* of the other shards */
+    struct replacement replacement; /* the state of the replacement at the last tick */
+    unsigned protection_of_others;  /* the protections that the other shards report */
     bool has_caught_up, was_inside;
     bool is_shard_down[STORE_SHARDS_MAX];
 };
 
-/* Call it every second. */
+/* Measures this node, and sends its metrics. Call it every second. */
 void overview_tick(struct sessions *sessions);
-/* Handles a frame of NODE_METRICS_CHANNEL from a member. False: it is malformed. */
+/* Handles a frame of NODE_METRICS_CHANNEL from a member. Returns false if it is malformed. */
 bool overview_receive(struct sessions *sessions, uint64_t id, const void *frame, size_t len);
 /* Records that a client has fetched a whole snapshot. The shard remembers the time while any of its nodes runs. */
 void overview_note_backup(struct overview *overview);
-/* NULL: nothing is known of this node. */
+/* Returns the entry of this node id, or NULL if nothing is known of the node. */
 struct overview_node *overview_find(struct overview *overview, uint64_t id);
-/* The worst health that a member has in any group. HEALTH_UNKNOWN while it loads its data. */
+/* Returns the worst health that a member has in any group, or HEALTH_UNKNOWN while it loads its data. */
 struct health_status overview_health(struct sessions *sessions, uint64_t id);
 /* True if this member has just reported, has not failed, and has disk space. */
 bool overview_can_commit(struct sessions *sessions, uint64_t id);
-/* Event `i`, from the newest on; i < n_events. */
+/* Returns event `i`, counted from the newest. `i` must be below n_events. */
 const struct overview_event *overview_event_at(const struct overview *overview, unsigned i);
 
 #endif

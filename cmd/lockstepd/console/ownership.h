@@ -15,7 +15,7 @@ struct ownership_faults {
     unsigned shared;  /* slots that it has, and that were given to another shard */
 };
 
-/* Begins as zeros. */
+/* Zero-initialize this struct. */
 struct ownership {
     /* public, read only */
     struct ownership_faults faults;
@@ -24,7 +24,7 @@ struct ownership {
     uint64_t epoch, seen_us;
 };
 
-/* Call it every second, with the object of the group. */
+/* Updates the faults of the group that `shards` belongs to. Call it every second. */
 void ownership_check(struct ownership *ownership, const struct shards *shards);
 
 #endif

@@ -18,11 +18,11 @@ extern const char *const warning_severities[WARNING_SEVERITIES];
 /* The warnings that have a metric of their own. */
 struct warning_kind {
     const char *code;
-    bool is_violation; /* of an invariant: `lockstep status` fails */
+    bool is_violation; /* an invariant is violated, so `lockstep status` fails */
 };
 #define WARNING_KINDS 28u
 extern const struct warning_kind warning_kinds[WARNING_KINDS];
-/* NULL: the code is not in warning_kinds. */
+/* Returns the row of warning_kinds with this code, or NULL if there is none. */
 const struct warning_kind *warning_kind_find(const char *code);
 
 /* One thing to do. */
@@ -44,12 +44,12 @@ struct warning {
     unsigned n_steps;
 };
 
-/* The most urgent first. */
+/* A list of warnings, with the most urgent first. */
 struct warnings {
     struct warning at[WARNINGS_MAX];
     unsigned n;
     unsigned counts[WARNING_SEVERITIES]; /* including the warnings that did not fit into `at` */
-    unsigned kind_counts[WARNING_KINDS]; /* the same, in the order of warning_kinds */
+    unsigned kind_counts[WARNING_KINDS]; /* the counts by kind, in the order of warning_kinds */
     bool is_checked; /* every group has a leader, and every node has loaded its data and reported lately */
 };
 
@@ -59,7 +59,8 @@ void warnings_find(const struct cluster_state *facts, struct warnings *warnings)
 void warnings_find_in_shard(const struct cluster_state *facts, struct warnings *warnings);
 /* Removes key names from the warnings. It recognizes them by their codes, so it covers those of other shards, too. */
 void warnings_hide_keys(struct warnings *warnings);
-/* "fail": clients get errors. "degraded": something else is wrong. "unknown": not all was checked. Otherwise "ok". */
+/* Returns "fail" if clients get errors, "degraded" if something else is wrong, "unknown" if not everything was checked,
+ * and otherwise "ok". */
 const char *warnings_health(const struct warnings *warnings);
 
 #endif

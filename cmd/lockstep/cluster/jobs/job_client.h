@@ -9,7 +9,7 @@
 
 struct job_client {
     /* public */
-    struct seeds seeds; /* of a job in one shard: of that shard */
+    struct seeds seeds; /* for a job in one shard, these are nodes of that shard */
     unsigned wait_s;    /* how long to go on without progress */
     bool is_dry;        /* run only the first phase, which must change nothing, and in this process */
     struct job job;     /* the request, `without` and the timeout; later its state, and why a function has failed */
@@ -18,7 +18,7 @@ struct job_client {
     struct {
         uint64_t number;
         char name[NODE_SHARD_BYTES];
-    } shards[STORE_SHARDS_MAX]; /* of a job in all shards, if the cluster has any */
+    } shards[STORE_SHARDS_MAX]; /* the shards of a job that spans them all, if the cluster has any */
     unsigned n_shards;
     bool is_own; /* this process has made the job, and withdraws it if it has not begun in time */
     /* private */
@@ -28,16 +28,16 @@ struct job_client {
 
 /* Reads the node of --without, unless it is NULL. A plain id is in the shard of the seeds. Returns an exit code. */
 int job_client_exclude_node(struct job_client *client, const char *command, const char *node);
-/* Calls job_client_init, job_client_submit and job_client_follow. True: the job is done. */
+/* Calls job_client_init, job_client_submit and job_client_follow. Returns true if the job is done. */
 bool job_client_run(struct job_client *client);
 /* Generates the job's random token. */
 bool job_client_init(struct job_client *client);
-/* True: the cluster has the job, or it is done. */
+/* Submits the job. Returns true if the cluster has the job, or the job is already done. */
 bool job_client_submit(struct job_client *client);
-/* Follows a submitted job to its end. False: the job has failed, a node refused an action, or there is no progress. */
+/* Follows a submitted job to its end. Returns false if the job fails or stalls, or a node refuses an action. */
 bool job_client_follow(struct job_client *client);
 
-/* Names `shards[i]` on standard output, if there is one. */
+/* Prints the name of `shards[i]` as a heading on standard output, if there is such a shard. */
 void job_client_print_heading(const struct job_client *client, unsigned i);
 /* True if the cluster still runs the job. */
 bool job_client_is_running(const struct job_client *client);

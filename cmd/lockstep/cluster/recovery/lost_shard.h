@@ -14,14 +14,14 @@ struct listed_shard {
     uint64_t since;
     int is_draining;
 };
-/* `members` may be NULL, and starts as zeros. False: the row is empty or malformed. */
+/* Parses a row. Returns false if it is empty or malformed. `members` must be zeroed, or NULL. */
 bool listed_shard_parse(struct iovec row, struct listed_shard *shard, struct new_cluster *members);
 
-/* Starts as zeros. */
+/* Zero-initialize this struct. */
 struct lost_shard {
     unsigned number;
     struct listed_shard row, first;
-    struct new_cluster members; /* only its nodes */
+    struct new_cluster members; /* only the `nodes` of this struct are used */
     char *list;                 /* the text of the newest list */
     struct together together;
     struct address witness;    /* a node that has the newest list */
@@ -32,9 +32,9 @@ struct lost_shard {
     char error[POINT_ERROR_MAX];
 };
 
-/* These return false with `error` set. Call lost_shard_fini in any case. */
+/* The next three functions set `error` if they fail. Call lost_shard_fini in any case. */
 bool lost_shard_find(struct lost_shard *lost, const struct seeds *seeds, const char *name);
-/* Asks the first shard to replace the lost shard's row with this one. The lost shard is not the first. */
+/* Asks the first shard to replace the lost shard's row with this one. The lost shard must not be the first. */
 bool lost_shard_replace(struct lost_shard *lost, const char *row, uint32_t wait_s);
 /* Gives a store of this group the prefixes that the living shards have. */
 bool lost_shard_copy_prefixes(struct lost_shard *lost, const char *group, struct store *store);

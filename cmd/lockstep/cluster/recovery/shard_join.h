@@ -5,7 +5,7 @@
 
 #include "cmd/lockstep/cluster/recovery/shard_recover.h"
 
-/* Returns the exit code. */
+/* Runs the command, and returns the exit code. */
 int shard_join(struct shard_recover_options *options);
 
 #endif

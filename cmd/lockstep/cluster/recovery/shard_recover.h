@@ -16,7 +16,7 @@ struct shard_recover_options {
     bool empty, dry_run, yes, json;
 };
 
-/* Returns the exit code. */
+/* Runs the command, and returns the exit code. */
 int shard_recover(struct shard_recover_options *options);
 
 #endif

@@ -26,7 +26,7 @@ struct merge_check {
 bool merge_check_is_comparable(struct merge_check *check);
 /* Tries for `wait_ms` to find a moment at which the regions have converged. `view` gives the groups and the nodes. */
 void merge_check_run(struct merge_check *check, const struct cluster_view *view, unsigned timeout_ms, uint64_t wait_ms);
-/* EXIT_OK: equal. EXIT_FAILED: different. EXIT_PARTLY: not compared. */
+/* Returns EXIT_OK if the groups are equal, EXIT_FAILED if they differ, and EXIT_PARTLY if they were not compared. */
 int merge_check_code(const struct merge_check *check);
 void merge_check_print(const struct merge_check *check);
 json_t *merge_check_json(const struct merge_check *check);

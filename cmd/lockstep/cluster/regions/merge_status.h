@@ -4,11 +4,11 @@
 
 #include "cmd/topology/report/regions.h"
 
-/* Prints nothing if the cluster has no merge groups. */
+/* Prints the status of the merge groups, if the cluster has any. */
 void merge_status_print(const struct regions *regions);
 /* Gives the member `merge` of the group's object. */
 json_t *merge_status_json(const struct node_merge *merge);
-/* Regions that lag, clocks that are apart, and frozen shares: the most urgent of them, or "". */
+/* Writes the most urgent warning about lagging regions, clock skew or frozen shares, or "" if there is none. */
 void merge_status_warn(const struct node_merge *merge, char text[REGION_WARNING_MAX]);
 
 #endif

@@ -14,7 +14,7 @@ struct recover_options {
 
 /* Recovers the shard of the seeds. If that has nothing to recover, the job has no lost groups afterwards. */
 int recover_begin(struct recover_options *options);
-/* The two halves of recover_begin. The first changes nothing. */
+/* recover_begin calls these two functions in turn. The first changes nothing. */
 int recover_choose(struct recover_options *options);
 int recover_submit(struct job_client *client);
 bool recover_has_work(const struct job *job);

@@ -6,11 +6,11 @@
 
 struct naming_options {
     const struct seeds *seeds;
-    unsigned timeout_ms, wait_s; /* tries for so long without progress */
+    unsigned timeout_ms, wait_s; /* `wait_s` is how long to keep trying without progress */
     const char *region;
 };
 
-/* Returns the exit code. */
+/* Runs the command, and returns the exit code. */
 int region_name(const struct naming_options *options);
 
 #endif

@@ -7,7 +7,7 @@
 #include "cmd/lockstep/cluster/view/view.h"
 #include "cmd/topology/planners/planner.h"
 
-/* Asks all nodes again. `view` and `regions` hold the last answers, or are zero. False: `text` says why. */
+/* Polls all nodes. `view` and `regions` must hold the last answers, or zeros. On failure, `text` says why. */
 bool steps_refresh(const struct seeds *seeds, unsigned timeout_ms, struct cluster_view *view, struct regions *regions,
                    char text[LEADER_REPLY_MAX]);
 

@@ -8,12 +8,12 @@
 struct thaw_options {
     const struct seeds *seeds;
     unsigned timeout_ms, wait_s;
-    const char *whose; /* a region, an origin, or "all". NULL: only list them */
-    const char *to;    /* a region; NULL: they are written off */
+    const char *whose; /* whose shares to thaw: a region, an origin, or "all". NULL: only list the shares */
+    const char *to;    /* the region that gets the shares; NULL: they are written off */
     bool yes;          /* the operator has confirmed it */
     bool json;         /* print the shares that remain frozen as JSON */
 };
-/* Returns the exit code. */
+/* Runs the command, and returns the exit code. */
 int region_thaw(const struct thaw_options *options);
 
 #endif

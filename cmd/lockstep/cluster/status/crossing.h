@@ -1,5 +1,5 @@
 /* The part of `lockstep status` about requests across shards. The nodes themselves report it, because slots stay locked
- * just when the first shard can't answer. */
+ * precisely when the first shard can't answer. */
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_STATUS_CROSSING_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_STATUS_CROSSING_H
 

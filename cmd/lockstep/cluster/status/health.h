@@ -10,8 +10,8 @@ json_t *health_problems(const struct cluster_status *cluster_status);
 
 /* Feature levels, as the nodes that are up report them. */
 struct levels {
-    uint64_t used;         /* the lowest of any group */
-    uint64_t known_by_all; /* 0 if a node is down */
+    uint64_t used;         /* the lowest level that any group uses */
+    uint64_t known_by_all; /* the highest level that all nodes know; 0 if a node is down */
     uint64_t known_by_any;
 };
 struct levels health_levels(const struct cluster_status *cluster_status);
@@ -19,7 +19,7 @@ struct levels health_levels(const struct cluster_status *cluster_status);
 /* The newest restore point, and the last good rehearsal of a restore, that any node knows. */
 struct backup_times {
     struct aged {
-        uint64_t time_s, age_s; /* time 0: none is known */
+        uint64_t time_s, age_s; /* `time_s` is 0 if none is known */
     } point, rehearsal;
 };
 struct backup_times health_backup_times(const struct cluster_status *cluster_status);

@@ -6,7 +6,7 @@
 
 /* True if the node's host has several nodes, and none of them answers. */
 bool hosts_is_down(const struct cluster_status *cluster_status, const struct cluster_node *node);
-/* Appends one sentence for each such host. */
+/* Appends one sentence for each host that hosts_is_down reports. */
 void hosts_add_problems(const struct cluster_status *cluster_status, json_t *problems);
 /* Appends a warning for each host whose nodes may together take more memory than it has. */
 void hosts_add_warnings(const struct cluster_status *cluster_status, json_t *warnings);

@@ -7,7 +7,7 @@
 /* Gives a sample (json_decref). */
 json_t *cluster_load_sample(const struct cluster_status *cluster_status, unsigned timeout_ms);
 /* Gives the object that `lockstep top --json` prints (json_decref). `now` is the sample of `cluster_status`; `before`
- * may be NULL. The nodes are sorted by their field `order`, the highest first; "": they keep their order. */
+ * may be NULL. The nodes are sorted by their field `order`, the highest first, or unsorted if `order` is "". */
 json_t *cluster_load_compare(const struct cluster_status *cluster_status, const json_t *before, const json_t *now,
                              const char *order);
 

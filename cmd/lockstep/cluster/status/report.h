@@ -6,8 +6,8 @@
 
 struct status_report {
     const struct cluster_status *cluster_status;
-    json_t *problems; /* health.h, twins.h, and the warnings that are violations; NULL: out of memory */
-    json_t *warnings; /* warnings.h */
+    json_t *problems; /* from health.h, twins.h and the warnings that are violations; NULL: out of memory */
+    json_t *warnings; /* the result of warnings_fetch */
     bool has_twin;    /* a second cluster exists (twins.h), or memory ran out during the check */
 };
 

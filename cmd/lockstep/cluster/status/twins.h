@@ -6,7 +6,7 @@
 #include "cmd/lockstep/cluster/view/cluster_status.h"
 
 /* Compares the members of each shard, those `seeds` that are no members, and the leaders that any of them follow. Gives
- * an array of sentences (json_decref); NULL: out of memory. */
+ * an array of sentences (json_decref), or NULL if memory runs out. */
 json_t *twins_find(const struct cluster_status *cluster_status, const struct seeds *seeds, unsigned timeout_ms);
 
 #endif

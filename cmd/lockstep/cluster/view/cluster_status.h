@@ -11,8 +11,8 @@
 #define CLUSTER_STATUS_LIST_MS 10000u
 
 struct cluster_status_shard {
-    struct cluster_view view; /* if no node answers: the nodes that the list of shards names, all down */
-    struct seeds seeds;       /* to ask the shard again */
+    struct cluster_view view; /* if no node answers, it has the nodes in the list of shards, all down */
+    struct seeds seeds;       /* the addresses at which to ask the shard again */
     json_t *row;              /* the shard's row, borrowed from `list`; NULL: there is none */
 };
 
@@ -25,29 +25,29 @@ struct cluster_status {
     char error[CONNECTION_ERROR_MAX];
 };
 
-/* False: no seed answers, and `error` says why. Call cluster_status_free in either case. */
+/* Polls all nodes. If no seed answers, returns false and sets `error`. Call cluster_status_free in either case. */
 bool cluster_status_get(struct cluster_status *cluster_status, const struct seeds *seeds, unsigned timeout_ms);
-/* cluster_status_get in two steps: the shard of the seeds, and then all others. `list_ms` is the timeout for the list
- * of shards, as in shard_ask.h. */
+/* These split cluster_status_get into two steps: the shard of the seeds, and then all others. `list_ms` is the timeout
+ * for the list of shards, as in shard_ask.h. */
 bool cluster_status_get_own(struct cluster_status *cluster_status, const struct seeds *seeds, unsigned timeout_ms);
 void cluster_status_get_others(struct cluster_status *cluster_status, unsigned timeout_ms, unsigned list_ms);
 /* For a caller that acts on all shards: has a current leader confirm that there are no others, since a node that
- * replays its log may not know of them yet. May poll all nodes again, through the first shard. False: `error` says why,
- * and a later attempt may succeed. */
+ * replays its log may not know of them yet. May poll all nodes again, through the first shard. On failure, `error` says
+ * why, and a later attempt may succeed. */
 bool cluster_status_confirm(struct cluster_status *cluster_status, unsigned timeout_ms);
-/* NULL: there is no shard of this name. */
+/* Returns the shard of this name, or NULL if there is none. */
 struct cluster_status_shard *cluster_status_find(const struct cluster_status *cluster_status, const char *name);
 void cluster_status_free(struct cluster_status *cluster_status);
 
-/* Starts as zeros. */
+/* Zero-initialize this struct. */
 struct cluster_cursor {
     const struct cluster_view *view;
     struct cluster_node *node;
     unsigned shard, next; /* private */
 };
-/* Moves to the next node of any shard. False: there is none. */
+/* Moves to the next node of any shard. Returns false if there is none. */
 bool cluster_status_next(const struct cluster_status *cluster_status, struct cluster_cursor *cursor);
-/* The number of nodes. */
+/* Returns the number of nodes. */
 unsigned cluster_status_count(const struct cluster_status *cluster_status);
 /* Calls `ask` for each node that is up, on several threads. Gives an object (json_decref) with what the calls have
  * given, by the nodes' names. */

@@ -9,7 +9,7 @@
 
 #define LEADER_REPLY_MAX 300
 
-/* Asks the seeds in turn who leads, then the leader itself for its status. False: `error` says why there is none. */
+/* Asks the seeds in turn who leads, then the leader itself for its status. If there is no leader, `error` says why. */
 bool leader_find(const struct seeds *seeds, unsigned timeout_ms, struct node_status *leader, struct address *address,
                  char error[CONNECTION_ERROR_MAX]);
 
@@ -23,15 +23,15 @@ bool leader_find_current(const struct leader_search *search, struct node_status 
                          char error[CONNECTION_ERROR_MAX]);
 
 /* Sends one command. `reply` gets the RESP type and the text of the reply, for example "-ERR ..."; or '!' and the
- * reason why there was no reply. True: the reply is no error. */
+ * reason why there was no reply. Returns true if there is a reply that is no error. */
 bool leader_ask(const struct address *address, unsigned timeout_ms, int argc, const char *const *argv,
                 char reply[LEADER_REPLY_MAX]);
-/* The part of such a reply that a message to the operator repeats: without the type, and without the code ERR. */
+/* Returns the part of such a reply that is shown to the operator: without the type, and without the code ERR. */
 static inline const char *leader_reason(const char *reply)
 {
     return strncmp(reply, "-ERR ", 5) == 0 ? reply + 5 : reply + 1;
 }
-/* The node that a reply such as "-NOTLEADER node 2 leads: ask HOST:PORT" names. */
+/* Parses the leader's address from a reply such as "-NOTLEADER node 2 leads: ask HOST:PORT", if it has one. */
 static inline bool leader_named(const char *reply, struct address *leader)
 {
     const struct answer answer = answer_of(reply);

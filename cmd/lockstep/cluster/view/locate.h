@@ -14,8 +14,8 @@ struct node_search {
     const char *command; /* for messages */
     unsigned timeout_ms;
     uint32_t wait_s; /* how long to try */
-    /* Of a destructive command: what it does to the node, such as "remove". At a terminal the user then has to choose,
-     * if another shard has a node with this bare id. */
+    /* What a destructive command does to the node, such as "remove". If this is set and another shard has a node with
+     * the same bare id, a user at a terminal has to choose. */
     const char *risk;
 };
 

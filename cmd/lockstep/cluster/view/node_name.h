@@ -9,10 +9,10 @@
 
 struct node_name {
     uint64_t id;
-    char shard[NODE_SHARD_BYTES]; /* "": not named */
+    char shard[NODE_SHARD_BYTES]; /* "" if the name has no shard */
 };
 
-/* False: a message that names `option` was printed. */
+/* Parses a name such as "3" or "3.blue". On failure, prints a message that names `option`. */
 bool node_name_parse(const char *option, const char *text, struct node_name *name);
 
 #endif

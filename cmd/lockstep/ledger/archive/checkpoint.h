@@ -6,7 +6,7 @@
 #include "cmd/lockstep/ledger/archive/index.h"
 #include "cmd/lockstep/ledger/balances.h"
 
-/* Appends the lines for the node to `parts`. `*bytes` is the size of all files. */
+/* Writes a checkpoint, and appends its lines for the index node to `parts`. Sets `*bytes` to the size of all files. */
 bool checkpoint_write(struct segments *segments, uint64_t number, const struct balances *balances, struct lines *parts,
                       uint64_t *bytes);
 

@@ -5,24 +5,23 @@
 
 #include "cmd/lockstep/ledger/archive/checkpoint.h"
 
-/* Starts as zeros. */
+/* Zero-initialize this struct. */
 struct indexer {
     /* public, read only */
-    struct segments *segments; /* NULL: it has not begun */
+    struct segments *segments; /* NULL before indexer_begin */
     struct index_node node;    /* the last index node; without a link, it stands for what precedes the index */
     /* private */
     struct balances balances;
     bool has_balances;
 };
 
-/* Continues after the ledger's seal. Without one, a new index begins at the last segment, and `from_first` always
- * begins one at the first. `segments` are listed, and the ledger has a chain. */
+/* Continues the index after the ledger's seal. Without a seal, begins a new index at the last segment. `from_first`
+ * always begins one at the first segment. The segments must have been listed, and the ledger must have a chain. */
 bool indexer_begin(struct indexer *indexer, struct segments *segments, const struct journal_info *info,
                    bool from_first);
 /* Frees the indexer and zeroes it. Needed after any failure. */
 void indexer_fini(struct indexer *indexer);
-/* Adds the segment, after those that the index still lacks before it. If it is the last one already, only compares it.
- */
+/* Adds the segment, after any earlier ones that the index lacks. If it is already the last one, only compares it. */
 bool indexer_add(struct indexer *indexer, const struct segment *segment);
 
 #endif

@@ -1,11 +1,11 @@
 /* The cluster that may write to an archive. A copy of a ledger has the original's id and chain, so only the history id
- * of its cluster tells them apart. Each change of the owner is a new file, whose name says all. */
+ * of its cluster tells them apart. Each change of the owner is a new file, whose name holds all the information. */
 #ifndef LOCKSTEP_LOCKSTEP_LEDGER_ARCHIVE_OWNER_H
 #define LOCKSTEP_LOCKSTEP_LEDGER_ARCHIVE_OWNER_H
 
 #include "cmd/lockstep/ledger/archive/segments.h"
 
-/* All zeros: there is none. */
+/* The struct is all zeros if the archive has no owner. */
 struct owner {
     uint64_t number, history_id;
 };

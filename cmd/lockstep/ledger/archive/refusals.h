@@ -9,10 +9,10 @@
 #define REFUSAL_FIELDS 5u
 extern const char *const refusal_fields[REFUSAL_FIELDS];
 
-/* What an archiver knows of the ledger's refusals. Starts as zeros but for `owner`. */
+/* What an archiver knows of the ledger's refusals. Zero-initialize this struct, except for `owner`. */
 struct refusals {
     /* public */
-    struct owner *owner; /* checked before each file is written */
+    struct owner *owner; /* the owner, which is checked before each file is written */
     /* private */
     bool are_stored; /* the last refusals_store could read the ledger's refusals */
     bool has_resumed, has_warned;
@@ -31,11 +31,11 @@ const char *refusals_newest(const struct refusals *refusals);
 struct refusals_reader {
     uint64_t from_ms;
     const char *newest;                                 /* segment.refusals of the last segment */
-    bool (*each)(void *ctx, const struct record *line); /* false: stop */
+    bool (*each)(void *ctx, const struct record *line); /* returns false to stop */
     void *ctx;
 };
-/* Gives the header and the refusals of each file from that time on. Each file names the one before it, so this fails at
- * the end if one is missing or damaged. */
+/* Passes the header and refusals of each file from `from_ms` on to `each`. Each file names the one before it, so this
+ * fails at the end if one is missing or damaged. */
 bool refusals_read(struct segments *segments, const struct refusals_reader *reader);
 
 #endif

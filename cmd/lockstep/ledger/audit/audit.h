@@ -4,7 +4,7 @@
 
 #include "cmd/lockstep/ledger/audit/matching.h"
 
-/* Gives its JSON report (json_decref), or NULL if it could not run. `archive` and `matching` may be NULL. */
+/* Gives the JSON report (json_decref), or NULL if the audit could not run. `archive` and `matching` may be NULL. */
 json_t *audit_ledger(struct ledger_client *client, const struct ledger_options *options, const char *archive,
                      struct matching *matching);
 

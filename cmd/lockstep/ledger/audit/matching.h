@@ -12,7 +12,7 @@ struct matching {
     const struct ledger_options *options;
     struct ledger_client *client;
     struct matching_ledger {
-        /* Counted before any ledger was read: the partners have the halves of all entries up to this one */
+        /* The last entry before any ledger was read. The partners have the halves of all entries up to it. */
         uint64_t added;
         uint64_t known_ms; /* no entry of the ledger from this time on was skipped */
     } * ledgers;
@@ -23,7 +23,7 @@ struct matching {
     json_t *report;
 };
 
-/* Call it before any of options->keys is read, and matching_fini in any case. */
+/* Starts the matching. Call it before any of options->keys is read, and call matching_fini in any case. */
 bool matching_init(struct matching *matching, struct ledger_client *client, const struct ledger_options *options);
 void matching_fini(struct matching *matching);
 

@@ -1,6 +1,5 @@
-/* Brings together the items that have the same key, such as the entries of one id. A long history has more of them than
- * memory holds, so they are partitioned by hash into unnamed files in $TMPDIR, and each partition is sorted at the end.
- */
+/* Groups the items that have the same key, such as the entries of one id. A long history has more of them than memory
+ * holds, so they are partitioned by hash into unnamed files in $TMPDIR, and each partition is sorted at the end. */
 #ifndef LOCKSTEP_LOCKSTEP_LEDGER_AUDIT_SORTER_H
 #define LOCKSTEP_LOCKSTEP_LEDGER_AUDIT_SORTER_H
 
@@ -9,9 +8,9 @@
 #include "cmd/lockstep/ledger/ledger_client.h"
 
 #define SORTER_PARTITIONS 256u
-#define SORTER_BYTES_MAX UINT8_MAX /* of a key, and of a value; more are cut off */
+#define SORTER_BYTES_MAX UINT8_MAX /* the longest key or value; longer ones are truncated */
 
-/* Starts as zeros. */
+/* Zero-initialize this struct. */
 struct sorter {
     /* private */
     struct sorter_partition {
@@ -25,7 +24,7 @@ struct sorter_item {
     uint64_t n; /* orders the items of a key */
 };
 
-/* Copies the item. */
+/* Adds a copy of the item. */
 bool sorter_add(struct sorter *sorter, struct ledger_client *client, const struct sorter_item *item);
 /* Calls `each` once for each key, and forgets the items. */
 bool sorter_drain(struct sorter *sorter, struct ledger_client *client,

@@ -5,10 +5,10 @@
 
 #include "cmd/lockstep/ledger/balances.h"
 
-/* Starts as zeros. */
+/* Zero-initialize this struct. */
 struct conflicts {
     /* private */
-    void *subjects, *settings; /* of the journal's entries since the fork */
+    void *subjects, *settings; /* what the journal's entries since the fork have set */
     void *ids;                 /* the ids that conflicts_check has seen */
     struct lines name;
 };
@@ -19,7 +19,7 @@ bool conflicts_init(struct conflicts *conflicts, struct ledger_client *client, s
 void conflicts_fini(struct conflicts *conflicts);
 
 enum conflict { CONFLICT_NONE, CONFLICT_PRESENT, CONFLICT_NEWER_SETTING, CONFLICT_REUSED_ID };
-/* For one entry of each archived change, in their order. */
+/* Classifies an archived change. Call it with one entry of each change, in their order. */
 enum conflict conflicts_check(struct conflicts *conflicts, const struct record *entry);
 
 #endif

@@ -18,15 +18,15 @@ enum half_answer {
 };
 
 struct half {
-    uint64_t n, ms; /* of the first entry of its change */
+    uint64_t n, ms; /* the number and time of the first entry of the half's change */
     struct replay_ledger *ledger;
-    struct replay_ledger *partner; /* NULL: it is not replayed */
+    struct replay_ledger *partner; /* NULL if the partner is not part of the replay */
     struct half *mate;             /* the other half in the partner's archive; NULL: there is none */
     struct half *next_part;        /* the parts of a settlement form a ring; NULL: it is in none */
     bool is_asked;                 /* the partner exists, and has given the answer */
     enum half_state state;
-    enum half_answer answer; /* without a mate */
-    money_t amount;          /* by which the clearing account grows */
+    enum half_answer answer; /* valid only if there is no mate */
+    money_t amount;          /* the amount by which the clearing account grows */
     /* private */
     bool is_compared; /* the search for settlements has seen it */
     uint8_t id_len, partner_len, suffix_len;
@@ -48,19 +48,19 @@ static inline size_t halves_count(const struct replay_ledger *ledger)
     return ledger->halves.len / sizeof(struct half);
 }
 
-/* The halves of the change that begins with entry `n`. Gives their number. */
+/* Finds the halves of the change that begins with entry `n`, and returns their number. */
 size_t halves_of_change(const struct replay_ledger *ledger, uint64_t n, struct half **first);
 /* True if the partner neither has the other half, nor will get it. */
 bool half_is_alone(const struct half *half);
 struct iovec half_id(const struct replay *replay, const struct half *half);
 struct iovec half_partner_key(const struct replay *replay, const struct half *half);
-/* What follows the partner's key in the name of the clearing account: ":UNIT", or nothing. */
+/* Returns what follows the partner's key in the name of the clearing account: ":UNIT", or nothing. */
 struct iovec half_suffix(const struct replay *replay, const struct half *half);
-/* A lower bound on the other half's time. A replay can append a half long after its payment; only a timed id shows
- * it. */
+/* Returns a lower bound on the other half's time. A replay can append a half long after its payment, which only a timed
+ * id reveals. */
 uint64_t half_earliest_ms(const struct replay *replay, const struct half *half);
 
-/* After the changes: names each payment that only one ledger has, and compares the sums of the clearing accounts. */
+/* Names each payment that only one ledger has after the changes, and compares the sums of the clearing accounts. */
 bool halves_check(struct replay *replay);
 
 #endif

@@ -6,10 +6,10 @@
 #include "cmd/lockstep/ledger/replay/fork.h"
 
 struct replay_ledger {
-    struct ledger_client client; /* all have the same target */
+    struct ledger_client client; /* the clients of all ledgers share one target */
     char place[PATH_MAX];
     struct fork fork;
-    struct lines settings; /* the newest in the archive (archive/settings.h); empty: it has none */
+    struct lines settings; /* the newest archived settings (archive/settings.h); empty: there are none */
     /* The plan */
     bool is_exact;       /* its changes get their old numbers and times. Otherwise they are appended */
     uint64_t cut_n;      /* the entry from which on changes are left out; UINT64_MAX: none is */
@@ -18,7 +18,7 @@ struct replay_ledger {
     uint64_t n_replayed, n_present, n_left_out;
     uint64_t exact_n;      /* the last entry that was sent with its old number */
     uint64_t keeps_s[2];   /* the KEEP that the ledger had, and the one that it has got from the archive */
-    bool keeps_less;       /* for lack of memory, it has the first one again */
+    bool keeps_less;       /* KEEP was set back to keeps_s[0] for lack of memory */
     uint64_t trimmed_n;    /* how many entries were trimmed when memory was last full */
     uint64_t cut_segment;  /* the file with entry `cut_n` */
     struct lines left_out; /* the entries, each with its `ledger` and `error` */
@@ -32,11 +32,11 @@ struct replay {
     unsigned n;
     bool is_side_by_side;         /* a half may be refused, so it is sent together with its mate */
     struct replay_ledger *failed; /* the ledger whose error was passed on by replay_fail */
-    struct lines texts;           /* of the halves */
+    struct lines texts;           /* the texts of the halves */
     uint64_t n_halves;            /* payments that only one ledger has in the end */
     uint64_t n_overruled;         /* ids whose outcomes have changed */
     bool is_unchecked;            /* a partner could not be asked */
-    bool is_incomplete;           /* for a reason that has been printed */
+    bool is_incomplete;           /* the replay is incomplete, and the reason has been printed */
 };
 
 #define REPLAY_HOLD_S_DEFAULT (7u * 24 * 60 * 60)
@@ -58,7 +58,7 @@ bool replay_prepare(struct replay *replay, struct replay_ledger *ledger);
 bool replay_settings(struct replay *replay, struct replay_ledger *ledger);
 /* Warns if the planned changes won't fit into memory (memory.c). */
 void replay_plan_memory(struct replay *replay, struct replay_ledger *ledger);
-/* After -OOM: waits until the ledger has trimmed entries. False: it does not, and its error says why (memory.c). */
+/* After -OOM, waits until the ledger has trimmed entries. If it trims none, fails and sets its error (memory.c). */
 bool replay_await_memory(struct replay_ledger *ledger);
 /* After the last change: undoes what replay_await_memory has done to KEEP. */
 bool replay_restore_keep(struct replay_ledger *ledger);

@@ -9,7 +9,7 @@ struct names;
 
 /* True if these first bytes of a file look like an ACL file. A NUL must follow them. */
 bool acl_file_begins(const char *head, size_t len);
-/* Adds the line of each user, in database 0. False: a message was printed. */
+/* Adds the line of each user, in database 0. On failure, prints a message. */
 bool acl_file_read(const char *path, struct names *users);
 
 #endif

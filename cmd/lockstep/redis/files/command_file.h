@@ -7,12 +7,13 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-/* Begins as zeros, with `fd` and `at`. */
+/* Zero-initialize this struct, and set `fd` and `at`. */
 struct command_file {
     /* public */
-    int fd;             /* borrowed */
-    uint64_t at;        /* where the next command begins */
-    struct iovec *argv; /* of the last command, until the next call; the caller may change it, and add an argument */
+    int fd;      /* borrowed */
+    uint64_t at; /* where the next command begins */
+    /* The last command's arguments, valid until the next call. The caller may change them, and add one. */
+    struct iovec *argv;
     unsigned argc;
     /* private */
     size_t argv_capacity;

@@ -5,17 +5,17 @@
 
 #include "cmd/lockstep/redis/target/target.h"
 
-/* Begins as zeros. */
+/* Zero-initialize this struct. */
 struct replay {
-    unsigned database; /* may be one that Lockstep does not have */
+    unsigned database; /* the selected database, which Lockstep may not have */
     bool has_indexes;  /* commands about search indexes were skipped */
     bool in_transaction;
 };
 
-/* False: there is nothing to write. Otherwise `write` borrows `argv`, which may have been changed, and needs space for
- * one more argument. The commands of a transaction are written one by one: no client reads the data yet. */
+/* Turns a command into `write`, or returns false if there is nothing to write. `write` borrows `argv`, which may be
+ * changed, and needs space for one more argument. A transaction is written command by command: no client reads yet. */
 bool replay_command(struct replay *replay, struct iovec *argv, unsigned argc, struct target_request *write);
-/* The number of a database, or a count; UINT_MAX: the argument is none. */
+/* Parses a database number or a count. Returns UINT_MAX if the argument is no such number. */
 unsigned replay_number(struct iovec argument);
 
 #endif

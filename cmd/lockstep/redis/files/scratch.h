@@ -7,13 +7,13 @@
 
 struct scratch;
 
-/* NULL: not enough memory. */
+/* Creates an empty store. Returns NULL if memory runs out. */
 struct scratch *scratch_new(void);
 void scratch_free(struct scratch *scratch);
-/* `now_ms` is the time for commands that need one. False: the command was refused, and `error` says why. */
+/* Executes a command, at the time `now_ms` if it needs one. If it is refused, returns false and sets `error`. */
 bool scratch_execute(struct scratch *scratch, const struct target_request *request, uint64_t now_ms,
                      char error[TARGET_ERROR_MAX]);
-/* Appends the dataset as an RDB file. False: errno says why. */
+/* Appends the dataset as an RDB file. On failure, errno says why. */
 bool scratch_save(struct scratch *scratch, int fd);
 
 #endif

@@ -5,11 +5,11 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Gives a descriptor. -1: errno says why. */
+/* Gives the descriptor of a new file. On failure, returns -1 and sets errno. */
 int temporary_open(void);
-/* False: errno says why. */
+/* Appends the bytes to the file. On failure, errno says why. */
 bool temporary_append(int fd, const void *data, size_t len);
-/* The message for a failure of these, from errno. Returns false. */
+/* Formats the message for a failure of the functions above, from errno. Returns false. */
 bool temporary_failed(char *error, size_t capacity);
 
 #endif

@@ -13,12 +13,12 @@
 struct index_command {
     struct iovec argv[INDEX_INFO_ARGS_MAX];
     unsigned argc;
-    struct reply_cursor aliases; /* only Lockstep lists them */
+    struct reply_cursor aliases; /* the index's aliases, which only Lockstep lists */
     /* private */
     char numbers[INDEX_INFO_ARGS_MAX][24];
 };
 
-/* `info` is at the elements of the reply. False: it has another shape, or too many arguments. */
+/* Builds the command from the reply's elements at `info`. Fails if they have another shape, or too many arguments. */
 bool index_info_read(struct index_command *command, struct reply_cursor info);
 
 #endif

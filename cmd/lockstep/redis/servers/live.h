@@ -1,5 +1,5 @@
-/* Inside cmd/lockstep/redis/servers/: what the files live*.c share. False: the `error` of a server's source
- * says why, or else that of the target. */
+/* Inside cmd/lockstep/redis/servers/: what the files live*.c share. When a function returns false, the `error` of a
+ * server's source says why, or else that of the target. */
 #ifndef LOCKSTEP_LOCKSTEP_REDIS_SERVERS_LIVE_H
 #define LOCKSTEP_LOCKSTEP_REDIS_SERVERS_LIVE_H
 
@@ -29,36 +29,36 @@ struct live {
     struct import *import;
     const struct topology_query *query;
     struct topology topology;
-    struct live_server *servers; /* as in the topology */
+    struct live_server *servers; /* the servers, in the order of the topology */
     const char *part;            /* the reason for a partial import that was last reported */
     enum live_mode mode;
-    struct names changed;     /* still to be copied */
-    struct names streams;     /* to be copied again at the end */
-    struct names ledgers;     /* to be copied at the end */
+    struct names changed;     /* changed keys that are still to be copied */
+    struct names streams;     /* streams that are copied again at the end */
+    struct names ledgers;     /* ledgers that are copied at the end */
     struct names libraries;   /* function libraries that were copied */
     struct names indexes;     /* search indexes that the source had at the start */
     struct names aliases;     /* index aliases that were copied */
     struct names definitions; /* hashes of the index definitions that the cluster has accepted */
     struct unconfirmed copied;
     uint64_t changes;                /* how many changes were followed */
-    bool was_used[SOURCE_DATABASES]; /* at a server */
+    bool was_used[SOURCE_DATABASES]; /* true for each database that some server has used */
     bool has_written[STORE_DATABASES];
     bool is_cut;         /* a pass was stopped before the last key */
     bool has_late_write; /* in LIVE_WATCHING, a write that names no key has arrived */
     bool told_refusal;
 };
 
-/* A source_reader's `each`; `ctx` is the live import. */
+/* Copies one key. This is an `each` for struct source_reader, with the live import as `ctx`. */
 bool live_copy_key(void *ctx, const struct rdb_item *item, unsigned version);
 bool live_copy_functions(struct live *live);
 /* Copies search indexes: before the first key, and again at the end if they changed. Reports what it leaves out. */
 bool live_copy_indexes(struct live *live);
 /* Copies the ledgers. Reports and counts those that it has to leave out. */
 void live_copy_ledgers(struct live *live);
-/* The comparison deletes this key from the cluster if the source lacks it. False: not enough memory. */
+/* Records a written key, which the comparison deletes from the cluster if the source lacks it. Fails without memory. */
 bool live_note_written(struct live *live, unsigned database, struct iovec name);
 
-/* Receives and checks a snapshot of each server; writes nothing. False: a note has said why that can't be done. */
+/* Receives and checks a snapshot of each server; writes nothing. On failure, prints a note that says why. */
 bool live_replica_open(struct live *live);
 void live_replica_close(struct live *live);
 /* Copies the keys of the snapshots. */

@@ -26,27 +26,26 @@ struct source {
     /* public */
     const struct source_access *access;
     char error[SOURCE_ERROR_MAX];
-    bool error_is_final; /* `error` says all that is to be done: to run the import again would be wrong, or is needless
-                          */
+    bool error_is_final; /* `error` has all the advice: running the import again would be wrong or needless */
     enum source_kind kind;
     const char *part;                /* why the server may have only some of the data; NULL: no reason */
     bool has_exact_deadlines;        /* the server reports exact expiry times; otherwise they are off by some ms */
-    uint64_t keys[SOURCE_DATABASES]; /* in each database: see source_sizes */
+    uint64_t keys[SOURCE_DATABASES]; /* the number of keys in each database, set by source_sizes */
     /* private */
     struct connection *data, *changes;
     bool spans_shards; /* a Lockstep that serves the keys of all shards, while INFO counts those of one */
     unsigned timeout_ms, selected;
-    uint64_t used_ms, pinged_ms; /* `data`, and `changes` */
-    unsigned pings;              /* on `changes`, not answered yet */
+    uint64_t used_ms, pinged_ms; /* when `data` was last used, and when `changes` was last pinged */
+    unsigned pings;              /* the unanswered pings on `changes` */
     struct requests requests;
 };
 
-/* A connection that has logged in. NULL: `error` says why. Any thread. */
+/* Connects and logs in. On failure, returns NULL and sets `error`. Any thread. */
 struct connection *source_connect(const struct source_access *access, unsigned timeout_ms,
                                   char error[SOURCE_ERROR_MAX]);
 
-/* `access` is borrowed until source_close, which must follow in any case. False, here and below: source->error says
- * why. */
+/* Connects to the server, and borrows `access` until source_close, which must follow in any case. When this function or
+ * one below fails, source->error says why. */
 bool source_open(struct source *source, const struct source_access *access, unsigned timeout_ms);
 void source_close(struct source *source);
 /* Sets `kind` and `part` anew. */
@@ -57,9 +56,9 @@ bool source_select(struct source *source, unsigned database);
 bool source_sizes(struct source *source);
 /* Gets the server's replication offset. */
 bool source_offset(struct source *source, uint64_t *offset);
-/* A reply that is a text, such as a section of INFO; free() it. NULL: source->error says why. */
+/* Runs a command that returns text, such as INFO. Gives the text (free), or NULL on failure. */
 char *source_ask_text(struct source *source, const char *command, const char *argument);
-/* `words` end with NULL. `inside` is at the elements of the reply, which are borrowed until the next call. */
+/* Runs the NULL-terminated `words`. `inside` gets the reply's elements, which are borrowed until the next call. */
 bool source_ask_array(struct source *source, const char *const *words, struct reply_cursor *inside);
 /* Sets source->error. Returns false. */
 __attribute__((format(printf, 2, 3))) bool source_fail(struct source *source, const char *format, ...);
@@ -69,17 +68,17 @@ bool source_fail_finally(struct source *source, const char *error);
 /* A walk over the names in a database begins and ends with the cursor "0". */
 #define SOURCE_CURSOR_MAX 24u
 bool source_scan(struct source *source, unsigned database, char cursor[SOURCE_CURSOR_MAX], struct names *found);
-/* Gives each of the names, which are in one database, to `each`: with value, type and deadline, or with the type NULL
- * and an empty value if there is no such key. `each` returns false to stop. */
+/* Gets the names that source_read reads, which are in one database. `each` gets a key's value, type and deadline, or
+ * the type NULL and an empty value if there is no such key. It returns false to stop. */
 struct source_reader {
     bool (*each)(void *ctx, const struct rdb_item *item, unsigned version);
     void *ctx;
     struct names *ledgers; /* gets the keys that are ledgers of a Lockstep, in place of `each` */
 };
 bool source_read(struct source *source, const struct name *names, size_t n, const struct source_reader *reader);
-/* The elements of the reply to XINFO STREAM, borrowed until the next call. */
+/* Gets the elements of the reply to XINFO STREAM, borrowed until the next call. */
 bool source_stream_info(struct source *source, const struct name *name, struct iovec *elements);
-/* The payload of FUNCTION DUMP, borrowed until the next call. It is empty if the server knows no functions. */
+/* Gets the payload of FUNCTION DUMP, borrowed until the next call. It is empty if the server knows no functions. */
 bool source_functions(struct source *source, struct iovec *payload);
 /* Has the server report changed keys from now on (CLIENT TRACKING). */
 bool source_track(struct source *source);

@@ -11,24 +11,24 @@
 
 struct topology_query {
     struct source_access access;
-    char *primary;      /* its name at a Sentinel; NULL: the only one */
+    char *primary;      /* the primary's name at a Sentinel; NULL: the only one */
     bool is_for_a_part; /* import only this node of a Redis Cluster */
     unsigned timeout_ms;
 };
 
 struct topology {
-    struct address *servers; /* in a stable order */
+    struct address *servers; /* the servers, in a stable order */
     unsigned n;
-    uint16_t owners[KEY_SLOTS]; /* of each hash slot: an index into `servers` */
-    const char *part;           /* why they may have only some of the data; NULL: no reason */
+    uint16_t owners[KEY_SLOTS]; /* the owner of each hash slot, as an index into `servers` */
+    const char *part;           /* why the servers may have only some of the data; NULL: no reason */
     bool is_moving;             /* a slot is being migrated */
 };
 
-/* False: `error` says why. Either way topology_fini must follow. */
+/* Finds the servers. On failure, `error` says why. Call topology_fini in any case. */
 bool topology_find(struct topology *topology, const struct topology_query *query, char error[SOURCE_ERROR_MAX]);
 void topology_fini(struct topology *topology);
 bool topology_has_same_servers(const struct topology *a, const struct topology *b);
-/* Which server has this key. */
+/* Returns the index of the server that has this key. */
 unsigned topology_owner(const struct topology *topology, struct iovec name);
 
 #endif

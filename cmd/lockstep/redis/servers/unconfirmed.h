@@ -10,20 +10,20 @@
 
 #include "store/store.h"
 
-/* Begins as zeros. */
+/* Zero-initialize this struct. */
 struct unconfirmed {
     /* public */
     size_t n;
     /* private */
-    uint64_t *table; /* 0: free. The lowest bit says whether the name is in the set now */
+    uint64_t *table; /* a hash table; 0 is free, and the lowest bit says whether the name is in the set now */
     size_t used, capacity;
-    uint8_t swapped[STORE_DATABASES]; /* XOR a database: the number under which its names are kept */
+    uint8_t swapped[STORE_DATABASES]; /* database d keeps its names under the number d ^ swapped[d] */
 };
-/* False: not enough memory. */
+/* Adds a name. Returns false if memory runs out. */
 bool unconfirmed_add(struct unconfirmed *set, unsigned database, struct iovec name);
 void unconfirmed_remove(struct unconfirmed *set, unsigned database, struct iovec name);
 bool unconfirmed_has(const struct unconfirmed *set, unsigned database, struct iovec name);
-/* As SWAPDB. Both are below STORE_DATABASES. */
+/* Swaps two databases, as SWAPDB does. Both must be below STORE_DATABASES. */
 void unconfirmed_swap(struct unconfirmed *set, unsigned a, unsigned b);
 void unconfirmed_fini(struct unconfirmed *set);
 

@@ -12,31 +12,31 @@
 #define PUT_COLLECTION_BYTES ((uint64_t)2 << 20)
 #define PUT_CHUNK_BYTES ((size_t)1 << 20)
 
-/* Buffers that are reused from key to key. Begins as zeros. */
+/* Buffers that are reused from key to key. Zero-initialize it. */
 struct put {
     uint8_t *payload;
     size_t capacity;
 };
 void put_fini(struct put *put);
-/* The last command for the key has `tag`, the others have 0. False: target->error says why. */
+/* Writes a key. Its last command has `tag`, the others have 0. On failure, target->error says why. */
 bool put_key(struct put *put, struct target *target, const struct rdb_item *key, unsigned version, uint64_t tag);
 /* Deletes the key, and then writes a large stream to it. */
 bool put_stream(struct target *target, const struct rdb_item *key, unsigned version);
 
 /* --- put_deleted.c: pending entries that were deleted from a stream --- */
 
-#define PUT_ID_BYTES 16u /* of an id, the highest byte first */
+#define PUT_ID_BYTES 16u /* the size of a stream id, stored with the highest byte first */
 struct put_deleted {
-    uint8_t (*ids)[PUT_ID_BYTES]; /* in order */
+    uint8_t (*ids)[PUT_ID_BYTES]; /* the ids of the deleted entries, in order */
     size_t n;
     struct rdb_reader groups; /* where the consumer groups begin */
 };
-/* `form`: see rdb_stream_form. `deleted` begins as zeros, and put_deleted_free must follow. False:
- * the stream is malformed, or memory is exhausted. */
+/* Finds the stream's deleted pending entries. `form` is from rdb_stream_form. `deleted` must be zeroed, and
+ * put_deleted_free must follow. Returns false if the stream is malformed, or memory runs out. */
 bool put_deleted_find(struct put_deleted *deleted, struct rdb_reader reader, unsigned form);
 bool put_deleted_has(const struct put_deleted *deleted, const uint8_t *id);
-/* For RESTORE: the stream's groups with these entries alone, and its producers. free() the bytes, also if false was
- * returned. */
+/* Builds a RESTORE payload with the stream's producers, and its groups with only the deleted entries. The caller frees
+ * the bytes with free(), even after a failure. */
 bool put_deleted_payload(const struct put_deleted *deleted, const struct rdb_item *key, unsigned form,
                          struct iovec *payload);
 void put_deleted_free(struct put_deleted *deleted);

@@ -10,7 +10,7 @@
 /* What a failed request says about its credentials. */
 enum aws_rejection { AWS_NOT_REJECTED, AWS_DENIED, AWS_UNKNOWN_KEY, AWS_EXPIRED };
 
-/* Starts as zeros, except for the clock. */
+/* Zero-initialize this struct, except for the clock. */
 struct aws_cache {
     uint64_t (*now_ms)(void); /* monotonic */
     /* public, read only */
@@ -29,7 +29,7 @@ bool aws_cache_load(struct aws_cache *cache, char error[S3_ERROR_MAX]);
 void aws_cache_refresh(struct aws_cache *cache);
 /* Call after the storage has accepted the credentials. */
 void aws_cache_accepted(struct aws_cache *cache);
-/* Call after the storage has rejected the credentials. True: there are new credentials now. */
+/* Call after the storage has rejected the credentials. Returns true if there are new credentials now. */
 bool aws_cache_refused(struct aws_cache *cache);
 /* True if the credentials come from the environment, where they can't be renewed, and were rejected as expired. */
 bool aws_cache_is_spent(const struct aws_cache *cache, enum aws_rejection verdict);

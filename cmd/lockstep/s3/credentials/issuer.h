@@ -8,18 +8,18 @@
 
 struct aws_issuer {
     char url[S3_URL_MAX];
-    const char *ca_bundle; /* NULL: the system's */
+    const char *ca_bundle; /* NULL: use the system's CA certificates */
     const char *token_file;
-    const char *token;          /* container: used without a token file; NULL: none */
-    const char *role, *session; /* STS; `session` may be NULL */
-    unsigned timeout_ms;        /* for all attempts together */
+    const char *token;          /* the container's token, used if there is no token file; NULL: none */
+    const char *role, *session; /* only for STS; `session` may be NULL */
+    unsigned timeout_ms;        /* the timeout for all attempts together */
 };
 
 bool aws_issuer_ask_sts(const struct aws_issuer *issuer, struct aws_keys *keys, char error[S3_ERROR_MAX]);
 bool aws_issuer_ask_container(const struct aws_issuer *issuer, struct aws_keys *keys, char error[S3_ERROR_MAX]);
 
-/* The URL of a container's endpoint, from `relative` or, if that is NULL, from `full`. Plain HTTP is allowed only to
- * loopback addresses and the agents of ECS and EKS. Pure: resolves no name. */
+/* Builds the URL of a container's endpoint, from `relative` or, if that is NULL, from `full`. Plain HTTP is allowed
+ * only to loopback addresses and the agents of ECS and EKS. Pure: resolves no name. */
 bool aws_issuer_container_url(const char *relative, const char *full, char url[S3_URL_MAX], char error[S3_ERROR_MAX]);
 
 #endif

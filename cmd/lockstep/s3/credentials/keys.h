@@ -13,15 +13,15 @@
 struct aws_keys {
     char key[1024], secret[1024];
     char token[AWS_TOKEN_MAX]; /* "": none */
-    uint64_t expires_ms;       /* since 1970; 0: not known */
+    uint64_t expires_ms;       /* the expiry time since 1970; 0: unknown */
 };
 
-/* Drops blanks, quotes and byte order marks around the values, which may be NULL. False: the key or the secret is
- * missing, or a value is too long or has a line break in it. */
+/* Stores the values, which may be NULL, without blanks, quotes and byte order marks around them. Returns false if the
+ * key or the secret is missing, or a value is too long or has a line break in it. */
 bool aws_keys_set(struct aws_keys *keys, const char *key, const char *secret, const char *token);
-/* As saved_text_secret_flaw, for the first value that has a flaw. `*which` gets its name. */
+/* Like saved_text_secret_flaw, for the first value that has a flaw. `*which` gets its name. */
 const char *aws_keys_flaw(const struct aws_keys *keys, const char **which);
-/* A time of RFC 3339, rounded down to the second. NULL and "" mean none. */
+/* Sets the expiry from an RFC 3339 time, rounded down to the second. NULL and "" mean no expiry. */
 bool aws_keys_set_expiry(struct aws_keys *keys, const char *text);
 
 bool aws_keys_from_process(struct aws_keys *keys, const char *json, size_t len);

@@ -7,7 +7,7 @@
 
 #include "cmd/lockstep/s3/error.h"
 
-/* The first of two variables that is set and not empty, or NULL. `other` may be NULL. */
+/* Returns the first of two variables that is set and not empty, or NULL. `other` may be NULL. */
 const char *aws_variable(const char *name, const char *other);
 /* Gives the text of a file (free), without a byte order mark. */
 char *aws_read_text(const char *path, char error[S3_ERROR_MAX]);
@@ -15,9 +15,9 @@ char *aws_read_text(const char *path, char error[S3_ERROR_MAX]);
 const char *aws_profile_name(void);
 /* Adds the profile's settings from both files to an object. A missing file has none. */
 bool aws_profile_load(json_t *profile, char error[S3_ERROR_MAX]);
-/* The same for the text of one file, which is overwritten. Returns the number of a bad line in the profile, or 0. */
+/* Like aws_profile_load, for one file's text, which it overwrites. Returns the profile's bad line number, or 0. */
 unsigned aws_profile_parse(json_t *profile, const char *name, char *text, bool is_config);
-/* NULL: the setting is missing or empty. */
+/* Returns the value of a setting, or NULL if it is missing or empty. */
 const char *aws_profile_get(const json_t *profile, const char *setting);
 
 #endif

@@ -11,8 +11,8 @@ struct aws_source {
     /* public, read only */
     enum aws_source_kind kind;
     const char *region;
-    const char *endpoint;  /* of the storage; NULL: Amazon's */
-    const char *ca_bundle; /* NULL: the system's */
+    const char *endpoint;  /* the storage's endpoint; NULL: Amazon's */
+    const char *ca_bundle; /* NULL: use the system's CA certificates */
     /* private */
     struct json_t *profile;
     const char *token_file, *role, *session;
@@ -21,7 +21,7 @@ struct aws_source {
 /* Reads variables and files, and contacts nothing. Call aws_source_fini in any case. */
 bool aws_source_init(struct aws_source *source, char error[S3_ERROR_MAX]);
 void aws_source_fini(struct aws_source *source);
-/* After a failure, `keys` is unspecified. */
+/* Gets credentials from the source. After a failure, `keys` is unspecified. */
 bool aws_source_fetch(const struct aws_source *source, unsigned timeout_ms, struct aws_keys *keys,
                       char error[S3_ERROR_MAX]);
 

@@ -28,15 +28,15 @@ struct cluster_shard {
 };
 
 struct cluster_view {
-    struct replica_info info;  /* of this node, in its primary_group */
+    struct replica_info info;  /* the state of this node in its primary_group */
     uint8_t owners[KEY_SLOTS]; /* indexes into `shards`. A slot whose owner is not known counts as this shard's */
     unsigned n_shards;
     struct cluster_shard shards[];
 };
 
-/* Builds the view for this session's client. The caller frees it with free(). NULL: out of memory. */
+/* Builds the view for this session's client. The caller frees it with free(). Returns NULL if memory runs out. */
 struct cluster_view *cluster_view_new(const struct session *session);
-/* The last slot of the range that begins at `first`, and has one owner. */
+/* Returns the last slot of the range that begins at `first`, and has one owner. */
 unsigned cluster_range_end(const struct cluster_view *view, unsigned first);
 
 #endif

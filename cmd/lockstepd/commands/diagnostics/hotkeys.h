@@ -4,7 +4,7 @@
 
 struct sessions;
 
-/* Does nothing if there is no collection. */
+/* Frees the collected samples, if there are any. */
 void hotkeys_free(struct sessions *sessions);
 
 #endif

@@ -10,9 +10,9 @@ enum member_action { MEMBER_ADD, MEMBER_REPLACE, MEMBER_REMOVE };
 /* Checks the new node at `address` (node/address.h; "": there is none, or a spare is chosen). Records the TLS key of
  * the node that leaves as removed. Then begins the change. */
 void admit_member_change(struct call *call, enum member_action action, uint64_t id, const char *address);
-/* ALLOW id */
+/* Runs LOCKSTEP MEMBER ALLOW id. */
 void admit_allow(struct call *call, uint64_t id);
-/* TOKEN public-key seconds */
+/* Runs LOCKSTEP MEMBER TOKEN public-key seconds. */
 void admit_token(struct call *call);
 void admit_revoke_tokens(struct call *call);
 

@@ -5,7 +5,7 @@
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/node/groups/group.h"
 
-/* `status` and `why` are the result from the replica of `group`. If another node leads, the reply names it. */
+/* Replies with `status` and `why`, the result from `group`'s replica. If another node leads, the reply names it. */
 void reply_change(struct call *call, struct group *group, enum replica_status status, const char *why);
 
 #endif

@@ -9,10 +9,10 @@
 /* True if this node lacks a group that was added to the cluster; the client then gets an error. Unless `name` is NULL,
  * only the group of that name counts. */
 bool groups_lack(struct call *call, const struct iovec *name);
-/* The group of this name. NULL: there is none, and the client has got an error. */
+/* Returns the group of this name. If there is none, replies with an error and returns NULL. */
 struct group *groups_find(struct call *call, struct iovec name);
 /* Sets call->group for a subcommand: the first group, or the one that a trailing `GROUP name` names. Removes these two
- * arguments. False: there is no such group, and the client has got an error. */
+ * arguments. If there is no such group, replies with an error and returns false. */
 bool groups_choose(struct call *call, const struct command_entry *sub);
 
 #endif

@@ -13,9 +13,9 @@ struct call;
 
 struct snapshot_pins;
 
-/* Borrows the timeouts. NULL: out of memory. */
+/* Creates an empty set of pins, which borrows `timeouts`. Returns NULL if memory runs out. */
 struct snapshot_pins *snapshot_pins_new(struct timeouts *timeouts);
-/* Call after the timeouts were closed. */
+/* Frees the pins. Call it after the timeouts were closed. */
 void snapshot_pins_free(struct snapshot_pins *pins);
 /* Pins a snapshot for a minute from now. Does nothing if there is no such snapshot. */
 void snapshot_pin(struct snapshot_pins *pins, struct snapshot_dir *dir, uint64_t index, uint64_t term);

@@ -6,7 +6,7 @@
 
 #include "cmd/lockstepd/calls/command.h"
 
-/* True: the command is tried again later, and gets its answer then. False: it is to be refused now. */
+/* Returns true if the command will be retried and answered later, and false if it must be refused now. */
 bool login_waits(struct call *call);
 /* For a correct password on a node that lags, where the user may have been changed or deleted. True if the login is
  * deferred until the leader has been asked. Without a leader, this node's own users decide. */

@@ -30,7 +30,7 @@ enum admin_outcome {
  * rest is sorted. The layout of a cluster without regions is "". */
 void admin_layout(struct node *node, char text[ADMIN_LAYOUT_BYTES]);
 
-/* Parses the arguments of ADD, starting with the action, into `shard` (except for its name). False: malformed. */
+/* Parses the arguments of ADD, from the action on, into `shard` (except for its name). Fails if they are malformed. */
 bool admin_read_shard(const struct iovec *argv, unsigned argc, struct shard *shard);
 
 enum admin_outcome admin_try(const struct admin_request *request, struct goal *wanted);

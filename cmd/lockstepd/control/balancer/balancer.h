@@ -1,14 +1,14 @@
 /* Executes the operator's requests about shards, and rebalances them automatically with `shard-balance`
  * (docs/internals/SHARDS.md). It runs at the leader of the first shard. Loop thread only.
  *
- *   balancer_admin      the operator's requests: they change the list of shards, or the goal
- *   balancer_goal       the desired state, stored as a setting of the first shard
- *   balancer_job        the work for a goal: moves, failures, retiring shards
- *   balancer_plan       which shard should own which slot
- *   balancer_watch      when the balancer sets a goal by itself; balancer_elastic has the rules of `elastic`
- *   balancer_survey     poll rounds, in which every shard is asked for a report
- *   balancer_reporter   each node's answers to polls; balancer_report is their encoding
- *   balancer_status     the replies to STATUS and to a dry run */
+ *   admin.h        the operator's requests: they change the list of shards, or the goal
+ *   goal.h         the desired state, stored as a setting of the first shard
+ *   job.h          the work for a goal: moves, failures, retiring shards
+ *   plan.h         which shard should own which slot
+ *   watch.h        when the balancer sets a goal by itself; elastic.h has the rules of `elastic`
+ *   shard_poll.h   poll rounds, in which every shard is asked for a report
+ *   reporter.h     each node's answers to polls; report.h is their encoding
+ *   status.h       the replies to STATUS and to a dry run */
 #ifndef LOCKSTEP_LOCKSTEPD_CONTROL_BALANCER_BALANCER_H
 #define LOCKSTEP_LOCKSTEPD_CONTROL_BALANCER_BALANCER_H
 
@@ -19,7 +19,7 @@
 
 struct balancer;
 
-/* Attaches itself to the shards of the node, which free it. NULL: out of memory. */
+/* Creates the balancer, and attaches it to the node's shards, which free it. Returns NULL if memory runs out. */
 struct balancer *balancer_attach(struct node *node);
 
 /* Sends a request to the node that runs the balancer. `argv` has the 1 to BALANCER_ARGS_MAX arguments after LOCKSTEP
