@@ -5,7 +5,7 @@
 
 #include "cmd/topology/report/regions.h"
 
-/* In the order of their severity. */
+/* The results are in the order of rising severity. */
 enum quorum_result {
     QUORUM_KEPT,   /* the other voters are a majority, or the node does not help to commit anyway */
     QUORUM_PAUSES, /* writes pause, but waiting can't help: the group has no majority, or needs all its voters */
@@ -17,15 +17,15 @@ struct quorum_question {
     const struct cluster_view *view;
     uint64_t id;            /* the node that is to stop */
     struct node_set hidden; /* nodes that have given no status, but may be running */
-    /* True if it is worth waiting for a voter that can't help now. NULL: it always is. */
+    /* True if it is worth waiting for a voter that can't help now. If the callback is NULL, it always is. */
     bool (*may_return)(const void *ctx, const char *group, uint64_t id);
     const void *ctx;
 };
 
 struct quorum_answer {
     enum quorum_result result;
-    const char *group; /* the group with this result, borrowed from the view; "": the cluster has no regions */
-    uint64_t awaited;  /* a voter of that group that can't help now, and may return; 0: there is none */
+    const char *group; /* the group with this result, borrowed from the view; "" without regions */
+    uint64_t awaited;  /* a voter of that group that can't help now but may return, or 0 if there is none */
 };
 
 /* Returns the most severe result of all groups. */
@@ -38,9 +38,9 @@ static inline bool quorum_allows(enum quorum_result result)
 
 /* True if the node answers, but lacks entries that the leader of one of its groups has committed. */
 bool quorum_node_lags(const struct cluster_view *view, const struct cluster_node *node);
-/* A group in which the node, which must be up, has no leader yet, or has not applied what that has committed. Groups
- * that can't elect a leader don't count. Borrowed from the view. "": the cluster has no regions. NULL: there is none.
- */
+/* Returns a group in which the node, which must be up, has no leader yet or has not applied the leader's commits, or
+ * NULL if there is none. Groups that can't elect a leader don't count. The name is borrowed from the view, and is "" if
+ * the cluster has no regions. */
 const char *quorum_group_to_catch_up(const struct cluster_view *view, const struct cluster_node *node);
 /* True if a replacement has removed the old node, and is not finished. The new one may have no vote yet. */
 bool quorum_lacks_voter(const struct cluster_view *view);

@@ -4,9 +4,9 @@
 
 #include "cmd/topology/job.h"
 
-/* Shortens the job's `text` if it must. False: the rest does not fit either, or out of memory. */
+/* Encodes the job, and shortens its `text` if needed. Returns false if it still does not fit, or memory runs out. */
 bool job_record_write(const struct job *job, char record[JOB_RECORD_BYTES]);
-/* The record may come from a client. False: it is malformed, or of a kind that this version does not know. */
+/* Decodes a record, which may come from a client. Returns false if it is malformed, or its kind is unknown. */
 bool job_record_read(struct job *job, const char *record, size_t len);
 
 #endif

@@ -7,10 +7,10 @@
 /* True if a job for these shards should go host by host (job_sweep.is_on): there are several hosts, shards share one,
  * the feature level suffices, and the job's record has room for all nodes. */
 bool rolling_should_sweep(const struct cluster_view *const *views, unsigned n);
-/* The node of the shard that restarts next: one that leads the fewest groups. In a sweep it is on the host whose turn
- * it is, if that is chosen. NULL: none is left. */
+/* Returns the shard's next node to restart, which leads the fewest groups, or NULL if none is left. Once a sweep has
+ * chosen a host, only the nodes on that host count. */
 const struct cluster_node *rolling_next(const struct job *job, const struct cluster_view *view);
-/* In a sweep without a host, it becomes the turn of this node's host. */
+/* Makes the host of `next` the sweep's current host, unless the sweep already has one. */
 void rolling_choose_host(struct job *job, const struct cluster_node *next);
 /* True if a sweep need not wait in this shard for the node that it has asked to restart. */
 bool rolling_may_go_on(const struct plan *plan);

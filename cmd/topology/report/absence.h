@@ -9,8 +9,8 @@
 bool absence_lacks_voters(const struct cluster_view *view, const struct regions *regions);
 /* True if the node has announced a restart, and has not returned. Versions before 0.5.0 announce none. */
 bool absence_is_restart(const struct cluster_view *view, uint64_t id);
-/* Returns the evidence, as words that follow "node N"; static. NULL: there is none, or the node answers. `closing` is a
- * group that a recovery is about to close, or NULL. */
+/* Returns the evidence as a static text that follows "node N", or NULL if there is none or the node answers. `closing`
+ * is a group that a recovery is about to close, or NULL. */
 const char *absence_explain(const struct cluster_view *view, uint64_t id, const struct node_group *closing);
 
 #endif

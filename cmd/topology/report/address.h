@@ -16,7 +16,7 @@ struct address {
 /* Parses "host:port", "host", ":port", "port" or "[IPv6]:port". The default host is 127.0.0.1, the default port
  * ADDRESS_PORT_DEFAULT. */
 bool option_address_parse(const char *text, struct address *address);
-/* HOST:PORT as -MOVED and -NOTLEADER write it: the port is never left out, and an IPv6 host has no brackets. */
+/* Parses HOST:PORT as -MOVED and -NOTLEADER write it: always with the port, and an IPv6 host without brackets. */
 bool option_address_of_reply(const char *text, struct address *address);
 
 #endif

@@ -4,14 +4,14 @@
 
 #include <stdint.h>
 
-#define NODE_SHARD_BYTES 33u /* of a shard's name, with the NUL */
+#define NODE_SHARD_BYTES 33u /* the size of a shard's name, with the NUL */
 
 struct node_name_text {
     char text[21 + NODE_SHARD_BYTES];
 };
-/* `shard` may be "" or NULL. */
+/* Formats the name of node `id`. `shard` may be "" or NULL. */
 struct node_name_text node_name_format(uint64_t id, const char *shard);
-/* A string that lives until the end of the full expression. */
+/* Formats a node's name as a string that lives until the end of the full expression. */
 #define NODE_NAME(id, shard) (node_name_format(id, shard).text)
 
 #endif

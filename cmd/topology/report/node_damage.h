@@ -8,10 +8,10 @@
 
 #include "consensus/repair/damage.h"
 
-/* All zero for versions before 0.6.0. */
+/* Versions before 0.6.0 don't report damage, which leaves all fields zero. */
 struct node_damage {
     bool is_known;
-    enum replica_repair_state repair; /* the most serious of its groups */
+    enum replica_repair_state repair; /* the most serious state among the node's groups */
     uint64_t files, recent_repairs;
     char last[256];
     bool is_scrubbed;     /* each group has completed a scrub pass */
@@ -19,10 +19,10 @@ struct node_damage {
 };
 
 const char *node_repair_name(enum replica_repair_state repair);
-/* The member "repair" of an object, which may be NULL. */
+/* Reads the member "repair" of `object`, which may be NULL. */
 enum replica_repair_state node_repair_read(const json_t *object);
 struct node_damage node_damage_read(const json_t *root);
-/* Gives an object, or null if the node does not say (json_decref). */
+/* Gives a JSON object, or JSON null if the node does not report damage. Free it with json_decref. */
 json_t *node_damage_json(const struct node_damage *damage);
 
 static inline bool node_repair_has_vote_floor(enum replica_repair_state repair)

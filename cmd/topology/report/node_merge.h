@@ -12,15 +12,15 @@ enum node_merge_count {
     NODE_MERGE_FROZEN_UNITS,
     NODE_MERGE_REFUSED_NO_FUNDS,
     NODE_MERGE_REFUSED_OUT_OF_REACH,
-    NODE_MERGE_CONFLICTS, /* the first of them, one for each rule */
+    NODE_MERGE_CONFLICTS, /* the first of the conflict counters, of which each rule has one */
     NODE_MERGE_COUNTS = NODE_MERGE_CONFLICTS + 5
 };
-/* As in LOCKSTEP STATUS. Those of conflicts begin with NODE_MERGE_CONFLICTS_PREFIX. */
+/* The counters' names in LOCKSTEP STATUS. Those of conflicts begin with NODE_MERGE_CONFLICTS_PREFIX. */
 extern const char *const node_merge_count_names[NODE_MERGE_COUNTS];
 #define NODE_MERGE_CONFLICTS_PREFIX "conflicts_"
 
 struct node_merge {
-    char group[NODE_GROUP_NAME_MAX]; /* "": the region has none */
+    char group[NODE_GROUP_NAME_MAX]; /* the region's merge group, or "" if it has none */
     uint64_t counts[NODE_MERGE_COUNTS];
     struct node_merge_peer {
         char group[NODE_GROUP_NAME_MAX];
@@ -32,7 +32,7 @@ struct node_merge {
     unsigned n_peers;
 };
 
-/* `object` may be NULL. */
+/* Fills in `merge` from `object`, which may be NULL. */
 void node_merge_read(const json_t *object, struct node_merge *merge);
 
 #endif

@@ -1,4 +1,4 @@
-/* Members of a JSON object, which may be NULL. A member of the wrong type counts as missing. */
+/* Reads members of a JSON object, which may be NULL. A member of the wrong type counts as missing. */
 #ifndef LOCKSTEP_TOPOLOGY_REPORT_OBJECT_H
 #define LOCKSTEP_TOPOLOGY_REPORT_OBJECT_H
 
@@ -15,13 +15,13 @@ static inline const char *object_text(const json_t *object, const char *name)
     return text != NULL ? text : "";
 }
 
-/* Copies object_text, and cuts it if it is too long. */
+/* Copies the result of object_text, and truncates it if it is too long. */
 static inline void object_copy_text(const json_t *object, const char *name, char *text, size_t size)
 {
     (void)snprintf(text, size, "%s", object_text(object, name));
 }
 
-/* A missing member gives 0. */
+/* Returns an integer member, or 0 if it is missing. */
 static inline json_int_t object_integer(const json_t *object, const char *name)
 {
     return json_integer_value(json_object_get(object, name));

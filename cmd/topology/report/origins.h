@@ -5,7 +5,7 @@
 
 #include "cmd/topology/report/regions.h"
 
-/* Starts as zeros. */
+/* The origins that were collected so far. Initialize it with zeros. */
 struct origins {
     struct origin {
         char name[NODE_GROUP_NAME_MAX];
@@ -15,12 +15,12 @@ struct origins {
     unsigned n;
 };
 
-/* NULL: none was noted for this group. */
+/* Returns the origin that was noted for this group, or NULL if there is none. */
 const struct origin *origins_find(const struct origins *origins, const char *name);
 bool origin_is_of(const struct origin *origin, const char uuid[NODE_GROUP_UUID_BYTES]);
 /* Notes the merge groups of a shard that have leaders. */
 void origins_note(struct origins *origins, const struct regions *regions);
-/* Gives the uuid of a new merge group the origin that was noted for its name. Without one, notes its own. */
+/* Writes the origin that was noted for `name` into a new merge group's uuid. If none was, notes the uuid's origin. */
 void origins_share(struct origins *origins, const char *name, char uuid[NODE_GROUP_UUID_BYTES]);
 
 #endif

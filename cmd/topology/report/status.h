@@ -17,16 +17,16 @@
 #define NODE_STATUS_WHY_MAX 512
 
 #define NODE_STATUS_READS 7
-/* Names of the ways in which reads are answered, as in LOCKSTEP STATUS. */
+/* Returns the name that LOCKSTEP STATUS gives to the i-th way of answering reads. */
 const char *node_status_read_name(unsigned i);
 
 struct node_member {
     uint64_t id;
-    struct address address; /* for clients */
+    struct address address; /* the address for clients */
     bool voter;
-    bool is_linked;     /* it has a link to the node that reports it */
-    bool has_duplicate; /* a second process with a copy of its data directory calls that node */
-    struct place place; /* its host is "" if no member of its shard has answered */
+    bool is_linked;     /* the member has a link to the reporting node */
+    bool has_duplicate; /* a second process with a copy of the member's data directory calls the reporting node */
+    struct place place; /* `place.host` is "" if no member of the shard has answered */
 };
 
 /* The name of the member's host, or else the host of its address. */
@@ -37,27 +37,26 @@ static inline const char *node_member_host(const struct node_member *member)
 
 /* A leadership transfer that the node began by itself. */
 struct node_handover {
-    uint64_t to; /* 0: it never did */
+    uint64_t to; /* the target, or 0 if there was no such transfer */
     uint64_t time_ms;
-    char group[NODE_GROUP_NAME_MAX]; /* "": the cluster has no regions */
+    char group[NODE_GROUP_NAME_MAX]; /* "" if the cluster has no regions */
     char why[256];
 };
 
 struct node_status {
     uint64_t id;
     char role[NODE_STATUS_ROLE_MAX]; /* leader, follower, candidate, learner, removed, refused or loading */
-    uint64_t refused_by;             /* so many members refuse it; they say why */
+    uint64_t refused_by;             /* the number of members that refuse this node; `refused_why` has the reason */
     char refused_why[NODE_STATUS_WHY_MAX];
-    uint64_t term, leader; /* leader 0: none known */
+    uint64_t term, leader; /* `leader` is 0 if none is known */
     uint64_t commit, applied, last;
-    enum health health; /* as in node_groups.h */
+    enum health health; /* HEALTH_UNKNOWN if an older version does not report it */
     uint64_t pid, uptime_ms;
     unsigned peer_port; /* port for other nodes; 0: unknown */
     char cluster[33];   /* uuid of the cluster; "": unknown */
     /* Older versions don't send the following fields. Then they are "" and 0. */
-    char local_reads[NODE_STATUS_ROLE_MAX]; /* "yes": the node answers linearizable reads from memory; otherwise the
-                                               reason why not */
-    uint64_t local_left_us;                 /* how long its read lease lasts unless it is renewed */
+    char local_reads[NODE_STATUS_ROLE_MAX]; /* "yes" if linearizable reads are answered from memory, or else why not */
+    uint64_t local_left_us;                 /* how long the node's read lease lasts unless it is renewed */
     uint64_t exposed;                       /* last log entry that may be shown to clients */
     uint64_t reads[NODE_STATUS_READS];      /* number of reads answered in each way */
     uint64_t transfers;                     /* transfers of leadership that the node began */
@@ -69,34 +68,34 @@ struct node_status {
     struct node_damage damage;
     struct node_merge merge;
     struct node_spares spares;
-    struct history_id history; /* of the only or first group; its `founders` are not sent */
+    struct history_id history; /* the history id of the only or first group, without `founders` */
     struct node_founding founding;
-    char prefix_read_modes[NODE_STATUS_WHY_MAX];            /* option of this node; a long text is cut */
-    uint64_t election_timeout_ms, election_timeout_next_ms; /* of the only or first group, as in node_groups.h */
-    struct node_handover handover;                          /* the last one */
-    char shard[NODE_SHARD_BYTES]; /* "": the cluster has only one, or this one is not admitted */
-    bool is_unconfirmed;          /* its shard waits for another one to confirm it */
+    char prefix_read_modes[NODE_STATUS_WHY_MAX];            /* this node's option, truncated if it is long */
+    uint64_t election_timeout_ms, election_timeout_next_ms; /* for the only or first group; see node_groups.h */
+    struct node_handover handover;                          /* the node's last handover */
+    char shard[NODE_SHARD_BYTES]; /* the shard's name; "" if the cluster has only one, or this one is not admitted */
+    bool is_unconfirmed;          /* the node's shard waits for another shard to confirm it */
     struct node_stalls {
         uint64_t pipeline_waits, pipeline_us; /* waits of pipelines that switch shards */
-        uint64_t script_us;                   /* of long scripts across shards */
-    } stalls;                                 /* in the last minute */
+        uint64_t script_us;                   /* the time that long scripts across shards have taken */
+    } stalls;                                 /* the totals of the last minute */
     uint64_t routed, crossing; /* requests of non-cluster clients in the last minute, and those that crossed shards */
     uint64_t locked_slots, locked_s;
-    char locked_by[NODE_SHARD_BYTES];              /* "" from older nodes, whose locks are those of the first shard */
-    uint64_t restore_point_s, restore_point_age_s; /* the newest one, since 1970; 0: none is known */
-    uint64_t rehearsal_s, rehearsal_age_s;         /* likewise for the last good test restore */
-    uint64_t process;                              /* differs after each restart */
-    uint64_t age_ms;     /* of its copy in the only or first group, at most; UINT64_MAX: not known */
+    char locked_by[NODE_SHARD_BYTES]; /* the shard that holds the locks; "" from older nodes means the first shard */
+    uint64_t restore_point_s, restore_point_age_s; /* Unix time and age of the newest restore point; 0 if unknown */
+    uint64_t rehearsal_s, rehearsal_age_s;         /* Unix time and age of the last good rehearsal; 0 if unknown */
+    uint64_t process;                              /* an id that changes with each restart */
+    uint64_t age_ms;     /* the maximum age of the node's copy of the only or first group; UINT64_MAX if unknown */
     char not_ready[160]; /* the text of /ready if that fails, else "" */
     bool is_restarting;
-    bool is_loading;                                /* also while it replays its log, when `role` does not say so */
-    bool refuses_keys;                              /* it lacks the group of some prefix */
-    uint64_t memory_claim_bytes, host_memory_bytes; /* what it may take, 0: not known; what its machine has */
+    bool is_loading;   /* the node loads a snapshot, or replays its log, which `role` does not show */
+    bool refuses_keys; /* the node lacks the group of some prefix */
+    uint64_t memory_claim_bytes, host_memory_bytes; /* the node's memory claim (0 if unknown), and its host's memory */
     char version[32];
-    uint64_t feature_level, feature_level_max; /* level of the cluster; highest level that the node knows; 0: unknown */
+    uint64_t feature_level, feature_level_max; /* the cluster's level, and the node's highest; 0 if unknown */
 };
 
-/* What the node says of a group; NULL: it has none of this name. */
+/* Returns the node's report on the group of this name, or NULL if it has no such group. */
 static inline const struct node_group *node_status_group(const struct node_status *status, const char *name)
 {
     for (unsigned g = 0; g < status->n_groups; g++) {
@@ -106,7 +105,7 @@ static inline const struct node_group *node_status_group(const struct node_statu
     }
     return NULL;
 }
-/* True if the disk hangs in any group: one without writes does not notice. */
+/* True if any group reports a hung disk. A group without writes does not notice one. */
 bool node_status_has_hung_disk(const struct node_status *status);
 /* True if two nodes that claim to be of one shard have different history ids. False if one has none. */
 bool node_status_histories_differ(const struct node_status *a, const struct node_status *b);
