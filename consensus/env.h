@@ -33,7 +33,7 @@ enum env_status env_status_of_errno(int error);
 /* Why a replica stops for good. */
 enum env_cause {
     ENV_CAUSE_GROUP,  /* damaged data, or a contradiction in them: after a restart the same may happen again */
-    ENV_CAUSE_READ,   /* a file can't be read: if the disk has reported the error, that may pass */
+    ENV_CAUSE_READ,   /* a file can't be read; if the disk has reported the error, it may be transient */
     ENV_CAUSE_DAMAGE, /* a file is damaged, and the next start repairs it */
     ENV_CAUSE_MACHINE /* a write failed, or too little space, memory or descriptors; or the program is too old */
 };
@@ -74,9 +74,9 @@ enum env_disk_op {
 struct env_disk_req {
     /* public */
     enum env_disk_op op;
-    unsigned lane;      /* of a write to a file that is not a bulk file; 0 unless open_lanes has succeeded */
+    unsigned lane;      /* the lane of a write to a non-bulk file; 0 unless open_lanes has succeeded */
     bool is_background; /* the write runs outside the lanes, so that none of them waits for it */
-    bool is_uncached;   /* of ENV_DISK_BULK_OPEN: the file is only read, from the disk and not from the page cache */
+    bool is_uncached;   /* ENV_DISK_BULK_OPEN opens the file read-only, and bypasses the page cache */
     struct env_file *file;
     uint64_t offset;
     void *buf;
@@ -92,7 +92,7 @@ struct env_disk_req {
     int impl_status;
 };
 
-/* Limits the rate of writes of all logs in a process (consensus/wal/overlap.h). Zero at first. */
+/* Limits the rate of writes of all logs in a process (consensus/wal/overlap.h). Initialize it with zeros. */
 struct env_write_budget {
     uint64_t spent_until_us;
 };
@@ -135,15 +135,15 @@ struct env_ops {
     /* While `defer` is set, a successful write to a file that is not a bulk file does not wake the loop. Its callback
      * fires when another event does, before the end of that loop iteration. Optional. */
     void (*defer_writes)(struct env *env, bool defer);
-    /* Make all ENV_WRITE_LANES lanes usable, and return the budget, which is valid as long as the env. NULL: writes
-     * can't run in parallel here. Further calls are cheap, and return the same. Optional. */
+    /* Make all ENV_WRITE_LANES lanes usable, and return the budget, which is valid as long as the env. Returns NULL if
+     * writes can't run in parallel here. Further calls are cheap, and return the same. Optional. */
     struct env_write_budget *(*open_lanes)(struct env *env);
 
-    /* One line of log text without newline. Levels: 0 error, 1 warning, 2 info, 3 debug. */
+    /* Log one line of text, which has no newline. The levels are 0 error, 1 warning, 2 info, 3 debug. */
     void (*log)(struct env *env, int level, const char *text);
-    /* What is in memory or on disk can't be trusted any more. In production this ends the process. The simulator marks
-     * the replica as dead and returns, so callers must unwind without touching the disk or the network. `advice` tells
-     * the operator what to do. */
+    /* Stop the replica, because its memory or disk can't be trusted. In production this ends the process. The simulator
+     * marks the replica as dead and returns, so callers must unwind without touching the disk or the network. `advice`
+     * tells the operator what to do. */
     void (*fail_stop)(struct env *env, enum env_cause cause, const char *what, const char *advice);
 };
 

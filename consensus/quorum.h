@@ -4,8 +4,8 @@
 
 #include <stdint.h>
 
-/* `reached` has a number for each of `n` voters. Gives the largest number that a majority of them has reached; 0 if
- * there are no voters. Sorts `reached`. */
+/* `reached` has a number for each of `n` voters. Returns the largest number that a majority of them has reached, or 0
+ * if there are no voters. Sorts `reached`. */
 static inline uint64_t quorum_reached(uint64_t *reached, unsigned n)
 {
     for (unsigned i = 1; i < n; i++) { /* descending */

@@ -1,6 +1,6 @@
 /* Leader election (Raft thesis, section 3.4): when this node may campaign, and when it may vote. libraft draws its own
- * timeouts. This module adds the promises not to vote that leases need (section 6.4.1, and docs/internals/PROOFS.md),
- * a faster election when a leader has died, and patience with slow disks and links. */
+ * timeouts. This module adds the promises not to vote that leases need (section 6.4.1, and docs/internals/PROOFS.md), a
+ * faster election when a leader has died, and tolerance of slow disks and links. */
 #ifndef LOCKSTEP_CONSENSUS_ELECTION_ELECTION_H
 #define LOCKSTEP_CONSENSUS_ELECTION_ELECTION_H
 
@@ -11,41 +11,42 @@ struct replica_peer;
 
 struct peer_election {
     /* private */
-    uint64_t vote_term; /* the last term in which it has voted for this node */
+    uint64_t vote_term; /* the last term in which the peer has voted for this node */
 };
 
 struct replica_election {
     /* private */
-    struct env_timer timer;                  /* fires when libraft waits for an election or a heartbeat */
-    uint64_t contact_us;                     /* last AppendEntries of the current leader */
+    struct env_timer timer;                  /* fires at libraft's election or heartbeat timeout */
+    uint64_t contact_us;                     /* when the current leader's last AppendEntries arrived */
     uint64_t arriving_us;                    /* when part of a large frame last arrived from the leader */
-    uint64_t led_since_ms;                   /* leader: time of its election */
+    uint64_t led_since_ms;                   /* when this leader was elected */
     uint64_t no_vote_until_us;               /* vote requests are dropped before this instant */
     uint64_t no_campaign_until_us;           /* this node does not campaign before this instant */
-    uint64_t asked_term;                     /* term of the last TimeoutNow received, 0: none */
-    uint64_t yields_until_us;                /* until then voters with free disk space campaign first; 0: not waiting */
+    uint64_t asked_term;                     /* the term of the last TimeoutNow received, or 0 */
+    uint64_t yields_until_us;                /* until then, voters with free disk space campaign first; 0 if unset */
     uint64_t first[REPLICA_SERVERS_MAX];     /* voters that campaign first if the leader fails */
     bool first_at_home[REPLICA_SERVERS_MAX]; /* which of `first` are in the home region */
     unsigned n_first;
-    bool abroad;                 /* this node is not in the home region */
-    uint64_t gives_way_until_us; /* don't campaign before this time, since another node is about to win; 0: no pre-vote
-                                    since the last contact with a leader */
+    bool abroad; /* this node is not in the home region */
+    /* This node does not campaign before this time, since another node is about to win. It is 0 if there was no
+     * pre-vote since the last contact with a leader. */
+    uint64_t gives_way_until_us;
     /* The last term in which this node has voted, when it did, and the commit index then. */
     uint64_t voted_term, voted_us, voted_commit;
-    unsigned failed_terms;     /* terms before that one in which it has voted, since the last commit */
+    unsigned failed_terms;     /* the number of earlier terms in which this node has voted since the last commit */
     uint64_t backoff_until_us; /* without a leader, this node does not campaign before this instant */
-    uint64_t grace_until_us;   /* leader: until then it does not step down for lack of responses */
-    bool out_of_touch;         /* learner: no recent contact with a leader */
+    uint64_t grace_until_us;   /* until then, this leader does not step down for lack of responses */
+    bool out_of_touch;         /* this learner has had no recent contact with a leader */
 };
 
-bool replica_election_init(struct replica *r); /* false: out of memory */
+bool replica_election_init(struct replica *r); /* returns false if out of memory */
 void replica_election_fini(struct replica *r);
 /* Set the timer to libraft's next election or heartbeat timeout. */
 void replica_election_advance(struct replica *r);
-/* This node was removed, and does not campaign any more: let the timer fire at `at_us`, for removed.c. */
+/* Call when this node was removed and no longer campaigns. Sets the timer to `at_us`, for removed.c. */
 void replica_election_end(struct replica *r, uint64_t at_us);
 
-/* This node was elected. */
+/* Call when this node has been elected. */
 void replica_election_lead_begins(struct replica *r);
 /* Call when the members or the home region have changed. */
 void replica_election_refresh(struct replica *r);
@@ -54,23 +55,23 @@ void replica_election_refresh(struct replica *r);
 bool replica_election_is_out_of_touch(const struct replica *r);
 /* True if this node is not the leader, and has no unexpired promise to a leader not to vote. */
 bool replica_election_is_leaderless(const struct replica *r);
-/* An AppendEntries of the current leader was accepted. */
+/* Call when an AppendEntries of the current leader has been accepted. */
 void replica_election_leader_contact(struct replica *r);
-/* Part of a large frame has come from the current leader: wait for its next heartbeat as if this were one. Nothing is
- * promised to the leader. */
+/* Call when part of a large frame has come from the current leader. It restarts the election timeout as a heartbeat
+ * does, but promises nothing to the leader. */
 void replica_election_frame_arriving(struct replica *r);
-/* Drop vote requests until then: an earlier run of this node may have promised to elect nobody. */
+/* Drop vote requests until `until_us`, since an earlier run of this node may have promised not to vote. */
 void replica_election_guard(struct replica *r, uint64_t until_us);
 /* This node led, and gave grants that end at `until_us`. It counted itself in its lease, so until then it must neither
  * help to elect anybody, nor campaign. */
 void replica_election_deposed(struct replica *r, uint64_t until_us);
 /* This node has granted a pre-vote: delay its own campaign, so that the other node can win. */
 void replica_election_gives_way(struct replica *r);
-/* This node has voted in its present term, perhaps for itself, and begins to save that. */
+/* Call when this node has voted in its current term, perhaps for itself, and begins to save the vote. */
 void replica_election_voted(struct replica *r);
-/* Term and vote are durable, and the messages that waited for that were sent. */
+/* Call when term and vote are durable, and the messages that waited for them have been sent. */
 void replica_election_vote_saved(struct replica *r);
-/* The link to the leader broke. */
+/* Call when the link to the leader has broken. */
 void replica_election_leader_lost(struct replica *r, uint64_t leader);
 /* True if this node campaigns in `term` because of a TimeoutNow. Then others may vote for it at once. */
 bool replica_election_was_asked_for(const struct replica *r, uint64_t term);

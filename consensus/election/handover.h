@@ -11,8 +11,8 @@
 #include "consensus/election/leader_choice.h"
 #include "consensus/replica.h"
 
-#define HANDOVERS_SLOW_MAX 2u /* in an hour */
-#define HANDOVERS_MAX 6u      /* in an hour, for each other reason */
+#define HANDOVERS_SLOW_MAX 2u /* the most handovers per hour for slowness */
+#define HANDOVERS_MAX 6u      /* the most handovers per hour for each other reason */
 
 struct replica_peer;
 
@@ -20,27 +20,27 @@ struct replica_peer;
 struct peer_handover {
     /* private */
     unsigned host_leaders;
-    uint32_t write_us; /* the last that was known: leaders must not return to a slow disk whenever nobody writes */
+    uint32_t write_us; /* the last known write latency, kept so that an idle slow disk does not attract leaders */
 };
 
 struct replica_handovers {
     /* private */
     struct handover_reason {
-        unsigned held_s;                  /* seconds in which it held, less those in which it did not */
-        uint64_t acted_us[HANDOVERS_MAX]; /* newest first; 0: never */
+        unsigned held_s;                  /* the seconds in which the reason held, less those in which it did not */
+        uint64_t acted_us[HANDOVERS_MAX]; /* the times of the last handovers, newest first; 0 if unused */
     } reasons[CHOICE_REASONS];
     struct peer_handover own;
     unsigned shard;
-    unsigned stuck_s;              /* for so long only other voters have had a working majority */
-    bool is_excused;               /* it was slow or badly linked when the operator chose it, and still is */
-    unsigned excused_broken_links; /* a further one ends the excuse */
+    unsigned stuck_s;              /* the seconds for which only other voters have had a working majority */
+    bool is_excused;               /* this leader was slow or badly linked when the operator chose it, and still is */
+    unsigned excused_broken_links; /* the broken links at that time; one more clears `is_excused` */
     uint64_t chosen_term;          /* an operator has chosen this node to lead in this term */
 };
 
 void replica_handover_lead_begins(struct replica *r);
 /* Call it once a second, after the members were classified. */
 void replica_handover_tick(struct replica *r);
-/* The leader of `term` says that an operator has chosen this node as its successor. */
+/* Call when the leader of `term` says that an operator has chosen this node as its successor. */
 void replica_handover_chosen(struct replica *r, uint64_t term);
 /* True if voter `a` would lead clearly better than voter `b`. */
 bool replica_handover_prefers(struct replica *r, uint64_t a, uint64_t b);

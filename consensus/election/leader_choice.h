@@ -15,12 +15,12 @@ struct candidate {
     struct health_metrics metrics;
     unsigned broken_links, slow_links;
     struct round_trip majority; /* the round trip that reaches a majority */
-    unsigned host_leaders;      /* of other shards */
+    unsigned host_leaders;      /* the number of other shards' leaders on the candidate's host */
 };
 
 enum choice_reason { CHOICE_NONE, CHOICE_LINKS, CHOICE_LATENCY, CHOICE_HOST, CHOICE_REASONS };
 
-/* Why `other` would lead better than `leader`. */
+/* Returns the reason why `other` would lead better than `leader`, or CHOICE_NONE. */
 enum choice_reason leader_choice_compare(const struct candidate *leader, const struct candidate *other);
 /* True if `a` is to be preferred, however small the difference. */
 bool leader_choice_prefers(const struct candidate *a, const struct candidate *b);

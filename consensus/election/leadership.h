@@ -7,9 +7,9 @@
 
 struct replica_leadership {
     /* public: changed by leadership.c alone */
-    uint64_t term_start;           /* leader: index of the first entry of its term, 0 until it exists */
+    uint64_t term_start;           /* the index of the first entry of this leader's term, or 0 until it exists */
     uint64_t elections;            /* number of elections in which this node was a candidate */
-    uint64_t began_us;             /* when this node began to lead, 0: it never did */
+    uint64_t began_us;             /* when this node began to lead, or 0 if it never did */
     struct log_position last_made; /* the last entry that this process has appended as a leader */
     /* private */
     enum core_role role; /* role and term as of libraft's last step */
@@ -17,8 +17,8 @@ struct replica_leadership {
     struct {
         enum core_role role;
         uint64_t term, leader;
-    } told;                /* last reported to replica_config.changed */
-    uint64_t entry_wanted; /* append a barrier if there is no entry of this index, 0: not needed */
+    } told;                /* the values last reported to replica_config.changed */
+    uint64_t entry_wanted; /* a barrier is appended if the log has no entry at this index; 0 if none is needed */
 };
 
 /* Call after each step of libraft, to detect that this node has gained or lost leadership. */
@@ -31,11 +31,11 @@ void replica_leadership_want_entry(struct replica *r, uint64_t index);
 /* Call replica_config.changed if the role, term or leader has changed. */
 void replica_leadership_notify(struct replica *r);
 
-/* The node to which clients' commands are sent, 0: no leader is known. */
+/* Returns the node to which clients' commands are sent, or 0 if no leader is known. */
 uint64_t replica_current_leader(const struct replica *r);
 /* Like replica_is_leader, but also true in quarantine. */
 bool replica_is_ready(const struct replica *r);
-/* Append a barrier with a copy of these bytes. False: libraft refuses it, since leadership is being transferred. */
+/* Append a barrier with a copy of these bytes. Returns false if libraft refuses it during a leadership transfer. */
 bool replica_submit_barrier(struct replica *r, const void *bytes, size_t len);
 
 #endif

@@ -1,5 +1,5 @@
 /* Rejects messages with an implausibly high term. A term only ever rises, and every node stores it, so a single frame
- * with the highest possible term would end all elections for good: nobody could stand in a later one. */
+ * with the highest possible term would end all elections for good: nobody could campaign in a later one. */
 #ifndef LOCKSTEP_CONSENSUS_ELECTION_TERMS_H
 #define LOCKSTEP_CONSENSUS_ELECTION_TERMS_H
 

@@ -26,7 +26,7 @@ struct replica_timeouts {
     uint32_t lease_ms;   /* T for leases and grants */
     uint32_t heartbeat_ms;
     /* private */
-    uint64_t shorten_us; /* leader: promises may be shortened at this instant, 0: not known yet */
+    uint64_t shorten_us; /* when this leader may shorten promises, or 0 if that is not known yet */
 };
 
 /* Use the timeouts of the configuration file until the log has a configuration. */
@@ -36,9 +36,10 @@ void replica_timeouts_refresh(struct replica *r);
 void replica_timeouts_lead_begins(struct replica *r);
 /* Leader, at each event: propose the first configuration of a leader, or finish a change of T, if it is time. */
 void replica_timeouts_advance(struct replica *r);
-/* A voter that has stored this index promises for at least as long as leases last. UINT64_MAX: none does. */
+/* Returns an index such that a voter that has stored it promises not to vote for at least as long as leases last.
+ * Returns UINT64_MAX if there is no such index. */
 uint64_t replica_timeouts_promised_from(const struct replica *r);
-/* The leader is about to propose a configuration with these settings. */
+/* Call when the leader is about to propose a configuration with these settings. */
 void replica_timeouts_proposed(const struct replica *r, struct configuration_settings *settings);
 
 #endif

@@ -10,25 +10,25 @@ struct replica_transfer {
     struct replica_handover handover;
     /* private */
     uint64_t to;
-    uint64_t deadline_us; /* when the transfer is aborted; 0: none is being prepared */
+    uint64_t deadline_us; /* when the transfer is aborted, or 0 if none is being prepared */
     bool ready;           /* all read grants have expired: no new proposals, and those in flight finish */
-    /* Successors that did not take over in this term, and when another one is tried; 0: not known yet. */
+    /* The number of successors that did not take over in this term, and when the next is tried (0 if not set yet). */
     unsigned failed;
     uint64_t again_us;
 };
 
 /* Continue with a transfer that is being prepared. */
 void replica_transfer_advance(struct replica *r);
-/* When replica_transfer_advance has to be called next, UINT64_MAX: not at all. */
+/* Returns when replica_transfer_advance has to be called next, or UINT64_MAX if it need not be. */
 uint64_t replica_transfer_next_us(const struct replica *r);
 /* True if a transfer has reached the stage in which nothing may be proposed. */
 bool replica_transfer_is_ready(const struct replica *r);
-/* To whom leadership is being transferred, 0: to nobody. */
+/* Returns the node to which leadership is being transferred, or 0 if there is no transfer. */
 uint64_t replica_transfer_target(const struct replica *r);
-/* The best successor among those whose disks are not full, 0: there is none. */
+/* Returns the best successor among those whose disks are not full, or 0 if there is none. */
 uint64_t replica_transfer_successor_with_space(struct replica *r);
-/* Start a transfer on the leader's own initiative; the reason goes to the log and to replica_last_handover. False: no
- * transfer can start now. */
+/* Start a transfer on the leader's own initiative; the reason goes to the log and to replica_last_handover. Returns
+ * false if no transfer can start now. */
 bool replica_transfer_away(struct replica *r, uint64_t to, enum replica_handover_cause cause, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 void replica_transfer_lead_ends(struct replica *r);

@@ -12,12 +12,12 @@
 struct replica_votes {
     /* public */
     struct slots_state state;
-    bool has_new_term_start; /* since replica_loss_save last saved them */
+    bool has_new_term_start; /* `state.term_starts` has changed since replica_loss_save last saved it */
     /* private */
     struct slots *slots;
     bool is_new;        /* the directory was empty */
     bool is_saving;     /* a write is in flight */
-    bool is_awaited;    /* messages and the log wait for it */
+    bool is_awaited;    /* messages and the log wait for that write */
     bool is_dirty;      /* `state` has changed since that write began */
     bool needs_renewal; /* the last replica_votes_renew has failed, or came while a write was in flight */
 };
@@ -26,32 +26,33 @@ enum replica_status replica_votes_open(struct replica *r, const char **error);
 /* Create the file, if the directory was empty. Call this only when the directory is known to hold no log and no
  * snapshot. Otherwise a node that forgot its votes would pass for a new one. */
 enum replica_status replica_votes_create(struct replica *r, const char **error);
-bool replica_votes_are_new(const struct replica *r); /* the directory was empty */
+bool replica_votes_are_new(const struct replica *r); /* true if the directory was empty */
 void replica_votes_close(struct replica *r);
-/* Before libraft has started, both functions return when the state is durable. False: this node has stopped. */
+/* Both functions save the state, and return false if this node has stopped. Until libraft has started, they block until
+ * the state is durable. */
 bool replica_votes_write(struct replica *r, uint64_t term, uint64_t vote);
-bool replica_votes_save(struct replica *r); /* after a change of `state` */
-/* For a change that nothing has to wait for. On a slow disk, a wait could cost the leader its majority. */
+bool replica_votes_save(struct replica *r); /* call after a change of `state` */
+/* Save a change without holding messages or the log. On a slow disk, a wait could cost the leader its majority. */
 void replica_votes_save_aside(struct replica *r);
 /* True while a change that was saved with replica_votes_save is not durable yet. */
 bool replica_votes_are_saving(const struct replica *r);
 /* True while the file is being written. */
 bool replica_votes_file_changes(const struct replica *r);
-/* The log is open, and libraft is about to start. A sole voter elects itself, in a new term. False: this node has
- * stopped. */
+/* Call when the log is open and libraft is about to start. A sole voter elects itself in a new term. Returns false if
+ * this node has stopped. */
 bool replica_votes_start(struct replica *r, bool has_entries, bool sole_voter);
-/* This joining node has its first entry: from now on its log must not get lost. */
+/* Call when this joining node has its first entry. From then on, its log must not get lost. */
 bool replica_votes_joined(struct replica *r);
-/* This node appends nothing more in the term that it has led. The next save stores where that term ended. */
+/* Call when this leader will append nothing more in its term. The next save stores where that term ended. */
 void replica_votes_lead_ends(struct replica *r);
-/* The node stops cleanly: record the end of its log. */
+/* Call at a clean stop, to record the end of the log. */
 void replica_votes_stop(struct replica *r);
 
-/* For the scrubber: slots_seq, slots_match and slots_renew. Call slots_match only while nothing is being saved. */
+/* These wrap slots_seq, slots_match and slots_renew for the scrubber. Don't call replica_votes_match during a save. */
 uint64_t replica_votes_seq(const struct replica *r);
 bool replica_votes_match(const struct replica *r, const uint8_t *bytes);
 void replica_votes_renew(struct replica *r);
-/* Repeat replica_votes_renew if it has failed. False: the file is still not replaced. */
+/* Retry replica_votes_renew if it has failed. Returns false if the file is still not replaced. */
 bool replica_votes_finish_renewal(struct replica *r);
 
 #endif

@@ -11,7 +11,7 @@ struct log_tail_entry;
 
 struct replica_apply {
     /* public: changed by apply.c alone */
-    uint64_t index, term; /* of the newest entry applied */
+    uint64_t index, term; /* the index and term of the newest applied entry */
     bool busy;            /* the state machine is still applying the next entry */
     /* private */
     struct wal_entry entry;          /* the entry being applied */

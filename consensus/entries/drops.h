@@ -11,13 +11,13 @@
 
 /* The data of the barrier. */
 struct drop {
-    uint64_t index; /* of the barrier itself */
+    uint64_t index; /* the index of the barrier itself */
     uint64_t first; /* the first entry that loses records; later ones lose all */
     uint32_t kept;  /* the number of records that entry `first` keeps */
     uint32_t reserved;
 };
 
-/* In the order of the log. Starts as zeros; the owner frees `list`. */
+/* The list of drops, in log order. Initialize it with zeros. The owner frees `list`. */
 struct drops {
     struct drop *list;
     size_t n;
@@ -25,12 +25,12 @@ struct drops {
 
 /* Replace the list by the drops of this log. Blocks while it reads them. */
 enum wal_status drops_load(struct drops *drops, struct wal *wal);
-/* Call with each entry that is appended to the log. False: out of memory. */
+/* Call with each entry that is appended to the log. Returns false if out of memory. */
 bool drops_append(struct drops *drops, const struct wal_entry *entry);
 /* Forget the drops at `index` and later. */
 void drops_truncate(struct drops *drops, uint64_t index);
 
-/* Of the drops after entry `index`, the one that reaches back furthest. If there is none, `first` is UINT64_MAX. */
+/* Returns the drop after entry `index` that reaches back furthest. If there is none, `first` is UINT64_MAX. */
 static inline struct drop drops_after(const struct drops *drops, uint64_t index)
 {
     struct drop widest = {.first = UINT64_MAX};

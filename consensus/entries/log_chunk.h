@@ -7,7 +7,7 @@
 
 #define LOG_CHUNK_VERSION 1u
 
-/* Bytes of a chunk with these entries. */
+/* Returns the size in bytes of a chunk with these entries. */
 size_t log_chunk_bytes(const struct wal_entry *entries, unsigned n);
 /* Encode a chunk of consecutive entries. `last` is the newest index that the sender could supply. */
 void log_chunk_encode(void *out, const struct wal_entry *entries, unsigned n, uint64_t last);
@@ -19,9 +19,9 @@ struct log_chunk {
     const uint8_t *at, *end;
     uint64_t index;
 };
-/* Check the whole chunk. False: it is not one, or damaged. `data` is borrowed as long as the chunk is used. */
+/* Check the whole chunk, and borrow `data` while it is used. Returns false if it is damaged, or not a chunk. */
 bool log_chunk_open(struct log_chunk *piece, const void *data, size_t len);
-/* The next entry, which points into the chunk; false at the end. */
+/* Get the next entry, which points into the chunk. Returns false at the end. */
 bool log_chunk_next(struct log_chunk *piece, struct wal_entry *entry);
 
 #endif

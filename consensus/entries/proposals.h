@@ -7,11 +7,11 @@
 
 struct replica_proposals {
     /* public */
-    uint64_t bytes;    /* of entries in flight: neither applied yet, nor reported as unknown */
+    uint64_t bytes;    /* the size of the entries in flight, which are neither applied nor reported as unknown */
     uint64_t proposed; /* number of entries proposed since the start */
 };
 
-/* Detach and return the proposal of an entry that is about to be applied. NULL: the entry has none. */
+/* Detach and return the proposal of an entry that is about to be applied, or NULL if it has none. */
 struct proposal *replica_proposals_take(struct replica *r, struct log_tail_entry *entry);
 /* Report an unknown outcome for all proposals from `index` on. */
 void replica_proposals_unknown(struct replica *r, uint64_t index);

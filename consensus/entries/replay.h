@@ -14,17 +14,17 @@ struct replica_replay {
     /* public: changed by replay.c alone */
     bool running;
     /* private */
-    uint64_t last; /* last index when the log was opened, 0: nothing is left to replay */
+    uint64_t last; /* the last index when the log was opened, or 0 if nothing is left to replay */
     uint64_t bytes, bytes_total;
     uint64_t start_us, logged_us;
 };
 
-/* The log is open, and nothing in it was applied yet. */
+/* Call when the log is open, before any entry is applied. */
 void replica_replay_started(struct replica *r);
-/* An entry of `len` bytes was applied. */
+/* Call when an entry of `len` bytes has been applied. */
 void replica_replay_applied(struct replica *r, size_t len);
 void replica_replay_iteration_end(struct replica *r);
-/* A snapshot has replaced what was to be replayed. */
+/* Call when a snapshot has replaced the entries that were to be replayed. */
 void replica_replay_over(struct replica *r);
 void replica_replay_info(const struct replica *r, struct replica_loading_info *info);
 

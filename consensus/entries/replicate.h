@@ -24,8 +24,8 @@ struct peer_replicate {
     uint64_t sent_send_time; /* once the peer echoes a later send time, the entries up to `sent_last` have arrived */
     /* Bytes of the entries after `confirmed` and before `next`. At inflight_bytes_max no more are sent. */
     uint64_t flight_bytes, confirmed;
-    uint64_t confirmed_over; /* the connection on which `confirmed` was acknowledged, 0: none */
-    bool probing;            /* it rejected entries, and has confirmed none since: one frame at a time is in flight */
+    uint64_t confirmed_over; /* the connection on which `confirmed` was acknowledged, or 0 */
+    bool probing;            /* the peer has confirmed nothing since a rejection, so it gets one frame at a time */
     /* The index before the last range, and how often in a row the peer has refused that range while probing. */
     uint64_t begun;
     unsigned refused;
@@ -40,7 +40,7 @@ struct replica_replicate {
     bool announces;         /* commits are pushed to learners (replica_announce_commits) */
 };
 
-bool replica_replicate_init(struct replica *r); /* false: out of memory */
+bool replica_replicate_init(struct replica *r); /* returns false if out of memory */
 void replica_replicate_fini(struct replica *r);
 
 /* libraft wants this peer to get the `n` entries after `prev_index`, or a heartbeat if `n` is 0. */
@@ -54,15 +54,15 @@ void replica_replicate_confirmed(struct replica *r, struct replica_peer *peer);
 /* Record, and query, that the peer has reported its log position on its current connection. */
 void replica_replicate_confirms(struct replica_peer *peer);
 bool replica_replicate_has_confirmed(const struct replica_peer *peer);
-/* The peer rejected entries: what was sent did not arrive, or did not fit. */
+/* Call when the peer has rejected entries: what was sent did not arrive, or did not match its log. */
 void replica_replicate_rejected(struct replica_peer *peer);
 
-/* An entry of `bytes` was copied in this loop iteration. */
+/* Record that an entry of `bytes` was copied in this loop iteration. */
 void replica_replicate_copied(struct replica *r, size_t bytes);
 void replica_replicate_iteration_end(struct replica *r);
 
 void replica_replicate_lead_begins(struct replica *r);
-void replica_replicate_begin(struct replica_peer *peer);  /* for a new peer; the buffers of its slot are kept */
+void replica_replicate_begin(struct replica_peer *peer);  /* initializes a new peer, and keeps its slot's buffers */
 void replica_replicate_forget(struct replica_peer *peer); /* drop what was to be sent */
 bool replica_replicate_is_reading(const struct replica_peer *peer);
 

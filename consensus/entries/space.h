@@ -17,21 +17,21 @@ struct replica_peer;
 struct peer_space {
     /* public: changed by space.c alone */
     bool is_full;   /* the peer's newest heartbeat response reports a full disk */
-    bool has_space; /* it reports free space; both false: no response in this term */
+    bool has_space; /* that response reports free space; both are false until one arrives in this term */
 };
 
 struct replica_space {
     /* private */
     uint64_t left;      /* cached result of replica_space_left */
     uint64_t next_us;   /* time of the next measurement */
-    uint64_t full_us;   /* the last instant at which the disk here was full, 0: it never was */
-    uint64_t try_us;    /* no attempt to hand over before this instant */
+    uint64_t full_us;   /* when the local disk was last full, or 0 if it never was */
+    uint64_t try_us;    /* this leader does not try to hand over before this instant */
     uint64_t logged_us; /* when the refusal of writes was last logged */
     uint64_t lent_us;   /* a snapshot may hold the reserve until this instant */
     bool refuses;       /* commands that add data are refused */
 };
 
-/* How far the log may grow before the disk is full, as of some milliseconds ago. */
+/* Returns how many bytes the log may grow by before the disk is full, as measured some milliseconds ago. */
 uint64_t replica_space_left(const struct replica *r);
 /* True if the local disk is full, or was recently. Nodes report only this damped value, so that leadership does not
  * flap when the free space hovers around the reserve. */
@@ -44,9 +44,9 @@ bool replica_space_may_return(const struct replica *r);
 void replica_space_lend(struct replica *r);
 /* Record whether a heartbeat response reports a full disk. */
 void replica_space_receive(struct replica_peer *peer, const struct message_heartbeat_ack *heartbeat_ack);
-/* This node begins to lead: it knows nothing of the others' disks yet. */
+/* Call when this node begins to lead. It knows nothing of the others' disks yet. */
 void replica_space_lead_begins(struct replica *r);
-/* The log is open: measure for the first time. */
+/* Call when the log is open, to measure the free space for the first time. */
 void replica_space_started(struct replica *r);
 void replica_space_iteration_end(struct replica *r, uint64_t now_us);
 

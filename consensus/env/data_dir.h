@@ -19,18 +19,18 @@
 int data_dir_make(const char *dir);
 
 void data_dir_group_name(unsigned number, char name[DATA_DIR_NAME_BYTES]);
-/* 0: `name` is not the name of a group's folder. */
+/* Returns the number in the name of a group's folder, or 0 if `name` is no such name. */
 unsigned data_dir_group_number(const char *name);
-/* The numbers of the groups in `dir`, ascending. Returns how many there are, 0 also if `dir` can't be read. */
+/* Lists the numbers of the groups in `dir`, ascending. Returns their count, which is 0 if `dir` can't be read. */
 unsigned data_dir_groups(const char *dir, unsigned numbers[DATA_DIR_GROUPS_MAX]);
 
 enum data_dir_use {
     DATA_DIR_READ, /* shared lock; nothing is created */
     DATA_DIR_WRITE /* exclusive; the file `lock` is created if it is missing, and gets the process id */
 };
-/* Lock the data directory; `dir` may also be a group's folder in it. Closing the descriptor that is returned ends the
- * lock. -1: errno says why. With EWOULDBLOCK another process has the lock, and `holder` is its process id as text. With
- * ENOENT there is no file `lock`, as in a copy that somebody made: only DATA_DIR_READ. */
+/* Lock the data directory; `dir` may also be a group's folder in it. Returns a descriptor that holds the lock until it
+ * is closed, or -1 and sets errno. EWOULDBLOCK means that another process has the lock; `holder` is its id as text.
+ * ENOENT, only with DATA_DIR_READ, means that there is no file `lock`, as in a manual copy. */
 int data_dir_lock(const char *dir, enum data_dir_use use, char holder[DATA_DIR_NAME_BYTES]);
 
 /* Versions without groups look for the file `state` in DIR. They would take a directory without it for a new one, and

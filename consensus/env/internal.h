@@ -1,5 +1,5 @@
-/* For the files of the production env: uv.c (object, timers, clock), disk.c (threads and queues) and file.c (system
- * calls). Only their unit test includes this, too. */
+/* Declares what the files of the production env share: uv.c (object, timers, clock), disk.c (threads and queues) and
+ * file.c (system calls). Besides them, only their unit test includes it. */
 #ifndef LOCKSTEP_CONSENSUS_ENV_INTERNAL_H
 #define LOCKSTEP_CONSENSUS_ENV_INTERNAL_H
 
@@ -19,12 +19,12 @@ struct env_file {
     unsigned pending; /* requests submitted and not called back; loop thread only */
     bool closing;
     uint64_t giving_back;          /* bytes of a removed file that are still to be freed */
-    struct env_disk_req close_req; /* recognised by its address */
+    struct env_disk_req close_req; /* the request to close the file, recognised by its address */
 };
 
 struct disk_queue {
     pthread_mutex_t mutex;
-    sem_t posted; /* once for each request, and once for `stop` */
+    sem_t posted; /* posted once for each request, and once for `stop` */
     struct env_disk_req *head;
     struct env_disk_req *tail;
     bool stop;
@@ -51,12 +51,12 @@ struct env_uv {
     uv_loop_t *loop;
     int dir_fd;
     char *dir_path; /* absolute */
-    bool direct;    /* O_DIRECT|O_DSYNC works here; else pwrite and fdatasync */
+    bool direct;    /* O_DIRECT|O_DSYNC works here; if not, writes use pwrite and fdatasync */
     uint64_t random[4];
-    uint8_t *zeros; /* ENV_UV_ZEROS_BYTES, aligned, never written */
+    uint8_t *zeros; /* ENV_UV_ZEROS_BYTES of zeros, aligned and read-only */
 
     struct disk_thread threads[DISK_THREADS_MAX];
-    unsigned n_threads; /* with a queue; one that could not be started counts as exited */
+    unsigned n_threads; /* the threads that have a queue; one that could not be started counts as exited */
     bool has_lanes;
     uv_poll_t done_poll;
     uv_check_t done_check; /* calls back the done list, whatever has woken the loop */
@@ -66,10 +66,10 @@ struct env_uv {
     struct env_disk_req *done_tail;
     atomic_bool has_done; /* the done list is not empty; changed under done_mutex */
     bool woken;           /* done_fd was written for the present list; under done_mutex */
-    bool defers;          /* see defer_writes; changed by the loop thread, under done_mutex */
+    bool defers;          /* defer_writes is on; changed by the loop thread, under done_mutex */
     unsigned exited;      /* disk threads that have ended; under done_mutex */
 
-    struct env_disk_req space_req; /* recognised by its address */
+    struct env_disk_req space_req; /* the request for the free space, recognised by its address */
     bool space_pending;
     uint64_t space_bytes;
     uint64_t space_at_us;
@@ -110,7 +110,7 @@ uint64_t env_uv_free_bytes(struct env *env);
 enum env_status env_uv_dir_open(struct env_uv *env, const char *dir);
 bool env_uv_probe_direct(struct env_uv *env);
 void env_uv_dir_tidy(struct env_uv *env);
-/* `is_gentle`: each chunk of the zeros is synced by itself. */
+/* Create a zero-filled file. If `is_gentle` is set, each chunk of zeros is synced separately. */
 enum env_status env_uv_file_create(struct env_uv *env, const char *name, uint64_t size, bool is_gentle,
                                    struct env_file **file);
 enum env_status env_uv_file_open(struct env_uv *env, const char *name, struct env_file **file, uint64_t *size);
@@ -122,10 +122,10 @@ enum env_status env_uv_bulk_sync(int fd);
 enum env_status env_uv_file_write(const struct env_uv *env, int fd, uint64_t offset, const void *buf, size_t len);
 enum env_status env_uv_file_read(struct env_uv *env, int fd, uint64_t offset, void *buf, size_t len);
 enum env_status env_uv_file_rename(struct env_uv *env, const char *from, const char *to);
-/* If the file is so large that its space has to be given back in steps, gives *rest, to be shrunk and closed; else
- * NULL. If `rest` is NULL, all space is given back at once. */
+/* Remove a file. If it is so large that its space has to be freed in steps, this gives *rest, which the caller shrinks
+ * and closes. Otherwise *rest is NULL. If `rest` itself is NULL, all space is freed at once. */
 enum env_status env_uv_file_remove(struct env_uv *env, const char *name, struct env_file **rest);
-/* Free the next part of a removed file. False: nothing is left. */
+/* Free the next part of a removed file. Returns false if nothing is left. */
 bool env_uv_file_shrink(struct env_file *file);
 enum env_status env_uv_file_list(struct env_uv *env, void (*each)(void *ctx, const char *name, uint64_t size),
                                  void *ctx);

@@ -8,19 +8,19 @@
 
 #include "consensus/env.h"
 
-/* How writes become durable: file.c. fail_stop exits with status 70, or with 74 if another start may help: the disk
- * could not be read, or the owner says so. It aborts if LOCKSTEP_FAIL_STOP_ABORT is set in the environment. */
+/* file.c explains how writes become durable. fail_stop exits with status 70, or with 74 if another start may help: the
+ * disk could not be read, or the owner says so. It aborts if LOCKSTEP_FAIL_STOP_ABORT is set in the environment. */
 struct env_uv_config {
     uv_loop_t *loop;
     const char *dir; /* created (mode 0700) if missing */
     bool (*send)(void *ctx, uint64_t peer_id, const struct iovec *pieces, unsigned n);
     void (*log)(void *ctx, int level, const char *text);
-    /* The process is about to end. Returns whether another start may help. Optional. */
+    /* Called when the process is about to end. Returns whether another start may help. Optional. */
     bool (*fail_stop)(void *ctx, enum env_cause cause);
     void *ctx;
 };
 
-/* Fails with ENV_DENIED, ENV_NO_SPACE or ENV_IO; `*error` then has the details. */
+/* Create the env. Returns ENV_DENIED, ENV_NO_SPACE or ENV_IO on failure, with the details in `*error`. */
 enum env_status env_uv_new(const struct env_uv_config *config, struct env **env, const char **error)
     __attribute__((warn_unused_result));
 /* True if a read has failed with a disk error. A permission error does not count. */

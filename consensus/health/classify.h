@@ -1,6 +1,6 @@
 /* Classifies the members of a group and their links by the metrics that they report. Pure functions.
  *
- * A member has failed by absolute limits. It is slow only compared with the others, so if all are equally slow, none is
+ * Absolute limits decide whether a member has failed. Slowness is relative, so if all members are equally slow, none is
  * blamed. Links are compared with other links between the same two regions. One cause gets one result: the links of a
  * node without CPU time look slow, but only the node is named. */
 #ifndef LOCKSTEP_CONSENSUS_HEALTH_CLASSIFY_H
@@ -18,29 +18,29 @@
 /* A latency is slow from this value on, if at least half of those that it is compared with are RATIO times lower. */
 #define HEALTH_SLOW_US 20000u
 #define HEALTH_RATIO 4u
-/* In place of a mean round trip time: nothing arrives from that member. */
+/* This value replaces the mean round trip time of a member from which nothing arrives. */
 #define HEALTH_SILENT UINT32_MAX
 
-/* What one member knows of all. */
+/* What one member knows about all members of the group. */
 struct health_view {
     struct health_member {
         uint64_t id;
         unsigned region; /* equal for the members of one region */
         bool has_metrics;
         struct health_metrics metrics;
-        struct round_trip rtt[HEALTH_MEMBERS_MAX]; /* in the order of `members` */
+        struct round_trip rtt[HEALTH_MEMBERS_MAX]; /* this member's round trips, in the order of `members` */
     } members[HEALTH_MEMBERS_MAX];
     unsigned n, self;
     uint32_t election_timeout_ms;
 };
 
-/* In the order of the view's members. The matrix is symmetric. */
+/* The results are in the order of the view's members. The matrix of links is symmetric. */
 struct health_result {
     enum health members[HEALTH_MEMBERS_MAX];
     struct link_report links[HEALTH_MEMBERS_MAX][HEALTH_MEMBERS_MAX];
 };
 
-/* What a member's own metrics show: HEALTH_GOOD, or how it has failed. */
+/* Classifies a member by its own metrics alone. Returns HEALTH_GOOD, or the way in which it has failed. */
 enum health health_classify_metrics(const struct health_metrics *metrics, uint32_t election_timeout_ms);
 void health_classify(const struct health_view *view, struct health_result *result);
 

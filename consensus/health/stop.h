@@ -9,12 +9,12 @@
 
 /* Nodes that understand this feature level have the flag, whatever the level of the cluster. */
 #define STOP_FEATURE_LEVEL 12u
-/* The flag of a node that has stopped counts for so long. By then all others have noticed that it is gone. */
+/* The flag of a stopped node counts for this long. By then all other nodes have noticed that it is gone. */
 #define STOP_FLAG_MS 30000u
 
 struct replica;
 
-/* From good to bad. */
+/* The results are ordered from good to bad. */
 enum stop_result {
     STOP_CLEAR,   /* no other voter stops, or the rest is a majority anyway */
     STOP_PENDING, /* reports are missing, or a voter with a higher id has raised its flag */
@@ -22,7 +22,7 @@ enum stop_result {
 };
 
 void replica_stop_flag(struct replica *replica, bool is_up);
-/* Call it while the flag is up. It does not say whether the other voters are up. */
+/* Decides whether this node may stop. Call it while the flag is up. It does not say whether the other voters are up. */
 enum stop_result replica_stop_result(struct replica *replica);
 
 #endif

@@ -8,24 +8,24 @@
 
 /* The replica stalls at an entry that has ended the process so often in a row (stall.h). */
 #define APPLY_DEATHS_MAX 2u
-/* In `reached.index`: the mark may be outdated, so any entry of the log may have been applied. */
+/* This value in `reached.index` means that the mark may be outdated, so any entry may have been applied. */
 #define APPLY_INDEX_UNKNOWN UINT64_MAX
 
 struct apply_point {
-    uint64_t index; /* of the entry */
+    uint64_t index; /* the index of the entry */
     uint32_t kept;  /* drops_kept of that entry */
     /* The state machine sets the rest. */
-    uint32_t records;    /* how many are applied; ALL_RECORDS: the whole entry is */
-    uint64_t user;       /* who has sent the next record; 0: not known */
-    uint32_t is_running; /* 0 also while the entry is paused: then other work is to blame for a death */
-    uint32_t signal;     /* that has ended the process; 0: none was caught */
+    uint32_t records;    /* the number of records applied, or ALL_RECORDS if the whole entry is */
+    uint64_t user;       /* the user who sent the next record, or 0 if unknown */
+    uint32_t is_running; /* set while the entry runs; 0 while it is paused, when a crash has another cause */
+    uint32_t signal;     /* the signal that ended the process, or 0 if none was caught */
 };
 
 struct apply_mark {
     struct apply_point now;
     struct apply_point reached; /* the furthest point of all earlier processes: what precedes it may be acknowledged */
     struct apply_point fatal;   /* the point of the last death */
-    uint64_t deaths;            /* in a row, in the entry of `fatal` */
+    uint64_t deaths;            /* the number of consecutive deaths in the entry of `fatal` */
     uint64_t stalled;           /* the last entry with too many deaths: a leader may log a drop of it */
 };
 

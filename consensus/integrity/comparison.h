@@ -26,31 +26,31 @@ struct replica_peer;
 /* What one peer reported in this term and connection. */
 struct peer_comparison {
     /* public: changed by comparison.c alone */
-    bool differs; /* its dataset is not what a majority holds */
+    bool differs; /* the peer's dataset differs from the majority's */
     /* private */
     struct digest_point reports[COMPARISON_REPORTS_KEPT];
     unsigned next;
-    uint64_t judged; /* newest index at which its report was compared with what a majority holds */
-    uint64_t given;  /* index of the last snapshot that it got from us, until it reports a newer digest; 0: none */
-    uint64_t denied; /* index for which the refusal to send it a snapshot was last logged */
+    uint64_t judged; /* the newest index at which the peer's report was compared with the majority's digest */
+    uint64_t given;  /* the index of the last snapshot sent to the peer, or 0 once it reports a newer digest */
+    uint64_t denied; /* the index for which a refusal to send the peer a snapshot was last logged */
 };
 
 struct replica_comparison {
     /* public: changed by comparison.c alone */
-    uint64_t dispute_index; /* digests differ there without a majority, 0: no dispute */
+    uint64_t dispute_index; /* the index at which digests differ without a majority, or 0 if there is no dispute */
     /* private */
     uint64_t agreed_index; /* newest index at which a majority has this node's digest */
     uint64_t mismatches;
 };
 
-/* Record a peer's digest; index 0: none. A digest of another formula than this node's is ignored. */
+/* Record a peer's digest. A report with index 0, or with another formula than this node's, is ignored. */
 void replica_comparison_reported(struct replica *r, struct replica_peer *peer, const struct digest_point *report);
 /* The peer has received our snapshot of `index`. If its digest still differs afterwards, that is logged again. */
 void replica_comparison_snapshot_sent(struct replica_peer *peer, uint64_t index);
 /* True if this node's dataset may replace the peer's. `majority` is the majority's digest as the peer knows it. */
 bool replica_comparison_may_send_snapshot(struct replica *r, struct replica_peer *peer,
                                           const struct digest_point *majority);
-/* The peer may have been restarted: nothing that it reported counts any more. */
+/* Discard the peer's reports, since it may have restarted. */
 void replica_comparison_forget_peer(struct replica_peer *peer);
 void replica_comparison_lead_begins(struct replica *r);
 void replica_comparison_end_dispute(struct replica *r);

@@ -8,7 +8,7 @@
 #define DIGESTS_EVERY 64u
 #define DIGESTS_KEPT 64u
 
-/* The digest of the dataset after the entry `index`; index 0: none. */
+/* The digest of the dataset after the entry `index`. An index of 0 means that there is no digest. */
 struct digest_point {
     uint64_t index, digest;
     uint32_t formula; /* replica_fsm.digest_formula, from 1 */
@@ -24,8 +24,8 @@ struct replica_digests {
 /* Call after each applied entry, to record a digest if one is due. */
 void replica_digests_applied(struct replica *r);
 struct digest_point replica_digests_newest(const struct replica *r);
-/* The digest here at `theirs->index`, to be compared with theirs. False: they can't be compared, since that is no
- * checkpoint, or not kept any more, or the formulas differ. */
+/* Get this node's digest at `theirs->index`, for comparison. Returns false if no digest was taken at that index, it is
+ * no longer kept, or the formulas differ. */
 bool replica_digests_compare(const struct replica *r, const struct digest_point *theirs, uint64_t *own);
 /* The formula of this node's digests. */
 uint32_t replica_digests_formula(const struct replica *r);

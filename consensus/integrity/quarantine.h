@@ -16,10 +16,10 @@
 
 struct replica_quarantine {
     /* public: changed by quarantine.c alone */
-    uint64_t index;               /* index at which the datasets differed; 0: not in quarantine */
+    uint64_t index;               /* the index at which the datasets differed, or 0 if not in quarantine */
     struct digest_point majority; /* the majority's digest at that index */
     /* private */
-    uint64_t disputed_until_us; /* follower: the leader says that datasets differ without a majority */
+    uint64_t disputed_until_us; /* until then, this follower assumes the dispute that its leader reported */
 };
 
 /* Enter quarantine: this node's digest `own` differs from the majority's. */
@@ -28,7 +28,7 @@ void replica_quarantine_begin(struct replica *r, const struct digest_point *majo
 void replica_quarantine_receive(struct replica *r, const struct message_digest_result *digest_result);
 /* At each heartbeat: a leader in quarantine hands leadership over. */
 void replica_quarantine_tick(struct replica *r);
-/* The dataset was replaced by that of a peer's snapshot of (index, term). */
+/* Call when the dataset has been replaced by a peer's snapshot of (index, term). */
 void replica_quarantine_replaced(struct replica *r, uint64_t index, uint64_t term);
 void replica_quarantine_lead_begins(struct replica *r);
 

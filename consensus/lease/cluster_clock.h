@@ -33,22 +33,22 @@ struct cluster_clock {
     bool has_upper;                     /* false after a start: the length of the outage is unknown */
 };
 
-/* `slew_ppm`: how much faster than real time the clock may run to catch up with the wall clocks. */
+/* `slew_ppm` says how much faster than real time the clock may run to catch up with the wall clocks. */
 void cluster_clock_init(struct cluster_clock *clock, uint32_t slew_ppm);
-/* The log ends with an entry of this time, which replaces the lower bound. That may be earlier than before, if this
- * node led and its entries were replaced, or if it had proposed none: then the later time is in nobody's log. */
+/* Set the lower bound to `ms`, the time of the log's last entry. The bound may fall if this node led, and its entries
+ * were replaced or it had proposed none: the later time is then in nobody's log. */
 void cluster_clock_saw(struct cluster_clock *clock, uint64_t ms, uint64_t now_us);
 /* Raise the lower bound to `ms`, the time of an entry or snapshot that may be old. */
 void cluster_clock_at_least(struct cluster_clock *clock, uint64_t ms, uint64_t now_us);
-/* The leader had this time at some instant from `since_us` to `now_us`. */
+/* Record that the leader's cluster time was `ms` at some instant from `since_us` to `now_us`. */
 void cluster_clock_measured(struct cluster_clock *clock, uint64_t ms, uint64_t since_us, uint64_t now_us);
 
-/* The upper bound; UINT64_MAX: there is none. */
+/* Returns the upper bound, or UINT64_MAX if there is none. */
 uint64_t cluster_clock_upper_ms(const struct cluster_clock *clock, uint64_t now_us);
 /* A follower's estimate of cluster time, given its own wall clock. */
 uint64_t cluster_clock_estimate(const struct cluster_clock *clock, uint64_t now_us, uint64_t wall_ms);
-/* The time for the next entry, which both bounds continue from. `wall_ms` is what the wall clocks of a majority say.
- * 0: that is unknown, and the time that has passed on the monotonic clock is added. */
+/* Returns the time for the next entry, from which both bounds continue. `wall_ms` is what the wall clocks of a majority
+ * say. If it is 0 (unknown), the time that has passed on the monotonic clock is added instead. */
 uint64_t cluster_clock_next(struct cluster_clock *clock, uint64_t now_us, uint64_t wall_ms);
 /* Like cluster_clock_next, for wall clocks whose two middle ones are `low_ms` and `high_ms`. The lower one counts,
  * unless it is more than 100 ms behind the cluster's time. Then the time follows the monotonic clock, up to the higher

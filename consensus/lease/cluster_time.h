@@ -19,7 +19,7 @@ struct replica_peer;
 struct peer_time {
     /* private */
     uint64_t wall_ms;              /* a sample of the peer's wall clock */
-    uint64_t asked_us, arrived_us; /* the sample was taken between these local times; 0: none */
+    uint64_t asked_us, arrived_us; /* the sample was taken between these local times; 0 if there is none */
     uint64_t sent_us;              /* when the last MESSAGE_TIME was sent */
     uint64_t sent_connection;      /* the connection that it used: a restarted peer needs a new one at once */
 };
@@ -36,7 +36,7 @@ void replica_time_receive_ack(struct replica *r, struct replica_peer *peer,
 void replica_time_advance(struct replica *r);
 void replica_time_lead_ends(struct replica *r);
 
-/* Follower: `leader` has sent an entry of this time that it had not committed yet. */
+/* Follower: call when `leader` has sent an entry with the time `ms` that it had not committed yet. */
 void replica_time_new_entry(struct replica *r, uint64_t leader, uint64_t ms);
 void replica_time_receive(struct replica *r, const struct message_time *time);
 

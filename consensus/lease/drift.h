@@ -14,21 +14,21 @@
 #define DRIFT_LEVELS 8u
 
 struct drift_exchange {
-    uint64_t before, after; /* our clock */
-    uint64_t theirs;        /* their clock, in between */
+    uint64_t before, after; /* our clock before and after the reading of theirs */
+    uint64_t theirs;        /* the reading of the other node's clock */
 };
 
 struct drift {
     /* private */
-    struct drift_exchange bases[DRIFT_LEVELS]; /* [k] is 2^k to 2^(k+1) windows old; `after` 0: none */
+    struct drift_exchange bases[DRIFT_LEVELS]; /* bases[k] is 2^k to 2^(k+1) windows old, or unused if `after` is 0 */
     uint64_t compared_us;                      /* the longest time over which exchanges were compared */
     bool seen;
     uint64_t seen_us; /* when the newest error was seen, by our clock */
 };
 
 struct drift_config {
-    uint64_t window_us; /* exchanges are compared if they are at least this far apart, by either clock; not 0 */
-    uint32_t rho_ppm;   /* each clock's rate is right within this, 1 to 100000 */
+    uint64_t window_us; /* exchanges are compared if at least this far apart, by either clock; must not be 0 */
+    uint32_t rho_ppm;   /* the bound on each clock's rate error, 1 to 100000 */
 };
 
 /* Call when the connection, term or peer changes: forgets the exchanges, but not a detected error. */

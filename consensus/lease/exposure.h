@@ -10,7 +10,7 @@ struct replica_peer;
 
 struct peer_exposure {
     /* private */
-    uint64_t pull; /* a reader at this peer waits for this index to be exposed, 0: none does */
+    uint64_t pull; /* the index whose exposure a reader at this peer waits for, or 0 */
 };
 
 struct replica_exposure {
@@ -18,12 +18,12 @@ struct replica_exposure {
     uint64_t index; /* entries up to here may be applied */
     /* private */
     uint64_t told;   /* follower: the leader's exposed index, which may exceed the local commit index */
-    uint64_t pulled; /* follower: newest index asked for */
+    uint64_t pulled; /* the newest index that this follower has asked the leader to expose */
 };
 
 /* Advance the exposed index, and notify the peers whose readers wait for it. */
 void replica_exposure_advance(struct replica *r);
-/* Follower: the leader has exposed entries up to `index`. */
+/* Follower: call when the leader has exposed the entries up to `index`. */
 void replica_exposure_receive(struct replica *r, uint64_t index);
 /* Raise the exposed index to `index`, the index of a loaded snapshot, which was exposed on some node. */
 void replica_exposure_at_least(struct replica *r, uint64_t index);

@@ -11,22 +11,22 @@ struct replica_peer;
 struct peer_freshness {
     /* private */
     uint64_t asked, send_time;
-    uint64_t answered; /* the peer's newest time confirmed that way, 0: none */
+    uint64_t answered; /* the peer's newest time that was confirmed that way, or 0 */
 };
 
 struct replica_freshness {
     /* private */
     uint64_t us;                  /* everything acknowledged before this instant is applied here */
-    uint64_t next_us, next_index; /* `us` becomes `next_us` once `next_index` is applied; 0: none */
+    uint64_t next_us, next_index; /* `us` becomes `next_us` once `next_index` is applied; 0 if nothing is pending */
 };
 
-/* Follower: everything acknowledged before our instant `instant` is at or below `exposed`. */
+/* Follower: record that every write acknowledged before our own time `instant` has an index up to `exposed`. */
 void replica_freshness_receive(struct replica *r, uint64_t instant, uint64_t exposed);
 void replica_freshness_advance(struct replica *r);
 void replica_freshness_leader_changed(struct replica *r);
 
-/* Leader: a time on the peer's clock, for an AppendEntries, such that all writes acknowledged before it are exposed
- * here; 0: none is certain. `newest` is the time in the peer's newest heartbeat response. */
+/* Leader: returns, for an AppendEntries, a time on the peer's clock such that all writes acknowledged before it are
+ * exposed here, or 0 if none is certain. `newest` is the time in the peer's newest heartbeat response. */
 uint64_t replica_freshness_instant(struct replica *r, struct replica_peer *peer, uint64_t newest, uint64_t now_us);
 void replica_freshness_lead_begins(struct replica *r);
 

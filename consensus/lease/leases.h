@@ -15,18 +15,18 @@ struct replica_leases {
     struct grant grant; /* what the leader allows this follower */
     uint64_t start_us;  /* when this process started: earlier times belong to an earlier run */
     /* private */
-    struct drift leader_drift; /* of the leader's clock against ours */
-    struct env_timer timer;    /* the end of a grant that exposure or a transfer waits for */
-    uint64_t timer_at;         /* when `timer` fires; UINT64_MAX: not set */
-    /* Follower: when a read last asked for the grant, and when a heartbeat response last reported more than the one
-     * before. */
+    struct drift leader_drift; /* the drift of the leader's clock against ours */
+    struct env_timer timer;    /* fires at the end of a grant that exposure or a transfer waits for */
+    uint64_t timer_at;         /* when `timer` fires, or UINT64_MAX if it is not set */
+    /* Follower: when a read last asked for the grant, when the index that heartbeat responses report as received last
+     * changed, and that index. */
     uint64_t read_us, received_us, received;
     int told; /* enum lease_off that was logged last */
 };
 
-bool replica_leases_init(struct replica *r); /* false: out of memory */
+bool replica_leases_init(struct replica *r); /* returns false if out of memory */
 void replica_leases_fini(struct replica *r);
-/* libraft is about to start. Gives the instant until which an earlier run of this node may have promised to elect
+/* Call before libraft starts. Returns the instant until which an earlier run of this node may have promised to elect
  * nobody, and may have given grants: T after the start, as the log says. */
 uint64_t replica_leases_started(struct replica *r);
 /* Call when the members or the voters have changed. */
@@ -51,7 +51,7 @@ void replica_leases_lead_ends(struct replica *r);
 void replica_leases_report(struct replica *r, struct message_heartbeat_ack *heartbeat_ack);
 /* Take the read grant, if any, from an accepted AppendEntries. */
 void replica_leases_receive_append(struct replica *r, const struct message_append *append);
-/* There is another leader, or none: what the last one granted is void. */
+/* Void the last leader's grant. Call when there is another leader, or none. */
 void replica_leases_leader_changed(struct replica *r);
 
 #endif

@@ -9,7 +9,7 @@ struct replica_read_index {
     uint64_t confirmed, rounds; /* numbers of confirmed reads and of PING rounds since the start */
     /* private */
     struct replica_read *first, *last; /* pending reads, oldest first */
-    uint64_t round_send_time;          /* of the round of PINGs under way, 0: none */
+    uint64_t round_send_time;          /* the send time of the current round of PINGs, or 0 if there is none */
     uint64_t round_us;
 };
 
@@ -20,7 +20,7 @@ void replica_read_index_advance(struct replica *r);
 /* Start a round of PINGs if reads are pending that no frame in flight can confirm. */
 void replica_read_index_iteration_end(struct replica *r);
 void replica_read_index_lead_begins(struct replica *r);
-/* Leadership has ended: no read can be confirmed. */
+/* Fail all pending reads, since this node has lost leadership. */
 void replica_read_index_fail(struct replica *r);
 
 #endif

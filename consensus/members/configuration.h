@@ -13,7 +13,7 @@
 
 /* A configuration entry, as it is in the log. */
 struct configuration_entry {
-    uint64_t index; /* 0: none */
+    uint64_t index; /* 0 if there is no such entry */
     const void *data;
     size_t len;
 };
@@ -25,19 +25,19 @@ struct replacement {
     enum replacement_stage stage;
     bool votes; /* the new node is to be a voter */
     uint64_t old_id;
-    uint64_t new_id;   /* 0: it was not added yet */
-    char address[256]; /* of the new node */
+    uint64_t new_id;   /* 0 until the new node is added */
+    char address[256]; /* the address of the new node */
 };
 #define REPLACEMENT_FEATURE_LEVEL 9u
 
 /* Leases and elections need these to be the same on every node. */
 struct configuration_settings {
     uint32_t election_timeout_ms;
-    uint32_t former_timeout_ms; /* the election timeout is being changed from this value; 0: it is not */
+    uint32_t former_timeout_ms; /* the value from which the election timeout is being changed, or 0 */
     uint64_t promised_from;     /* a voter that has stored this index promises for as long as leases last */
     uint32_t heartbeat_ms;
     uint32_t rho_ppm;
-    uint32_t feature_level; /* consensus/members/feature_level.h */
+    uint32_t feature_level; /* the group's feature level (consensus/members/feature_level.h) */
     uint64_t next_id;       /* lowest id that no server has ever had */
     struct placement placement;
     struct replacement replacement;
@@ -68,8 +68,8 @@ uint32_t configuration_lease_ms(const struct configuration_settings *settings);
 void configuration_begin(struct configuration_settings *settings, uint64_t index);
 bool configuration_timeouts_are_valid(uint32_t election_timeout_ms, uint32_t heartbeat_ms);
 
-/* Check a whole entry; fills in the settings. False: malformed. `servers_max` bounds the number of servers and
- * `address_max` the bytes of an address. */
+/* Check a whole entry, and fill in the settings. Returns false if it is malformed. `servers_max` bounds the number of
+ * servers, and `address_max` the bytes of an address. */
 bool configuration_check(const void *data, size_t len, unsigned servers_max, size_t address_max,
                          struct configuration_settings *settings);
 
@@ -79,13 +79,13 @@ struct configuration_server {
     const char *address;
     bool voter;
 };
-/* The servers of a checked entry, in its order; their addresses point into it. Gives their number, at most
+/* Decode the servers of a checked entry, in order. Their addresses point into the entry. Returns their number, at most
  * `servers_max`. */
 unsigned configuration_servers(const void *data, struct configuration_server *servers, unsigned servers_max);
-/* Length of the entry with these servers. 0: an id is 0, or two servers have the same id or address. */
+/* Returns the length of an entry with these servers, or 0 if an id is 0, or two have the same id or address. */
 size_t configuration_bytes(const struct configuration_server *servers, unsigned n,
                            const struct configuration_settings *settings);
-/* Write a whole entry (configuration_bytes, not 0). */
+/* Write a whole entry to `out`. Its length is configuration_bytes, which must not be 0. */
 void configuration_encode(const struct configuration_server *servers, unsigned n,
                           const struct configuration_settings *settings, void *out);
 

@@ -9,16 +9,16 @@ struct replica_departed {
     /* private */
     struct {
         uint64_t id;
-        uint64_t index; /* of the configuration without it */
+        uint64_t index; /* the index of the configuration that removed the server */
         uint64_t until_us;
     } list[REPLICA_SERVERS_MAX];
     unsigned n;
     uint64_t next_us; /* time of the next notification */
 };
 
-/* `id` is not in the newest configuration any more. */
+/* Call when `id` has left the newest configuration. */
 void replica_departed_add(struct replica *r, uint64_t id);
-/* `id` is in the newest configuration: its removal may have been rolled back. */
+/* Call when `id` is in the newest configuration, since its removal may have been rolled back. */
 void replica_departed_returns(struct replica *r, uint64_t id);
 /* Notify the servers whose removal is committed. Repeated at each heartbeat, since frames can be lost. */
 void replica_departed_advance(struct replica *r);

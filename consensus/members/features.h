@@ -8,7 +8,7 @@
 
 struct replica_features {
     /* public */
-    uint32_t max; /* what this node understands */
+    uint32_t max; /* the highest level that this node understands */
     /* private */
     struct {
         uint64_t id;

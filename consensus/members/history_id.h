@@ -11,20 +11,20 @@
 #define HISTORY_TEXT_BYTES 17u
 
 struct history_id {
-    /* 0: unknown. The upper half is the time at which it was drawn, in seconds since 1970; the lower half is random. */
+    /* The upper half is the Unix time at which the id was drawn, and the lower half is random. 0 means unknown. */
     uint64_t id;
-    uint64_t parent; /* 0: none, or its id was unknown */
+    uint64_t parent; /* the parent's id, or 0 if there is no parent or its id was unknown */
     uint64_t index;  /* with a parent, the last entry that both have; otherwise the entry that has drawn the id */
-    /* A hash of the first members' addresses. 0: the group began with data, or before HISTORY_FEATURE_LEVEL. */
+    /* A hash of the first members' addresses, or 0 if the group began with data, or before HISTORY_FEATURE_LEVEL. */
     uint32_t founders;
     bool is_implicit; /* empty nodes bootstrapped it without `lockstep init` */
 };
 
 enum history_relation {
     HISTORY_SAME,
-    HISTORY_DESCENDANT, /* it continues the other one from `index` on */
+    HISTORY_DESCENDANT, /* the history continues the other one from `index` on */
     HISTORY_DIFFERENT,
-    HISTORY_UNKNOWN /* one of them has no id. This never permits deleting data, or reporting success in silence */
+    HISTORY_UNKNOWN /* one history has no id, which never permits deleting data, or silently reporting success */
 };
 
 /* How `history` is related to the one with the id `earlier`. Only its parent counts as an ancestor. */
@@ -36,9 +36,9 @@ uint64_t history_id_created_s(uint64_t id);
 /* The history of a new group that begins with the data of `from` after entry `index`. Its first leader draws the id. */
 struct history_id history_id_fork(const struct history_id *from, uint64_t index);
 
-/* 16 hexadecimal digits; "" for 0. */
+/* Formats an id as 16 hexadecimal digits, or as "" if it is 0. */
 void history_id_format(uint64_t id, char text[HISTORY_TEXT_BYTES]);
-/* 0: `text` is NULL, or not such an id. */
+/* Returns the id in `text`, or 0 if `text` is NULL or not such an id. */
 uint64_t history_id_parse(const char *text);
 
 #endif

@@ -13,8 +13,8 @@ struct replica_moves {
     uint64_t next_us;      /* when this leader looks for a step again */
     uint64_t transfer_us;  /* no leadership transfer before this time */
     uint64_t keep_lead_us; /* how long a leader outside the home region keeps leadership at first */
-    uint64_t handed_us;    /* when it last handed leadership over, 0: never */
-    /* A node that is not promoted to voter before that time: replica_withhold_vote. */
+    uint64_t handed_us;    /* when this node last handed leadership over, or 0 if it never did */
+    /* The node `withheld` is not promoted to voter before `withheld_until_us` (replica_withhold_vote). */
     uint64_t withheld, withheld_until_us;
 };
 

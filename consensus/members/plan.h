@@ -1,5 +1,5 @@
-/* Computes which servers should vote, given the group's placement, and the next step towards that. Pure
- * functions: moves.c takes the steps. The rules are in docs/internals/PROOFS.md, "Homes and moves". */
+/* Computes which servers should vote, given the group's placement, and the next step towards that. Pure functions:
+ * moves.c takes the steps. The rules are in docs/internals/PROOFS.md, section Regions. */
 #ifndef LOCKSTEP_CONSENSUS_MEMBERS_PLAN_H
 #define LOCKSTEP_CONSENSUS_MEMBERS_PLAN_H
 
@@ -14,10 +14,10 @@
 struct plan_server {
     const char *region;
     bool voter;
-    bool answers;   /* the leader has heard from it recently */
-    bool caught_up; /* it could vote, or lead, now */
-    bool far;       /* a round trip to it takes too long for a voter */
-    bool nearly;    /* it has not caught up, but should have within a round trip */
+    bool answers;   /* the leader has heard from the server recently */
+    bool caught_up; /* the server could vote, or lead, now */
+    bool far;       /* a round trip to the server takes too long for a voter */
+    bool nearly;    /* the server has not caught up, but should within a round trip */
 };
 
 enum plan_kind {
@@ -30,7 +30,7 @@ enum plan_kind {
 struct plan_step {
     enum plan_kind kind;
     unsigned server;   /* position of the server that the step concerns */
-    const char *waits; /* why the step can't be taken now; NULL: take it */
+    const char *waits; /* why the step can't be taken now, or NULL if it can */
 };
 
 /* The next step of the group whose leader is server number `leader`. */

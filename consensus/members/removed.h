@@ -15,13 +15,13 @@ struct replica_peer;
 
 struct replica_removed {
     /* public: changed by removed.c alone */
-    uint64_t leader; /* to whom commands are passed on, 0: to nobody */
+    uint64_t leader; /* the node to which commands are forwarded, or 0 if there is none */
     /* private */
     bool is;
     uint64_t since_us;
     uint64_t told_by[REPLICA_SERVERS_MAX]; /* members that have reported the removal since a leader was last heard */
     unsigned n_told;
-    uint64_t told_leader; /* this node's leader when the removal was reported, 0: none */
+    uint64_t told_leader; /* this node's leader when the removal was reported, or 0 */
 };
 
 /* Handle a member's report that this node was removed. */
@@ -30,7 +30,7 @@ void replica_removed_receive(struct replica *r, const struct replica_peer *peer,
 void replica_removed_disproved(struct replica *r);
 /* Stop forwarding commands if the grace period after the removal has ended. */
 void replica_removed_timer(struct replica *r);
-/* The link to `id` broke. */
+/* Call when the link to `id` has broken. */
 void replica_removed_unlinked(struct replica *r, uint64_t id);
 
 #endif

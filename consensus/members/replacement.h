@@ -15,7 +15,7 @@
 #include "consensus/replica.h"
 
 #define REPLACEMENT_SPARES_MAX 16u
-/* The one step that may take long: replacement_status.waits. */
+/* The text of replacement_status.waits during the only step that may take long. */
 #define REPLACEMENT_CATCHES_UP "the new node catches up"
 /* A reason of replacement_begin, which callers recognise by its address. */
 extern const char replacement_no_spare[];
@@ -27,8 +27,8 @@ struct replica_replacement {
 
 /* Another group of this node. */
 struct replacement_group {
-    const struct replica *replica; /* NULL: this node's copy is damaged */
-    bool is_current;               /* its leader has confirmed this copy recently */
+    const struct replica *replica; /* NULL if this node's copy is damaged */
+    bool is_current;               /* the group's leader has confirmed this copy recently */
 };
 
 struct replacement_groups {
@@ -39,26 +39,27 @@ struct replacement_groups {
 /* Call it every 100 ms or so. The leader measures how long members are down, and takes the next step. */
 void replacement_tick(struct replica *replica, const struct replacement_groups *others);
 
-/* Leader: replace member `id` by the node at `address`; NULL: by a spare of its region. REPLICA_OK: proposed, or under
- * way already. Otherwise `*why`, a static text, says what to do; after REPLICA_BUSY a retry may succeed. */
+/* Leader: replace member `id` by the node at `address`, or by a spare of its region if `address` is NULL. Returns
+ * REPLICA_OK if that is proposed or under way. Otherwise `*why`, a static text, says what to do. After REPLICA_BUSY a
+ * retry may succeed. */
 enum replica_status replacement_begin(struct replica *replica, uint64_t id, const char *address, const char **why)
     __attribute__((warn_unused_result));
 
-/* How well a spare would take the place of one member. Zeros: nothing speaks against it. */
+/* How well a spare would take the place of one member. All zero means that nothing speaks against it. */
 struct spare_fit {
     uint64_t id;
-    unsigned crowding;   /* of several spares, the one with the least is chosen */
+    unsigned crowding;   /* the spare with the lowest value is chosen */
     bool takes_majority; /* a group would come to depend on the spare's host, so only an operator may decide that */
 };
 
 struct spare_offer {
-    const char *address; /* as the configuration would store it */
-    uint64_t after_us;   /* it replaces a voter that has been down for so long */
+    const char *address; /* the spare's address, as the configuration would store it */
+    uint64_t after_us;   /* the spare replaces a voter that has been down for this long */
     bool was_met;        /* a member has this address, and is known to have had a disk */
     struct spare_fit fits[REPLICA_SERVERS_MAX];
 };
-/* A node without data offers itself, as it does again and again. Returns the id under which it is to start. 0: it
- * waits; if it is needed nevertheless, `*why` (a static text, else "") says what for. */
+/* Handles the periodic offer of a node without data. Returns the id under which it is to start, or 0 if it has to wait.
+ * If it waits although it is needed, `*why` (a static text, else "") says what for. */
 uint64_t replacement_offer(struct replica *replica, const struct spare_offer *offer, const char **why);
 
 /* Remove the node at `address` from the spares, until it offers itself again. */
@@ -67,8 +68,8 @@ void replacement_withdraw(struct replica *replica, const char *address);
 const struct replacement *replacement_newest(struct replica *replica);
 
 struct replacement_status {
-    struct replacement last; /* the newest that is committed */
-    const char *waits;       /* leader: what it waits for; else "" */
+    struct replacement last; /* the newest committed replacement */
+    const char *waits;       /* what the replacement waits for, if this node leads; otherwise "" */
     unsigned n_spares;
     const char *spares[REPLACEMENT_SPARES_MAX]; /* their addresses, borrowed until the next event of the loop */
 };

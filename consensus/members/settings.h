@@ -9,18 +9,18 @@
 struct replica_settings {
     /* private */
     struct {
-        uint64_t index; /* 0: there is none */
+        uint64_t index; /* 0 if there is no such configuration */
         struct configuration_settings settings;
     } known[2]; /* the newest first */
 };
 
-/* A configuration with these settings joins the log. */
+/* Call when a configuration with these settings is appended to the log. */
 void replica_settings_appended(struct replica *r, uint64_t index, const struct configuration_settings *settings);
-/* The log is truncated from `index` on. */
+/* Call when the log is truncated from `index` on. */
 void replica_settings_truncate(struct replica *r, uint64_t index);
-/* The settings of the newest configuration in the log. All zero: there is none. */
+/* Returns the settings of the newest configuration in the log, which are all zero if there is none. */
 const struct configuration_settings *replica_settings_newest(const struct replica *r);
-/* The log index of the newest configuration, 0: there is none. */
+/* Returns the log index of the newest configuration, or 0 if there is none. */
 uint64_t replica_settings_index(const struct replica *r);
 /* The settings of the newest committed configuration. */
 const struct configuration_settings *replica_settings_committed(const struct replica *r);

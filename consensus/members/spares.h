@@ -9,7 +9,7 @@ struct member_health {
     uint64_t id;
     uint64_t down_us;      /* continuous downtime while this node has been the leader */
     bool votes;            /* the member is a voter in some group */
-    const char *must_stay; /* why another group can't do without it now; NULL: all can */
+    const char *must_stay; /* why another group can't do without the member now, or NULL if all can */
 };
 
 struct replica_spares {
@@ -29,10 +29,10 @@ void replica_spares_tick(struct replica *r, const struct replacement_groups *oth
 struct member_health replica_spares_health(const struct replica *r, uint64_t id);
 /* Leader: true if the member's process runs. A member that loads a snapshot answers no heartbeat, but has a link. */
 bool replica_spares_is_up(struct replica *r, uint64_t id);
-/* The addresses of the spares that wait. Returns their number. */
+/* Lists the addresses of the waiting spares, and returns their number. */
 unsigned replica_spares_list(struct replica *r, const char *addresses[REPLACEMENT_SPARES_MAX]);
-/* The spare in this region that best fits in place of member `id`. Only the newest offers count, since the other spares
- * may have stopped. NULL: there is none. */
+/* Returns the address of the spare in this region that best replaces member `id`, or NULL if there is none. Only the
+ * newest offers count, since the other spares may have stopped. */
 const char *replica_spares_find(struct replica *r, const char *region, uint64_t id);
 
 #endif

@@ -12,11 +12,11 @@ struct replica_peer;
 /* What the leader heard from one peer in this term. */
 struct peer_heartbeat_ack {
     /* public: changed by heartbeat_ack.c alone */
-    uint64_t send_time; /* the latest send time that the peer has echoed, 0: none */
-    uint64_t us;        /* when the newest heartbeat response arrived, 0: none */
+    uint64_t send_time; /* the latest send time that the peer has echoed, or 0 */
+    uint64_t us;        /* when the newest heartbeat response arrived, or 0 */
     uint64_t applied;
-    uint64_t rtt_us;     /* smoothed, 0: unknown */
-    uint64_t rtt_min_us; /* the recent minimum: what the network alone takes. 0: unknown */
+    uint64_t rtt_us;     /* the smoothed round trip time, or 0 if unknown */
+    uint64_t rtt_min_us; /* the recent minimum, which is what the network alone takes, or 0 if unknown */
     /* private */
     uint64_t asked;        /* newest send time sent */
     uint64_t append_asked; /* newest send time sent on an AppendEntries: leases need the heartbeat responses of those */
@@ -27,21 +27,21 @@ struct replica_heartbeat_ack {
     uint64_t last_send_time; /* the latest send time issued */
 };
 
-/* A new send time: the current time, but greater than all earlier send times. */
+/* Returns a new send time: the current time, but greater than all earlier send times. */
 uint64_t replica_heartbeat_ack_send_time(struct replica *r);
-/* The send time for an AppendEntries that leaves now, 0: it needs none. */
+/* Returns the send time for an AppendEntries that leaves now, or 0 if it needs none. */
 uint64_t replica_heartbeat_ack_request(struct replica *r, struct replica_peer *peer, uint64_t now_us,
                                        bool with_entries);
 /* Ask all voters to echo `send_time`. */
 void replica_heartbeat_ack_request_all(struct replica *r, uint64_t send_time);
-/* The largest send time that a majority of voters has echoed, this node included; UINT64_MAX if it is the only voter.
- */
+/* Returns the largest send time that a majority of voters has echoed, this node included, or UINT64_MAX if this node is
+ * the only voter. */
 uint64_t replica_heartbeat_ack_quorum(const struct replica *r);
 void replica_heartbeat_ack_receive(struct replica *r, struct replica_peer *peer, const struct message *m);
 void replica_heartbeat_ack_lead_begins(struct replica *r);
 
-/* Follower: send a heartbeat response that echoes `send_time`. `accepted`: libraft took the AppendEntries that brought
- * it. `with_delays`: the leader wants to know this node's delays. */
+/* Follower: send a heartbeat response that echoes `send_time`. `accepted` says that libraft took the AppendEntries that
+ * brought it, and `with_delays` that the leader wants to know this node's delays. */
 void replica_heartbeat_ack_send(struct replica *r, const struct replica_peer *peer, uint64_t send_time, bool accepted,
                                 bool with_delays);
 

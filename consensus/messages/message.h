@@ -12,16 +12,16 @@
 #include "consensus/snapshot/permit.h"
 #include "consensus/wal/position.h"
 
-/* First byte of every frame between nodes: who reads the rest. Other channels belong to the server. */
+/* The first byte of a frame between nodes is its channel, which says who reads the rest. The server has the others. */
 #define MESSAGE_CHANNEL 1u
 #define MESSAGE_VERSION 1u
 
 /* Bounds of one APPEND frame. An entry that is larger travels alone. */
 #define MESSAGE_ENTRIES_MAX 1024u
 #define MESSAGE_APPEND_BYTES 262144u
-/* Most ranges in one INVENTORY. */
+/* The maximum number of ranges in one INVENTORY. */
 #define MESSAGE_RANGES_MAX 256u
-/* Most links in one HEALTH. */
+/* The maximum number of links in one HEALTH. */
 #define MESSAGE_LINKS_MAX 15u
 /* Bounds of a snapshot file's chunks: its header, and one of its blocks. */
 #define MESSAGE_SNAPSHOT_HEADER_MAX 69632u
@@ -43,7 +43,7 @@ enum message_type {
     MESSAGE_SNAPSHOT_CHUNK,   /* the answer: one chunk */
     MESSAGE_SNAPSHOT_DONE,    /* receiver: installed, or not needed any more */
     MESSAGE_SNAPSHOT_REFUSED, /* either side: this file can't be shipped */
-    MESSAGE_REMOVED,          /* leader: you were removed from the cluster by this committed configuration */
+    MESSAGE_REMOVED,          /* any member: you were removed from the cluster by this committed configuration */
     MESSAGE_DIGEST_RESULT,    /* leader: your digest differs from the majority's */
     MESSAGE_TIME,             /* leader: the cluster time at which your heartbeat response arrived */
     /* Repairing logs without a leader (repair/exchange.h). */
@@ -63,28 +63,28 @@ struct message_entry {
     const void *data;
 };
 
-/* A member's recent mean latencies, in microseconds; 0: unknown. */
+/* A member's recent mean latencies, in microseconds, or 0 if unknown. */
 struct message_delays {
-    uint32_t write_us; /* a write to the log */
-    uint32_t core_us;  /* until the loop thread gets a CPU core */
+    uint32_t write_us; /* the latency of a write to the log */
+    uint32_t core_us;  /* the delay until the loop thread gets a CPU core */
 };
 
 struct message_append {
     uint64_t prev_index, prev_term, commit;
-    uint64_t send_time; /* the leader's send instant, larger than any before; 0: send no heartbeat response */
+    uint64_t send_time; /* the leader's send instant, larger than any before; 0 asks for no heartbeat response */
     uint64_t exposed;   /* highest exposed index */
-    uint64_t instant;   /* on the receiver's clock: all writes acknowledged before it are exposed; 0: unknown */
-    uint32_t grant_us;  /* for this long from `instant` the receiver may answer reads; 0: no grant */
+    uint64_t instant;   /* all writes acknowledged before this time on the receiver's clock are exposed; 0 if unknown */
+    uint32_t grant_us;  /* the receiver may answer reads for this long from `instant`; 0 means no grant */
     uint64_t needs;     /* the grant is valid once the receiver has this index */
     enum snapshot_permit permit; /* who may write a snapshot, as the receiver should know it */
-    bool wants_delays; /* the heartbeat response may have the receiver's delays: older versions don't understand that */
+    bool wants_delays;           /* the heartbeat response may include delays, which older leaders don't understand */
     unsigned n_entries;
 };
 
 struct message_append_result {
-    uint64_t rejected;   /* prev_index of an APPEND that does not fit the sender's log; 0: it was accepted */
-    uint64_t last_index; /* accepted: the sender has the leader's log up to here. Else a hint where to try next */
-    uint16_t features;   /* of libraft: 1 means that `capacity` is there */
+    uint64_t rejected;   /* the prev_index of an APPEND that does not match the sender's log, or 0 if it was accepted */
+    uint64_t last_index; /* the last index that matches the leader's log, or after a rejection where to try next */
+    uint16_t features;   /* libraft's feature flags; 1 means that `capacity` is set */
     uint16_t capacity;   /* as libraft reports it; the leader does not use it */
 };
 
@@ -107,20 +107,21 @@ struct message_ping {
 };
 
 struct message_heartbeat_ack {
-    uint64_t send_time; /* of the frame being answered */
+    uint64_t send_time; /* the send time of the frame being answered */
     bool accepted;      /* libraft has accepted an APPEND: the sender promises to elect nobody for T */
     uint64_t instant;   /* the sender's own send instant */
-    uint64_t received;  /* it has received the leader's log up to here */
+    uint64_t received;  /* the sender has received the leader's log up to here */
     uint64_t wall_ms;   /* a sample of the sender's wall clock */
     uint64_t applied;
-    uint64_t digest_index; /* the newest digest that the sender has noted, 0: none */
+    uint64_t digest_index; /* the index of the sender's newest digest, or 0 if it has none */
     uint64_t digest;
-    uint32_t formula; /* of the digest, from 1 */
-    /* A snapshot is due, and waits for a permit; one is being written, or was since the last heartbeat response. */
+    uint32_t formula; /* the digest's formula, from 1 */
+    /* The first flag says that a snapshot is due and waits for a permit. The second says that one is being written, or
+     * was written since the last heartbeat response. */
     bool snapshot_waits, snapshot_writes;
     bool disk_full;  /* less disk space than the reserve is free, or was recently */
     bool is_idle;    /* the sender gets writes but no reads, so it wants no read grant */
-    bool has_delays; /* only if the leader wants it */
+    bool has_delays; /* `delays` is set, which it is only if the leader has asked for it */
     struct message_delays delays;
 };
 
@@ -139,22 +140,22 @@ struct message_pull {
 };
 
 struct message_removed {
-    uint64_t index; /* of the configuration that removed the receiver */
+    uint64_t index; /* the index of the configuration that removed the receiver */
 };
 
 struct message_digest_result {
     uint64_t index, digest; /* the digest that a majority of voters has at `index` */
-    uint32_t formula;       /* of the digest, from 1 */
+    uint32_t formula;       /* the digest's formula, from 1 */
     bool disputed;          /* no digest has a majority: refuse reads for an election timeout */
 };
 
 /* A snapshot file. All its copies have the same id. */
 struct message_file {
     uint8_t id[16];
-    uint64_t index, term; /* of the last entry contained */
+    uint64_t index, term; /* the last entry that the snapshot contains */
 };
 
-/* Where a chunk begins; as struct snapshot_position. */
+/* The position at which a chunk begins, with the fields of struct snapshot_position. */
 struct message_position {
     uint64_t number, offset, payload, check;
 };
@@ -171,18 +172,19 @@ struct message_snapshot_offer {
 struct message_snapshot_ask {
     struct message_file file;
     struct message_position at;
-    uint64_t send_time; /* an instant of the receiver's: it comes back with the chunks */
-    uint32_t window;    /* send the chunks that begin less than this many bytes after `at`; 0: none now, but keep the
-                         * file */
-    uint32_t round;     /* if it is higher than before, begin again at `at`; else only the window has moved. From 1 */
-    uint32_t formula;   /* from 1 */
+    uint64_t send_time; /* an instant on the receiver's clock, which the chunks echo */
+    /* The sender is to send the chunks that begin less than this many bytes after `at`. With 0, it sends none now, but
+     * keeps the file. */
+    uint32_t window;
+    uint32_t round;   /* counts from 1; a higher round restarts at `at`, and the same one only moves the window */
+    uint32_t formula; /* the digest's formula, from 1 */
 };
 
 struct message_snapshot_chunk {
     uint8_t file_id[16];
     struct message_position at;
-    uint64_t send_time; /* of the newest ask */
-    uint32_t round;     /* of that ask; the receiver ignores chunks of older rounds */
+    uint64_t send_time; /* the send time of the newest request for chunks */
+    uint32_t round;     /* the round of that request; the receiver ignores chunks of older rounds */
     uint32_t len;
     const void *data;
 };
@@ -196,7 +198,7 @@ enum message_refusal {
     MESSAGE_REFUSED_DAMAGED,  /* sender: its file is damaged there */
     MESSAGE_REFUSED_FOREIGN,  /* receiver: the file belongs to another cluster */
     MESSAGE_REFUSED_VERSION,  /* receiver: its version can't read the header, or the feature level */
-    MESSAGE_REFUSED_SETTINGS, /* receiver: it runs with other timeouts than the cluster */
+    MESSAGE_REFUSED_SETTINGS, /* receiver: it runs with another bound on clock drift (rho_ppm) than the cluster */
     MESSAGE_REFUSED_NO_SPACE, /* receiver: its disk is too full, or it has too little memory for the dataset */
     MESSAGE_REFUSED_DATASET,  /* receiver: the file is complete, but its dataset can't be loaded */
     MESSAGE_REFUSED_OTHER,    /* receiver: it is fetching another file, up to `index` */
@@ -205,16 +207,16 @@ enum message_refusal {
 
 struct message_snapshot_refused {
     uint8_t file_id[16];
-    uint64_t index; /* with REFUSED_OTHER: keep the log from here on */
+    uint64_t index; /* with MESSAGE_REFUSED_OTHER, the index from which the log is to be kept */
     enum message_refusal why;
 };
 
 struct message_inventory {
-    struct log_position last; /* of the sender's log */
+    struct log_position last; /* the end of the sender's log */
     struct log_position led;  /* the end of the last term that the sender led (slots_state.led) */
     bool has_floor;
     uint32_t n_ranges;
-    const void *ranges; /* struct log_range, not aligned */
+    const void *ranges; /* an unaligned array of struct log_range */
 };
 
 struct message_link {
@@ -228,18 +230,18 @@ struct stop_flags {
 };
 
 struct message_health {
-    uint64_t send_time; /* on the sender's clock */
-    uint64_t echo;      /* send_time of the receiver's newest HEALTH, plus the time since it arrived; 0: none has */
+    uint64_t send_time; /* the time on the sender's clock */
+    uint64_t echo;      /* send_time of the receiver's newest HEALTH, plus the time since it arrived; 0 if none has */
     struct health_metrics metrics;
     bool is_chosen;         /* the sender leads, and an operator has chosen the receiver as its successor */
     bool is_stopping;       /* the sender has raised its flag (health/stop.h) */
-    bool sees_flag;         /* the receiver's newest HEALTH had the flag. */
-    struct stop_flags sees; /* of third voters */
+    bool sees_flag;         /* the receiver's newest HEALTH had the flag */
+    struct stop_flags sees; /* the flags that the sender sees on other voters */
     uint32_t n_links;
-    const void *links; /* struct message_link, not aligned */
+    const void *links; /* an unaligned array of struct message_link */
 };
 
-/* As on the wire. The fields are those of the sender's apply mark (integrity/apply_mark.h). */
+/* This struct has the layout of the wire. The fields are those of the sender's apply mark (integrity/apply_mark.h). */
 struct message_stalled {
     uint64_t index, user;
     uint64_t reached;
@@ -270,8 +272,8 @@ struct message {
         struct message_health health;
         struct message_stalled stalled;
         struct message_term_start term_start;
-        struct log_position position; /* of FLOOR */
-        struct log_range entries_ask; /* `prev_term` may be the range's own */
+        struct log_position position; /* the vote floor of a MESSAGE_FLOOR */
+        struct log_range entries_ask; /* the requested range, whose `prev_term` may equal its own term */
     };
 };
 
@@ -281,7 +283,7 @@ struct message {
 #define MESSAGE_ENTRY_HEAD 16u
 
 /* Encode the head of a message into `head` (MESSAGE_HEAD_MAX bytes): everything but the entries of an APPEND, and the
- * data of a SNAPSHOT_OFFER or SNAPSHOT_CHUNK. Gives its length. */
+ * data of a SNAPSHOT_OFFER or SNAPSHOT_CHUNK. Returns its length. */
 size_t message_encode(const struct message *message, void *head);
 /* Encode the head of one log entry (MESSAGE_ENTRY_HEAD bytes). In the frame the heads of all entries come first, then
  * the data of each, padded to message_padded(len). */
@@ -292,7 +294,7 @@ static inline size_t message_padded(size_t len)
 }
 
 /* Decode a frame. The entries of an APPEND are put into `entries`, which has space for MESSAGE_ENTRIES_MAX. Their data,
- * and that of a snapshot, points into the frame. False: malformed. */
+ * and that of a snapshot, points into the frame. Returns false if the frame is malformed. */
 bool message_decode(const void *frame, size_t len, struct message *message, struct message_entry *entries);
 
 #endif

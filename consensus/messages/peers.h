@@ -25,12 +25,12 @@
 struct replica_peer {
     /* public: changed by peers.c alone */
     struct replica *replica;
-    uint64_t id; /* 0: a free slot */
+    uint64_t id; /* 0 if the slot is free */
     char address[REPLICA_ADDRESS_MAX + 1];
     bool voter;
     bool connected;
-    bool has_contact;      /* a frame has arrived since the link came up. A peer that loads its snapshot sends none */
-    uint64_t renewed_term; /* term in which the peer restarted without a log (replica_peer_renewed), 0: none */
+    bool has_contact;      /* a frame has arrived since the link came up; a peer that loads a snapshot sends none */
+    uint64_t renewed_term; /* the term in which the peer restarted without a log (replica_peer_renewed), or 0 */
     uint64_t connection;   /* number of the newest incoming connection; frames of older ones are dropped */
 
     struct peer_replicate replicate;
@@ -54,19 +54,18 @@ struct replica_peers {
     struct replica_peer list[REPLICA_PEERS_MAX]; /* may contain free slots */
     unsigned n;
     /* private */
-    uint64_t linked[REPLICA_PEERS_MAX]; /* servers to which a link is up; a server may connect before this node knows
-                                         * it */
+    uint64_t linked[REPLICA_PEERS_MAX]; /* the servers whose link is up, even if this node doesn't know them */
     unsigned n_linked;
 };
 
-struct replica_peer *replica_peer_by_id(struct replica *r, uint64_t id); /* NULL: unknown */
-/* The id of the i-th server with a link that is up, member or not. 0: `i` is past the end. */
+struct replica_peer *replica_peer_by_id(struct replica *r, uint64_t id); /* returns NULL if the id is unknown */
+/* Returns the id of the i-th server with a link that is up, member or not, or 0 if `i` is past the end. */
 uint64_t replica_linked_at(const struct replica *r, unsigned i);
-/* Add a peer. NULL: no slot is free. */
+/* Add and return a peer. Returns NULL if no slot is free. */
 struct replica_peer *replica_peer_add(struct replica *r, uint64_t id);
 /* Update the peers after a change of the members. */
 void replica_peers_refresh(struct replica *r);
-/* A frame arrived from this peer, over connection number `connection`. False: that is an old connection. */
+/* Record that a frame arrived over connection number `connection`. Returns false if that connection is outdated. */
 bool replica_peer_note_contact(struct replica_peer *peer, uint64_t connection);
 
 #endif

@@ -8,7 +8,7 @@
 
 struct raft_message;
 
-/* Further frames are dropped, as by a link whose queue is full. */
+/* At most this many bytes of frames are held. Further frames are dropped, as by a link whose queue is full. */
 #define REPLICA_HELD_BYTES (64u * 1024)
 
 struct replica_send {
@@ -22,14 +22,14 @@ struct replica_send {
     uint8_t held[REPLICA_HELD_BYTES]; /* for each frame a struct held_frame, and its bytes */
 };
 
-/* Send to the server `to`. False: dropped, since the link is down or its queue is full. */
+/* Send to the server `to`. Returns false if the message was dropped, since the link is down or its queue is full. */
 bool replica_send(struct replica *r, uint64_t to, const struct message *message);
 /* Like replica_send, and append the message's data, with padding. */
 bool replica_send_data(struct replica *r, uint64_t to, const struct message *message, const void *data, uint32_t len);
 /* Like replica_send, and append the entries of an APPEND or ENTRIES. */
 bool replica_send_entries(struct replica *r, uint64_t to, const struct message *message,
                           const struct message_entry *entries);
-/* Term and vote are durable: send the frames that were held. */
+/* Send the frames that were held. Call when term and vote are durable. */
 void replica_send_release(struct replica *r);
 /* Send a message of libraft's. Entries go through replicate.h, snapshots through snapshot/ship.h. */
 void replica_send_core(struct replica *r, const struct raft_message *message);

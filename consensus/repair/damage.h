@@ -21,26 +21,26 @@ enum replica_repair_state {
 
 struct replica_damage_info {
     enum replica_repair_state state;
-    uint64_t found;               /* damaged files since the start */
-    char last[DAMAGE_TEXT_BYTES]; /* what was wrong the last time, with the file's name; "": nothing since the start */
-    /* Repairs in a row, each within DAMAGE_REPEAT_S of the one before, also across restarts. 0 once that time has
-     * passed since the last one. */
+    uint64_t found;               /* the number of damaged files found since the start */
+    char last[DAMAGE_TEXT_BYTES]; /* the last damage, with the file's name; "" if there was none since the start */
+    /* The number of repairs in a row, each within DAMAGE_REPEAT_S of the one before, also across restarts. It is 0 once
+     * that time has passed since the last one. */
     uint32_t recent;
-    struct log_position floor; /* zero: none. An index of UINT64_MAX: the end of the log was lost */
-    /* If WAITING or STUCK: the entries that it lacks next (`missing_last` 0: up to an unknown one), and the members
-     * that don't answer. A node that has lost its list of members names none. */
+    struct log_position floor; /* the vote floor, or zero; its index is UINT64_MAX if the log's end was lost */
+    /* In REPAIR_WAITING and REPAIR_STUCK, these are the next missing entries (`missing_last` is 0 if unknown), and the
+     * members that don't answer. A node that has lost its list of members names none. */
     uint64_t missing_first, missing_last;
     uint64_t absent[REPLICA_SERVERS_MAX];
     unsigned n_absent;
     uint64_t scrubs, scrub_bytes; /* complete passes, and bytes read, since the start */
-    uint64_t scrub_age_us;        /* since the last pass ended; UINT64_MAX: none has */
+    uint64_t scrub_age_us;        /* the time since the last pass ended, or UINT64_MAX if none has */
 };
 void replica_damage_info(const struct replica *replica, struct replica_damage_info *info);
-/* True while the replica has a vote floor. It has had data, however empty it looks, and may not know the present
- * members. */
+/* True while the replica has a vote floor. Such a replica has had data, however empty it looks, and may not know the
+ * present members. */
 bool replica_is_repairing(const struct replica *replica);
-/* The members last named in the damaged files. They may have the missing entries, so the owner connects to them. Gives
- * their number, 0 without a vote floor. Valid until the next step. */
+/* Lists the members last named in the damaged files, and returns their number, or 0 without a vote floor. They may have
+ * the missing entries, so the owner connects to them. The list is valid until the next step. */
 unsigned replica_repair_servers(const struct replica *replica, const struct replica_server **servers);
 
 /* Inside consensus/. */
@@ -53,7 +53,7 @@ struct replica_damage {
 
 /* Log and count damage. */
 void replica_damage_found(struct replica *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* A repair begins: count it in r->votes.state, which the caller saves. */
+/* Count a new repair in r->votes.state, which the caller saves. */
 void replica_damage_count_repair(struct replica *r);
 /* True if there have been so many recent repairs that another one would only continue a loop. */
 bool replica_damage_is_endless(const struct replica *r);

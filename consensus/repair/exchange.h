@@ -16,20 +16,20 @@ struct inventory;
 struct replica_exchange {
     /* private */
     struct env_timer timer;
-    struct inventory *peers[REPLICA_SERVERS_MAX]; /* exchange_peer.h; NULL: a free slot */
-    uint64_t floor_contact_us;                    /* when another node last reported a vote floor; 0: not recently */
-    uint64_t announce_us;                         /* when the next inventory is due */
-    uint64_t asked_until_us;                      /* entries were asked for, and may arrive until then */
-    uint64_t progress_us;                         /* the last time that there was a leader, or a way forward */
-    unsigned turn;                                /* round-robin counter over the nodes that have the same entry */
-    bool has_logged;                              /* the wait has been logged */
+    struct inventory *peers[REPLICA_SERVERS_MAX]; /* the peers' inventories (exchange_peer.h); NULL in a free slot */
+    uint64_t floor_contact_us; /* when another node last reported a vote floor, or 0 if none has recently */
+    uint64_t announce_us;      /* when the next inventory is due */
+    uint64_t asked_until_us;   /* entries were asked for, and may arrive until then */
+    uint64_t progress_us;      /* the last time that there was a leader, or the repair could advance */
+    unsigned turn;             /* round-robin counter over the nodes that have the same entry */
+    bool has_logged;           /* the wait has been logged */
 };
 
-bool replica_exchange_init(struct replica *r); /* false: out of memory */
+bool replica_exchange_init(struct replica *r); /* returns false if out of memory */
 void replica_exchange_fini(struct replica *r);
-/* libraft has started. */
+/* Call when libraft has started. */
 void replica_exchange_started(struct replica *r);
-/* An INVENTORY, an ENTRIES_ASK or ENTRIES. */
+/* Handle an INVENTORY, ENTRIES_ASK or ENTRIES message. */
 void replica_exchange_receive(struct replica *r, uint64_t from, const struct message *m,
                               const struct message_entry *entries);
 /* True if there is no leader and some node has a vote floor. Then a snapshot may come from any peer. */

@@ -23,19 +23,20 @@ struct replica_floor {
 /* floor_open.c */
 
 /* Open the log. If it is damaged, store a floor, set the files aside, and open a new log. Fills in what `config` needs
- * to notice damage. WAL_CORRUPT: it can't be repaired under this id, or there is no peer; nothing has changed. */
+ * to notice damage. Returns WAL_CORRUPT, and changes nothing, if there is no peer, or the log can't be repaired under
+ * this id. */
 enum wal_status replica_floor_open_log(struct replica *r, struct wal_config *config, const char **error);
-/* Copy the next salvaged entries that continue the log. True: call it again when they are durable. */
+/* Copy the next salvaged entries that continue the log. If it returns true, call it again once they are durable. */
 bool replica_floor_copy(struct replica *r);
 
 /* floor.c */
 
 bool replica_floor_permits_vote(const struct replica *r, struct log_position candidate);
-/* A term has ended with this entry, as its leader says. Nothing later was acknowledged in it. */
+/* Bound an open-ended floor by `led`, the last entry of its term according to that term's leader. */
 void replica_floor_bound(struct replica *r, struct log_position led);
 /* End the floor if the durable log reaches it. */
 void replica_floor_advance(struct replica *r);
-/* Remove one damaged file whose entries are all in the log or the snapshot. False: there is none. */
+/* Remove one damaged file whose entries are all in the log or the snapshot. Returns false if there is none. */
 bool replica_floor_release(struct replica *r);
 void replica_floor_fini(struct replica *r);
 

@@ -24,14 +24,14 @@ struct replica_heal {
     uint64_t pass;     /* replica_scrub_pass when the last repair was counted */
 };
 
-/* This entry of the log can't be read. If it is not in memory either, the node stops, and its next start repairs. */
+/* Report that this entry of the log can't be read. If it is not in memory, the node stops, and repairs at its start. */
 void replica_heal_entry(struct replica *r, uint64_t index);
-/* A segment of the log is damaged; `what` says how. */
+/* Report that a segment of the log is damaged; `what` says how. */
 void replica_heal_segment(struct replica *r, uint32_t generation, const char *what);
-/* A snapshot is damaged; `what` says how. Marks the file as bad. */
+/* Report that a snapshot is damaged, and mark the file as bad; `what` says how. */
 void replica_heal_snapshot(struct replica *r, struct log_position file, const char *what);
 bool replica_is_healing(const struct replica *r);
-/* libraft starts. A damaged snapshot that the start has passed over is replaced, too. */
+/* Call when libraft starts. It also replaces a damaged snapshot that the start has skipped. */
 void replica_heal_started(struct replica *r);
 void replica_heal_iteration_end(struct replica *r, uint64_t now_us);
 void replica_heal_fini(struct replica *r);

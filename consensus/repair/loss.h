@@ -21,7 +21,7 @@ struct replica_peer;
 struct peer_loss {
     /* private */
     uint64_t term, since_us; /* when this node, as leader of that term, first noticed that the peer lacks entries */
-    uint64_t starts_term;    /* in which the peer has got the starts of terms on this link */
+    uint64_t starts_term;    /* the term in which the peer was sent the starts of terms on this link */
     bool has_other_history;
 };
 
@@ -31,27 +31,27 @@ static inline bool peer_loss_has_other_history(const struct peer_loss *loss)
     return loss->has_other_history;
 }
 
-/* Leader: the peer's log ends at `last`, although it has confirmed the entries up to `match`. */
+/* Leader: report that the peer's log ends at `last`, although it has confirmed the entries up to `match`. */
 void replica_loss_noticed(struct replica *r, struct replica_peer *peer, uint64_t last, uint64_t match);
-/* Follower: the leader says that this node has lost entries up to `floor`. */
+/* Follower: handle the leader's report that this node has lost entries up to `floor`. */
 void replica_loss_receive(struct replica *r, struct log_position floor);
 /* True if another node's log, which has this entry, lacks an entry that this node knows to be committed. */
 bool replica_loss_contradicts(const struct replica *r, struct log_position entry);
 /* Call when the commit index has advanced. Notes where terms begin, since that outlasts the log's compaction. */
 void replica_loss_committed(struct replica *r);
-/* Call before each append and pre-vote. The first in a term or on a link could match a log of another history, so the
- * starts of terms go before it. They are repeated until the peer has sent a frame, since it drops all before it starts.
- */
+/* Call before each append and pre-vote. The first such message in a term or on a link could match a log of another
+ * history, so this sends the starts of terms before it. It repeats them until the peer has sent a frame, since a peer
+ * drops all frames until it has started. */
 void replica_loss_introduce(struct replica *r, struct replica_peer *peer);
 void replica_loss_unlinked(struct replica_peer *peer);
 /* Call before offering a snapshot, which the peer could not compare with its log otherwise. */
 void replica_loss_send_term_starts(struct replica *r, uint64_t peer);
-/* The peer has sent one of them, the oldest first. What is committed stays so, whatever the message's term is. */
+/* Handle a start of a term from the peer, which sends the oldest first. It counts whatever the message's term is. */
 void replica_loss_receive_term_start(struct replica *r, struct replica_peer *peer, const struct message *m);
 /* Saves new starts of terms, since the log has no nonces, and is compacted. Call it once a second, and before entries
  * are dropped. Saving them at once would delay a new leader's first writes. */
 void replica_loss_save(struct replica *r);
-/* The log of `peer`, which leads `term`, contradicts this node's. */
+/* Begin a conflict, because the log of `peer`, which leads `term`, contradicts this node's. */
 void replica_conflict_begin(struct replica *r, const struct replica_peer *peer, uint64_t term);
 bool replica_is_in_conflict(const struct replica *r);
 

@@ -26,14 +26,14 @@ struct repair_source {
 
 struct repair_step {
     struct log_position target; /* the end of the most up-to-date log */
-    struct log_range wanted;    /* follows an entry of the own log, whose term is `prev_term`, also if it is the same */
+    struct log_range wanted; /* the entries to fetch; `prev_term` is that of the own entry before them, even if equal */
 };
 
-/* The entries [from, to] of a log, or their newest REPAIR_RANGES_MAX terms. `from` may be the entry before the first
- * one that is held. Borrows `ranges`. */
+/* Describes the entries [from, to] of a log, or their newest REPAIR_RANGES_MAX terms. `from` may be the entry before
+ * the first one that is held. Borrows `ranges`. */
 struct repair_log repair_log_of(const struct wal *wal, uint64_t from, uint64_t to,
                                 struct log_range ranges[REPAIR_RANGES_MAX]);
-/* False: no more up-to-date log can be had, or memory is short; `step` is unchanged. */
+/* Compute the next step. Returns false, and leaves `step`, if no more up-to-date log can be had, or memory is short. */
 bool repair_next_step(const struct repair_log *own, const struct repair_source *sources, size_t n_sources,
                       struct repair_step *step);
 /* True if this source has the first entry of `wanted`. */

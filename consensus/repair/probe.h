@@ -9,13 +9,13 @@
 
 struct probe;
 
-/* `done` is called after each read, when the file is closed. On ENV_OK, `bytes` are valid until the next read. NULL:
- * out of memory. */
+/* Create a probe, or return NULL if out of memory. `done` is called after each read, when the file is closed. On
+ * ENV_OK, `bytes` are valid until the next read. */
 struct probe *probe_open(struct env *env, void (*done)(void *ctx, enum env_status status, const uint8_t *bytes),
                          void *ctx);
 /* `offset` and `len` are multiples of ENV_BLOCK. With a `len` of 0 the file is only opened. Copies the name. */
 void probe_read(struct probe *probe, const char *name, uint64_t offset, size_t len);
-/* Also during a read; `done` is not called any more. May be NULL. */
+/* Close the probe, which may be NULL. This is allowed during a read, whose `done` is then not called. */
 void probe_close(struct probe *probe);
 
 #endif

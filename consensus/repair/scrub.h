@@ -14,22 +14,22 @@ struct replica_scrub {
     /* private */
     struct env_timer timer;
     enum scrub_stage stage;
-    struct probe *probe; /* during a pass */
+    struct probe *probe; /* exists only during a pass */
     unsigned tries;      /* attempts at the current read */
     uint64_t seq;        /* sequence number of the state or checkpoint file when its read began */
     unsigned checkpoint;
     struct wal_span span;
     struct snapshot_check snapshot;
-    uint64_t began_us, ended_us; /* of the last pass; 0: none */
+    uint64_t began_us, ended_us; /* when the last pass began and ended, or 0 */
     uint64_t passes, bytes;
 };
 
-bool replica_scrub_init(struct replica *r); /* false: out of memory */
+bool replica_scrub_init(struct replica *r); /* returns false if out of memory */
 void replica_scrub_fini(struct replica *r);
-/* libraft has started. */
+/* Call when libraft has started. */
 void replica_scrub_started(struct replica *r);
 void replica_scrub_info(const struct replica *r, struct replica_damage_info *info);
-/* The number of the pass that is under way, from 1. 0: none is. */
+/* Returns the number of the current pass, from 1, or 0 if none is under way. */
 uint64_t replica_scrub_pass(const struct replica *r);
 
 #endif

@@ -21,14 +21,14 @@ struct snapshot_check {
     struct log_position file;
     /* private */
     struct replica *replica;
-    struct snapshot_reader *reader; /* NULL unless it is running */
+    struct snapshot_reader *reader; /* NULL unless the check is running */
     uint64_t allowed;               /* bytes of the file that may be read so far */
     unsigned errors;                /* number of read errors */
 };
 
 void snapshot_check_open(struct snapshot_check *check, struct replica *r, struct log_position file);
-/* Let it read up to `bytes` more. Gives how many more it may read now. */
+/* Allow the check to read up to `bytes` more. Returns by how many bytes its allowance has grown. */
 uint64_t snapshot_check_allow(struct snapshot_check *check, uint64_t bytes);
-void snapshot_check_close(struct snapshot_check *check); /* also if it is all zero, or has ended */
+void snapshot_check_close(struct snapshot_check *check); /* `check` may be all zero, or have ended */
 
 #endif

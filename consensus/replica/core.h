@@ -20,12 +20,12 @@ struct replica_core {
     /* public: as of the last step */
     enum core_role role;
     uint64_t term;
-    uint64_t leader; /* whom this follower follows; 0: nobody yet, or not a follower */
+    uint64_t leader; /* the leader that this node follows, or 0 if it has none or is no follower */
     /* private */
     struct core_private *private; /* core_step.h */
 };
 
-/* False: out of memory. */
+/* Returns false if out of memory. */
 bool replica_core_open(struct replica *r);
 void replica_core_close(struct replica *r);
 /* Pass r->timeouts to libraft. */
@@ -33,15 +33,15 @@ void replica_core_set_timeouts(struct replica *r);
 
 /* True if this node follows `leader` in `term`. */
 bool replica_follows(const struct replica *r, uint64_t leader, uint64_t term);
-/* Follower: up to here its log is known to equal the leader's. */
+/* Follower: returns the index up to which this node's log is known to equal the leader's. */
 uint64_t replica_core_received(const struct replica *r);
-/* Leader: how far the log of `id` is known to match. False: nothing is known. */
+/* Leader: get the index up to which the log of `id` is known to match. Returns false if nothing is known. */
 bool replica_core_match(const struct replica *r, uint64_t id, uint64_t *match);
-/* Leader: to whom leadership is being transferred, 0: to nobody. */
+/* Leader: returns the node to which leadership is being transferred, or 0 if there is no transfer. */
 uint64_t replica_core_transferee(const struct replica *r);
 uint64_t replica_core_vote(const struct replica *r);
 
-/* Index of the configuration entry that is not known to be committed, 0: there is none. */
+/* Returns the index of the configuration entry that is not known to be committed, or 0 if there is none. */
 uint64_t replica_core_change(const struct replica *r);
 /* Index of the newest configuration entry that is known to be committed. */
 uint64_t replica_core_configuration(const struct replica *r);
@@ -52,7 +52,7 @@ void replica_core_elect_self(struct replica *r);
  * snapshot again. That snapshot's last entry must be in libraft's log. */
 void replica_core_forget_snapshot(struct replica *r);
 
-/* For PLANT_TWO_CHANGES and PLANT_REBUILD_FORGETS. */
+/* These two functions exist only for PLANT_TWO_CHANGES and PLANT_REBUILD_FORGETS. */
 void replica_core_forget_change(struct replica *r);
 void replica_core_forget_log(struct replica *r, uint64_t commit);
 
@@ -74,12 +74,12 @@ void replica_core_transfer(struct replica *r, uint64_t id);
 
 /* Report to libraft that this configuration is committed. */
 bool replica_core_configured(struct replica *r, const struct configuration_entry *configuration);
-/* There is a durable snapshot of (index, term), with the newest configuration at or below `index`. libraft forgets the
+/* Report a durable snapshot of (index, term), with the newest configuration at or below `index`. libraft forgets the
  * log up to and including `drop`, and asks for nothing at or below it any more. */
 bool replica_core_snapshot(struct replica *r, uint64_t index, uint64_t term,
                            const struct configuration_entry *configuration, uint64_t drop);
-/* A snapshot that the leader sent is complete and durable. True: libraft wants it; replica_core_installed must follow
- * before any other event. False: libraft does not need it, or this node has stopped. */
+/* Report that a snapshot from the leader is complete and durable. Returns true if libraft wants it; then
+ * replica_core_installed must follow before any other event. Returns false if not, or if this node has stopped. */
 bool replica_core_install(struct replica *r, const struct snapshot_meta *meta);
 /* Report to libraft that the snapshot has replaced the log and the dataset. */
 bool replica_core_installed(struct replica *r);

@@ -1,4 +1,4 @@
-/* For the files that build events for libraft, or read its messages. Only this header includes raft.h. */
+/* Shared by the files that build events for libraft, or read its messages. Only this header includes raft.h. */
 #ifndef LOCKSTEP_CONSENSUS_REPLICA_CORE_STEP_H
 #define LOCKSTEP_CONSENSUS_REPLICA_CORE_STEP_H
 
@@ -8,7 +8,7 @@
 
 struct core_private {
     struct raft raft;
-    struct raft_entry entries[MESSAGE_ENTRIES_MAX]; /* scratch: those of one AppendEntries */
+    struct raft_entry entries[MESSAGE_ENTRIES_MAX]; /* scratch space for the entries of one AppendEntries */
     uint64_t updates_with_entries;                  /* tells whether a step kept the entries it was given */
     uint64_t leader_term;                           /* term of the last contact with libraft's current leader */
     /* libraft's answer to RAFT_INSTALL_SNAPSHOT. */
@@ -32,8 +32,8 @@ enum core_source {
     CORE_FROM_CALLER /* malloc'd: take it */
 };
 
-/* Hand one event to libraft, and carry out the update that it answers with. Gives libraft's result, 0: success. The
- * node may have stopped meanwhile: look at r->dead. */
+/* Hand one event to libraft, and carry out the update that it answers with. Returns libraft's result, which is 0 on
+ * success. The node may have stopped meanwhile, so check r->dead. */
 int replica_step(struct replica *r, struct raft_event *event, enum core_source source);
 
 #endif

@@ -137,7 +137,7 @@ void replica_fail_stop(struct replica *r, enum env_cause cause, const char *what
 void replica_fail_no_memory(struct replica *r);
 /* Stop this node because what is on disk can't be used. `status` says why. */
 void replica_fail_start(struct replica *r, enum replica_status status, const char *what);
-/* One line for the log of this node. Levels: env.h. */
+/* Write one line to this node's log. env.h lists the levels. */
 void replica_print(struct replica *r, int level, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
 static inline uint64_t replica_now_us(const struct replica *r)

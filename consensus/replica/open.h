@@ -1,4 +1,4 @@
-/* Opening a replica. */
+/* The stages of replica_open. */
 #ifndef LOCKSTEP_CONSENSUS_REPLICA_OPEN_H
 #define LOCKSTEP_CONSENSUS_REPLICA_OPEN_H
 
@@ -11,7 +11,7 @@ enum replica_status replica_open_log(struct replica *r, const char **error);
 /* The last stage of replica_open_log. If a damaged log was set aside, this waits until the salvaged entries are
  * copied. */
 enum replica_status replica_open_core(struct replica *r, const char **error);
-/* Set the error text, which is valid until the next call, and give `status`. */
+/* Set the error text, which is valid until the next call, and return `status`. */
 enum replica_status replica_open_fail(const char **error, enum replica_status status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Like replica_open_fail for REPLICA_NO_MEMORY, with one text that names the remedies. */

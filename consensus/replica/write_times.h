@@ -6,7 +6,7 @@
 
 struct replica_write_times {
     uint64_t last_us; /* how long the last finished write took, however late the loop has learned of its end */
-    uint64_t age_us;  /* of the oldest write in flight; 0: there is none */
+    uint64_t age_us;  /* the age of the oldest write in flight, or 0 if there is none */
 };
 
 struct replica_write_times replica_write_times(const struct replica *replica);

@@ -22,9 +22,9 @@ struct replica_compaction {
     uint64_t log_start; /* first entry that libraft still has; the WAL may have earlier ones */
     uint64_t bytes;     /* bytes of log applied since the start */
     /* private */
-    uint64_t core_index;      /* the newest snapshot that libraft has heard of, 0: none */
+    uint64_t core_index;      /* the newest snapshot that was reported to libraft, or 0 */
     uint64_t bytes_at_newest; /* value of `bytes` when the newest snapshot began */
-    uint64_t hold;            /* no entry above this one is dropped, UINT64_MAX: no pin */
+    uint64_t hold;            /* no entry above this one is dropped; UINT64_MAX if nothing is pinned */
     uint64_t covered;         /* the newest snapshot makes entries up to here superfluous */
     struct {
         uint64_t index, bytes;
@@ -33,9 +33,9 @@ struct replica_compaction {
 };
 
 void replica_compaction_init(struct replica *r);
-/* The log is open, and nothing in it was applied yet. */
+/* Call when the log is open, before any entry is applied. */
 void replica_compaction_started(struct replica *r);
-/* An entry of `len` bytes was applied. */
+/* Call when an entry of `len` bytes has been applied. */
 void replica_compaction_applied(struct replica *r, size_t len);
 /* Bytes of log applied since the newest snapshot began. */
 uint64_t replica_compaction_bytes_since(const struct replica *r);
@@ -43,20 +43,20 @@ uint64_t replica_compaction_bytes_since(const struct replica *r);
 bool replica_compaction_can_resume_after(const struct replica *r, uint64_t index);
 /* Drop no entry above `index` until the next call. */
 void replica_compaction_pin(struct replica *r, uint64_t index);
-/* Drop the log up to `index`, which the newest snapshot covers, whoever may need it: it is damaged. */
+/* Drop the damaged log up to `index`, which the newest snapshot covers, even if a follower needs those entries. */
 void replica_compaction_drop(struct replica *r, uint64_t index);
 void replica_compaction_iteration_end(struct replica *r);
 
-/* A snapshot was taken that began when `log_bytes` had been applied: it is the newest now. Tells libraft, and drops
- * what it makes superfluous. False: this node has stopped. */
+/* Call when a snapshot has been taken, which began when `log_bytes` had been applied. Reports it to libraft as the
+ * newest, and drops the entries that it makes superfluous. Returns false if this node has stopped. */
 bool replica_compaction_taken(struct replica *r, const struct replica_snapshot_info *info,
                               const struct configuration_entry *configuration, uint64_t log_bytes);
-/* The dataset was replaced by that of the newest snapshot. */
+/* Call when the dataset has been replaced by that of the newest snapshot. */
 void replica_compaction_loaded(struct replica *r);
-/* The log was reset, and continues after `index`. */
+/* Call when the log has been reset, and continues after `index`. */
 void replica_compaction_reset(struct replica *r, uint64_t index);
-/* The dataset was replaced by that of a snapshot that the log goes beyond: tell libraft of it, and keep the log.
- * False: this node has stopped. */
+/* Call when the dataset has been replaced by a snapshot that the log goes beyond. Reports the snapshot to libraft, and
+ * keeps the log. Returns false if this node has stopped. */
 bool replica_compaction_adopt(struct replica *r, const struct snapshot_meta *meta, uint64_t file_bytes);
 
 #endif

@@ -14,10 +14,10 @@ struct snapshot_emitter {
     uint64_t bytes; /* number of bytes emitted so far */
     /* private */
     const struct replica_fsm_snapshots *fsm;
-    void *cut; /* the snapshot view; NULL: all of it was emitted */
+    void *cut; /* the snapshot view, or NULL once all of it was emitted */
     uint64_t digest;
     struct snapshot_writer *writer;
-    uint8_t *rest; /* emitted, and not taken by the writer yet */
+    uint8_t *rest; /* bytes that were emitted, but that the writer has not taken yet */
     size_t rest_at, rest_len;
 };
 
@@ -27,10 +27,10 @@ enum emitter_status {
     EMITTER_DONE,     /* the writer has everything, and finishes the file */
     EMITTER_OVERFLOW, /* entries changed more of the dataset than can be kept aside: try again later */
     EMITTER_BROKEN,   /* the dataset in memory is not what its digest says */
-    EMITTER_WAITS     /* for the state machine: try again after a while */
+    EMITTER_WAITS     /* the state machine is not ready: try again after a while */
 };
 
-/* Open a snapshot view of the current dataset. False: out of memory. */
+/* Open a snapshot view of the current dataset. Returns false if out of memory. */
 bool snapshot_emitter_open(struct snapshot_emitter *emitter, const struct replica_fsm_snapshots *fsm,
                            struct replica_view *cut);
 /* Set the writer for the output, and take ownership of it. Call this before the first step. */
@@ -39,7 +39,7 @@ void snapshot_emitter_begin(struct snapshot_emitter *emitter, struct snapshot_wr
 enum emitter_status snapshot_emitter_step(struct snapshot_emitter *emitter, size_t bytes_max);
 /* True if the emitter is waiting for the writer. */
 bool snapshot_emitter_is_full(const struct snapshot_emitter *emitter);
-/* Bytes that entries have destroyed since, kept aside until they are emitted. */
+/* Returns the bytes that entries have overwritten since the view was opened, which are kept until they are emitted. */
 size_t snapshot_emitter_pending(const struct snapshot_emitter *emitter);
 /* Abort whatever is unfinished. May be called at any time, and more than once. */
 void snapshot_emitter_close(struct snapshot_emitter *emitter);

@@ -12,15 +12,15 @@ struct replica_peer;
 enum fetch_phase {
     FETCH_IDLE,
     FETCH_OPENING,   /* the partial file is being checked */
-    FETCH_PULLING,   /* chunks come */
+    FETCH_PULLING,   /* chunks are arriving */
     FETCH_CHECKING,  /* the whole file is synced and read back */
-    FETCH_INSTALLING /* loaded in place of the live dataset */
+    FETCH_INSTALLING /* the file is being loaded in place of the live dataset */
 };
 
-/* A file could not be loaded, since this node has too little memory. Files of its size are refused for a while, before
- * they are transferred. */
+/* After a file could not be loaded for lack of memory, files of its size are refused for a while, before they are
+ * transferred. */
 struct fetch_limit {
-    uint64_t file_bytes; /* 0: none */
+    uint64_t file_bytes; /* the size of that file, or 0 if there is no limit */
     uint64_t until_us, pause_us;
 };
 
@@ -36,23 +36,23 @@ struct replica_fetch {
     uint32_t quiet;      /* rounds in a row that brought nothing */
     uint64_t contact_us; /* when a chunk was last accepted, or fetching began */
     uint64_t asked_us;
-    uint64_t connection; /* the connection of the newest chunk; 0: none yet */
+    uint64_t connection; /* the connection of the newest chunk, or 0 if none has come */
     bool dropped;        /* a chunk came for which there was no space */
-    bool broken;         /* interrupted: the next chunk accepted counts as a resumption */
+    bool broken;         /* the fetch was interrupted, so the next accepted chunk counts as a resumption */
     uint8_t bad_id[16];  /* id of a file that can't be loaded, and so is not fetched again */
     struct fetch_limit limit;
-    /* for INFO */
+    /* Statistics for INFO. */
     uint64_t file_bytes, position;
     uint64_t resumed, bytes, bytes_again;
 };
 
-bool replica_fetch_init(struct replica *r); /* false: out of memory */
+bool replica_fetch_init(struct replica *r); /* returns false if out of memory */
 void replica_fetch_fini(struct replica *r);
 /* Abort the fetch if the log has caught up, so that the snapshot is no longer needed. */
 void replica_fetch_advance(struct replica *r);
-/* Nothing is being fetched, nor installed. */
+/* True if no snapshot is being fetched or installed. */
 bool replica_fetch_is_idle(const struct replica *r);
-/* What has yet to arrive of the file. */
+/* Returns how many bytes of the file have yet to arrive. */
 uint64_t replica_fetch_bytes_left(const struct replica *r);
 void replica_fetch_info(const struct replica *r, struct replica_info *info);
 
@@ -62,22 +62,22 @@ void replica_fetch_chunk(struct replica *r, const struct replica_peer *peer,
                          const struct message_snapshot_chunk *piece);
 void replica_fetch_refused(struct replica *r, const struct replica_peer *peer,
                            const struct message_snapshot_refused *refused);
-/* The link to a peer came up. */
+/* Call when the link to a peer has come up. */
 void replica_fetch_connected(struct replica *r, const struct replica_peer *peer);
 
-/* install.c has finished with the file. `why` 0: it is installed, or not needed any more. */
+/* Call when install.c has finished with the file. `why` is 0 if it is installed or no longer needed. */
 void replica_fetch_installed(struct replica *r, enum message_refusal why, bool dataset_is_bad);
 
 /* For fetch_offer.c. */
 
-/* Fetch the offered file, whose header is `meta`. Nothing is being fetched. */
+/* Fetch the offered file, whose header is `meta`. No other fetch may be under way. */
 void fetch_begin(struct replica *r, const struct replica_peer *peer, const struct message_snapshot_offer *offer,
                  const struct snapshot_meta *meta);
 /* Abort the current fetch. */
 void fetch_stop(struct replica *r);
-/* The same file comes from another node from now on. */
+/* Continue to fetch the same file from another peer. */
 void fetch_switch_peer(struct replica *r, const struct replica_peer *peer);
-/* Tell `to` that the file is here (`why` 0), or why it is not wanted. `index`: for MESSAGE_REFUSED_OTHER. */
+/* Tell `to` why the file is refused, or that it is here if `why` is 0. `index` is for MESSAGE_REFUSED_OTHER. */
 void fetch_answer(struct replica *r, uint64_t to, const uint8_t file_id[16], enum message_refusal why, uint64_t index);
 
 #endif

@@ -19,17 +19,17 @@
 struct fetch_window {
     /* private */
     uint64_t queue_us;  /* allowed queueing delay */
-    uint64_t rtt_us;    /* shortest round trip seen, UINT64_MAX: none */
-    uint64_t begins_us; /* beginning of the interval that is being measured, 0: none */
-    uint64_t taken;     /* bytes in it */
+    uint64_t rtt_us;    /* the shortest round trip seen, or UINT64_MAX if there was none */
+    uint64_t begins_us; /* the beginning of the interval that is being measured, or 0 */
+    uint64_t taken;     /* the bytes received in that interval */
     uint32_t bytes;
 };
 
-/* There is a new connection or sender: forget what was measured. */
+/* Forget all measurements. Call it for each new connection or sender. */
 void fetch_window_init(struct fetch_window *window, uint64_t election_timeout_us);
-/* A chunk of `len` bytes was taken at `now_us`, sent after the ask with the send time `send_time_us` had arrived. */
+/* Record that a chunk of `len` bytes was accepted at `now_us`. It answers the request sent at `send_time_us`. */
 void fetch_window_taken(struct fetch_window *window, uint32_t len, uint64_t send_time_us, uint64_t now_us);
-/* FETCH_WINDOW_MIN to FETCH_WINDOW_MAX. */
+/* Returns the window's size, from FETCH_WINDOW_MIN to FETCH_WINDOW_MAX. */
 static inline uint32_t fetch_window_bytes(const struct fetch_window *window)
 {
     return window->bytes;
@@ -37,9 +37,9 @@ static inline uint32_t fetch_window_bytes(const struct fetch_window *window)
 
 /* If the timer for the next chunk fires late, but by no more than this, the delay is made up for. */
 #define FETCH_RATE_LATE_US 5000u
-/* A chunk of `len` bytes left at `now_us`. `free_us` is what this function returned for the chunk before, 0 at first.
- * Gives the instant from which the next one may leave, so that on average `rate` bytes per second are sent; `rate` is
- * not 0. */
+/* Returns the instant from which the next chunk may leave, so that on average `rate` bytes per second are sent; `rate`
+ * must not be 0. The last chunk had `len` bytes and left at `now_us`. `free_us` is the previous result, or 0 at
+ * first. */
 uint64_t fetch_next_send_us(uint64_t free_us, uint64_t now_us, uint64_t len, uint64_t rate);
 
 #endif

@@ -7,17 +7,17 @@
 
 struct replica_install {
     /* public: changed by install.c alone */
-    bool dropped; /* the dataset is gone: replica_lacks_dataset */
+    bool dropped; /* the dataset has been dropped (replica_lacks_dataset) */
     /* private */
-    uint64_t index, term; /* of the snapshot, 0: none is being installed */
+    uint64_t index, term; /* the snapshot that is being installed, or 0 if there is none */
     struct replica_load *load;
-    bool ready; /* loaded: waits for a leader */
+    bool ready; /* the snapshot is loaded, and waits for a leader */
     struct replica_load_result result;
     uint64_t installs; /* number of snapshots installed since the start */
     uint64_t last_us;  /* how long the last switch took */
 };
 
-/* This file is complete and verified, on stable storage and in the directory. */
+/* Begin to install a file that is complete, verified, durable and listed in the directory. */
 void replica_install_begin(struct replica *r, uint64_t index, uint64_t term);
 void replica_install_advance(struct replica *r);
 /* True if this node, if elected, would have to wait for its dataset. */

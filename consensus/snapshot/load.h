@@ -18,29 +18,29 @@ struct replica_load_config {
     struct env *env;
     const struct replica_fsm_snapshots *fsm;
     struct snapshot_dir *snapshots; /* lists the file, and keeps it until it is closed */
-    uint64_t index, term;           /* of the file */
-    uint32_t digest_formula;        /* of the state machine, from 1 */
-    /* True: all of the state machine's work is done on another thread (ENV_DISK_WORK), for a node that serves clients
-     * meanwhile. False: it is done on the loop, in slices, which is faster. */
+    uint64_t index, term;           /* the snapshot to load */
+    uint32_t digest_formula;        /* the state machine's formula, from 1 */
+    /* If true, all of the state machine's work is done on another thread (ENV_DISK_WORK), for a node that serves
+     * clients meanwhile. If false, it is done on the loop, in slices, which is faster. */
     bool off_loop;
-    /* The file is open, and the state machine is willing to take it. The load waits until replica_load_displace. Never
-     * called from inside a function of this header. NULL: there is no live dataset, so the load does not wait. */
+    /* Called when the file is open and the state machine accepts it, never from inside a function of this header. The
+     * load then waits for replica_load_displace. Leave it NULL if there is no live dataset, and so no need to wait. */
     void (*needs_memory)(void *ctx);
-    /* Called once, never from inside a function of this header. SNAPSHOT_OK: the whole file was checked, and the
+    /* Called once, never from inside a function of this header. On SNAPSHOT_OK the whole file was checked, and the
      * dataset is what header and trailer say. `result->load` is the callee's; the rest is valid until close. Otherwise
-     * `error` says what is wrong. SNAPSHOT_DAMAGED: it is the file's fault. */
+     * `error` says what is wrong. SNAPSHOT_DAMAGED means that the file is at fault. */
     void (*done)(void *ctx, enum snapshot_status status, const char *error, const struct replica_load_result *result);
     void *ctx;
 };
 
-/* SNAPSHOT_NO_MEMORY, _NOT_FOUND: nothing was opened. */
+/* Begin to load the file. On SNAPSHOT_NO_MEMORY or _NOT_FOUND, nothing was opened. */
 enum snapshot_status replica_load_open(const struct replica_load_config *config, struct replica_load **load)
     __attribute__((warn_unused_result));
 /* True if `needs_memory` has been called, and the load is still waiting. */
 bool replica_load_needs_memory(const struct replica_load *load);
 /* After `needs_memory`: drop the live dataset (replica_fsm_snapshots.load_displace), and continue. */
 void replica_load_displace(struct replica_load *load);
-/* Allowed at any time, also inside `done`. A dataset that was not passed to `done` is dropped. `load` may be NULL. */
+/* Close the load, which may be NULL, at any time, even inside `done`. A dataset not passed to `done` is dropped. */
 void replica_load_close(struct replica_load *load);
 void replica_load_progress(const struct replica_load *load, struct replica_loading_info *info);
 

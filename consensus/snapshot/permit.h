@@ -10,7 +10,7 @@
 /* Who has the permit, as the leader tells a member. The values are on the wire: docs/internals/FORMATS.md, section Peer
  * messages. */
 enum snapshot_permit {
-    SNAPSHOT_PERMIT_UNKNOWN = 0, /* this leader gives no permits: an earlier version */
+    SNAPSHOT_PERMIT_UNKNOWN = 0, /* the leader is of an earlier version, which gives no permits */
     SNAPSHOT_PERMIT_FREE = 1,    /* nobody */
     SNAPSHOT_PERMIT_OTHER = 2,   /* another member */
     SNAPSHOT_PERMIT_OWN = 3      /* this member */
@@ -23,8 +23,8 @@ enum snapshot_permit {
 #define SNAPSHOT_OVERDUE_TIMES 2u
 
 struct snapshot_need {
-    uint64_t log_bytes, log_bytes_due; /* log applied since the last snapshot; the threshold, 0: none */
-    uint64_t age_us, age_us_due;       /* age of the last snapshot; the threshold, 0: none */
+    uint64_t log_bytes, log_bytes_due; /* the log applied since the last snapshot, and its threshold (0 for none) */
+    uint64_t age_us, age_us_due;       /* the age of the last snapshot, and its threshold (0 for none) */
     bool asked;                        /* a snapshot was requested explicitly */
 };
 
@@ -42,12 +42,12 @@ enum snapshot_step snapshot_step(const struct snapshot_need *need, enum snapshot
 /* What the leader knows of a member, itself included. */
 struct snapshot_claim {
     uint64_t id;     /* not 0 */
-    bool waits;      /* its snapshot is due */
-    bool writes;     /* it is writing a snapshot */
-    uint64_t served; /* orders members by when they last began a snapshot; 0: not seen to begin one */
+    bool waits;      /* the member's snapshot is due */
+    bool writes;     /* the member is writing a snapshot */
+    uint64_t served; /* orders members by when they last began a snapshot; 0 if none was seen */
 };
 
-/* Returns who has the permit from now on, 0: nobody. `holder` had it until now (0: nobody).
+/* Returns the member that has the permit from now on. `holder` had it until now. In both, 0 means nobody.
  *
  * 1. The holder keeps it for as long as it waits or writes.
  * 2. Otherwise it goes to a member that already writes without a permit.

@@ -12,12 +12,11 @@ struct replica_restore {
     /* private */
     struct replica_load *load;
     bool has_failed;    /* the disk has reported an error for this file once */
-    size_t n_bad;       /* the newest files, which were reported as unusable */
+    size_t n_bad;       /* how many of the newest files were reported as unusable */
     uint64_t logged_us; /* when progress was logged last */
 };
 
-/* Begin to load the newest snapshot, if there is one: then `loading` is set, and the log is opened once it is loaded.
- */
+/* Begin to load the newest snapshot, if any. `loading` is then set, and the log is opened after the load. */
 enum replica_status replica_restore(struct replica *r, const char **error);
 void replica_restore_iteration_end(struct replica *r);
 void replica_restore_fini(struct replica *r);

@@ -10,7 +10,7 @@ struct replica_peer;
 
 struct peer_schedule {
     /* private */
-    struct snapshot_claim claim; /* without the id */
+    struct snapshot_claim claim; /* the peer's claim, whose `id` is not set */
 };
 
 /* The cost of a restart from one snapshot. */
@@ -21,7 +21,7 @@ struct restart_cost {
 
 struct replica_schedule {
     /* private */
-    enum snapshot_permit permit;      /* as the leader said, or this node as leader */
+    enum snapshot_permit permit;      /* the permit that the leader has sent, or this leader has decided */
     bool due;                         /* a snapshot is due, by the log's size or by age, and has not begun */
     uint64_t due_us;                  /* when it became due */
     bool was_put_off;                 /* the due snapshot waits for another member's */
@@ -29,18 +29,18 @@ struct replica_schedule {
     uint64_t put_off, overdue;        /* snapshots that waited for a permit, or began without one */
     uint64_t dataset, replay;         /* the state machine's dataset_bytes and replay_bytes */
     bool is_shrinking;                /* the last entry has removed data, and the next ones will */
-    struct restart_cost newest, next; /* from the newest snapshot, and from the one that was begun last */
+    struct restart_cost newest, next; /* the costs from the newest snapshot, and from the one begun last */
     /* Leader. */
-    uint64_t holder; /* the member that has the permit; 0: nobody */
+    uint64_t holder; /* the member that has the permit, or 0 */
     uint64_t served, own_served;
-    uint64_t lead_us; /* when it began to lead */
+    uint64_t lead_us; /* when this node began to lead */
 };
 
-/* An entry was applied. */
+/* Call when an entry has been applied. */
 void replica_schedule_applied(struct replica *r);
-/* The snapshot that was begun last is the newest now. */
+/* Call when the snapshot that was begun last has become the newest. */
 void replica_schedule_taken(struct replica *r);
-/* The dataset is that of the newest snapshot. */
+/* Call when the dataset has been loaded from the newest snapshot. */
 void replica_schedule_loaded(struct replica *r);
 /* True if a snapshot should begin now. Call it once per loop iteration. */
 bool replica_schedule_may_begin(struct replica *r, uint64_t now_us);
@@ -50,7 +50,7 @@ void replica_schedule_info(const struct replica *r, struct replica_info *info);
 
 /* Add this node's snapshot state to an outgoing heartbeat response. */
 void replica_schedule_report(struct replica *r, struct message_heartbeat_ack *heartbeat_ack);
-/* The leader says who has the permit. */
+/* Record who has the permit, according to the leader. */
 void replica_schedule_receive_permit(struct replica *r, enum snapshot_permit permit);
 
 /* The leader */

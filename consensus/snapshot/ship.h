@@ -19,7 +19,7 @@ struct replica_ship {
     bool requested;
 };
 
-bool replica_ship_init(struct replica *r); /* false: out of memory */
+bool replica_ship_init(struct replica *r); /* returns false if out of memory */
 void replica_ship_fini(struct replica *r);
 /* Pin the log entries that the peers will need. To be called when members or the log have changed. */
 void replica_ship_advance(struct replica *r);
@@ -27,10 +27,10 @@ void replica_ship_advance(struct replica *r);
 bool replica_ship_needs_log_after(const struct replica *r, uint64_t index);
 void replica_ship_info(const struct replica *r, struct replica_info *info);
 
-/* Leader: libraft has no entries for this peer any more. It says so again at each heartbeat. */
+/* Leader: offer a snapshot to a peer whose next entries libraft no longer has. libraft asks at each heartbeat. */
 void replica_ship_offer(struct replica *r, struct replica_peer *peer);
-/* Leader: this peer needs a snapshot of `index` or of a later entry, although libraft has entries for it. To be called
- * again and again until the peer has one. */
+/* Leader: offer this peer a snapshot of `index` or later, although libraft has entries for it. Call it repeatedly until
+ * the peer has one. */
 void replica_ship_offer_from(struct replica *r, struct replica_peer *peer, uint64_t index);
 
 /* Handlers of peers' messages. */

@@ -22,8 +22,8 @@
 
 struct wal_header {
     uint32_t version;
-    uint32_t salt;       /* of this WAL: random, the same in all its segments and records */
-    uint64_t generation; /* of this segment: 1 for the first, one more for each use of a file */
+    uint32_t salt;       /* a random number that is the same in all segments and records of this WAL */
+    uint64_t generation; /* the segment's number: 1 for the first, and one more for each use of a file */
     uint64_t first_seq;  /* sequence number of the first record */
     uint64_t prev;       /* `check` of the record before it, 0 if there is none */
     uint64_t mark;       /* highest sequence number known durable when this was written */
@@ -31,7 +31,7 @@ struct wal_header {
 };
 
 struct wal_record {
-    uint64_t check; /* over the rest of the record's header */
+    uint64_t check; /* the checksum of the rest of the record's header */
     uint64_t prev;  /* `check` of the record before this one */
     uint64_t body;  /* checksum of the payload */
     uint64_t seq;
@@ -47,7 +47,7 @@ struct wal_record {
 enum wal_header_state {
     WAL_HEADER_OK,
     WAL_HEADER_DAMAGED, /* not a header, or its checksum fails */
-    WAL_HEADER_NEWER    /* intact, of a newer format version */
+    WAL_HEADER_NEWER    /* the header is intact, but of a newer format version */
 };
 
 void wal_header_encode(uint8_t *to, const struct wal_header *header);
@@ -59,7 +59,7 @@ void wal_header_set_mark(uint8_t *at, uint64_t mark);
 size_t wal_record_size(size_t len);
 /* Write header, payload and padding at `to`; fills in `body` and `check`. */
 void wal_record_encode(uint8_t *to, struct wal_record *record, const void *payload);
-/* False if the record header's checksum fails. The payload is not looked at. */
+/* Decode a record's header, without checking the payload. Returns false if the header's checksum fails. */
 bool wal_record_decode(const uint8_t *from, struct wal_record *record);
 bool wal_record_body_ok(const struct wal_record *record, const void *payload);
 /* Replace the mark of an encoded record; returns its new `check`. */
@@ -69,7 +69,7 @@ uint64_t wal_record_set_mark(uint8_t *at, uint64_t mark);
 bool wal_record_maybe(const uint8_t *from, uint32_t generation, uint32_t salt, bool any_salt);
 
 void wal_name_format(char name[WAL_NAME_BYTES], uint32_t generation);
-/* False if `name` is not a segment's. */
+/* Get the generation from a segment's name. Returns false for any other name. */
 bool wal_name_parse(const char *name, uint32_t *generation);
 
 #endif

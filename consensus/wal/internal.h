@@ -13,7 +13,7 @@
 
 #define WAL_SEGMENT_BYTES_DEFAULT (16u << 20)
 #define WAL_SEGMENT_BYTES_MAX (1u << 30)
-#define WAL_ENTRY_BYTES_DEFAULT (8u << 20) /* of wal_config.entry_bytes */
+#define WAL_ENTRY_BYTES_DEFAULT (8u << 20) /* the default of wal_config.entry_bytes */
 /* One disk write carries at most this, unless a single record is larger. */
 #define WAL_CHUNK_BYTES (4u << 20)
 /* The part of a segment's capacity that entries can't use. */
@@ -33,7 +33,7 @@
 #define WAL_ERROR_BYTES 640u
 
 enum wal_segment_state {
-    WAL_SEGMENT_WANTED, /* entries may be assigned to it already, but there is no file yet */
+    WAL_SEGMENT_WANTED, /* the segment has no file yet, but entries may be assigned to it already */
     WAL_SEGMENT_CREATING,
     WAL_SEGMENT_READY
 };
@@ -41,14 +41,14 @@ enum wal_segment_state {
 struct wal_segment {
     enum wal_segment_state state;
     uint32_t generation;
-    struct env_file *file; /* NULL: not open */
+    struct env_file *file; /* NULL unless the file is open */
     uint64_t size;
-    uint64_t used;      /* end of the last record, in memory or on disk; 0: no header yet */
-    uint64_t index_max; /* highest index of any of its records, also of replaced ones */
+    uint64_t used;      /* the end of the last record, in memory or on disk, or 0 if there is no header yet */
+    uint64_t index_max; /* the highest index of any of its records, including replaced ones */
     uint64_t space_end; /* if READY: the room for records in this and all earlier segments, from an arbitrary origin */
-    bool dead;          /* obsolete: a durable reset record follows it */
-    bool is_damaged;    /* wal_mark_damaged */
-    uint32_t *sums;     /* of each sector within its capacity (sectors.h); owned. NULL: unknown, so it is not reused */
+    bool dead;          /* the segment is obsolete, since a durable reset record follows it */
+    bool is_damaged;    /* set by wal_mark_damaged */
+    uint32_t *sums;     /* owned checksums of the sectors within its capacity (sectors.h); if NULL, it is not reused */
 };
 
 /* One disk write: whole blocks of one segment, beginning with the part of a block that was written before. */
@@ -57,12 +57,12 @@ struct wal_chunk {
     uint8_t *buf;
     size_t cap;
     size_t used;
-    uint64_t offset; /* in the segment, multiple of ENV_BLOCK */
+    uint64_t offset; /* the offset in the segment, a multiple of ENV_BLOCK */
     uint32_t generation;
     size_t repeated;    /* bytes at the start of buf that are on disk already */
     size_t last_record; /* offset in buf of the last record put here */
     bool has_record;
-    bool begins_segment; /* it writes the segment's header for the first time */
+    bool begins_segment; /* the chunk writes the segment's header for the first time */
     uint64_t last_seq;
     uint64_t last_index; /* last index of the log once this is durable; lower if entries are replaced meanwhile */
     uint64_t entry_bytes;
@@ -70,7 +70,7 @@ struct wal_chunk {
     /* Set when it is submitted. */
     struct env_disk_req req;
     struct wal_overlap_write write;
-    bool is_written; /* it only waits for earlier writes */
+    bool is_written; /* the write has ended, and only waits for earlier writes */
 };
 
 struct wal_read_op;
@@ -85,13 +85,13 @@ struct wal {
 
     struct wal_index index;
     uint64_t durable;   /* highest held index that is durable, and was reported */
-    uint64_t prev_term; /* of the entry before the first one held; 0: not known, or none */
+    uint64_t prev_term; /* the term of the entry before the first one held, or 0 if there is none or it is unknown */
     uint64_t drop_index;
-    uint64_t reset_seq; /* of the last reset record, until it is durable; 0: none */
+    uint64_t reset_seq; /* the sequence number of the last reset record until it is durable, else 0 */
     uint32_t reset_generation;
 
     /* The chain of records. */
-    uint64_t seq; /* of the last record appended */
+    uint64_t seq; /* the sequence number of the last record appended */
     uint64_t durable_seq;
     uint64_t chain;    /* `check` of the last record appended */
     bool last_is_mark; /* the last record is a mark (format.h), other than padding */
@@ -100,11 +100,11 @@ struct wal {
     struct wal_segment *segments;
     size_t n_segments;
     size_t segments_cap;
-    size_t current;                           /* position of the one being filled */
+    size_t current;                           /* the position of the segment being filled */
     uint64_t segment_bytes, segment_capacity; /* size and capacity of new segments */
     uint64_t disk_bytes;
     size_t n_ready;                  /* number of leading segments that are READY */
-    uint32_t durable_generation;     /* of the last segment whose header is on stable storage; 0: none */
+    uint32_t durable_generation;     /* the last segment whose header is durable, or 0 */
     uint32_t open_old[WAL_OPEN_MAX]; /* generations of old segments that are open, least recently used first */
     size_t n_open_old;
     struct env_disk_req create_req;
@@ -112,15 +112,15 @@ struct wal {
     /* A file operation is under way, one at a time: on a spare segment, or on the oldest one. */
     bool creating, dropping;
     bool drop_stalled;           /* the last attempt failed; the next wal_drop_prefix tries again */
-    uint32_t recycle_generation; /* the generation as which the oldest segment is reused; 0: it is removed */
-    uint32_t cycle_generation;   /* of the current segment at the last wal_drop_prefix */
+    uint32_t recycle_generation; /* the generation as which the oldest segment is reused, or 0 if it is removed */
+    uint32_t cycle_generation;   /* the current segment at the time of the last wal_drop_prefix */
     uint32_t cycles[2];          /* segments filled in the last two intervals between those calls */
     uint64_t free_bytes_min;     /* the limit given to wal_leave_free */
-    uint32_t checked_generation; /* the segment being checked (wal_check_begin); 0: none */
+    uint32_t checked_generation; /* the segment being checked (wal_check_begin), or 0 */
     struct env_disk_req drop_req;
     char drop_name[WAL_NAME_BYTES];
     char recycle_name[WAL_NAME_BYTES];
-    bool no_space;               /* the last creation failed: no space, or no permission */
+    bool no_space;               /* the last creation failed for lack of space or permission */
     uint32_t refused_generation; /* the segment whose creation failed */
     struct env_timer retry_timer;
     bool retrying;
@@ -129,7 +129,7 @@ struct wal {
     /* Chunks, oldest first; the first `n_submitted` are in flight, the last may be open. */
     struct wal_chunk *head;
     struct wal_chunk *tail;
-    struct wal_chunk *open;     /* records go into this one: the last, or NULL */
+    struct wal_chunk *open;     /* the last chunk if it still takes records, or else NULL */
     struct wal_chunk *reserved; /* chunks allocated for the next records, in order of use */
     struct wal_chunk *spare[WAL_SPARE_CHUNKS];
     uint8_t last_block[ENV_BLOCK]; /* the last, partial block of the last closed chunk */
@@ -138,22 +138,22 @@ struct wal {
     struct wal_chunk *submitted; /* the last chunk in flight, or NULL */
     uint32_t writing_generation;
     uint64_t flush_seq;    /* write everything up to here, as soon as possible */
-    bool is_held;          /* wal_hold */
-    uint64_t held_us;      /* since when */
-    uint64_t file_wait_us; /* since when the next write has waited for its segment's file; 0: it doesn't */
+    bool is_held;          /* set by wal_hold */
+    uint64_t held_us;      /* when the hold began */
+    uint64_t file_wait_us; /* since when the next write has waited for its segment's file, or 0 */
     bool opening;          /* that file is being opened */
     struct env_disk_req open_req;
     char open_name[WAL_NAME_BYTES];
     struct wal_overlap overlap;
     struct env_write_budget *budget; /* NULL until the env has opened its lanes */
     struct env_timer overlap_timer;
-    uint64_t overlap_due_us; /* when the timer for the next overlapping write fires; 0: not set */
+    uint64_t overlap_due_us; /* when the timer for the next overlapping write fires, or 0 if it is not set */
     uint64_t pending_bytes;
     struct env_timer idle_timer;
     bool idle_armed;
     uint64_t idle_since_us;
 
-    struct wal_read_op *reads; /* in flight */
+    struct wal_read_op *reads; /* the reads in flight */
     struct wal_stats stats;
     uint64_t longest_us; /* for wal_take_longest_us */
 };
@@ -165,27 +165,27 @@ void wal_fail(struct wal *wal, enum env_status status);
 bool wal_is_refusal(enum env_status status);
 
 /* chunk.c */
-/* Add a chunk with at least `need` bytes to those reserved for the next records. False: no memory. */
+/* Add a chunk with at least `need` bytes to those reserved for the next records. Returns false if out of memory. */
 bool wal_chunk_reserve(struct wal *wal, size_t need);
 /* Give back what was reserved and not used. */
 void wal_chunk_unreserve(struct wal *wal);
-/* The chunk is no longer needed. A few buffers of the usual size are kept for reuse. */
+/* Release a chunk that is no longer needed. A few buffers of the usual size are kept for reuse. */
 void wal_chunk_recycle(struct wal *wal, struct wal_chunk *chunk);
-void wal_chunk_free(struct wal_chunk *chunk); /* may be NULL */
+void wal_chunk_free(struct wal_chunk *chunk); /* `chunk` may be NULL */
 
 /* write.c */
 /* Make space in memory for the entries; nothing else changes. */
 enum wal_status wal_write_reserve(struct wal *wal, const struct wal_entry *entries, unsigned n);
-/* Put a record at the end of the log. Memory was reserved. */
+/* Put a record at the end of the log. Memory must have been reserved. */
 void wal_write_put(struct wal *wal, uint8_t type, const struct wal_entry *entry, struct wal_location *place);
-/* Append a mark. False: no memory. */
+/* Append a mark. Returns false if out of memory. */
 bool wal_write_mark(struct wal *wal);
 /* Append a mark in the next segment, so that the current one gets no more records. */
 bool wal_write_roll(struct wal *wal);
 /* Append a mark in a block of its own, so that it outlives the loss of the block before. It shares that block if space
- * is short. False: no memory, or no space in this segment. */
+ * is short. Returns false if memory is exhausted, or this segment is full. */
 bool wal_write_seal(struct wal *wal);
-/* Append a reset, and forget all entries. False: no memory, and nothing has changed. */
+/* Append a reset, and forget all entries. Returns false, and changes nothing, if out of memory. */
 bool wal_write_reset(struct wal *wal, uint64_t index, uint64_t term);
 /* Fill the open chunk up to the end of a block, if there is space, so that the next chunk shares no block with it. */
 void wal_write_pad(struct wal *wal);
@@ -201,9 +201,9 @@ void wal_submit(struct wal *wal);
 void wal_submit_due_cb(struct env_timer *timer);
 
 /* drop.c */
-/* Begin to remove the oldest segment, if that is due. True: an operation is under way. */
+/* Begin to remove the oldest segment, if that is due. Returns true if an operation is under way. */
 bool wal_drop_step(struct wal *wal);
-/* A file that is not needed can't be renamed or removed. */
+/* Handle a failure to rename or remove a file that is no longer needed. */
 void wal_drop_refused(struct wal *wal, enum env_status status, const char *verb, const char *name);
 /* Call when more of the log has become durable, to continue dropping old segments. */
 void wal_drop_advance(struct wal *wal);
@@ -211,54 +211,54 @@ void wal_drop_advance(struct wal *wal);
 /* spare.c */
 /* Call when a prefix of the log is dropped: counts the segments filled since the last call. */
 void wal_spares_count_cycle(struct wal *wal);
-/* The segment that the oldest one is to become; NULL: it is not reused. May move the array of segments. */
+/* Returns the segment that the oldest one is to become, or NULL if it is not reused. May move `segments`. */
 struct wal_segment *wal_spares_target(struct wal *wal);
-/* The reused segment has the file and the `sums` now: make it READY. */
+/* Make a reused segment READY, once it has the file and the `sums`. */
 void wal_spares_adopt(struct wal *wal, struct wal_segment *segment);
 /* Cancel the reuse: the segment gets no file after all. */
 void wal_spares_cancel(struct wal *wal, struct wal_segment *segment);
-/* Begin to remove the last spare, if space is short. True: an operation is under way. */
+/* Begin to remove the last spare, if space is short. Returns true if an operation is under way. */
 bool wal_spares_trim(struct wal *wal);
 
 /* segment.c */
-/* The first segment that is not READY has its file now. */
+/* Call when the first segment that is not READY has got its file. */
 void wal_segment_ready(struct wal *wal, struct wal_segment *segment);
 /* Open the file of an unused segment. One that is gone, has the wrong size, or has no `sums` is created again.
  * Blocking. */
 enum env_status wal_segment_open(struct wal *wal, struct wal_segment *segment);
-/* The same in the background, for the next write, which is submitted afterwards. */
+/* Like wal_segment_open, but in the background. The next write is submitted afterwards. */
 void wal_segment_open_start(struct wal *wal, const struct wal_segment *segment);
 /* Submit `req`, whose `data` and `cb` are set, to open a segment's file. `name` is its buffer. */
 void wal_segment_submit_open(struct wal *wal, uint32_t generation, struct env_disk_req *req, char name[WAL_NAME_BYTES]);
 void wal_segment_close(struct wal *wal, struct wal_segment *segment);
-/* A file operation has ended: start the next one, and a write that has waited for it. */
+/* Call when a file operation has ended, to start the next one and any write that has waited for it. */
 void wal_segments_changed(struct wal *wal);
-/* A file that a write needs can't be created or opened: try again later, or fail. */
+/* Handle a failure to create or open a file that a write needs: retry later, or fail. */
 void wal_segments_refused(struct wal *wal, const struct wal_segment *segment, enum env_status status);
 struct wal_segment *wal_segment_of(const struct wal *wal, uint32_t generation);
 bool wal_segments_reserve(struct wal *wal, size_t extra);
-/* Add a segment at the end; memory was reserved. */
+/* Add a segment at the end. Memory must have been reserved. */
 struct wal_segment *wal_segments_push(struct wal *wal, uint32_t generation, uint64_t size);
-/* The `sums` of a zero-filled segment. NULL: no memory. */
+/* Gives the `sums` of a zero-filled segment, or NULL if out of memory. */
 uint32_t *wal_sums_new(uint64_t size);
 /* Make new segments large enough for a record of `bytes`. It may be larger than any before. */
 void wal_segments_fit(struct wal *wal, size_t bytes);
 /* Create spare segments and remove old ones, one file operation at a time. */
 void wal_segments_prepare(struct wal *wal);
-/* The first segment without a file, NULL if all have one. */
+/* Returns the first segment without a file, or NULL if all have one. */
 struct wal_segment *wal_segments_wanted(struct wal *wal);
-/* Take out the oldest one, whose file was removed or renamed. Its `sums` are the caller's. */
+/* Unlist the oldest segment, whose file was removed or renamed. The caller takes its `sums`. */
 void wal_segments_shift(struct wal *wal);
-/* A full disk has space again. */
+/* Call when a full disk has space again. */
 void wal_segments_has_space(struct wal *wal);
 /* Remove a segment from the list of old segments that are kept open for reading. */
 void wal_segment_forget(struct wal *wal, uint32_t generation);
 void wal_segments_retry_cb(struct env_timer *timer);
-/* The file of a segment, for reading. NULL: it is not open. */
+/* Returns a segment's file for reading, or NULL if it is not open. */
 struct env_file *wal_segment_file(struct wal *wal, const struct wal_segment *segment);
 /* Takes the file of a segment, which was opened for reading. */
 void wal_segment_opened(struct wal *wal, struct wal_segment *segment, struct env_file *file);
-/* Segments before `generation` won't be written any more. */
+/* Move the open segments of the generations [from, to), which get no more writes, to the list of old ones. */
 void wal_segments_retire(struct wal *wal, uint32_t from, uint32_t to);
 void wal_segments_fini(struct wal *wal);
 

@@ -28,10 +28,10 @@
 #define WAL_OVERLAP_PAUSE_MIN_US 1000000u
 #define WAL_OVERLAP_BACKOFF_MAX 6u /* doublings of the pause */
 
-/* All zero at first. */
+/* The measurements of one WAL. Initialize it with zeros. */
 struct wal_overlap {
     /* private */
-    uint64_t floor_us, typical_us; /* of recent lone writes: the shortest, and the mean */
+    uint64_t floor_us, typical_us; /* the shortest and the mean time of recent lone writes */
     unsigned samples;
     unsigned judged, delayed; /* overlapping writes in this window, and the slow ones among them */
     unsigned backoff;
@@ -42,7 +42,7 @@ struct wal_overlap {
 struct wal_overlap_write {
     uint64_t started_us, took_us;
     size_t bytes;
-    bool overlapped; /* it started while another was in flight */
+    bool overlapped; /* the write started while another was in flight */
 };
 
 void wal_overlap_measure(struct wal_overlap *overlap, const struct wal_overlap_write *write);
@@ -51,7 +51,7 @@ static inline bool wal_overlap_disk_is_slow(const struct wal_overlap *overlap)
 {
     return overlap->floor_us > WAL_OVERLAP_SYNC_MIN_US && overlap->samples == WAL_OVERLAP_SAMPLES_MIN;
 }
-/* Entries are ready while a write is in flight. */
+/* Record that entries are ready while a write is in flight. */
 void wal_overlap_contend(struct wal_overlap *overlap, uint64_t now_us);
 /* True if a write of this size should be padded, and may overlap earlier ones. */
 bool wal_overlap_is_on(const struct wal_overlap *overlap, size_t bytes, uint64_t now_us);
@@ -59,7 +59,7 @@ bool wal_overlap_is_on(const struct wal_overlap *overlap, size_t bytes, uint64_t
  * a burst would take all lanes, and the next entry would wait for a whole sync. */
 uint64_t wal_overlap_due_us(const struct wal_overlap *overlap, const struct env_write_budget *budget,
                             uint64_t previous_us);
-/* A write starts. Lone writes are charged too, although they never wait for the budget. */
+/* Charge the budget for a write that starts. Lone writes are charged too, although they never wait for it. */
 void wal_overlap_charge(struct env_write_budget *budget, uint64_t now_us);
 
 #endif

@@ -1,4 +1,4 @@
-/* For recover.c and scan.c: what recovery has found out so far. */
+/* The state of a recovery, shared by recover.c and scan.c. */
 #ifndef LOCKSTEP_CONSENSUS_WAL_RECOVERY_H
 #define LOCKSTEP_CONSENSUS_WAL_RECOVERY_H
 
@@ -11,7 +11,7 @@ struct wal_found {
     struct env_file *file;
     bool blank; /* nothing was written into it since it was created or recycled */
     uint64_t index_max;
-    bool dead;      /* obsolete: a reset record follows it */
+    bool dead;      /* the file is obsolete, since a reset record follows it */
     uint32_t *sums; /* as in struct wal_segment */
 };
 
@@ -27,7 +27,7 @@ struct wal_recovery {
 
     uint8_t *buf; /* the segment being scanned */
     size_t buf_cap;
-    uint32_t *offsets; /* of its records, in units of 8 bytes */
+    uint32_t *offsets; /* the offsets of that segment's records, in units of 8 bytes */
     size_t n_offsets;
     size_t offsets_cap;
 

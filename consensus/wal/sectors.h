@@ -16,7 +16,7 @@
 
 /* The bytes of a segment of `size` bytes that may hold records: whole blocks. The table follows them. */
 uint64_t wal_capacity(uint64_t size);
-/* The checksums of the whole sectors in `bytes`. That of a sector of zeros is 0. */
+/* Compute the checksums of the whole sectors in `bytes`. The checksum of a sector of zeros is 0. */
 void wal_sectors_sum(uint32_t *sums, const uint8_t *bytes, size_t len);
 
 /* A segment's file in memory. */
@@ -28,17 +28,17 @@ struct wal_image {
 
 /* Encode the table of a segment into `table`, which has size - wal_capacity(size) bytes. `segment->bytes` is unused. */
 void wal_table_encode(uint8_t *table, const struct wal_image *segment, const uint32_t *sums);
-/* Decode a segment's table. False: `table` is not a whole table of this segment. */
+/* Decode a segment's table. Returns false if `table` is not a whole table of this segment. */
 bool wal_table_decode(const uint8_t *table, const struct wal_image *segment, uint32_t *sums);
 
 /* True if no write has reached the bytes from `at` to the end of their sector. */
 bool wal_image_is_unwritten(const struct wal_image *image, uint64_t at);
-/* No intact record begins at `at`. True if a power cut explains that: some sector of that record was never written. */
+/* True if a power cut explains why no intact record begins at `at`: some sector of that record was never written. */
 bool wal_image_is_torn(const struct wal_image *image, uint64_t at);
-/* An intact record with the checksum `check` ends at `at`. True if what follows it has never been a record: it has no
- * trace of one, although its sector, which a disk damages as a whole, is in place. */
+/* True if the bytes at `at`, where an intact record with the checksum `check` ends, have never been a record. They have
+ * no trace of one, although their sector, which a disk damages only as a whole, is intact. */
 bool wal_image_is_non_record(const struct wal_image *image, uint64_t at, uint64_t check);
-/* The end of the last sector from `at` on that a write has reached; `at` if there is none. */
+/* Returns the end of the last sector from `at` on that a write has reached, or `at` if there is none. */
 uint64_t wal_image_written_end(const struct wal_image *image, uint64_t at);
 
 #endif

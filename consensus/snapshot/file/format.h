@@ -17,22 +17,22 @@ struct snapshot_block {
     uint64_t number;
     uint32_t stored_len;
     uint32_t payload_len;
-    uint64_t payload_offset; /* of its first byte in the whole payload */
+    uint64_t payload_offset; /* the offset of the block's first byte in the whole payload */
     uint64_t body;           /* checksum of the stored bytes */
     uint64_t check;          /* checksum of the block's header and the previous `check` */
 };
 
 struct snapshot_trailer {
     struct snapshot_end end;
-    uint64_t check; /* checksum of the last block; the header's if there is none */
+    uint64_t check; /* the checksum of the last block, or of the header if there are no blocks */
     uint8_t file_id[16];
 };
 
 /* Bytes of the header with a configuration of this length: a multiple of ENV_BLOCK. */
 size_t snapshot_header_bytes(size_t configuration_len);
-/* Writes snapshot_header_bytes; gives its `check`. */
+/* Write a header of snapshot_header_bytes, and return its `check`. */
 uint64_t snapshot_header_encode(uint8_t *to, const struct snapshot_meta *meta);
-/* The length that the first ENV_BLOCK bytes say the header has; 0: they are no header. No checksum is checked. */
+/* Returns the header length that the first ENV_BLOCK bytes claim, or 0 if they are no header. Checks no checksum. */
 size_t snapshot_header_claim(const uint8_t *from);
 /* Verify and decode; `meta` borrows from the bytes. */
 enum snapshot_status snapshot_header_decode(const uint8_t *from, size_t len, struct snapshot_meta *meta,
@@ -42,11 +42,11 @@ enum snapshot_status snapshot_header_decode(const uint8_t *from, size_t len, str
 size_t snapshot_block_bytes(size_t stored_len);
 /* Write the header, and fill in `check`, which depends on that of the block before. */
 void snapshot_block_encode(uint8_t *to, struct snapshot_block *block, uint64_t check_before);
-/* Decode the header of the block at this position. False: it is not that block, or it is damaged. */
+/* Decode the header of the block at this position. Returns false if it is another block, or damaged. */
 bool snapshot_block_decode(const uint8_t *from, const struct snapshot_position *at, struct snapshot_block *block);
 /* True if the stored bytes are intact, and the padding is zero. */
 bool snapshot_block_body_ok(const uint8_t *at, const struct snapshot_block *block);
-/* The position after this block. */
+/* Move `at` to the position after this block. */
 void snapshot_position_advance(struct snapshot_position *at, const struct snapshot_block *block);
 /* Where the trailer is if the blocks end at `offset`. */
 uint64_t snapshot_trailer_offset(uint64_t offset);

@@ -40,9 +40,8 @@ enum snapshot_status {
     SNAPSHOT_TOO_MANY_FILES,
     SNAPSHOT_NO_MEMORY,
     SNAPSHOT_CANCELED,
-    SNAPSHOT_NOT_NEXT, /* receiver: another block is needed first */
-    SNAPSHOT_BUSY      /* the file is in use; receiver: its buffers are full, wait for `ready`; source: a read is in
-                        * flight */
+    SNAPSHOT_NOT_NEXT, /* the receiver needs another block first */
+    SNAPSHOT_BUSY /* the file is in use, a receiver's buffers are full (wait for `ready`), or a source is reading */
 };
 
 /* The error text of a damaged file ends with this sentence. */
@@ -50,10 +49,10 @@ extern const char snapshot_advice[];
 
 struct snapshot_dir;
 
-/* A reference that keeps a snapshot file from being removed or replaced. Embedded by its owner; all zero: no file. */
+/* A reference that keeps a snapshot file from being removed or replaced. Embedded by its owner; all zero if unused. */
 struct snapshot_use {
     /* private */
-    struct snapshot_dir *dir; /* NULL: none, or the directory was closed meanwhile */
+    struct snapshot_dir *dir; /* NULL if unused, or if the directory was closed meanwhile */
     struct snapshot_use *next;
     uint64_t index, term;
     bool writes;
@@ -63,16 +62,16 @@ struct snapshot_use {
 struct snapshot_meta {
     uint8_t cluster[16]; /* cluster uuid */
     uint8_t file_id[16]; /* random, drawn by the writer: the same in all copies of this file */
-    uint64_t index;      /* of the last entry contained, not 0 */
-    uint64_t term;       /* of that entry, not 0 */
+    uint64_t index;      /* the index of the last entry contained, not 0 */
+    uint64_t term;       /* the term of that entry, not 0 */
     uint64_t cluster_time_ms;
-    uint64_t revision;            /* of the dataset; opaque here */
-    uint64_t configuration_index; /* log index of `configuration`; 0: there is none */
+    uint64_t revision;            /* the dataset's revision, which is opaque here */
+    uint64_t configuration_index; /* the log index of `configuration`, or 0 if there is none */
     const void *configuration;    /* bytes of the newest configuration entry at or below `index` */
     uint32_t configuration_len;
     uint32_t feature_level;
-    uint32_t digest_formula; /* of the digest in the trailer (replica_fsm.digest_formula); 0 means 1 */
-    uint32_t flags;          /* none is defined: 0 */
+    uint32_t digest_formula; /* the formula of the trailer's digest (replica_fsm.digest_formula); 0 means 1 */
+    uint32_t flags;          /* always 0, since no flags are defined */
 };
 
 /* What the trailer says. */
@@ -80,12 +79,12 @@ struct snapshot_end {
     uint64_t blocks;
     uint64_t payload_bytes;
     uint64_t file_bytes;
-    uint64_t digest; /* of the dataset, from the state machine; opaque here */
+    uint64_t digest; /* the state machine's digest of the dataset, which is opaque here */
 };
 
-/* `snapshot-<index>-<term>` and `suffix` ("", ".tmp" or ".part"). */
+/* Format the name `snapshot-<index>-<term>`, followed by `suffix` ("", ".tmp" or ".part"). */
 void snapshot_name_format(char name[SNAPSHOT_NAME_BYTES], uint64_t index, uint64_t term, const char *suffix);
-/* False if `name` is not that of a finished snapshot. */
+/* Parse the name of a finished snapshot. Returns false for any other name. */
 bool snapshot_name_parse(const char *name, uint64_t *index, uint64_t *term);
 /* A short text for a status. */
 const char *snapshot_status_text(enum snapshot_status status);
@@ -95,28 +94,28 @@ const char *snapshot_status_text(enum snapshot_status status);
 struct snapshot_writer;
 
 struct snapshot_writer_events {
-    /* `append` has taken fewer bytes than it was given, and takes more now. */
+    /* Called when the writer takes bytes again, after `append` has taken fewer than it was given. */
     void (*ready)(void *ctx);
-    /* Called once. SNAPSHOT_OK: the file is complete and durable, and has its name; `end` says what is in it.
+    /* Called once. On SNAPSHOT_OK the file is complete and durable, and has its name; `end` says what is in it.
      * Otherwise nothing of it is left, except a temporary file after SNAPSHOT_CANCELED. */
     void (*done)(void *ctx, enum snapshot_status status, const char *error, const struct snapshot_end *end);
     void *ctx;
 };
 
 /* Begin to write `snapshot-...tmp`. `meta` is copied, and gets a new file_id. At the end a finished snapshot of the
- * same index and term is replaced. Takes about 0.5 MiB of memory. SNAPSHOT_BUSY: try again later, since that snapshot
- * is open or being removed, or another writer or receiver of the same name still exists. */
+ * same index and term is replaced. Takes about 0.5 MiB of memory. On SNAPSHOT_BUSY try again later: that snapshot is
+ * open or being removed, or another writer or receiver of the same name still exists. */
 enum snapshot_status snapshot_writer_open(struct env *env, struct snapshot_dir *dir, const struct snapshot_meta *meta,
                                           const struct snapshot_writer_events *events, struct snapshot_writer **writer)
     __attribute__((warn_unused_result));
-/* Add payload, which is copied. Gives how many bytes were taken; if that is less than `len`, wait for `ready`. May be
- * called at once. */
+/* Add payload, which is copied. Returns how many bytes were taken; if that is less than `len`, wait for `ready`. It may
+ * be called right after snapshot_writer_open. */
 size_t snapshot_writer_append(struct snapshot_writer *writer, const void *data, size_t len);
 /* Bytes that append would take now. */
 size_t snapshot_writer_capacity(const struct snapshot_writer *writer);
-/* There is no more payload. `done` follows. */
+/* End the payload. The `done` callback follows. */
 void snapshot_writer_finish(struct snapshot_writer *writer, uint64_t digest);
-/* Before `done`: abort, and remove the temporary file. */
+/* Close the writer. Before `done`, this aborts it and removes the temporary file. */
 void snapshot_writer_close(struct snapshot_writer *writer);
 
 /* Reading */
@@ -124,27 +123,27 @@ void snapshot_writer_close(struct snapshot_writer *writer);
 struct snapshot_reader;
 
 struct snapshot_reader_events {
-    /* Header and trailer are good; payload follows. Both are valid until close. */
+    /* Called when header and trailer have proved good; the payload follows. Both are valid until close. */
     void (*opened)(void *ctx, const struct snapshot_meta *meta, const struct snapshot_end *end);
-    /* `peek` has given no bytes, and gives some now. */
+    /* Called when `peek` has bytes again, after it has returned none. */
     void (*ready)(void *ctx);
-    /* Called once. SNAPSHOT_OK: the whole payload was consumed, and every checksum of the file is right. An error is
+    /* Called once. On SNAPSHOT_OK the whole payload was consumed, and every checksum of the file is right. An error is
      * reported after the good payload before it was consumed. */
     void (*done)(void *ctx, enum snapshot_status status, const char *error);
-    /* May be NULL. Once, after snapshot_reader_close or from inside it: the file is closed. */
+    /* Called once when the file is closed, after snapshot_reader_close or from inside it. May be NULL. */
     void (*closed)(void *ctx);
     void *ctx;
     bool is_uncached; /* read from the disk, not from the page cache */
 };
 
 /* Read a file from its beginning. Up to 3 MiB of the file, and 2 MiB of payload, are read and decompressed ahead.
- * SNAPSHOT_NOT_FOUND: `dir` has no such file, or it is being removed or replaced. */
+ * Returns SNAPSHOT_NOT_FOUND if `dir` has no such file, or it is being removed or replaced. */
 enum snapshot_status snapshot_reader_open(struct env *env, struct snapshot_dir *dir, const char *name,
                                           const struct snapshot_reader_events *events, struct snapshot_reader **reader)
     __attribute__((warn_unused_result));
-/* The next bytes of payload, in order; 0 if none are there yet. Valid until they are consumed. */
+/* Get the next bytes of payload, valid until they are consumed. Returns their number, or 0 if none are there yet. */
 size_t snapshot_reader_peek(const struct snapshot_reader *reader, const void **data);
-/* The first `n` bytes that peek gave are not needed any more. */
+/* Release the first `n` bytes that snapshot_reader_peek has returned. */
 void snapshot_reader_consume(struct snapshot_reader *reader, size_t n);
 /* Bytes of the file that were read and checked so far. */
 uint64_t snapshot_reader_position(const struct snapshot_reader *reader);
@@ -154,10 +153,10 @@ void snapshot_reader_close(struct snapshot_reader *reader);
 struct snapshot_verify;
 struct snapshot_verify_events {
     void (*progress)(void *ctx, uint64_t bytes, uint64_t of_bytes);
-    /* Once; meta and end are NULL unless SNAPSHOT_OK. */
+    /* Called once. `meta` and `end` are NULL unless the status is SNAPSHOT_OK. */
     void (*done)(void *ctx, enum snapshot_status status, const char *error, const struct snapshot_meta *meta,
                  const struct snapshot_end *end);
-    /* May be NULL. Once, after snapshot_verify_close or from inside it: the file is closed. */
+    /* Called once when the file is closed, after snapshot_verify_close or from inside it. May be NULL. */
     void (*closed)(void *ctx);
     void *ctx;
 };
@@ -173,50 +172,51 @@ void snapshot_verify_close(struct snapshot_verify *verify);
  * from another node that has the same file (file_id). */
 struct snapshot_position {
     uint64_t number;
-    uint64_t offset;  /* in the file */
-    uint64_t payload; /* bytes of payload before it */
+    uint64_t offset;  /* the block's offset in the file */
+    uint64_t payload; /* the bytes of payload before the block */
     uint64_t check;   /* checksum of the block before it, or of the header; needed to check the block */
 };
 
 struct snapshot_source;
 
 struct snapshot_source_events {
-    /* The file is open. `header` is the first chunk, for snapshot_receiver_open. All are valid until close. */
+    /* Called when the file is open. `header` is the first chunk, for snapshot_receiver_open. All is valid until
+     * close. */
     void (*opened)(void *ctx, const struct snapshot_meta *meta, const struct snapshot_end *end, const void *header,
                    size_t header_len);
-    /* The answer to snapshot_source_read: the chunk at `at`, whose checksums are right, and the next position.
-     * `last`: it is the trailer. `data` is valid until the next read. SNAPSHOT_DAMAGED: the chunk is damaged, or there
-     * is none. After an error another position may be read. */
+    /* The answer to snapshot_source_read: the chunk at `at`, whose checksums are right, and the next position. `last`
+     * is set for the trailer. `data` is valid until the next read. On SNAPSHOT_DAMAGED the chunk is damaged or does not
+     * exist. After an error another position may be read. */
     void (*piece)(void *ctx, enum snapshot_status status, const struct snapshot_position *at, const void *data,
                   size_t len, const struct snapshot_position *next, bool last);
-    /* The file can't be opened. */
+    /* Called if the file can't be opened. */
     void (*failed)(void *ctx, enum snapshot_status status, const char *error);
     void *ctx;
 };
 
-/* Open a finished snapshot to send it. SNAPSHOT_NOT_FOUND: `dir` has no such file, or it is being removed or replaced.
- */
+/* Open a finished snapshot to send it. Returns SNAPSHOT_NOT_FOUND if `dir` has no such file, or it is being removed or
+ * replaced. */
 enum snapshot_status snapshot_source_open(struct env *env, struct snapshot_dir *dir, const char *name,
                                           const struct snapshot_source_events *events, struct snapshot_source **source)
     __attribute__((warn_unused_result));
-/* Read the chunk at `at`, after `opened`. Any value is allowed, since it comes from another node. SNAPSHOT_BUSY:
- * another read is in flight. SNAPSHOT_DAMAGED: there can't be a chunk, and `piece` won't be called. */
+/* Read the chunk at `at`, after `opened`. Any position is allowed, since it comes from another node. Returns
+ * SNAPSHOT_BUSY during another read, or SNAPSHOT_DAMAGED if no chunk can be there; `piece` is then not called. */
 enum snapshot_status snapshot_source_read(struct snapshot_source *source, const struct snapshot_position *at)
     __attribute__((warn_unused_result));
-/* What is wrong, after `piece` came with an error. */
+/* Returns the error's text, after `piece` has reported an error. */
 const char *snapshot_source_error(const struct snapshot_source *source);
 void snapshot_source_close(struct snapshot_source *source);
 
 struct snapshot_receiver;
 
 struct snapshot_receiver_events {
-    /* The temporary file is open. It is new, or from an earlier attempt, and then its blocks were checked. `next` is
-     * needed first. */
+    /* Called when the temporary file is open. If it is from an earlier attempt, its blocks have been checked. `next` is
+     * the first chunk that is needed. */
     void (*opened)(void *ctx, const struct snapshot_meta *meta, const struct snapshot_position *next);
-    /* After SNAPSHOT_BUSY: `put` takes chunks again. Or there is more space than snapshot_receiver_capacity has said.
-     */
+    /* Called when `put` takes chunks again after SNAPSHOT_BUSY, or there is more space than snapshot_receiver_capacity
+     * has reported. */
     void (*ready)(void *ctx);
-    /* Called once. SNAPSHOT_OK: the whole file was read back and checked; it is durable, and has its name. */
+    /* Called once. On SNAPSHOT_OK the whole file was read back and checked; it is durable, and has its name. */
     void (*done)(void *ctx, enum snapshot_status status, const char *error, const struct snapshot_end *end);
     void *ctx;
 };
@@ -231,25 +231,24 @@ struct snapshot_receiver_config {
  * other is replaced. At the end a finished snapshot of the same index and term is replaced. Takes about 6 MiB of
  * memory.
  *
- * SNAPSHOT_DAMAGED, _VERSION: the header can't be read. SNAPSHOT_BUSY: as for a writer. The caller has to check
+ * Returns SNAPSHOT_DAMAGED or _VERSION for an unreadable header, and _BUSY as a writer does. The caller must check
  * cluster, index and feature level of the header (snapshot_header_check). */
 enum snapshot_status snapshot_receiver_open(const struct snapshot_receiver_config *config,
                                             const struct snapshot_receiver_events *events,
                                             struct snapshot_receiver **receiver) __attribute__((warn_unused_result));
-/* Give the chunk at `at`, after `opened` and before `done`. SNAPSHOT_OK: taken; after the trailer, `done` follows.
- * _NOT_NEXT: another chunk is needed first, snapshot_receiver_next. _BUSY: give it again after `ready`. _DAMAGED: its
- * checksums are wrong; ask for it again. */
+/* Store the chunk at `at`, between `opened` and `done`. Returns SNAPSHOT_OK if it is taken; `done` follows the trailer.
+ * On _NOT_NEXT, another chunk is needed first (snapshot_receiver_next). On _BUSY, retry after `ready`. On _DAMAGED, the
+ * chunk's checksums are wrong, so ask for it again. */
 enum snapshot_status snapshot_receiver_put(struct snapshot_receiver *receiver, const struct snapshot_position *at,
                                            const void *data, size_t len) __attribute__((warn_unused_result));
-/* How far ahead chunks may be asked for: those that begin less than that many bytes after the next one are certainly
- * taken. 0 to `wanted`. If it is less than `wanted`, `ready` follows when the disk has caught up. After `opened`,
- * before `done`. */
+/* Returns how far ahead chunks may be requested, from 0 to `wanted`: a chunk that begins less than that many bytes
+ * after the next one is certainly taken. If the result is less than `wanted`, `ready` follows when the disk has caught
+ * up. Call it between `opened` and `done`. */
 size_t snapshot_receiver_capacity(struct snapshot_receiver *receiver, size_t wanted);
 /* The chunk needed next. */
 struct snapshot_position snapshot_receiver_next(const struct snapshot_receiver *receiver);
-/* Before `done`: if `keep`, what was received stays on disk, and a later receiver continues with it; else it is
- * removed.
- */
+/* Close the receiver. Before `done`, this removes what was received, unless `keep` is set: then a later receiver
+ * continues with it. */
 void snapshot_receiver_close(struct snapshot_receiver *receiver, bool keep);
 
 /* Decode the bytes of a header without opening anything; meta borrows from them. */
@@ -258,7 +257,7 @@ enum snapshot_status snapshot_header_check(const void *header, size_t len, struc
 
 /* The directory */
 
-/* The finished snapshots of the data directory, and who uses which. */
+/* The directory lists the finished snapshots, and who uses which. This struct describes one of them. */
 struct snapshot_info {
     uint64_t index;
     uint64_t term;
@@ -269,25 +268,24 @@ struct snapshot_info {
 /* Find the snapshots of the data directory, and check header and trailer of each. Remove unfinished files that nobody
  * will continue: `.tmp`, and `.part` that are not newer than the newest good snapshot. Synchronous, for the start. */
 enum snapshot_status snapshot_dir_open(struct env *env, struct snapshot_dir **dir) __attribute__((warn_unused_result));
-/* Newest first; NULL beyond the end. Valid until the directory changes. */
+/* Returns the i-th snapshot, newest first, or NULL beyond the end. It is valid until the directory changes. */
 const struct snapshot_info *snapshot_dir_at(const struct snapshot_dir *dir, size_t i);
 /* True if there is a good snapshot of (index, term). */
 bool snapshot_dir_has(const struct snapshot_dir *dir, uint64_t index, uint64_t term);
-/* The newest good one, NULL if there is none. */
+/* Returns the newest good snapshot, or NULL if there is none. */
 const struct snapshot_info *snapshot_dir_newest(const struct snapshot_dir *dir);
-/* What is wrong with a snapshot: names the file, and says what to do. Valid until the next call. */
+/* Returns a text that says what is wrong with a snapshot's file, and what to do. Valid until the next call. */
 const char *snapshot_dir_error(const struct snapshot_dir *dir, uint64_t index, uint64_t term);
-/* A writer or receiver has finished this snapshot. False: out of memory. */
+/* List a snapshot that a writer or receiver has finished. Returns false if out of memory. */
 bool snapshot_dir_add(struct snapshot_dir *dir, uint64_t index, uint64_t term, uint64_t file_bytes);
-/* The file turned out to be damaged when it was read: it no longer counts as good. */
+/* Mark a file that has turned out to be damaged, so that it no longer counts as good. */
 void snapshot_dir_mark_bad(struct snapshot_dir *dir, uint64_t index, uint64_t term, enum snapshot_status status);
-/* Pin a snapshot: it is neither removed nor replaced. It may have several pins. `use` must not be in use. False: there
- * is no such snapshot, or it is being removed or replaced. */
+/* Pin a snapshot: it is neither removed nor replaced. It may have several pins. `use` must not be in use. Returns false
+ * if there is no such snapshot, or it is being removed or replaced. */
 bool snapshot_dir_pin(struct snapshot_dir *dir, struct snapshot_use *use, uint64_t index, uint64_t term);
-/* Claim the name of this snapshot, for a file that is to be written. False: somebody uses it, or it is being removed.
- */
+/* Claim this snapshot's name for a file to be written. Returns false if it is in use or being removed. */
 bool snapshot_dir_claim(struct snapshot_dir *dir, struct snapshot_use *use, uint64_t index, uint64_t term);
-/* End a pin or a claim: the file is closed. Removes what may go now. Does nothing if `use` is not in use. */
+/* End a pin or a claim, once the file is closed, and prune. Does nothing if `use` is not in use. */
 void snapshot_use_end(struct snapshot_use *use);
 /* Remove all snapshots that are older than the newest good ones, and not in use. Two good ones are kept, unless
  * snapshot_dir_keep says otherwise. A damaged one stays, for analysis, until there are as many newer good ones.
@@ -295,15 +293,15 @@ void snapshot_use_end(struct snapshot_use *use);
 void snapshot_dir_prune(struct snapshot_dir *dir);
 /* Like snapshot_dir_prune, but also remove the damaged snapshots that are older than a good one. */
 void snapshot_dir_prune_damaged(struct snapshot_dir *dir);
-/* From now on keep `n` good ones, at least 1, and prune. The second one is there in case the newest is damaged. */
+/* From now on keep `n` good snapshots, at least 1, and prune. A second one helps if the newest is damaged. */
 void snapshot_dir_keep(struct snapshot_dir *dir, unsigned n);
 #define SNAPSHOT_DIR_KEEP 2u
 /* Bytes of the files that could be pruned if only one were kept. */
 uint64_t snapshot_dir_spare_bytes(const struct snapshot_dir *dir);
 /* True while a file is being removed. */
 bool snapshot_dir_is_removing(const struct snapshot_dir *dir);
-/* Bytes of the partial file that an earlier run of this node has left, until a receiver continues with it. 0: none. It
- * is removed when there is a good snapshot that is as new. */
+/* Returns the size of the partial file that an earlier run has left, or 0 if there is none or a receiver has taken it
+ * over. The file is removed when there is a good snapshot that is as new. */
 uint64_t snapshot_dir_part_bytes(const struct snapshot_dir *dir);
 /* Remove an earlier run's partial file unless it is of (index, term). Asynchronous. */
 void snapshot_dir_keep_part(struct snapshot_dir *dir, uint64_t index, uint64_t term);
@@ -313,7 +311,7 @@ void snapshot_dir_keep_part(struct snapshot_dir *dir, uint64_t index, uint64_t t
 #define SNAPSHOT_ASIDE_NEWEST "quarantined-snapshot"
 #define SNAPSHOT_ASIDE_OLDER "quarantined-snapshot-older"
 void snapshot_dir_set_aside(struct snapshot_dir *dir, uint64_t index, uint64_t term);
-/* Allowed at any time, also while files are in use. Nothing is removed any more. */
+/* Close the directory, which then removes nothing more. Allowed at any time, even while files are in use. */
 void snapshot_dir_close(struct snapshot_dir *dir);
 
 #endif

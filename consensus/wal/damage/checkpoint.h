@@ -13,23 +13,23 @@
 struct checkpoints;
 
 const char *checkpoint_name(unsigned file);
-/* `block` has the first ENV_BLOCK bytes of a file. False: it is damaged, or of another copy of a group. */
+/* Decode the first ENV_BLOCK bytes of a file. Returns false if they are damaged, or of another copy of a group. */
 bool checkpoint_decode(const uint8_t *block, uint64_t incarnation, struct wal_end *end);
-/* Raise `*end` to the newest checkpoint. `*intact` counts the files that have one. Synchronous. ENV_IO: the disk can
- * read neither file. */
+/* Raise `*end` to the newest checkpoint. `*intact` counts the files that have one. Synchronous. Returns ENV_IO if the
+ * disk can read neither file. */
 enum env_status checkpoints_read(struct env *env, uint64_t incarnation, struct wal_end *end, unsigned *intact)
     __attribute__((warn_unused_result));
 
 /* Open the files, and store `end` in those that have no checkpoint of this log. Synchronous. */
 enum env_status checkpoints_open(struct env *env, uint64_t incarnation, const struct wal_end *end,
                                  struct checkpoints **checkpoints) __attribute__((warn_unused_result));
-/* A write in flight continues. May be NULL. */
+/* Close the checkpoints, which may be NULL. A write in flight continues. */
 void checkpoints_close(struct checkpoints *checkpoints);
 /* Begin to store `end` in the older file, off the loop, unless that has it already or a write is in flight. */
 void checkpoints_store(struct checkpoints *checkpoints, const struct wal_end *end);
-/* The sequence number that a file has at least. */
+/* Returns a lower bound of the sequence number that is stored in a file. */
 uint64_t checkpoints_stored(const struct checkpoints *checkpoints, unsigned file);
-/* This file is damaged or gone: the next checkpoints_store creates it again. */
+/* Have the next checkpoints_store create this file again, since it is damaged or gone. */
 void checkpoints_renew(struct checkpoints *checkpoints, unsigned file);
 
 #endif

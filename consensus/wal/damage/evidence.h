@@ -1,4 +1,4 @@
-/* What the other files of a group say about the end of its log. Nodes and offline tools judge a log by the same
+/* Collects what a group's other files say about the end of its log. Nodes and offline tools judge a log by the same
  * evidence. Changes nothing. Synchronous. */
 #ifndef LOCKSTEP_CONSENSUS_WAL_DAMAGE_EVIDENCE_H
 #define LOCKSTEP_CONSENSUS_WAL_DAMAGE_EVIDENCE_H
@@ -7,7 +7,8 @@
 #include "consensus/wal/slots.h"
 
 /* Fill in `durable`, `is_checked`, `reaches` and `restored` of `config`. `damaged_snapshot` is the end of the newest
- * damaged snapshot, or zero. `*checkpoints` counts the intact checkpoints; all, if the log has none yet. */
+ * damaged snapshot, or zero. `*checkpoints` counts the intact checkpoints. If the log has none yet, all count as
+ * intact. */
 enum wal_status wal_evidence_collect(struct env *env, const struct slots_state *state,
                                      struct log_position damaged_snapshot, struct wal_config *config,
                                      unsigned *checkpoints) __attribute__((warn_unused_result));

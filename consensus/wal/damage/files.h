@@ -1,5 +1,4 @@
-/* Reads whole segment files that may be damaged, and finds the records in them. Synchronous. For the files of the WAL.
- */
+/* Reads whole segment files that may be damaged, and finds the records in them. Synchronous. Internal to the WAL. */
 #ifndef LOCKSTEP_CONSENSUS_WAL_DAMAGE_FILES_H
 #define LOCKSTEP_CONSENSUS_WAL_DAMAGE_FILES_H
 
@@ -8,7 +7,7 @@
 #include "consensus/wal/wal.h"
 
 /* Read like env_ops.read_sync, but continue past a few blocks that the disk can't read: those are filled with 0xff, and
- * so count as damaged. ENV_IO: it can read too little, which looks like a fault of the whole disk, and may pass. */
+ * so count as damaged. Returns ENV_IO if too little is readable, which suggests a transient fault of the disk. */
 enum env_status wal_file_read(struct env *env, struct env_file *file, uint64_t offset, uint8_t *buf, size_t len);
 
 #define WAL_FILE_NAME_BYTES 32u
@@ -20,7 +19,7 @@ struct wal_file {
 };
 
 struct wal_files {
-    struct wal_file *list; /* those of one log together, by generation; free it */
+    struct wal_file *list; /* grouped by log, and sorted by generation; the caller frees it */
     size_t n;
 };
 
@@ -35,12 +34,12 @@ enum wal_status wal_file_load(struct env *env, const struct wal_file *file, uint
 /* A record whose header is intact. */
 struct wal_hit {
     struct wal_record record;
-    uint64_t offset, end; /* in the image; `end` lies beyond a file that was cut */
+    uint64_t offset, end; /* the record's bounds in the image; `end` may lie beyond a truncated file */
     bool is_intact;       /* the payload is intact, too */
 };
 
-/* Find the first record with an intact header of this segment at or after `from`, which is a multiple of 8. False:
- * there is none. */
+/* Find the first record with an intact header of this segment at or after `from`, which is a multiple of 8. Returns
+ * false if there is none. */
 bool wal_image_find(const struct wal_image *image, uint64_t from, struct wal_hit *hit);
 /* True if the file has a header or a record of this generation, or was written beyond its first block. Otherwise it is
  * a spare, even if that block is bad. */

@@ -5,14 +5,14 @@
 #include "consensus/wal/wal.h"
 
 struct wal_last_entry {
-    uint32_t salt; /* of the log; 0 if unknown */
-    /* The end of the log is intact, by the same evidence as in a log without damage. Otherwise any number of entries
-     * may have followed `last`. */
+    uint32_t salt; /* the log's salt, or 0 if unknown */
+    /* True if the end of the log is intact, by the same evidence as in a log without damage. Otherwise any number of
+     * entries may have followed `last`. */
     bool is_complete;
     struct log_position last; /* the last entry of which something is left */
 };
 
-/* Of `config`, only `durable` and `is_checked` count. */
+/* Find the last entry of the log. Uses only `durable` and `is_checked` of `config`. */
 enum wal_status wal_last_entry_find(struct env *env, const struct wal_config *config, struct wal_last_entry *last_entry)
     __attribute__((warn_unused_result));
 
