@@ -19,10 +19,10 @@
 #define CONN_LARGE_BYTES ((size_t)256 * 1024)
 
 struct server_port {
-    struct listener listener;         /* first */
-    struct tls_keys *keys;            /* borrowed; NULL: clients don't speak TLS here */
+    struct listener listener;         /* must be the first member */
+    struct tls_keys *keys;            /* borrowed; NULL if clients don't speak TLS here */
     bool takes_plain;                 /* clients without TLS are served */
-    const struct server_codec *codec; /* NULL: clients speak RESP */
+    const struct server_codec *codec; /* NULL if clients speak RESP */
     struct server_port *next;
 };
 
@@ -37,7 +37,7 @@ struct server {
     char unix_name[LISTENER_HOST_MAX + 1]; /* name of all connections to the Unix socket */
     struct list conns;
     uint32_t n_regular;   /* connections that count for clients_max */
-    struct list reserved; /* the others, the oldest first */
+    struct list reserved; /* the reserved connections, oldest first */
     unsigned n_reserved;
     struct list yielding; /* regular connections after conn_yield, the oldest first */
     struct list ready;    /* connections with requests for the next iteration */
@@ -51,11 +51,11 @@ struct server {
     struct resp_buffer spare[SERVER_SPARE_OUTPUTS];
     unsigned n_spare;
     uint64_t next_id;
-    unsigned handles; /* on the loop: listeners, connections, refusals, the iteration, the timer */
+    unsigned handles; /* open on the loop: listeners, connections, refusals, the iteration, the timer */
     bool closing;
     void (*closed)(void *ctx);
     void *closed_ctx;
-    struct resp_batch batch; /* of the connection whose requests are being given to the owner */
+    struct resp_batch batch; /* the requests of one connection that are being given to the owner */
 };
 
 /*
@@ -71,22 +71,22 @@ enum conn_state {
     CONN_CLOSING    /* waits until its transport has left, and then for uv_close */
 };
 
-/* All but the first are reserved connections (conn_reserve.c). */
+/* All states but CONN_REGULAR are those of reserved connections (conn_reserve.c). */
 enum conn_admission { CONN_REGULAR, CONN_CANDIDATE, CONN_GRANTED, CONN_REJECTED };
 
 struct conn {
     struct transport transport;
     struct server *server;
-    struct conn_carrier *carrier; /* NULL: it has a socket. Else the transport and `output` are not used */
+    struct conn_carrier *carrier; /* NULL for a socket; with a carrier, the transport and `output` are unused */
     void *session;                /* NULL until the handshake is complete, if the port requires TLS */
-    void *codec_state;            /* NULL: the client speaks RESP, or has no session yet */
+    void *codec_state;            /* NULL if the client speaks RESP, or has no session yet */
     struct resp_reader *reader;
     struct list ready, dirty;
     struct outgoing output; /* replies of this iteration */
     enum conn_state state;
     uint32_t credit_owed; /* bytes read by the transport for which it has got no new credit yet */
     bool write_busy;      /* the transport has `transport.lent` */
-    bool held;            /* conn_cork: the output ends in the middle of a reply */
+    bool held;            /* the output ends in the middle of a reply (conn_cork) */
     bool eof;             /* the client sends nothing more */
     bool is_lost;         /* the socket has failed, and the owner still has work for it (outlives_socket) */
     bool waits_session;   /* requests are paused until conn_resume */
@@ -94,7 +94,7 @@ struct conn {
     bool refused_request; /* the client broke the protocol, and may be in the middle of a request */
     bool resumed;         /* conn_resume was called from inside the request callback */
     const char *why;
-    size_t counted; /* in server.stats.memory, where shared bytes count once for all */
+    size_t counted; /* its bytes in server.stats.memory, where shared bytes count only once */
     uint64_t id, created_ms;
     uint64_t linger_ms, heard_ms;     /* when lingering began; when the client last sent data since */
     uint64_t iteration;               /* the loop iteration to which `iteration_requests` applies */
@@ -103,7 +103,7 @@ struct conn {
     size_t granted;                   /* bytes of input that it may buffer */
     uint64_t stride_ms;               /* when the client last made progress in the intake */
     size_t stride_end;                /* buffered bytes at which `stride_ms` is renewed */
-    const struct server_codec *codec; /* of its port */
+    const struct server_codec *codec; /* the codec of the connection's port */
     struct resp_buffer unencoded;     /* with a codec: the owner's replies, on their way into `output` */
     enum conn_admission admission;
     struct list all, handshaking, intake, reserved, yielding;
@@ -124,35 +124,35 @@ void conn_accept(struct server *server, struct server_port *port, int fd);
 void conn_begin(struct conn *conn);
 /* Close the socket of a closing connection, once its transport has left its loop. */
 void conn_close_socket(struct conn *conn);
-/* A libuv handle of the server has closed. */
+/* Call when a libuv handle of the server has closed. */
 void server_handle_closed(struct server *server);
 
 /* --- Reserved connections (conn_reserve.c) ---------------------------------------------------------------------- */
 
 bool conn_reserve_has_space(const struct server *server);
-/* A new connection becomes a candidate. */
+/* Make a new connection a candidate for the reserve. */
 void conn_reserve_enter(struct conn *conn);
-/* The connection will close. If it is a candidate, it counts as rejected. */
+/* Call when the connection is going to close. If it is a candidate, it counts as rejected. */
 void conn_reserve_reject(struct conn *conn);
-/* A reserved connection closes. */
+/* Call when a reserved connection closes. */
 void conn_reserve_leave(struct conn *conn);
 
 /* --- Requests (conn_input.c) ------------------------------------------------------------------------------------ */
 
-/* What transports report. `ctx` is the server. */
+/* Handle the reports of transports. `ctx` is the server. */
 void conn_receive(void *ctx, struct transport_report *const *reports, unsigned n);
 /* Give the owner requests that have been read, as many as this iteration allows. */
 void conn_process(struct conn *conn);
 /* Continue reading, unless enough requests are already queued. */
 void conn_read_on(struct conn *conn);
-/* The client has taken output: continue with its requests if that was why they waited. */
+/* Call when the client has read output, to resume requests that were paused for that reason. */
 void conn_unblock(struct conn *conn);
 /* Have conn_process called in the next iteration. */
 void conn_make_ready(struct conn *conn);
 
 /* --- Large input (conn_intake.c) -------------------------------------------------------------------------------- */
 
-/* The connection has buffered CONN_LARGE_BYTES or more. False: it must not be read until it is made ready. */
+/* True if a connection that has buffered CONN_LARGE_BYTES or more may be read. If not, it waits until made ready. */
 bool conn_intake_allows(struct conn *conn);
 void conn_intake_leave(struct conn *conn);
 /* Pass memory that has become free on to connections that wait. */
@@ -162,27 +162,27 @@ void conn_intake_advance(struct server *server);
 
 /* Write the output; called at the end of the iteration. */
 void conn_flush(struct conn *conn);
-/* The transport has sent what it was lent, perhaps long ago. */
+/* Call when the transport has sent the output that it was lent, perhaps long ago. */
 void conn_sent(struct conn *conn);
-/* The connection closes, so its shared bytes don't count any more. */
+/* Stop counting the shared bytes of a connection that closes. */
 void conn_output_uncount(struct conn *conn);
 /* Free the output. Call this only after the transport has left its loop. */
 void conn_output_fini(struct conn *conn);
-/* conn_count in the middle of an iteration: does nothing if the end of the iteration is early enough. */
+/* Like conn_count, for the middle of an iteration. Does nothing if counting can wait until the iteration's end. */
 void conn_count_early(struct conn *conn);
 
 /* --- The beginning (conn_handshake.c) and the end (conn_linger.c) ------------------------------------------------ */
 
-/* The connection begins with a TLS handshake. */
+/* Begin the connection's TLS handshake. */
 void conn_handshake_begin(struct conn *conn);
 /* Call when the TLS handshake has ended, or the connection has closed. */
 void conn_handshake_end(struct conn *conn);
-/* The client does not speak TLS, or TLS has failed. */
+/* These close a connection whose client does not speak TLS, or whose TLS has failed. */
 void conn_refuse_plain(struct conn *conn);
 void conn_tls_failed(struct conn *conn, const char *why);
 /* Close the connections whose handshake takes too long. */
 void conn_handshake_sweep(struct server *server);
-/* All output is written: close the connection, now or when the client has stopped sending. */
+/* Close a connection whose output is all written, now or when the client has stopped sending. */
 void conn_linger(struct conn *conn);
 /* Start the timer that checks connections which linger, handshake or are served by I/O threads, until there are
  * none. */

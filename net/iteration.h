@@ -1,4 +1,4 @@
-/* For owners that collect work during an iteration of the libuv loop, and finish it at its end. Owns a prepare, a
+/* Lets an owner collect work during an iteration of the libuv loop, and finish it at its end. Owns a prepare, a
  * check and an idle handle. Knows nothing of sockets. Loop thread only.
  *
  * libuv runs timers, idle, prepare, poll (sockets, uv_async, thread pool), check and close callbacks, and begins again.
@@ -20,7 +20,7 @@ struct iteration {
     void *data;
     /* Both are called once per iteration after iteration_schedule. */
     void (*work)(struct iteration *iteration);  /* in the idle phase; may be NULL */
-    bool (*flush)(struct iteration *iteration); /* in the prepare phase; true: call both in the next iteration again */
+    bool (*flush)(struct iteration *iteration); /* in the prepare phase; returning true schedules both again */
     /* private */
     uv_prepare_t prepare;
     uv_check_t check;
@@ -30,12 +30,12 @@ struct iteration {
     bool awake;
 };
 
-/* The caller has set data, work and flush. Keeps the loop alive only while there is work. Returns 0 or a libuv error.
- */
+/* Start the handles, after the caller has set data, work and flush. They keep the loop alive only while there is work.
+ * Returns 0 or a libuv error. */
 int iteration_init(struct iteration *iteration, uv_loop_t *loop);
-/* There is work: have `work` and `flush` called in this iteration. Cheap. */
+/* Have `work` and `flush` called in this iteration. The call is cheap. */
 void iteration_schedule(struct iteration *iteration);
-/* `closed` is called when nothing is left on the loop; only then may the memory be released. */
+/* Close the handles. `closed` is called when none is left on the loop; only then may the memory be released. */
 void iteration_close(struct iteration *iteration, void (*closed)(struct iteration *iteration));
 
 #endif

@@ -18,7 +18,7 @@ struct listener {
     /* public: set before listener_open */
     void *data;
     void (*connection)(struct listener *listener, int fd);      /* takes the socket, which is non-blocking */
-    void (*paused)(struct listener *listener, const char *why); /* no connection is accepted for a second */
+    void (*paused)(struct listener *listener, const char *why); /* called when accepting pauses for a second */
     void (*closed)(struct listener *listener);                  /* now the memory may be released */
     /* private */
     uv_loop_t *loop;
@@ -45,7 +45,7 @@ int listener_open_unix(struct listener *listener, uv_loop_t *loop, const char *p
                        const char **error);
 /* Accept nothing for a second. */
 void listener_pause(struct listener *listener, const char *why);
-/* While a listener is held, new connections wait in the kernel's queue. A pause ends the hold. */
+/* Stop or resume accepting. While held, new connections wait in the kernel's queue. listener_pause ends the hold. */
 void listener_hold(struct listener *listener, bool is_held);
 bool listener_is_unix(const struct listener *listener);
 unsigned listener_port(const struct listener *listener);

@@ -24,7 +24,7 @@ struct peers;
 
 struct peers_config {
     uv_loop_t *loop;
-    uint32_t frame_bytes_max; /* larger frames from outside end the connection, default 80 MiB, at most 1 GiB */
+    uint32_t frame_bytes_max; /* a larger incoming frame ends the connection; default 80 MiB, at most 1 GiB */
     /* Bytes that wait to be sent to one peer, default 64 MiB. A frame that exceeds this is dropped, unless nothing else
      * waits. */
     uint64_t queue_bytes_max;
@@ -36,48 +36,48 @@ struct peers_config {
      * TCP would repeat the data at ever longer intervals, and the link would stay dead for seconds after a partition.
      * Default 2000, or three times as long as connecting took. */
     uint32_t unacked_ms;
-    /* Most peers; default 64. Above that, each peer takes two connections more than PEERS_CONNECTIONS_MAX says. */
+    /* The maximum number of peers, default 64. Each one above 64 takes two connections beyond PEERS_CONNECTIONS_MAX. */
     uint32_t links_max;
     void *ctx;
     uint64_t (*random)(void *ctx); /* varies the time between attempts */
-    /* Write this node's hello for a connection with `peer_id` (0: not known yet); returns its length. */
+    /* Write this node's hello for a connection with `peer_id` (0 if not known yet), and return its length. */
     size_t (*hello)(void *ctx, uint64_t peer_id, void *buf, size_t capacity);
     /* Validate a peer's hello. `expected_id` is the peer that this node connected to; 0 on accepted connections.
-     * Returns the id of the peer, or 0 to refuse it, with the reason in *why. NULL: there are no peers, and a
-     * connection that brings no query is closed without a reply. */
+     * Returns the id of the peer, or 0 to refuse it, with the reason in *why. If this callback is NULL, there are no
+     * peers, and a connection that brings no query is closed without a reply. */
     uint64_t (*judge)(void *ctx, uint64_t expected_id, const void *hello, size_t len, const char **why);
     /* Several `struct peers` on one loop, each with its own links, may share one port. The instance that listens calls
      * this with the hello of a new connection; it returns the instance that validates the hello and owns the
      * connection. Optional; without it, or if it returns NULL, the listening instance keeps the connection. */
     struct peers *(*owner)(void *ctx, const void *hello, size_t len);
-    /* The first frame of a connection may be a query, not a hello. Writes an answer of up to PEER_HELLO_BYTES_MAX
-     * bytes, after which the connection is closed, and returns its length. 0: it is no query. `tls` is NULL without
-     * TLS; `certified` is not asked. Optional. */
+    /* Answer the first frame of a connection if it is a query, not a hello. Writes up to PEER_HELLO_BYTES_MAX bytes and
+     * returns their length, after which the connection is closed. Returns 0 if the frame is no query. `tls` is NULL
+     * without TLS, and `certified` is not called. Optional. */
     size_t (*query)(void *ctx, const void *frame, size_t len, const struct tls *tls, void *answer);
-    /* A frame arrived. It is borrowed until return, and 8-byte aligned. `connection` is a higher number for each new
-     * connection of the peer. False: the frame is malformed, and the connection is closed. */
+    /* Handle a frame, which is 8-byte aligned and borrowed until return. `connection` is higher for each new connection
+     * of the peer. Returning false marks the frame as malformed, and closes the connection. */
     bool (*frame)(void *ctx, uint64_t peer_id, uint64_t connection, const void *frame, size_t len);
-    /* Part of a large frame has arrived. That is a sign of life, and until the rest is there it may be the only one:
-     * frames keep their order. Called at most every 10 ms for each connection. Optional. */
+    /* Called when part of a large frame has arrived, at most every 10 ms for each connection. Frames keep their order,
+     * so until the rest is there, this may be the only sign of life. Optional. */
     void (*arriving)(void *ctx, uint64_t peer_id);
     /* True if the owner has no time for frames in this loop iteration. Then connections are read at most every other
      * iteration, and only a little, so that TCP holds the peers back. Optional. */
     bool (*busy)(void *ctx);
-    /* The link to a peer came up, so that frames can be sent, or went down. Never called from inside a function of this
-     * header. Optional. */
+    /* Called when the link to a peer has come up, so that frames can be sent, or gone down, but never from inside a
+     * function of this header. Optional. */
     void (*state)(void *ctx, uint64_t peer_id, bool connected);
-    /* A peer refused this node's hello; `why` is the reason that its `judge` gave. Attempts continue. Never called from
-     * inside a function of this header. Optional. */
+    /* Called when a peer has refused this node's hello; `why` is the reason that its `judge` gave. Attempts continue.
+     * Never called from inside a function of this header. Optional. */
     void (*refused)(void *ctx, uint64_t peer_id, const char *why);
-    /* A connection to a peer has failed or ended. `has_answered`: by a refusal or an error of TLS, so somebody is
-     * there. Attempts continue. It must call no function of this header. Optional. */
+    /* Called when a connection to a peer has failed or ended. `has_answered` is set after a refusal or a TLS error,
+     * which shows that somebody is there. Attempts continue. It must call no function of this header. Optional. */
     void (*failed)(void *ctx, uint64_t peer_id, const char *why, bool has_answered);
     void (*log)(void *ctx, int level, const char *text);
-    /* Connections are encrypted with these keys, which are borrowed until `closed`. NULL: without TLS. */
+    /* Connections are encrypted with these keys, which are borrowed until `closed`. NULL disables TLS. */
     struct tls_keys *keys;
     bool plain_too; /* connections without TLS are allowed beside those with TLS */
-    /* Set if `keys` is. Checks that the peer's certificate matches its hello. Returns NULL, or why not,
-     * valid until the next call. It is called before `judge`. */
+    /* Checks that the peer's certificate matches its hello, before `judge` is called. Returns NULL if so, or else the
+     * reason, valid until the next call. Required if `keys` is set. */
     const char *(*certified)(void *ctx, const void *hello, size_t len, const struct tls *tls);
 };
 
@@ -91,9 +91,10 @@ void peers_remove(struct peers *peers, uint64_t id);
 /* Like peers_remove, but the connection that the peer has opened stays. */
 void peers_remove_outgoing(struct peers *peers, uint64_t id);
 /* Send one frame, made of n chunks (copied). All frames of a loop iteration are written together at its end, but a
- * large one may leave at once. False: the peer is not connected, or too much waits for it; the frame was dropped. */
+ * large one may leave at once. Returns false, and drops the frame, if the peer is not connected or its queue is
+ * full. */
 bool peers_send(struct peers *peers, uint64_t id, const struct iovec *pieces, unsigned n);
-/* Bytes that wait for the network. */
+/* Returns the bytes that wait to be sent to this peer. */
 uint64_t peers_queue_bytes(const struct peers *peers, uint64_t id);
 bool peers_connected(const struct peers *peers, uint64_t id);
 /* Write all frames now, instead of at the end of the iteration. */

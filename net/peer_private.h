@@ -15,7 +15,7 @@
 
 #define PEER_HOST_MAX 255u
 #define PEER_REASON_MAX 192u
-/* Accepted connections, whether the peer has said hello or not. */
+/* The maximum number of accepted connections, whether the peer has said hello or not. */
 #define PEER_ACCEPTED_MAX 128u
 #define PEER_LINKS_MAX 64u
 static_assert(PEER_ACCEPTED_MAX + PEER_LINKS_MAX == PEERS_CONNECTIONS_MAX, "the owner reserves descriptors for all");
@@ -41,7 +41,7 @@ struct peers {
     uint64_t connection;                   /* number of the newest accepted connection that said hello */
     uint64_t refusals[PEER_REFUSALS_KEPT]; /* hashes of remote host and reason */
     unsigned next_refusal;
-    char *sealed;                       /* PEER_SEALED_BYTES for reading encrypted bytes; NULL: without TLS */
+    char *sealed;                       /* PEER_SEALED_BYTES for reading encrypted bytes, or NULL without TLS */
     uint64_t handshake_iteration;       /* the loop iteration to which `handshake_iteration_steps` applies */
     unsigned handshake_iteration_steps; /* TLS handshake steps of accepted connections in that iteration */
     unsigned handles;                   /* on the loop: iteration, sweep timer, listener, links, accepted connections */
@@ -52,7 +52,7 @@ struct peers {
 
 /* Write a line to the owner's log. */
 void peers_log(struct peers *peers, int level, const char *format, ...) __attribute__((format(printf, 3, 4)));
-/* One of `handles` has closed. */
+/* Call when one of `handles` has closed. */
 void peers_handle_closed(struct peers *peers);
 /* Copy text that a peer sent, for the log: what is not printable becomes a question mark. */
 void peers_text_clean(char *to, size_t capacity, const void *text, size_t len);
@@ -62,13 +62,13 @@ void peers_text_clean(char *to, size_t capacity, const void *text, size_t len);
 struct link;
 
 struct link *link_find(const struct peers *peers, uint64_t id);
-/* Add a peer and connect to it. NULL: out of memory. */
+/* Add a peer and connect to it. Returns NULL if out of memory. */
 struct link *link_new(struct peers *peers, uint64_t id, const char *host, unsigned port);
-/* The peer has this address now: connect to it at once, unless it is the old one. */
+/* Set the peer's address, and connect to it at once if it has changed. */
 void link_readdress(struct link *link, const char *host, unsigned port);
 /* Close the link. It is freed when nothing of it is left on the loop. */
 void link_remove(struct link *link);
-/* The peer has just connected to this node, so it is there: connect to it at once. */
+/* Connect to the peer at once, since it has just connected to this node and so is up. */
 void link_poke(struct link *link);
 bool link_send(struct link *link, const struct iovec *pieces, unsigned n);
 /* Write the frames that wait. */
@@ -87,11 +87,11 @@ void accepted_close(struct peers *peers, uint64_t id);
 /* --- TLS (peer_tls.c) ------------------------------------------------------------------------------------------- */
 
 struct peer_tls {
-    struct tls *tls; /* NULL: without TLS, or nothing has arrived yet */
+    struct tls *tls; /* NULL without TLS, or until the first bytes arrive */
     bool ready;      /* the handshake is complete */
 };
 
-/* Encrypted bytes have arrived: continue with the handshake, or decrypt them to the reader. Returns NULL, or why the
+/* Handle encrypted bytes: continue with the handshake, or decrypt them to the reader. Returns NULL, or why the
  * connection must end. */
 const char *peer_tls_receive(struct peer_tls *tls, uv_tcp_t *tcp, struct frame_reader *reader, const char *bytes,
                              size_t len);

@@ -9,11 +9,11 @@
 #include <sys/uio.h>
 
 /* --- A growable byte buffer ------------------------------------------------------------------------------------- */
-/* Starts as zeros, or with resp_buffer_init. Appending never fails at once: look at `failed` at the end. */
+/* Initialize it with zeros or resp_buffer_init. Appending reports no error: check `failed` at the end. */
 struct resp_buffer {
     char *data;
     size_t len, capacity;
-    size_t max;  /* bytes; 0: no limit */
+    size_t max;  /* the limit in bytes, or 0 for none */
     bool failed; /* the data is incomplete: out of memory, or `full` */
     bool full;   /* the data would have exceeded `max` */
 };
@@ -30,8 +30,8 @@ void resp_buffer_clear(struct resp_buffer *b); /* frees the memory only if it is
 /* Keep the first `len` bytes, and free the memory after them. */
 void resp_buffer_truncate(struct resp_buffer *b, size_t len);
 char *resp_buffer_grow(struct resp_buffer *b, size_t len);
-/* Where to write `len` more bytes; the caller then adds them to b->len. NULL: out of memory, and the buffer has failed.
- */
+/* Returns where to write `len` more bytes, which the caller then adds to b->len. If out of memory, it returns NULL and
+ * marks the buffer as failed. */
 static inline char *resp_buffer_reserve(struct resp_buffer *b, size_t len)
 {
     if (b->capacity - b->len >= len && b->data != NULL && !b->failed) {
@@ -49,7 +49,7 @@ struct resp_limits {
 };
 enum resp_status {
     RESP_OK = 0,
-    RESP_AGAIN, /* needs more bytes */
+    RESP_AGAIN, /* the reader needs more bytes */
     RESP_ERROR, /* protocol error: send resp_reader_error, then close the connection */
     RESP_NO_MEMORY
 };
@@ -70,10 +70,10 @@ void resp_batch_parse(struct resp_batch *batch, const struct resp_limits *limits
 struct resp_reader;
 struct resp_reader *resp_reader_new(const struct resp_limits *limits);
 void resp_reader_free(struct resp_reader *reader);
-/* Strict: requests of more than 10 arguments, or with one of more than 16 KiB, are errors. For clients that have not
- * logged in. */
+/* In strict mode, requests of more than 10 arguments, or with one of more than 16 KiB, are errors. It is for clients
+ * that have not logged in. */
 void resp_reader_set_strict(struct resp_reader *reader, bool strict);
-/* Where to read the next bytes to: at least `want` of them, if there is memory. Then call resp_reader_fed. */
+/* Get space for the next bytes to be read, at least `want` if there is memory. Then call resp_reader_fed. */
 enum resp_status resp_reader_space(struct resp_reader *reader, size_t want, char **space, size_t *len);
 void resp_reader_fed(struct resp_reader *reader, size_t len);
 /* Instead of resp_reader_space and _fed: lend the reader bytes that were read elsewhere, so that a connection without
@@ -81,26 +81,26 @@ void resp_reader_fed(struct resp_reader *reader, size_t len);
  * until resp_reader_end_borrow. If the reader holds bytes already, it copies the new ones and ignores the batch. */
 enum resp_status resp_reader_lend(struct resp_reader *reader, char *bytes, size_t len, const struct resp_batch *batch);
 /* Parse the next requests together, so that the caller can look at them before resp_reader_next gives them. The batch
- * is borrowed until resp_reader_end_borrow. False: there are none, or those of another batch are left. */
+ * is borrowed until resp_reader_end_borrow. Returns false if there are none, or another batch is unfinished. */
 bool resp_reader_parse_ahead(struct resp_reader *reader, struct resp_batch *batch);
 /* After the requests have been taken: move the rest of the bytes from a lent buffer into the reader's own, or free that
  * one if nothing is left. The arguments of the last request are no longer valid. */
 enum resp_status resp_reader_end_borrow(struct resp_reader *reader);
-/* The next complete request. argc is 0 for an empty line, which is to be skipped. The arguments are borrowed until the
- * next call of a function of this reader. After an error every further call gives the same error. */
+/* Get the next complete request. argc is 0 for an empty line, which is to be skipped. The arguments are borrowed until
+ * the next call of a function of this reader. After an error every further call gives the same error. */
 enum resp_status resp_reader_next(struct resp_reader *reader, const struct iovec **argv, unsigned *argc);
-/* For another protocol than RESP, instead of resp_reader_next: the bytes that have been read, which are borrowed like
- * its arguments, and how many of them the caller has dealt with. */
+/* These replace resp_reader_next for other protocols. The first returns the bytes that have been read, borrowed like a
+ * request's arguments. The second consumes `len` of them. */
 struct iovec resp_reader_peek(const struct resp_reader *reader);
 void resp_reader_skip(struct resp_reader *reader, size_t len);
-/* After RESP_ERROR: "ERR Protocol error: ...", in Redis's words. */
+/* Returns the text of a RESP_ERROR in Redis's words: "ERR Protocol error: ...". */
 const char *resp_reader_error(const struct resp_reader *reader);
 /* After RESP_ERROR: true if the client sent a TLS handshake. */
 bool resp_reader_met_tls(const struct resp_reader *reader);
-/* Bytes that were read and belong to no request yet; memory in use. */
+/* These return the bytes that were read and belong to no request yet, and the memory in use. */
 size_t resp_reader_buffered(const struct resp_reader *reader);
 size_t resp_reader_memory(const struct resp_reader *reader);
-/* How many bytes of a large argument have not arrived; 0: none is arriving. */
+/* Returns how many bytes of a large argument have yet to arrive, or 0 if none is arriving. */
 size_t resp_reader_missing(const struct resp_reader *reader);
 
 /* --- Writer: replies into a buffer. `proto` is 2 or 3. ---------------------------------------------------------- */
@@ -112,7 +112,7 @@ void resp_write_error(struct resp_buffer *b, const char *text, size_t len); /* C
 void resp_write_integer(struct resp_buffer *b, int64_t value);
 void resp_write_bulk(struct resp_buffer *b, const void *data, size_t len);
 void resp_write_text(struct resp_buffer *b, const char *text); /* a bulk string from a C string */
-/* A bulk string in chunks: the head, `len` bytes through resp_buffer_append, the end. */
+/* Write a bulk string in chunks: first the head, then `len` bytes with resp_buffer_append, then the end. */
 void resp_write_bulk_head(struct resp_buffer *b, size_t len);
 void resp_write_bulk_end(struct resp_buffer *b);
 void resp_write_null(struct resp_buffer *b, int proto);
@@ -123,7 +123,7 @@ void resp_write_set(struct resp_buffer *b, int proto, size_t n);
 void resp_write_push(struct resp_buffer *b, int proto, size_t n);
 void resp_write_real(struct resp_buffer *b, int proto, double value);
 void resp_write_bool(struct resp_buffer *b, int proto, bool value);
-/* `format3`: three letters that say what the text is, such as "txt". */
+/* `format3` has three letters that say what the text is, such as "txt". */
 void resp_write_verbatim(struct resp_buffer *b, int proto, const char *format3, const void *data, size_t len);
 
 #endif

@@ -31,67 +31,67 @@ struct server_preview {
 struct server_config {
     uv_loop_t *loop;
     struct resp_limits limits;
-    uint32_t clients_max;            /* default 10000; above: SERVER_ERROR_FULL and close */
-    bool has_reserve;                /* a few more are accepted, and the owner decides: conn_is_candidate */
+    uint32_t clients_max;            /* default 10000; further clients get SERVER_ERROR_FULL, and are closed */
+    bool has_reserve;                /* accept a few more clients, which the owner may keep (conn_is_candidate) */
     uint32_t requests_per_iteration; /* default 64 */
-    /* Bytes of replies that a connection has not taken. Above the first bound its requests wait, until there are more
-     * bytes of them than the second. Above the second bound the connection is closed. Default 1 MiB and 256 MiB; at
-     * most 1 GiB. */
+    /* Limits on the bytes of replies that a client has not read. Above the first, its requests wait, until the waiting
+     * requests themselves exceed the second. If its replies exceed the second, the connection is closed. The defaults
+     * are 1 MiB and 256 MiB, and the maximum is 1 GiB. */
     uint64_t output_bytes_pause, output_bytes_max;
-    /* Bytes of memory that all connections together may take before `crowded` is called; 0: no limit. */
+    /* Bytes of memory that all connections together may take before `crowded` is called, or 0 for no limit. */
     uint64_t memory_bytes_max;
-    uint32_t tcp_keepalive_s; /* default 300; 0: off */
+    uint32_t tcp_keepalive_s; /* default 300; 0 turns keepalive off */
     uint32_t backlog;         /* default 511 */
-    uint64_t first_id;        /* of the first connection; the others count up. Default 1 */
-    /* Threads for sockets, besides the loop's own. As many work as the load needs and the other cores can run; with
-     * `threads_always` all do. */
+    uint64_t first_id;        /* the first connection's id, from which the others count up; default 1 */
+    /* The number of I/O threads besides the loop's own, and of cores. As many threads are active as the load needs and
+     * the other cores can run. With `threads_always`, all are. */
     unsigned threads, cores;
     bool threads_always;
     void *ctx;
-    /* A connection was accepted. Returns what the callbacks below get as `session`; NULL refuses the connection. */
+    /* Called for a new connection. Returns the `session` for the callbacks below, or NULL to refuse the connection. */
     void *(*accepted)(void *ctx, struct conn *conn);
-    /* One complete request; argv is borrowed until return. False: give no further request of this connection until
-     * conn_resume. */
+    /* Handle one complete request; argv is borrowed until return. Returning false pauses this connection's requests
+     * until conn_resume. */
     bool (*request)(void *session, struct conn *conn, const struct iovec *argv, unsigned argc);
     /* Optional. These requests come next, so the owner may fetch what they need into the CPU's cache. */
     void (*preview)(void *ctx, const struct server_preview *previews, unsigned n);
-    /* The connection has closed, whoever closed it. `conn` must not be used after this. Called once. */
+    /* Called once when the connection has closed, whoever closed it. `conn` must not be used afterwards. */
     void (*closed)(void *session, struct conn *conn, const char *why);
-    /* Optional. The client will send nothing more, and the owner has got all its requests, or has told this connection
-     * to wait. True: keep the connection, since replies are still to come. The owner calls conn_close_after_write after
-     * the last one. This callback may come again after conn_resume. False, or NULL here: the connection closes when all
-     * replies have been written. */
+    /* Optional. Called when the client will send nothing more, and the owner has got all its requests or has paused
+     * them. It may come again after conn_resume. Return true if replies are still to come, and call
+     * conn_close_after_write after the last. On false, or without the callback, the connection closes when all replies
+     * have been written. */
     bool (*eof)(void *session, struct conn *conn);
-    /* Optional. The socket has failed, as it does when a reply reaches a client that has closed it. True: go on as
-     * after the end of its input, and discard all output. False, or NULL here: the connection closes at once. */
+    /* Optional. Called when the socket has failed, as when a reply reaches a client that has closed it. Return true to
+     * continue as after the end of input, discarding all output. Otherwise the connection closes at once. */
     bool (*outlives_socket)(void *session, struct conn *conn);
-    /* Optional. The client broke the protocol, and nothing more is read. The owner sends the error `text`, which is
-     * borrowed until return, after all earlier replies, and then calls conn_close_after_write. NULL here: the error is
-     * sent at once. */
+    /* Optional. Called when the client has broken the protocol; nothing more is read. The owner sends the error `text`,
+     * which is borrowed until return, after all earlier replies, and then calls conn_close_after_write. Without the
+     * callback, the error is sent at once. */
     void (*malformed)(void *session, struct conn *conn, const char *text);
     /* Optional. Bytes of memory that the owner keeps for a connection. */
     size_t (*memory)(const void *session);
-    /* Optional. The connections take more than memory_bytes_max: close some (conn_counted says which are large). */
+    /* Optional. Called when the connections exceed memory_bytes_max, to close some (conn_counted finds large ones). */
     void (*crowded)(void *ctx);
-    /* Optional. Output was given to sockets, so conn_backlog may have fallen. Gets `flushed_ctx`. */
+    /* Optional. Called with `flushed_ctx` after output was given to sockets, so conn_backlog may have fallen. */
     void (*flushed)(void *flushed_ctx);
-    /* Optional. True if large requests may take `bytes` more. If not, they are read one at a time. Gets `flushed_ctx`.
-     */
+    /* Optional. True if large requests may take `bytes` more; otherwise they are read one at a time. Its context is
+     * `flushed_ctx`. */
     bool (*reserve)(void *flushed_ctx, uint64_t bytes);
     void *flushed_ctx;
     /* Optional. True if the connection's large request must wait for `reserve`, even if it is the only one. */
     bool (*is_over_budget)(const void *session);
-    /* Optional. No descriptor or no memory is left for a new connection, and none is accepted for a second. */
+    /* Optional. Called when accepting pauses for a second, since no descriptor or memory is left for a connection. */
     void (*paused)(void *ctx, const char *why);
-    /* Optional. TLS with the client at `peer_name` has failed, and the connection is being closed. */
+    /* Optional. Called when TLS with the client at `peer_name` has failed, and the connection is being closed. */
     void (*tls_failed)(void *ctx, const char *peer_name, const char *why);
 };
 
 /* What a codec has done with the input. */
 enum codec_step {
-    CODEC_NEEDS_INPUT, /* nothing: no request is complete */
+    CODEC_NEEDS_INPUT, /* the codec did nothing, since no request is complete */
     CODEC_GO_ON,
-    CODEC_WAIT /* it takes no further input until conn_resume */
+    CODEC_WAIT /* the codec takes no further input until conn_resume */
 };
 
 /* Lets the clients of a port speak another protocol. The codec gives their requests to the owner by itself. The owner
@@ -103,15 +103,15 @@ struct server_codec {
     struct iovec (*guess_key)(struct iovec input);
     /* Handles the request with which `input` begins, or a part of it. `*used` bytes are not offered again. */
     enum codec_step (*decode)(void *state, struct iovec input, size_t *used);
-    /* Appends the translation of the complete replies in `resp` to `out`; they have `*used` bytes. False: close the
-     * connection when `out` has been sent. */
+    /* Appends the translation of the complete replies in `resp` to `out`, and sets `*used` to their length. Returning
+     * false closes the connection once `out` has been sent. */
     bool (*encode)(void *state, struct iovec resp, size_t *used, struct resp_buffer *out);
     size_t (*memory)(const void *state);
     void (*close)(void *state); /* called before server_config.closed */
-    const char *full;           /* what a client gets that is refused at once, above clients_max */
+    const char *full;           /* the reply to a client that is refused at once, above clients_max */
 };
 
-/* NULL: out of memory, threads or descriptors. */
+/* Creates a server. Returns NULL if memory, threads or descriptors are exhausted. */
 struct server *server_new(const struct server_config *config);
 /* Listen on numeric addresses ("127.0.0.1 ::1", "0.0.0.0") and a port (0: any free one; see server_port). May be
  * called several times. Returns 0 or a negative errno; then *error says what to do. */
@@ -140,30 +140,30 @@ void server_close(struct server *server, void (*closed)(void *ctx), void *ctx);
 
 struct server_stats {
     uint64_t accepted, rejected, current, requests, bytes_in, bytes_out, output_limit_closed, protocol_errors;
-    uint64_t memory;                          /* of all connections, in bytes */
+    uint64_t memory;                          /* the bytes that all connections use */
     uint64_t waiting;                         /* connections that are not read for lack of memory */
-    uint64_t threaded_reads, threaded_writes; /* that I/O threads have made */
+    uint64_t threaded_reads, threaded_writes; /* the reads and writes that I/O threads have made */
     uint64_t threads_active;                  /* I/O threads that currently get connections */
 };
 void server_stats(const struct server *server, struct server_stats *stats);
 
 /* Send reply bytes (copied). All replies of a loop iteration are written at its end, with one system call. */
 void conn_write(struct conn *conn, const void *data, size_t len);
-/* conn_write without a copy: takes a reference until the bytes are sent. They count once in server_stats.memory, and
- * for each connection against output_bytes_max. */
+/* Like conn_write, without a copy: takes a reference until the bytes are sent. They count once in server_stats.memory,
+ * and for each connection against output_bytes_max. */
 void conn_write_shared(struct conn *conn, struct shared *shared);
 /* Send a long bulk string, which is borrowed until return. Only what the socket can't take at once is copied. */
 void conn_write_bulk(struct conn *conn, struct iovec string);
-/* The memory of the connection may have changed: bring the sum of all up to date. May call `crowded`. */
+/* Update the total memory of all connections, after this one's may have changed. May call `crowded`. */
 void conn_count(struct conn *conn);
 /* The output buffer, for writing a reply in place. Ask for it again for each reply: this call also checks the limits,
  * and writes early when there is much output. */
 struct resp_buffer *conn_output(struct conn *conn);
-/* The reply that is being written in place continues in a later iteration: write nothing until conn_uncork. If it grows
+/* Send nothing until conn_uncork, since the reply being written in place continues in a later iteration. If it grows
  * beyond output_bytes_max, the connection is closed at the end of the iteration. */
 void conn_cork(struct conn *conn);
 void conn_uncork(struct conn *conn);
-/* Strict: only small requests are read (resp_reader_set_strict). */
+/* In strict mode, only small requests are read (resp_reader_set_strict). */
 void conn_set_strict(struct conn *conn, bool strict);
 /* Resume delivering this connection's requests. They come later, never from inside this call. */
 void conn_resume(struct conn *conn);
@@ -185,33 +185,34 @@ const char *conn_local_name(const struct conn *conn);
 /* True if the client has closed its side, or conn_close was called. Asks the socket, so it may be true before all
  * requests have been read. */
 bool conn_has_hung_up(const struct conn *conn);
-/* True if no reply can reach the client. Over TCP, a closed socket looks like a half-closed one until it sends a reset.
- */
+/* True if no reply can reach the client. Over TCP, a closed socket looks half-closed until it sends a reset. */
 bool conn_is_broken(const struct conn *conn);
 int conn_fd(const struct conn *conn);
 size_t conn_query_bytes(const struct conn *conn);
 size_t conn_output_bytes(const struct conn *conn);
 /* Like conn_output_bytes, but 0 if so many requests are queued that the client won't read until it has sent all. */
 size_t conn_backlog(const struct conn *conn);
-size_t conn_memory(const struct conn *conn); /* with what the owner keeps for it */
+size_t conn_memory(const struct conn *conn); /* includes what the owner keeps for the connection */
 size_t conn_counted(
-    const struct conn *conn); /* its part of server_stats.memory, and all that it shares; 0 if it is being closed */
-uint64_t conn_created_ms(const struct conn *conn); /* uv_now scale */
+    /* Returns the connection's part of server_stats.memory, with all bytes that it shares, or 0 if it is being
+     * closed. */
+    const struct conn *conn);
+uint64_t conn_created_ms(const struct conn *conn); /* on the scale of uv_now */
 
 /* A carrier replaces the socket of a virtual connection. The carrier's owner hands out the requests, and takes the
  * replies. Of the statistics, it counts only in the memory, and `crowded` is its only callback. Embedded by its owner.
  */
 struct conn_carrier {
     /* public */
-    void (*wake)(struct conn_carrier *carrier); /* output may follow, requests may be given again, or it has closed */
+    void (*wake)(struct conn_carrier *carrier); /* called when output or requests may follow, or after a close */
     struct resp_buffer output;                  /* the owner empties it, unless `is_held` */
     size_t unsent_bytes;                        /* bytes that the owner has taken from `output` but not sent yet */
     size_t memory;                              /* for conn_count: all bytes that the owner keeps for it */
     /* public, read only */
-    bool is_held;   /* conn_cork */
-    bool is_closed; /* by conn_close or conn_close_after_write. The output stays */
+    bool is_held;   /* set by conn_cork */
+    bool is_closed; /* set by conn_close or conn_close_after_write; the output stays */
 };
-/* NULL: out of memory. */
+/* Creates a virtual connection on a carrier. Returns NULL if out of memory. */
 struct conn *conn_new_carried(struct server *server, struct conn_carrier *carrier, const char *peer_name);
 void conn_free_carried(struct conn *conn);
 

@@ -13,9 +13,9 @@ struct shared {
     size_t queued; /* how many of the references connections hold */
 };
 
-/* Empty. NULL: out of memory. */
+/* Gives an empty buffer with one reference, or NULL if out of memory. */
 struct shared *shared_new(void);
-/* Give up a reference; the last one frees. Takes NULL. */
+/* Release a reference, and free the bytes if it was the last. `shared` may be NULL. */
 void shared_release(struct shared *shared);
 
 #endif

@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* "[ffff:...:255.255.255.255]:65535" with the NUL. */
+/* The size of the longest name, "[ffff:...:255.255.255.255]:65535", with the NUL. */
 #define SOCKET_NAME_MAX 64u
 
 /* Gives a non-blocking socket that listens on one numeric address. Or returns a libuv error, which is negative; then
@@ -17,18 +17,18 @@ int socket_listen(const char *host, unsigned port, int backlog, const char **err
  * listens any more, and no other file. The caller unlinks the path when it closes the socket. */
 int socket_listen_unix(const char *path, unsigned mode, int backlog, const char **error);
 bool socket_is_numeric(const char *host);
-/* Why nothing can listen on this numeric address: a static text, or NULL. Needs no loop. */
+/* Returns a static text that says why nothing can listen on this numeric address, or NULL if it can. Needs no loop. */
 const char *socket_probe(const char *host);
 /* The port a listening socket is bound to, 0 if none. */
 unsigned socket_port(int fd);
 /* Send data without delay, and probe a connection that is idle for `keepalive_s` seconds (0: never) three times, a
  * third of that time apart. Errors are ignored: a connection works without these options. */
 void socket_options(uv_tcp_t *tcp, unsigned keepalive_s);
-/* For a connection that carries few packets at a time. A lost packet is repeated soon, also for the third time, so that
- * it works at once after a short partition. It ends after `unacked_ms` without an acknowledgement: then a new
- * connection is faster than the next repetition. Errors are ignored. */
+/* Tune a connection that carries few packets at a time. A lost packet is retransmitted soon, even the third time, so
+ * that the connection works at once after a short partition. It ends after `unacked_ms` without an acknowledgement,
+ * when reconnecting is faster than the next retransmission. Errors are ignored. */
 void socket_thin_stream(uv_tcp_t *tcp, unsigned unacked_ms);
-/* "1.2.3.4:80" or "[::1]:80", as Redis writes them; "?:0" if unknown. */
+/* Both write "1.2.3.4:80" or "[::1]:80", as Redis does, or "?:0" if the address is unknown. */
 void socket_peer_name(const uv_tcp_t *tcp, char name[SOCKET_NAME_MAX]);
 void socket_local_name(const uv_tcp_t *tcp, char name[SOCKET_NAME_MAX]);
 

@@ -7,12 +7,11 @@
 
 #include <stdbool.h>
 
-/* Read the files, in PEM format, for new connections. False: *error, a static text, says why, and nothing has changed.
- */
+/* Read the PEM files, for new connections. On failure, returns false, sets the static *error, and changes nothing. */
 bool http_keys_load(const char *cert_file, const char *key_file, const char **error);
-/* No HTTPS server is left. */
+/* Free the certificate and key. Call it when no HTTPS server is left. */
 void http_keys_free(void);
-/* For MHD_OPTION_HTTPS_CERT_CALLBACK. */
+/* The callback for MHD_OPTION_HTTPS_CERT_CALLBACK. */
 gnutls_certificate_retrieve_function2 http_keys_cb;
 
 #endif

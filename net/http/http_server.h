@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define HTTP_CONNECTIONS_MAX 32u /* further ones are closed at once */
+#define HTTP_CONNECTIONS_MAX 32u /* further connections are closed at once */
 #define HTTP_REQUEST_BYTES_MAX 8192u
 #define HTTP_QUERY_MAX 8u
 #define HTTP_IDLE_MS 10000u
@@ -22,7 +22,7 @@
 struct http_request {
     const char *path;
     bool is_post;
-    const char *host, *authorization, *cookie; /* headers; "": the request has none */
+    const char *host, *authorization, *cookie; /* the values of these headers, or "" if they are missing */
     char peer[64];                             /* address of the client, without its port; an IPv6 one in brackets */
     struct http_param {
         const char *name, *value;
@@ -39,23 +39,23 @@ struct http_header {
 struct http_answer {
     unsigned status;  /* such as 200 */
     const char *type; /* such as "text/plain"; static */
-    char *body;       /* malloc'd, and taken by the server; NULL: memory is exhausted */
+    char *body;       /* malloc'd, and taken by the server; NULL if memory is exhausted */
     size_t len;
-    const void *constant;              /* instead of `body`: bytes that are never freed */
-    const struct http_header *headers; /* further ones; static, and the last has no name. NULL: there are none */
-    char cookie[HTTP_COOKIE_BYTES];    /* the header Set-Cookie; "": none */
+    const void *constant;              /* bytes that are never freed, to be sent instead of `body` */
+    const struct http_header *headers; /* a static array of further headers, ended by one without a name, or NULL */
+    char cookie[HTTP_COOKIE_BYTES];    /* the value of Set-Cookie, or "" for none */
 };
 
 struct http_config {
     uv_loop_t *loop;
     const char *host;         /* numeric addresses, separated by blanks */
-    unsigned port;            /* 0: any free one */
-    bool https;               /* http_keys.h has the certificate */
-    const char *const *posts; /* paths that take POST; static, and the last is NULL. NULL: there are none */
+    unsigned port;            /* 0 chooses any free port */
+    bool https;               /* serve HTTPS, with the certificate of http_keys.h */
+    const char *const *posts; /* a static, NULL-terminated array of the paths that take POST, or NULL */
     void *ctx;
     /* Make the answer to a request, which is borrowed until return. Must not close the server. */
     struct http_answer (*answer)(void *ctx, const struct http_request *request);
-    void (*paused)(void *ctx, const char *why); /* no connection is accepted for a second */
+    void (*paused)(void *ctx, const char *why); /* called when accepting pauses for a second */
 };
 
 struct http_server;
@@ -63,7 +63,7 @@ struct http_server;
 /* Returns 0, or a libuv error; then *error, a static text, says what to do, and `*server` is NULL. */
 int http_server_open(const struct http_config *config, struct http_server **server, const char **error);
 unsigned http_server_port(const struct http_server *server);
-/* Ends all connections. The memory is freed by the loop. */
+/* Close the server and all its connections. The memory is freed by the loop. */
 void http_server_close(struct http_server *server);
 
 #endif

@@ -11,14 +11,14 @@
 #define FRAME_HEADER_BYTES 16u
 #define FRAME_ALIGN 8u
 #define FRAME_VERSION 1u
-#define FRAME_ONE_BYTES_MAX 1024u /* of the payload that frame_read_one takes */
+#define FRAME_ONE_BYTES_MAX 1024u /* the largest payload that frame_read_one takes */
 
 enum frame_kind {
-    FRAME_HELLO = 1,  /* who the sender is: the first frame in both directions */
+    FRAME_HELLO = 1,  /* identifies the sender; the first frame in both directions */
     FRAME_DATA = 2,   /* from the node that opened the connection */
     FRAME_PING = 3,   /* from the node that opened the connection; empty */
     FRAME_PONG = 4,   /* the answer to a ping; empty */
-    FRAME_REFUSAL = 5 /* instead of the answering hello: the reason, as text. Then the connection is closed */
+    FRAME_REFUSAL = 5 /* replaces the answering hello with a reason, as text; then the connection is closed */
 };
 
 #define FRAME_STATUS_MAP(X)                                                                                            \
@@ -46,7 +46,7 @@ static inline size_t frame_wire_bytes(size_t len)
  * UINT32_MAX. */
 void frame_write(void *to, enum frame_kind kind, const struct iovec *chunks, unsigned n, size_t len);
 /* Like frame_write for FRAME_DATA, without a copy: the payload is in wire[1] to wire[n]. Sets wire[0] to the header,
- * and wire[n + 1] to the padding. False: out of memory. */
+ * and wire[n + 1] to the padding. Returns false if out of memory. */
 bool frame_wrap(unsigned char header[FRAME_HEADER_BYTES], struct iovec *wire, unsigned n, size_t len);
 
 struct frame_reader {
@@ -58,24 +58,24 @@ struct frame_reader {
 };
 void frame_reader_init(struct frame_reader *reader, uint32_t bytes_max);
 void frame_reader_fini(struct frame_reader *reader);
-/* Where to read the next bytes to, at least one. The buffer grows up to the size that the frame's header announces, but
- * is never more than twice as large as what has arrived. */
+/* Get space for at least one more byte to be read. The buffer grows up to the size that the frame's header announces,
+ * but is never more than twice as large as what has arrived. */
 enum frame_status frame_reader_space(struct frame_reader *reader, size_t want, char **space, size_t *len)
     __attribute__((warn_unused_result));
 void frame_reader_fed(struct frame_reader *reader, size_t len);
-/* Bytes that have arrived of frames that were not taken yet. */
+/* Returns the number of buffered bytes, which belong to frames that were not taken yet. */
 static inline size_t frame_reader_held(const struct frame_reader *reader)
 {
     return reader->end - reader->start;
 }
-/* The next whole frame, whose checksum is right. The payload is 8-byte aligned, and borrowed until the next call of
- * frame_reader_next or frame_reader_space. After any status but FRAME_OK and FRAME_AGAIN the connection must be closed.
- */
+/* Get the next whole frame, and verify its checksum. The payload is 8-byte aligned, and borrowed until the next call of
+ * frame_reader_next or frame_reader_space. After any status but FRAME_OK and FRAME_AGAIN the connection must be
+ * closed. */
 enum frame_status frame_reader_next(struct frame_reader *reader, enum frame_kind *kind, const void **payload,
                                     size_t *len) __attribute__((warn_unused_result));
 
-/* Reads the frame at the start of `bytes`, as of a connection that brings only one. Unless `payload->iov_base` is NULL,
- * it gets up to `payload->iov_len` bytes of the payload, and `iov_len` their number. */
+/* Reads the frame at the start of `bytes`, for a connection that brings only one. Unless `payload->iov_base` is NULL,
+ * copies up to `payload->iov_len` bytes of the payload there, and sets `iov_len` to their number. */
 enum frame_status frame_read_one(const void *bytes, size_t len, enum frame_kind *kind, struct iovec *payload)
     __attribute__((warn_unused_result));
 

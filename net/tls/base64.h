@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-/* Padding is optional. Returns the number of bytes in `to`; -1: `text` is malformed, or exceeds `capacity`. */
+/* Padding is optional. Returns the number of bytes in `to`, or -1 if `text` is malformed or exceeds `capacity`. */
 long base64_decode(const char *text, char *to, size_t capacity);
 
 #endif

@@ -9,15 +9,15 @@
 
 struct tls_client;
 
-/* Make the handshake, within `timeout_ms`. The server's certificate must be for `host`; NULL: for any. NULL: `error`
- * says why it failed. */
+/* Make the handshake, within `timeout_ms`. The server's certificate must be for `host`, unless that is NULL. Returns
+ * the client, or NULL with the reason in `error`. */
 struct tls_client *tls_client_open(int fd, struct tls_keys *keys, const char *host, unsigned timeout_ms,
                                    char error[TLS_ERROR_MAX]);
 void tls_client_free(struct tls_client *client);
-/* Send everything. False: errno says why. */
+/* Send all of the data. Returns false and sets errno on failure. */
 bool tls_client_send(struct tls_client *client, const void *data, size_t len);
-/* As recv(2), but reads the socket at most once. -1 with EAGAIN: not enough has arrived yet. EPROTO: see
- * tls_client_error. */
+/* Like recv(2), but reads the socket at most once. Returns -1 with EAGAIN if not enough has arrived yet, or with EPROTO
+ * after an error that tls_client_error describes. */
 ssize_t tls_client_recv(struct tls_client *client, void *to, size_t capacity);
 /* True if input may already be buffered in memory. Then the caller must not wait for the socket. */
 bool tls_client_has_more(const struct tls_client *client);

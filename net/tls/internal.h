@@ -19,7 +19,7 @@ struct tls_keys {
 
 /* What OpenSSL's error queue of this thread says, in plain English. */
 const char *tls_reason(void);
-/* `cert` may be NULL. */
+/* Compute the key id of `cert`, which may be NULL. */
 void tls_key_id_of(const X509 *cert, char id[TLS_KEY_ID_BYTES]);
 /* OpenSSL's verify callback: also refuses revoked certificates. */
 int tls_verify_cb(int is_good, X509_STORE_CTX *store);

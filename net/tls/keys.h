@@ -10,7 +10,8 @@
 #include <time.h>
 
 #define TLS_ERROR_MAX 512u
-/* Names the public key of a certificate, which renewals keep: half of its SHA-256 in hexadecimal, and a NUL. */
+/* The size of a key id, which names a certificate's public key and so survives renewals. It is half of the key's
+ * SHA-256 in hexadecimal, and a NUL. */
 #define TLS_KEY_ID_BYTES 33u
 
 /* Whether the other side must have a certificate of a trusted authority. */
@@ -22,29 +23,29 @@ enum tls_auth {
 
 /* Files are in PEM format. Their names are borrowed, like all texts, until tls_keys_free or tls_keys_set. */
 struct tls_settings {
-    const char *cert_file; /* the certificate, and then those between it and the authority; NULL: none (clients) */
+    const char *cert_file; /* the certificate, followed by its intermediates; a client may leave it NULL */
     const char *key_file;  /* its private key */
-    const char *ca_file;   /* trusted authorities; NULL: the system's (clients), or none */
-    const char *crl_file;  /* revocation lists of those authorities; NULL: none */
-    const char *protocols; /* "TLSv1.2 TLSv1.3", one or both; NULL: both */
+    const char *ca_file;   /* the trusted authorities; if NULL, a client uses the system's, and a server none */
+    const char *crl_file;  /* the revocation lists of those authorities, or NULL */
+    const char *protocols; /* one or both of "TLSv1.2 TLSv1.3"; NULL allows both */
     enum tls_auth auth;
     bool resumes; /* enable TLS session resumption */
 };
 
 struct tls_keys;
 
-/* NULL: `error` says what is wrong with which file. */
+/* Read the files. Returns the keys, or NULL, in which case `error` says what is wrong with which file. */
 struct tls_keys *tls_keys_new(const struct tls_settings *settings, char error[TLS_ERROR_MAX]);
 void tls_keys_free(struct tls_keys *keys);
-/* Read the files again, for new connections. False: `error` says why, and nothing has changed. */
+/* Read the files again, for new connections. On failure, returns false, fills in `error`, and changes nothing. */
 bool tls_keys_load(struct tls_keys *keys, char error[TLS_ERROR_MAX]) __attribute__((warn_unused_result));
-/* Other settings, for the next tls_keys_load. */
+/* Replace the settings that the next tls_keys_load uses. */
 void tls_keys_set(struct tls_keys *keys, const struct tls_settings *settings);
 /* True if the files have changed since they were last read, whether successfully or not. */
 bool tls_keys_are_old(const struct tls_keys *keys);
-/* Until when the own certificate is valid; 0: there is none. */
+/* Returns when this side's certificate expires, or 0 if there is none. */
 time_t tls_keys_expiry(const struct tls_keys *keys);
-/* The key id of this side's certificate; "": there is none. */
+/* Get the key id of this side's certificate, or "" if there is none. */
 void tls_keys_id(const struct tls_keys *keys, char id[TLS_KEY_ID_BYTES]);
 /* True if the text is a valid value for `tls_settings.protocols`. */
 bool tls_protocols_are_good(const char *protocols);

@@ -9,9 +9,9 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-#define PROOF_BYTES 32u /* of a nonce, a MAC and a public key */
+#define PROOF_BYTES 32u /* the size of a nonce, a MAC and a public key */
 #define PROOF_SIGNATURE_BYTES 64u
-#define PROOF_TEXT_BYTES (2 * PROOF_BYTES + 1) /* of one of them in hexadecimal */
+#define PROOF_TEXT_BYTES (2 * PROOF_BYTES + 1) /* the size of such a value in hexadecimal, with the NUL */
 
 bool proof_random(uint8_t bytes[PROOF_BYTES]) __attribute__((warn_unused_result));
 bool proof_hash(const char *secret, char hash[PROOF_TEXT_BYTES]);
