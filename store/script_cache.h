@@ -6,10 +6,10 @@
 
 #define STORE_SHA_BYTES 40u
 
-/* The SHA-1 of a script, in lower-case hexadecimal digits, not terminated. */
+/* Computes the SHA-1 of a script, as lower-case hexadecimal digits without a NUL. */
 void store_script_sha(struct iovec text, char sha[STORE_SHA_BYTES]);
 bool store_has_script(const struct store *store, struct iovec sha);
-/* Cluster time of the last SCRIPT FLUSH that this replica has applied since it loaded a snapshot; 0: none. */
+/* Returns the cluster time of the last SCRIPT FLUSH that this replica applied since it loaded a snapshot, or 0. */
 uint64_t store_scripts_flushed_ms(const struct store *store);
 
 #endif

@@ -20,13 +20,13 @@
 struct store_index {
     const struct iovec *argv; /* the FT.CREATE that made it; argv[1] is the name */
     unsigned argc;
-    const struct iovec *prefixes; /* at least one; an empty one covers all keys */
+    const struct iovec *prefixes; /* the key prefixes, at least one; an empty prefix covers all keys */
     unsigned n_prefixes;
     uint64_t version;     /* a hash of the arguments: equal in all groups with this definition */
-    struct iovec aliases; /* each after its length, for store_index_next_alias */
+    struct iovec aliases; /* length-prefixed names, which store_index_next_alias reads */
     uint64_t digest;      /* a hash of the arguments and the aliases */
 };
-/* Gets index number `i`, in the order of names. False: there are no more. */
+/* Gets index number `i`, in the order of names. Returns false if there are no more. */
 bool store_index_at(const struct store *store, unsigned i, struct store_index *index);
 /* Finds an index by its name or by an alias. */
 bool store_index_find(const struct store *store, struct iovec name, struct store_index *index);
@@ -39,38 +39,38 @@ bool store_has_indexes(const struct store *store);
 #define STORE_SEARCH_INFO_PART_COMMAND "lockstep.searchinfo"
 #define STORE_SEARCH_OTHER_VERSION "TRYAGAIN the index is being created or dropped: retry"
 
-/* Give the reply of FT.SEARCH or FT.INFO, from at least one whole reply of the commands above. If one of them is an
- * error, that is the reply. If their definitions differ, the reply is STORE_SEARCH_OTHER_VERSION. Any thread. */
+/* These merge one or more complete partial results into the reply of FT.SEARCH or FT.INFO. If a part is an error, that
+ * is the reply. If the parts' definitions differ, the reply is STORE_SEARCH_OTHER_VERSION. Any thread. */
 void store_search_merge(const struct reply_reader *parts, unsigned n, struct store_reply *to);
 void store_search_merge_info(const struct reply_reader *parts, unsigned n, struct store_reply *to);
 
 /* --- Memory ------------------------------------------------------------------------------------------------------- */
 
-/* What counts against maxmemory: store_memory, and this replica's postings. Allowed at any time. */
+/* Returns the bytes that count against maxmemory: store_memory plus this replica's postings. Allowed at any time. */
 uint64_t store_charged_memory(const struct store *store);
 /* An upper estimate of what indexes that are being rebuilt, as after a restart, will add to store_charged_memory. */
 uint64_t store_search_unbuilt_bytes(const struct store *store);
-/* Sets the limit for backfills, or none with 0. A backfill is discarded if eviction can't bring store_charged_memory
- * back to `bytes`, and restarts when there is room. */
+/* Sets the memory limit for backfills; 0 means no limit. A backfill is discarded if eviction can't bring
+ * store_charged_memory back to `bytes`, and restarts when enough memory is free. */
 void store_search_set_limit(struct store *store, uint64_t bytes);
-/* Call it at each tick. Backfills that wait for evictions, and graphs, may pass that limit up to `bytes`.
- * `is_tiered`: the limit follows store_spillable_memory, so evicting that makes no room. */
+/* Lets graphs, and backfills that wait for evictions, exceed the limit of store_search_set_limit up to `bytes`. Call at
+ * each tick. With `is_tiered`, the limit follows store_spillable_memory, so evicting such values gains nothing. */
 void store_search_set_peak(struct store *store, uint64_t bytes, bool is_tiered);
 /* True if the postings of an index were discarded for lack of memory, so that its queries fail. Any time. */
 bool store_search_has_discarded(const struct store *store);
-/* Returns true if an aggregation that has `held` bytes may allocate `more`; otherwise it fails. NULL: no limit. */
+/* Returns true if an aggregation that has `held` bytes may allocate `more`. Without this callback there is no limit. */
 typedef bool store_search_reserve(void *ctx, uint64_t held, uint64_t more);
 void store_search_set_reserve(struct store *store, store_search_reserve *reserve, void *ctx);
 
 /* --- Background work ---------------------------------------------------------------------------------------------- */
 
-/* Runs a function on a new, detached thread. False: no thread could be started. */
+/* Runs a function on a new, detached thread. Returns false if no thread could be started. */
 typedef bool store_search_spawn(void *(*run)(void *arg), void *arg);
 /* Without threads the store builds no HNSW graphs, and all vector searches are exact. */
 void store_search_set_spawn(struct store *store, store_search_spawn *spawn);
 
 enum store_readiness {
-    STORE_QUERY_READY,   /* also if the read is not a query */
+    STORE_QUERY_READY,   /* the query can execute now, or the read is not a query */
     STORE_QUERY_LAGS,    /* its index is not up to date, even after one more step of backfill */
     STORE_QUERY_RUNS,    /* a long query, which runs ahead in store_search_step until done or out of budget */
     STORE_QUERY_IS_EARLY /* an aggregation, which begins only once it has a `since` */
@@ -91,14 +91,14 @@ bool store_search_has_long_queries(const struct store *store);
 enum store_backfill {
     STORE_BACKFILL_IDLE, /* there was nothing to do */
     STORE_BACKFILL_BUSY,
-    STORE_BACKFILL_ENDED /* for one index or query; others may go on */
+    STORE_BACKFILL_ENDED /* the work for one index or query has ended; others may have more */
 };
 /* Does about 1 ms of backfill or sweeping, and a slice of a long query, round-robin. Allowed when store_read is. */
 enum store_backfill store_search_step(struct store *store);
-/* Every 100 ms or so: free what is unused, and compare some postings with their keys, for about 0.2 ms. A corrupt index
- * is rebuilt. Not while work is paused. */
+/* Frees unused memory and compares some postings with their keys, for about 0.2 ms. A corrupt index is rebuilt. Call
+ * every 100 ms or so, but not while work is paused. */
 void store_search_verify(struct store *store);
-/* Returns why an index was last discarded, only once; else NULL. Borrowed until the next call of the store. */
+/* Returns, only once, why an index was last discarded, or else NULL. The text is valid until the next store call. */
 const char *store_search_take_warning(struct store *store);
 
 #endif

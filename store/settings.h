@@ -1,8 +1,7 @@
 /* Settings of the whole cluster: named values that are part of the dataset. They change through entries of the log, so
- * they are equal on all replicas, and snapshots and backups hold them. FLUSHALL keeps them. Which
- * names there are, what values are allowed and what counts without one is the owner's business. The store itself reads
- * only the limits of OBJECT ENCODING (store/commands/keys/encoding.c) and `databases`, how many of them clients can
- * use.
+ * they are equal on all replicas, and snapshots and backups hold them. FLUSHALL keeps them. The store's owner defines
+ * the names, the allowed values and the defaults. The store itself reads only the limits of OBJECT ENCODING
+ * (store/commands/keys/encoding.c) and `databases`, the number of databases that clients can use.
  *
  * The commands that change them are for the node itself, not for clients:
  *
@@ -27,10 +26,10 @@
 #define STORE_USER_CHANGED "TRYAGAIN the user was changed at the same time: not changed, retry"
 
 /* Bounds, in bytes. */
-#define STORE_SETTING_NAME_MAX 128u /* from 1 */
+#define STORE_SETTING_NAME_MAX 128u /* the minimum is 1 */
 #define STORE_SETTING_VALUE_MAX 3968u
 #define STORE_USER_NAME_MAX (STORE_SETTING_NAME_MAX - (sizeof STORE_USER_PREFIX - 1))
-#define STORE_SETTINGS_BYTES_MAX (1024u * 1024) /* of all names and values, and 32 for each */
+#define STORE_SETTINGS_BYTES_MAX (1024u * 1024) /* for all names and values, plus 32 for each setting */
 
 enum store_setting_type {
     STORE_SETTING_NUMBER = 1, /* decimal digits, from 0 to 2^63 - 1 */
@@ -41,16 +40,16 @@ enum store_setting_type {
 struct store_setting {
     struct iovec name, value;
     enum store_setting_type type;
-    uint64_t revision; /* of the last change */
+    uint64_t revision; /* the revision of the last change */
 };
 
-/* False: it has no value. */
+/* Finds a setting by name. Returns false if it has no value. */
 bool store_setting_find(const struct store *store, const char *name, struct store_setting *setting);
 /* As store_setting_find, for a numeric setting. */
 bool store_setting_number(const struct store *store, const char *name, uint64_t *number);
-/* Setting `i` in the order of names. False: there are no more. */
+/* Gets setting number `i`, in the order of names. Returns false if there are no more. */
 bool store_setting_at(const struct store *store, unsigned i, struct store_setting *setting);
-/* A digest that differs after every change of a setting, also by a snapshot. 0: there are no settings. */
+/* Returns a digest that differs after every change of a setting, also by a snapshot, or 0 if there are no settings. */
 uint64_t store_settings_digest(const struct store *store);
 
 #endif

@@ -16,7 +16,7 @@
 
 /* The units of one bounded counter. All are 0 if it does not exist. */
 struct store_shares {
-    uint64_t sum;    /* in all regions, as known here */
+    uint64_t sum;    /* the units of all regions, as far as this group knows */
     uint64_t own;    /* what this group may spend */
     uint64_t demand; /* what this group has requested from the others */
     bool must_wait;  /* a decrement by `units` would get STORE_SHARE_SHORT, and leave the demand as it is */

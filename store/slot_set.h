@@ -10,7 +10,7 @@
 /* No slot adds more than "16383," to the text, and at most two of three slots add anything. */
 #define SLOT_SET_TEXT_MAX (KEY_SLOTS * 4u + 8u)
 
-/* All zeros: empty. */
+/* A zeroed set is empty. */
 struct slot_set {
     uint64_t words[KEY_SLOTS / 64];
 };
@@ -37,23 +37,23 @@ static inline void slot_set_add_all(struct slot_set *restrict set, const struct 
     }
 }
 
-/* The first slot that is in both sets, or KEY_SLOTS. */
+/* Returns the first slot that is in both sets, or KEY_SLOTS. */
 unsigned slot_set_first_common(const struct slot_set *a, const struct slot_set *b);
-/* The binary form is a list of 16-bit slots, or the bitmap if that is not longer. Returns the length. */
+/* Encodes the set as a list of 16-bit slots, or as the bitmap if that is not longer. Returns the length. */
 size_t slot_set_encode(const struct slot_set *set, uint8_t to[sizeof(struct slot_set)]);
-/* `set` must be empty. False: the bytes are malformed. */
+/* Decodes the binary form into `set`, which must be empty. Returns false if the bytes are malformed. */
 bool slot_set_decode(struct slot_set *set, struct iovec bytes) __attribute__((warn_unused_result));
-/* Add or remove the slots from `first` to below `end`. True: the set has changed. */
+/* Adds or removes the slots from `first` up to, but without, `end`. Returns true if the set has changed. */
 bool slot_set_put(struct slot_set *set, unsigned first, unsigned end, bool is_member);
-/* The first member that is at least `from`, or KEY_SLOTS. */
+/* Returns the first member that is at least `from`, or KEY_SLOTS. */
 unsigned slot_set_next(const struct slot_set *set, unsigned from);
 unsigned slot_set_count(const struct slot_set *set);
 bool slot_set_includes(const struct slot_set *outer, const struct slot_set *inner);
-/* The first range that begins at `from` or later; `*last` is part of it. False: there is none. */
+/* Finds the first range that begins at `from` or later; `*last` is inclusive. Returns false if there is none. */
 bool slot_set_next_range(const struct slot_set *set, unsigned from, unsigned *first, unsigned *last);
-/* Returns the length; the text ends with a NUL. It is "" for the empty set. */
+/* Formats the set as NUL-terminated text, which is "" for the empty set. Returns the length. */
 size_t slot_set_format(const struct slot_set *set, char text[SLOT_SET_TEXT_MAX]);
-/* Ranges may overlap, and stand in any order. False: the text is malformed. */
+/* Parses ranges, which may overlap and stand in any order. Returns false if the text is malformed. */
 bool slot_set_parse(struct slot_set *set, struct iovec text) __attribute__((warn_unused_result));
 
 #endif

@@ -1,9 +1,9 @@
 /* Which shard owns which hash slots, and the replicated state of a move of slots (docs/internals/SHARDS.md).
  *
  * A store of a sharded cluster has a table with the owner and the epoch of each slot. It is part of the dataset, and
- * FLUSHALL keeps it. It is the truth about this shard's own slots, and a hint about all others. An entry executes only
+ * FLUSHALL keeps it. It is authoritative for this shard's own slots, and a hint for all others. An entry executes only
  * commands whose keys are all in open slots. Keys of other slots are hidden: from commands over all keys, from
- * eviction, and from observers. A store without a table owns all keys, and pays nothing.
+ * eviction, and from observers. A store without a table owns all keys, and has no overhead.
  *
  * A group takes part in one move at a time. A move is named by its source and by the epoch that it gives to its slots.
  * The commands are for the nodes themselves. SLOTS is the text of a slot_set. A command that is refused changes
@@ -34,7 +34,7 @@
  *   lockstep.slots ready SOURCE EPOCH BATCHES CHECKSUM
  *                                               only after all batches, and if the checksum is equal
  *   lockstep.slots open SOURCE EPOCH REVISION TOKEN TIME-MS
- *                                               of the source at `give`. Refused with STORE_SLOTS_EARLY until the
+ *                                               the source's values at `give`. STORE_SLOTS_EARLY is replied until the
  *                                               entry's time has reached TIME-MS
  *   lockstep.slots cancel SOURCE EPOCH          the source has aborted. Succeeds also if the move was never expected */
 #ifndef LOCKSTEP_STORE_SLOTS_H
@@ -60,7 +60,7 @@ enum store_slot_state {
 struct store_slot {
     enum store_slot_state state;
     unsigned owner;
-    uint64_t epoch;       /* 0: the owner is not known */
+    uint64_t epoch;       /* the slot's epoch, or 0 if the owner is not known */
     uint64_t keys, bytes; /* in this store, in all databases, hidden or not; bytes as store_memory counts them */
 };
 
@@ -81,19 +81,19 @@ struct store_move {
     unsigned source, target;
     uint64_t epoch;
     struct slot_set slots;
-    uint64_t until_ms;                 /* if frozen: when the freeze times out */
-    uint64_t checksum;                 /* frozen: of the slots' keys, values and deadlines, without revisions */
-    uint64_t revision, token, time_ms; /* given: of the store at that entry */
-    uint64_t batches;                  /* at the target: applied so far. At the source: 1 after `walked` */
+    uint64_t until_ms;                 /* while frozen: when the freeze times out */
+    uint64_t checksum;                 /* while frozen: the checksum of the keys, values and deadlines, not revisions */
+    uint64_t revision, token, time_ms; /* once given: the store's values at the entry of `give` */
+    uint64_t batches;                  /* the batches that the target has applied; at the source, 1 after `walked` */
 };
 
 /* Unless they say otherwise, functions are allowed at any time, also while an entry is paused. */
 
 bool store_is_sharded(const struct store *store);
-/* A hash that changes whenever the state of a slot changes, also by a snapshot. Hints, counters and batches don't
- * change it. 0: there is no table. */
+/* Returns a hash that changes whenever the state of a slot changes, also by a snapshot, or 0 if there is no table.
+ * Hints, counters and batches don't change it. */
 uint64_t store_slots_digest(const struct store *store);
-/* The next slot with another state, owner or epoch, or KEY_SLOTS. */
+/* Returns the next slot with another state, owner or epoch, or KEY_SLOTS. */
 unsigned store_slot_run_end(const struct store *store, unsigned slot);
 
 /* The following functions require a store with a table of slots. */
@@ -101,22 +101,22 @@ unsigned store_slot_run_end(const struct store *store, unsigned slot);
 unsigned store_shard(const struct store *store);
 enum store_slot_state store_slot_state(const struct store *store, unsigned slot);
 void store_slot(const struct store *store, unsigned slot, struct store_slot *facts);
-/* After `lockstep.slots first`, the slots' counts of keys and bytes are too low until this is true. Replicas differ. */
+/* True once the slots' key and byte counts are complete after `lockstep.slots first`. Replicas may differ in this. */
 bool store_slots_are_counted(const struct store *store);
-/* Continues counting for about 0.2 ms, or one long string, between entries. `begin` counts the rest, as clients
- * wait. */
+/* Continues counting for about 0.2 ms, or one long string. Call between entries. `lockstep.slots begin` counts whatever
+ * is left, while clients wait. */
 void store_slots_count(struct store *store);
 /* Returns only the slot's owner and epoch, which is much cheaper than store_slot. */
 unsigned store_slot_owner(const struct store *store, unsigned slot, uint64_t *epoch);
 /* The state of the store's move of slots. Borrowed until the next entry is applied. */
 const struct store_move *store_move(const struct store *store);
 
-/* The slot of a key or shard channel. Unlike key_slot, it respects the prefixes that stay together (store/together.h).
- * They are equal in all stores of a cluster that have a table. `store` may be an overlay, lack a table, or be NULL. */
+/* Returns the slot of a key or shard channel. Unlike key_slot, it respects the prefixes of store/together.h, which are
+ * equal in all of a cluster's stores with a table. `store` may be an overlay, lack a table, or be NULL. */
 unsigned store_key_slot(const struct store *store, struct iovec name);
 
 #define STORE_NO_SLOT KEY_SLOTS             /* the request names no key */
-#define STORE_SEVERAL_SLOTS (KEY_SLOTS + 1) /* its keys, watched keys and channels span several slots */
+#define STORE_SEVERAL_SLOTS (KEY_SLOTS + 1) /* the request's keys, watched keys and channels span several slots */
 /* The slot of the request's keys, by store_key_slot. An entry executes a request only if this is STORE_NO_SLOT or all
  * its keys are in open slots; otherwise store_apply_hooks.not_here gets a NULL row. IDMP without keys has slot 0. */
 unsigned store_request_slot(const struct store *store, const struct store_request *request);
@@ -124,7 +124,7 @@ unsigned store_request_slot(const struct store *store, const struct store_reques
 void store_request_each_slot(const struct store *store, const struct store_request *request,
                              void (*each)(void *ctx, unsigned slot), void *ctx);
 /* True if the request flushes while a move is frozen or ready. An entry then doesn't execute it, and calls not_here
- * with a NULL row. A flush aborts a move that is sending or expected. Also for a store without a table. */
+ * with a NULL row. A flush aborts a move that is sending or expected. The store need not have a table. */
 bool store_request_waits_for_move(const struct store *store, const struct store_request *request);
 
 #endif

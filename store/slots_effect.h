@@ -14,10 +14,11 @@ enum store_slots_effect_kind {
 
 struct store_slots_effect {
     enum store_slots_effect_kind kind;
-    struct store_move move; /* given and opened: source, target, epoch and slots. Flushed: slots. Joined: time_ms */
+    /* Given and opened set source, target, epoch and slots. Flushed sets only slots, and joined only time_ms. */
+    struct store_move move;
 };
 
-/* Classifies a change. False: it has none of these effects. */
+/* Classifies a change. Returns false if it has none of these effects. */
 bool store_slots_effect_of(const struct store_change *change, struct store_slots_effect *effect);
 
 #endif

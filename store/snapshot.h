@@ -24,15 +24,15 @@ struct store_view {
 };
 
 enum store_snapshot_state {
-    STORE_SNAPSHOT_MORE,     /* go on */
+    STORE_SNAPSHOT_MORE,     /* more of the stream is to come */
     STORE_SNAPSHOT_DONE,     /* the stream is complete */
     STORE_SNAPSHOT_OVERFLOW, /* saved old values exceeded side_bytes_max: end the snapshot, retry later */
     STORE_SNAPSHOT_BROKEN    /* the emitted keys don't match the digest: a memory fault or a bug here */
 };
 
-/* Start a snapshot. Its view is the state after the last applied entry. Costs microseconds, and a copy of the parts of
- * an unfinished entry (store/parts.h). A store has one snapshot at a time, which must end before the store is freed.
- * NULL: out of memory.
+/* Starts a snapshot of the state after the last applied entry. Costs microseconds, and a copy of the parts of an
+ * unfinished entry (store/parts.h). A store has one snapshot at a time, which must end before the store is freed.
+ * Returns NULL if memory is exhausted.
  *
  * Data of the view that a write changes or deletes is kept until it has been emitted. Keys up to 4 KiB are copied.
  * Larger blocks are kept as they are, and freed later. A change in place, such as APPEND, first copies such a block:
@@ -46,21 +46,21 @@ enum store_snapshot_state {
  * and store_tidy free it after the snapshot has ended. The snapshot itself needs another 400 KiB or so. */
 struct store_snapshot *store_snapshot_begin(struct store *store, size_t side_bytes_max);
 
-/* Emit about bytes_max (at least 1) of the stream, and at most 8 KiB more. It may emit nothing, where most keys are
- * newer than the snapshot. Takes about 0.1 ms per 64 KiB. Once it has returned something else than MORE, it returns
- * that again and does nothing. `data` is borrowed until emit returns. emit must not touch the store. */
+/* Emits about bytes_max (at least 1) of the stream, and at most 8 KiB more. It may emit nothing, where most keys are
+ * newer than the snapshot. Takes about 0.1 ms per 64 KiB. Once it has returned a state other than MORE, it returns that
+ * state again and does nothing. `data` is borrowed until emit returns. emit must not touch the store. */
 enum store_snapshot_state store_snapshot_step(struct store_snapshot *snapshot, size_t bytes_max,
                                               void (*emit)(void *ctx, const void *data, size_t len), void *ctx)
     __attribute__((warn_unused_result));
 
-/* May be called at any time. Frees the snapshot. The memory that it kept goes back to the system as store_tidy
- * describes. Costs microseconds, or up to about 1 ms if side_bytes_max is full of blocks of 4 KiB. */
+/* Ends and frees the snapshot, at any time. The memory that it kept goes back to the system as store_tidy describes.
+ * Costs microseconds, or up to about 1 ms if side_bytes_max is full of blocks of 4 KiB. */
 void store_snapshot_end(struct store_snapshot *snapshot);
 
 void store_snapshot_view(const struct store_snapshot *snapshot, struct store_view *cut);
 /* True if the last step has ended early, since it waits for cold values (store/tier.h). */
 bool store_snapshot_waits(const struct store_snapshot *snapshot);
-/* Keys emitted so far. */
+/* Returns the number of keys emitted so far. */
 uint64_t store_snapshot_keys(const struct store_snapshot *snapshot);
 /* Bytes of old values that writes have replaced, and that the snapshot has yet to emit. */
 size_t store_snapshot_pending(const struct store_snapshot *snapshot);
@@ -71,34 +71,34 @@ size_t store_snapshot_bytes(const struct store_snapshot *snapshot);
 
 struct store_loader;
 
-/* Load a stream into `store`, which must be as store_new made it. `store` is borrowed until store_loader_free. After
- * any error it holds a part of the dataset, and may only be freed. NULL: out of memory.
+/* Creates a loader for `store`, or returns NULL if memory is exhausted. `store` must be as store_new made it, and is
+ * borrowed until store_loader_free. After any error it holds a part of the dataset, and may only be freed.
  *
  * `stream_bytes` is the length of the stream or an upper bound of it, 0 if unknown. The table is sized in advance for
  * no more keys than such a stream can hold (a million if unknown). So a damaged header can't ask for all memory. */
 struct store_loader *store_loader_new(struct store *store, uint64_t stream_bytes);
-/* Load the next bytes of the stream, split anywhere. The first call sizes the table (some 10 ns for each key of the
+/* Loads the next bytes of the stream, split anywhere. The first call sizes the table (some 10 ns for each key of the
  * header). On failure returns STORE_MALFORMED, or STORE_VERSION for a stream of a newer version; then
  * store_loader_error has the details, and only store_loader_free may follow. */
 enum store_status store_loader_feed(struct store_loader *loader, const void *data, size_t len)
     __attribute__((warn_unused_result));
-/* The stream has ended. Checks that it is complete, and that the loaded keys have the number, size and digest that the
- * header says. After STORE_OK the store has the snapshot's dataset, revision and time. */
+/* Call at the end of the stream. Checks that it is complete, and that the loaded keys have the number, size and digest
+ * in its header. After STORE_OK the store has the snapshot's dataset, revision and time. */
 enum store_status store_loader_finish(struct store_loader *loader) __attribute__((warn_unused_result));
-/* What is wrong, "" if nothing; valid until store_loader_free. */
+/* Returns the description of the error, or "" if there is none. It is valid until store_loader_free. */
 const char *store_loader_error(const struct store_loader *loader);
 /* Returns the number of keys loaded so far. `*keys_total` is 0 until the header has been read. */
 uint64_t store_loader_keys(const struct store_loader *loader, uint64_t *keys_total);
 void store_loader_free(struct store_loader *loader);
 
-/* Free memory for a load: `store` loses all keys, and `loading`, which nothing was fed to yet, gets their memory. The
+/* Frees memory for a load: `store` loses all keys, and `loading`, which nothing was fed to yet, gets their memory. The
  * loader reuses that, or gives it back to the system, faster than it takes new memory. Revision, time, settings,
  * prefixes and scripts stay, and observers are not notified. Until store_replace, nothing may be applied to `store`,
  * and its digest means nothing. No snapshot may be running. It costs microseconds. */
 void store_displace(struct store *store, struct store *loading);
-/* Replace the dataset, revision and time of `store` by those of `loaded`, which is taken: this installs a snapshot.
- * Both must have the same hash seed. It costs microseconds. The old memory
- * goes back to the system as after FLUSHALL, and a running snapshot keeps using it. Statistics stay. */
+/* Installs a snapshot: replaces the dataset, revision and time of `store` by those of `loaded`, which it takes. Both
+ * must have the same hash seed. It costs microseconds. The old memory goes back to the system as after FLUSHALL, and a
+ * running snapshot keeps using it. Statistics stay. */
 void store_replace(struct store *store, struct store *loaded);
 
 #endif

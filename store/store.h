@@ -32,7 +32,7 @@ enum store_status {
 
 struct store_config {
     uint64_t hash_seed; /* equal on all nodes (from the cluster's uuid), so that SCAN cursors survive a failover */
-    /* Random, and known to this process alone: so no client can choose names whose hashes are equal. */
+    /* A random seed that only this process knows, so that no client can choose names whose hashes are equal. */
     uint32_t secret_seed;
 };
 struct store *store_new(const struct store_config *config);
@@ -55,21 +55,21 @@ struct store_queued {
 /* What a client asks for: one command, or one transaction. A transaction applies as one, and replies with an array, or
  * with null_array if a watched key has another revision. Everything is borrowed. */
 struct store_request {
-    const struct store_command *command; /* NULL: a transaction */
+    const struct store_command *command; /* the command, or NULL for a transaction */
     const struct iovec *argv;
     unsigned argc;
-    unsigned database; /* of the command's keys: below STORE_DATABASES */
+    unsigned database; /* the database of the command's keys, below STORE_DATABASES */
     const struct store_watch *watches;
     unsigned n_watches;
     const struct store_queued *commands;
     unsigned n_commands;
 };
 
-/* A command of the store, by its name in any case; NULL if unknown. Subcommands are found through their container. */
+/* Finds a command by its name in any case, or returns NULL. Subcommands are found through their container. */
 const struct store_command *store_command_find(const char *name, size_t len);
 
-/* Iterate over a single command or a transaction alike: store_request_at gives each command as a request of its own. In
- * a transaction, `command` is NULL for a name that the store does not know. */
+/* These iterate over a single command or a transaction alike. store_request_at returns each command as a request. In a
+ * transaction, `command` is NULL for a name that the store does not know. */
 static inline unsigned store_request_count(const struct store_request *request)
 {
     return request->command != NULL ? 1 : request->n_commands;
@@ -85,24 +85,22 @@ static inline struct store_request store_request_at(const struct store_request *
     return (struct store_request){.command = command, .argv = q->argv, .argc = q->argc, .database = q->database};
 }
 
-/* A request as bytes, in the form in which entries hold it (docs/internals/FORMATS.md, section Entry). Malloc'd as a
- * whole: free(). */
+/* A request as bytes, in the form in which entries hold it (docs/internals/FORMATS.md, section Entry). It is one
+ * allocation, which the owner frees with free(). */
 struct store_record {
     uint32_t len;
     uint8_t bytes[];
 };
-/* Serialize a request. NULL: out of memory, or not a request that an entry could hold. */
+/* Serializes a request. Returns NULL if memory is exhausted, or if no entry could hold the request. */
 struct store_record *store_record_new(const struct store_request *request);
 struct store_record *store_record_copy(const void *bytes, size_t len);
-/* Serialize into the caller's memory: store_request_bytes gives the size (0: invalid), store_request_write the
- * bytes. */
+/* These serialize a request into the caller's memory. store_request_bytes returns the size, or 0 if it is invalid. */
 size_t store_request_bytes(const struct store_request *request);
 void store_request_write(uint8_t *at, const struct store_request *request, size_t bytes);
-/* Fully validate a record that comes from elsewhere. All functions that take records require valid ones. */
+/* Fully validates a record that comes from elsewhere. All functions that take records require valid ones. */
 enum store_status store_record_check(const void *bytes, size_t len) __attribute__((warn_unused_result));
 
-/* Reads records. The request points into the record and into arrays of the reader, until the next read. Starts as
- * zeros. */
+/* A reader of records, zeroed at first. `request` points into the record and the reader until the next read. */
 struct store_request_reader {
     struct store_request request;
     /* private */
@@ -113,7 +111,7 @@ struct store_request_reader {
     struct store_queued *commands;
     size_t commands_capacity;
 };
-/* False: out of memory. */
+/* Decodes a record into `reader->request`. Returns false if memory is exhausted. */
 bool store_request_read(struct store_request_reader *reader, const void *record) __attribute__((warn_unused_result));
 void store_request_reader_fini(struct store_request_reader *reader);
 
@@ -130,8 +128,8 @@ struct store_batch {
 };
 void store_batch_init(struct store_batch *batch, size_t bytes_max);
 void store_batch_fini(struct store_batch *batch);
-/* Add a request. STORE_FULL: seal first. STORE_TOO_BIG: never fits (the caller answers with an error).
- * STORE_MALFORMED: unknown, of the wrong arity, or beyond the bounds of the format. */
+/* Adds a request. Returns STORE_FULL if the batch must be sealed first, STORE_TOO_BIG if the request never fits (reply
+ * with an error), and STORE_MALFORMED if it is unknown, has the wrong arity, or exceeds the format's bounds. */
 enum store_status store_batch_add_request(struct store_batch *batch, const struct store_request *request)
     __attribute__((warn_unused_result));
 enum store_status store_batch_add_record(struct store_batch *batch, const struct store_record *record)
@@ -150,33 +148,33 @@ struct store_pause;
 enum store_status store_batch_add_effects(struct store_batch *batch, const struct store_batch *commands,
                                           uint32_t checksum, const struct store_pause *pause)
     __attribute__((warn_unused_result));
-/* Forget what was added. Keeps a moderate amount of memory. */
+/* Empties the batch, but keeps a moderate amount of memory. */
 void store_batch_clear(struct store_batch *batch);
-/* Truncate the batch to an earlier state, in which it had `count` commands and `bytes` bytes. */
+/* Truncates the batch to an earlier state, in which it had `count` commands and `bytes` bytes. */
 void store_batch_truncate(struct store_batch *batch, unsigned count, size_t bytes);
 unsigned store_batch_count(const struct store_batch *batch);
 size_t store_batch_bytes(const struct store_batch *batch);
-/* Finish the entry with its cluster time and the feature level that is in force; gives malloc'd *data (free()) and
- * empties the batch. A batch without commands gives a tick: an entry that only moves time. */
+/* Finishes the entry with its cluster time and the feature level in force, and empties the batch. The caller frees
+ * `*data` with free(). A batch without commands gives a tick: an entry that only advances time. */
 enum store_status store_batch_seal(struct store_batch *batch, uint64_t time_ms, unsigned level, void **data,
                                    size_t *len) __attribute__((warn_unused_result));
-/* Compress the strings that a sealed entry stores, before it gets its request ids; `*data` may be replaced. Readers and
- * commands see no difference. Does nothing a second time, below the feature level of compression, or without memory. */
+/* Compresses the strings that a sealed entry stores, before it gets its request ids; `*data` may be replaced. Readers
+ * and commands see no difference. Does nothing a second time, below compression's feature level, or without memory. */
 void store_entry_compress(void **data, size_t *len);
-/* Replace the cluster time of a sealed entry. */
+/* Replaces the cluster time of a sealed entry. */
 void store_entry_set_time(void *data, uint64_t time_ms);
 
-/* Check an entry's version and structure completely: after STORE_OK apply can't fail. */
+/* Checks an entry's version and structure completely. After STORE_OK, applying the entry can't fail. */
 enum store_status store_entry_check(const void *data, size_t len) __attribute__((warn_unused_result));
-/* Cluster time of an entry; 0 if it is too short to carry one (then it fails the check). */
+/* Returns the cluster time of an entry, or 0 if it is too short to have one (store_entry_check then fails). */
 uint64_t store_entry_time_ms(const void *data, size_t len);
 
 /* Reads a checked entry back, request by request, in the order in which they were added. */
 struct store_entry_reader {
     struct store_request request; /* valid until the next read */
     const uint8_t *bytes;         /* the request's record */
-    size_t len;                   /* of that record */
-    bool no_memory;               /* why store_entry_next gave up before the end */
+    size_t len;                   /* the length of that record */
+    bool no_memory;               /* store_entry_next has stopped early because memory is exhausted */
     /* private */
     const uint8_t *next;
     unsigned left;
@@ -185,16 +183,16 @@ struct store_entry_reader {
     struct store_request_reader record;
 };
 void store_entry_reader_init(struct store_entry_reader *reader, const void *data, size_t len);
-/* Read the next request. False at the end of the entry, or if memory is exhausted. */
+/* Reads the next request. Returns false at the end of the entry, or if memory is exhausted. */
 bool store_entry_next(struct store_entry_reader *reader);
 /* As store_entry_next, but returns the commands of a transaction one by one, so that no call takes long. */
 bool store_entry_next_command(struct store_entry_reader *reader);
-/* Pass over the next record, which must exist, without reading it. Returns the number of its commands. */
+/* Skips the next record, which must exist, and returns the number of its commands. */
 unsigned store_entry_skip(struct store_entry_reader *reader);
 void store_entry_reader_fini(struct store_entry_reader *reader);
 
-/* Calls `each` with store_key_hash of every key that the writes of a checked entry name. False: some of them touch keys
- * that they do not name. (An entry also touches every key whose deadline is at or before its time.) */
+/* Calls `each` with store_key_hash of every key that the writes of a checked entry name. Returns false if some writes
+ * touch keys that they do not name. (An entry also touches every key whose deadline is at or before its time.) */
 bool store_entry_keys(const struct store *store, const void *data, size_t len, void (*each)(void *ctx, uint64_t hash),
                       void *ctx);
 
@@ -213,53 +211,53 @@ struct store_apply_hooks {
      * `executed` all that the client has sent. All is borrowed until return. Set both or neither. */
     void (*executes)(void *ctx, const struct store_command *command);
     void (*executed)(void *ctx, const struct store_command *command, const struct iovec *argv, unsigned argc);
-    /* Called after `begin` below STORE_LEVEL_CHECKSUMS: gives store_speculation_checksum, or 0. NULL allowed. */
+    /* Called after `begin` below STORE_LEVEL_CHECKSUMS. Returns store_speculation_checksum, or 0. May be NULL. */
     uint32_t (*checksum)(void *ctx);
     /* Called before `end` if the effects' replies differ from those of their speculation. The speculative replies to
      * this record and to all later ones of the entry may then be wrong. NULL allowed. */
     void (*mismatched)(void *ctx);
 };
-/* Apply a checked entry: moves time forward, removes expired keys, and executes the commands in order. `hooks` may be
+/* Applies a checked entry: moves time forward, removes expired keys, and executes the commands in order. `hooks` may be
  * NULL. An entry removes only a bounded number of expired keys. Later entries remove the others, which no command can
  * see any more. */
 void store_apply(struct store *store, const void *data, size_t len, const struct store_apply_hooks *hooks);
 
-/* Apply a checked entry only as far as `revision`, to restore a point in time. Removals of dead keys, commands and
+/* Applies a checked entry only as far as `revision`, to restore a point in time. Removals of dead keys, commands and
  * transactions are applied if none of their mutations is above `revision`.
  *
- * True: nothing above `revision` was applied. False: one command or transaction took the store from `*before`, which is
- * below `revision`, past it. Commands and transactions are all or nothing, so no client could ever see the state at
- * `revision`. The store can't be used any more. */
+ * Returns true if nothing above `revision` was applied. Returns false if one command or transaction took the store from
+ * `*before`, which is below `revision`, past it. Commands and transactions are all or nothing, so no client could ever
+ * see the state at `revision`. The store can't be used any more. */
 bool store_apply_until(struct store *store, const void *data, size_t len, uint64_t revision, uint64_t *before);
 
 /* Memory that commands free in bulk (FLUSHALL, large values) goes back to the system in chunks, one per store_apply.
- * Call this when idle to give back another chunk, and to go on with compaction; false when nothing is left. Never
+ * Call this when idle to release another chunk, and to continue compaction. Returns false when nothing is left. Never
  * changes the dataset. */
 bool store_tidy(struct store *store);
 /* Call it every 100 ms or so: if deletes have left many pages sparse, store_tidy begins to move their blocks together.
- * `is_short`: the node is short of memory, so a smaller gain is worth the work. */
+ * With `is_short`, the node is short of memory, so a smaller gain is worth the work. */
 void store_plan_compaction(struct store *store, bool is_short);
 
 /* The real memory of the dataset. It may differ between replicas. */
 struct store_footprint {
-    uint64_t bytes;          /* held from the system, with holes */
-    uint64_t overhead_bytes; /* of live blocks beyond store_memory: indexes, rounding, spare capacity */
+    uint64_t bytes;          /* the memory taken from the system, including holes */
+    uint64_t overhead_bytes; /* what live blocks take beyond store_memory: indexes, rounding, spare capacity */
     uint64_t spare_bytes;    /* the part of `bytes` that is released when data needs the memory */
     bool has_garbage;        /* the sizes may include deleted data not yet freed, or a half-applied entry */
 };
-/* Allowed at any time. Takes about a microsecond. */
+/* Measures the footprint in about a microsecond. Allowed at any time. */
 void store_footprint(const struct store *store, struct store_footprint *footprint);
 
-/* Execute a command without COMMAND_WRITE against the current dataset. */
+/* Executes a command without COMMAND_WRITE against the current dataset. */
 void store_read(struct store *store, const struct store_command *command, const struct iovec *argv, unsigned argc,
                 struct store_reply *reply);
-/* Set the cluster time for reads. TTL and PTTL count down to it, so that they don't stand still while nothing is
+/* Sets the cluster time for reads. TTL and PTTL count down to it, so that they don't stand still while nothing is
  * written. It changes neither the dataset nor the life of keys. A time at or below store_time_ms is ignored, so 0
  * resets it. Set it only around store_read of a COMMAND_CLOCK command: apply must not see it. */
 void store_set_read_time(struct store *store, uint64_t time_ms);
-/* Set the time, also backwards, and remove no key. For a store that replays a file; a replica would diverge. */
+/* Sets the time, also backwards, and removes no key. Only for a store that replays a file: a replica would diverge. */
 void store_set_time(struct store *store, uint64_t time_ms);
-/* Seed for the random picks of reads (RANDOMKEY) and of eviction; never affects the dataset. */
+/* Seeds the random choices of reads (RANDOMKEY) and of eviction. The seed never affects the dataset. */
 void store_seed_reads(struct store *store, uint64_t seed);
 
 /* --- Long work ---------------------------------------------------------------------------------------------------- */
@@ -277,13 +275,13 @@ struct store_pause {
 };
 void store_set_pause(struct store *store, const struct store_pause *pause);
 void store_read_aborted(struct store *store);
-/* Charge work equal to touching `bytes`, so that `ask` is called sooner. May be called from an observer. */
+/* Charges work equal to touching `bytes`, so that `ask` is called sooner. May be called from an observer. */
 void store_add_work(struct store *store, uint64_t bytes);
 /* An estimate of the work of all entries that were applied, as the bytes of an ordinary log that take at least as long
  * to replay. Only grows; not replicated. */
 uint64_t store_replay_bytes(const struct store *store);
-/* An estimate of the CPU time of all commands so far, from the work that they count. Not replicated. It
- * may fall a little when a read is given up. */
+/* An estimate of the CPU time of all commands so far, from the work that they count. Not replicated. It may fall a
+ * little when a read is aborted. */
 uint64_t store_work_ns(const struct store *store);
 
 /* --- Observers ---------------------------------------------------------------------------------------------------- */
@@ -397,22 +395,22 @@ const char *store_event_name(enum store_event event);
 
 struct store_change {
     enum store_event event;
-    unsigned database;     /* of the key, or which one was flushed or swapped; STORE_DATABASES: all of them */
-    struct iovec name;     /* of the key; borrowed until the call returns. Empty for events of the whole dataset */
+    unsigned database;     /* the key's database, or the flushed or swapped one; STORE_DATABASES for all */
+    struct iovec name;     /* the key's name, borrowed during the call; empty for events of the whole dataset */
     bool removed;          /* the key no longer exists, whatever the event is */
     bool expires;          /* the key exists, and has a deadline now */
     bool created;          /* there was no such key before */
     bool has_new_consumer; /* a read or a claim for a consumer group has created one */
     bool has_trimmed;      /* STORE_EVENT_XADD only: the command has also trimmed the stream */
-    struct iovec message;  /* of STORE_EVENT_PUBLISH, where `name` is the channel; borrowed as well */
-    uint64_t revision;     /* of the change. The two events of a RENAME have the same one */
+    struct iovec message;  /* the message of STORE_EVENT_PUBLISH, where `name` is the channel; borrowed, too */
+    uint64_t revision;     /* the revision of the change; the two events of a RENAME have the same one */
     uint64_t deadline_ms;  /* valid if `expires` is set */
     /* private: for store/effect.h */
     struct store *store;
-    const struct key *key; /* NULL: it is gone, or there is none */
+    const struct key *key; /* the key, or NULL if it was removed or the event has none */
 };
 
-/* Is notified of every change of the dataset, on every replica, in revision order. Embedded by its owner. */
+/* An observer is notified of every change of the dataset, on every replica, in revision order. Its owner embeds it. */
 struct store_observer {
     /* public */
     void (*changed)(void *ctx, const struct store_change *change); /* must not call the store */
@@ -443,44 +441,45 @@ uint64_t store_keys_with_deadline(const struct store *store);
 struct store_database {
     uint64_t keys, with_deadline;
     uint64_t bytes;          /* what its keys add to store_memory */
-    uint64_t evictable_keys; /* to which the eviction policy applies */
+    uint64_t evictable_keys; /* the keys to which the eviction policy applies */
     uint64_t evicted;        /* as store_stats.evicted */
 };
 void store_database(const struct store *store, unsigned database, struct store_database *figures);
-/* Logical size in bytes (docs/internals/FORMATS.md): depends on the dataset only, the same on all replicas. */
+/* Returns the logical size in bytes (docs/internals/FORMATS.md, section Logical size). It depends on the dataset only,
+ * so it is the same on all replicas. */
 uint64_t store_memory(const struct store *store);
-/* When time alone changes the dataset next: the earliest deadline of a key that is still to be removed, or the end of a
- * freeze (store/prefixes.h, store/slots.h). UINT64_MAX: never. At or below the wall clock: propose a tick. */
+/* Returns when time alone next changes the dataset, or UINT64_MAX: the earliest deadline of a key still to be removed,
+ * or the end of a freeze (store/prefixes.h, store/slots.h). Propose a tick once the wall clock has reached it. */
 uint64_t store_next_deadline_ms(const struct store *store);
 
 /* --- What the owner may ask between entries ----------------------------------------------------------------------- */
 
-/* Fetch these keys into the CPU's cache, all at once. Changes nothing. Not while an entry is half applied. */
+/* Prefetches these keys into the CPU cache, all at once. Changes nothing. Not allowed during an entry. */
 void store_prefetch(const struct store *store, unsigned database, const struct iovec *names, unsigned n);
 
 /* The functions below and store_read are about keys of the selected database, which is 0 at first. Whoever selects
  * another one selects 0 again afterwards. Entries name their databases by themselves. */
 void store_select(struct store *store, unsigned database);
-/* Revision of the last change of a live key, 0 if it does not exist. */
+/* Returns the revision of the last change of a live key, or 0 if it does not exist. */
 uint64_t store_key_revision(const struct store *store, struct iovec name);
-/* What WATCH remembers of a key, for struct store_watch: the revision of its last change; the store's revision, if the
- * key does not exist (docs/internals/FORMATS.md, section Meaning). */
+/* Returns what WATCH remembers of a key (struct store_watch): the revision of its last change, or the store's revision
+ * if the key does not exist (docs/internals/FORMATS.md, section Meaning). */
 uint64_t store_watch_revision(const struct store *store, struct iovec name);
 
-/* Hash of a key; the same for equal keys in all stores with one seed. Allowed at any time. */
+/* Returns the hash of a key, which is the same in all stores with the same seed. Allowed at any time. */
 uint64_t store_key_hash(const struct store *store, struct iovec name);
-/* The next deadline of a live key: its own, or that of a hash field. UINT64_MAX: none, or no such key. */
+/* Returns the next deadline of a live key, its own or a hash field's, or UINT64_MAX if it has none or is absent. */
 uint64_t store_key_deadline_ms(const struct store *store, struct iovec name);
 
 struct store_stats {
-    uint64_t hits, misses, expired, evicted; /* of this process; not part of the dataset */
+    uint64_t hits, misses, expired, evicted; /* counters of this process; not part of the dataset */
     uint64_t mismatches;                     /* effects that replied otherwise than in speculation; local, too */
     uint64_t table_bytes, entry_bytes;       /* real memory of the table and of the entries */
     uint64_t compressed_keys, saved_bytes;   /* compressed strings, and by how much they have shrunk */
-    unsigned scripts, libraries;             /* whose texts are part of the dataset (store/script.h) */
+    unsigned scripts, libraries;             /* those whose texts are part of the dataset (store/script.h) */
 };
 void store_stats(const struct store *store, struct store_stats *stats);
-/* store_stats.mismatches, in constant time. */
+/* Returns store_stats.mismatches, in constant time. */
 uint64_t store_mismatches(const struct store *store);
 void store_stats_reset(struct store *store);
 /* True if a function library with exactly this source text is loaded. */

@@ -4,7 +4,7 @@
 #ifndef LOCKSTEP_STORE_TENANTS_H
 #define LOCKSTEP_STORE_TENANTS_H
 
-/* The feature level that brought the formats for both. */
+/* The feature level that introduced the formats for charging both pools. */
 #define STORE_LEVEL_TENANTS 12u
 
 /* A group has this setting while the cluster has tenants. It is only added once all groups of all shards have

@@ -44,7 +44,7 @@ enum store_tier_fault {
 /* A scratch file that is divided into segments. Several stores may share it. Embedded by its owner. */
 struct store_tier_device {
     uint32_t segment_bytes, n_segments;
-    /* These four are called by the threads of all stores. `allocate` gives a free segment, or false. `run` blocks. */
+    /* These four are called by the threads of all stores. `allocate` fails if no segment is free. `run` blocks. */
     bool (*allocate)(struct store_tier_device *device, uint32_t *segment);
     void (*release)(struct store_tier_device *device, uint32_t segment);
     void (*run)(struct store_tier_device *device, struct store_tier_io *io);
@@ -56,7 +56,7 @@ struct store_tier_device {
 
 /* --- Attaching and limits ----------------------------------------------------------------------------------------- */
 
-/* The first four are amounts of store_spillable_memory. */
+/* The limits of a tier. The first four are amounts of store_spillable_memory. */
 struct store_tier_limits {
     uint64_t keep_bytes;   /* above this much in memory, the least recently used values are spilled */
     uint64_t wait_bytes;   /* above this much in memory, entries wait until more is spilled */
@@ -64,8 +64,8 @@ struct store_tier_limits {
     uint64_t cold_bytes;   /* no more than this is spilled */
     uint64_t buffer_bytes; /* for prefetched values, and for the read-ahead of each walk */
     bool is_space_short;   /* garbage is collected sooner */
-    uint64_t disk_bytes;   /* with segments of this size, only garbage collection takes further ones; 0: no limit */
-    uint64_t fixed_bytes; /* above this much store_fixed_memory, small and oversized values are spilled too; 0: never */
+    uint64_t disk_bytes;   /* above this much in segments, only garbage collection takes more; 0 means no limit */
+    uint64_t fixed_bytes;  /* unless 0, small and oversized values are spilled above this much store_fixed_memory */
 };
 
 struct store_tier_config {
@@ -77,11 +77,11 @@ struct store_tier_config {
     bool spills_all; /* for tests: values of any size are spilled as soon as possible */
 };
 
-/* Call it before the store has keys. A store that replaces another one (store_replace) must have the same device. */
+/* Enables tiering, before the store has keys. A store that replaces another (store_replace) needs the same device. */
 void store_tier_attach(struct store *store, const struct store_tier_config *config);
-/* Call it every 100 ms or so. Allowed at any time. */
+/* Updates the limits, and does periodic work. Call every 100 ms or so. Allowed at any time. */
 void store_tier_tick(struct store *store, const struct store_tier_limits *limits);
-/* Spills and collects garbage for about 0.3 ms. Moves keys, so no work may be paused. True: call it again soon. */
+/* Spills and collects garbage for about 0.3 ms. Moves keys, so no work may be paused. Returns true if more is due. */
 bool store_tier_step(struct store *store);
 
 /* --- Prefetching -------------------------------------------------------------------------------------------------- */
@@ -90,10 +90,10 @@ bool store_tier_step(struct store *store);
  * and no result depends on it. The functions of this section are allowed at any time. */
 
 enum store_tier_turn {
-    STORE_TIER_LATER, /* others go first, so only half of the buffer may be used */
+    STORE_TIER_LATER, /* other requests go first, so only half of the buffer may be used */
     STORE_TIER_NEXT,  /* the next request of its client */
     STORE_TIER_NOW,   /* the next entry, which starts its reads even if the buffer is full */
-    STORE_TIER_DONE   /* it has ended: nothing is read, and values that it has not used leave the buffer */
+    STORE_TIER_DONE   /* the request has ended: nothing is read, and its unused values leave the buffer */
 };
 enum store_tier_state { STORE_TIER_READY, STORE_TIER_READING, STORE_TIER_BUFFER_FULL };
 
@@ -105,21 +105,20 @@ enum store_tier_state store_tier_prefetch(struct store *store, const struct stor
 /* As store_tier_prefetch, for the writes of an entry, which need not be checked. */
 enum store_tier_state store_tier_prefetch_entry(struct store *store, const void *data, size_t len,
                                                 enum store_tier_turn turn);
-/* False: STORE_TIER_DONE would change nothing. */
+/* True if any value is prefetched. If none is, STORE_TIER_DONE would change nothing. */
 bool store_tier_has_prefetched(const struct store *store);
 /* True while no entry should be applied, since too much waits to be spilled. */
 bool store_tier_is_congested(const struct store *store);
-/* Grows whenever the answers of the three functions above may have changed for the better. Never 0. */
+/* Returns a counter, never 0, that grows whenever the results of the three functions above may have improved. */
 uint64_t store_tier_events(const struct store *store);
-/* Sets the function that is asked before store_read waits for the device. True aborts the read, as store_pause does. */
+/* Sets a callback for when store_read is about to wait for the device. If it returns true, the read is aborted. */
 void store_tier_set_abort(struct store *store, bool (*aborts)(void *ctx), void *ctx);
 
 /* --- Statistics, allowed at any time, also without tiering -------------------------------------------------------- */
 
-/* The part of store_memory that all replicas with tiering can move out of memory, without small and oversized values.
- */
+/* Returns the part of store_memory that all replicas with tiering can spill, without small and oversized values. */
 uint64_t store_spillable_memory(const struct store *store);
-/* The three parts of store_memory: what is out of memory, the store_spillable_memory that is not, and the rest. */
+/* These return the three parts of store_memory: what is spilled, what is spillable but in memory, and the rest. */
 uint64_t store_cold_memory(const struct store *store);
 uint64_t store_warm_memory(const struct store *store);
 uint64_t store_fixed_memory(const struct store *store);

@@ -17,9 +17,9 @@
 enum { SPELLING_UUID = 0, SPELLING_BARE = 2, SPELLING_ULID = 4, SPELLING_UPPER = 1, SPELLINGS = 6 };
 
 struct timed_id {
-    uint64_t high, low; /* its 128 bits */
+    uint64_t high, low; /* the id's 128 bits */
     unsigned spelling;
-    bool is_mixed; /* it has letters in both cases; `spelling` says lower case */
+    bool is_mixed; /* the text has letters in both cases; `spelling` then says lower case */
 };
 
 static inline uint64_t timed_id_ms(const struct timed_id *id)

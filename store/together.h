@@ -13,7 +13,7 @@
 #define TOGETHER_NEEDS_LEVEL "ERR --together needs feature level 9: upgrade all nodes, then run lockstep upgrade"
 #define TOGETHER_MAX 16u
 #define TOGETHER_PREFIX_MAX 63u
-#define TOGETHER_TEXT_BYTES ((size_t)TOGETHER_MAX * (TOGETHER_PREFIX_MAX + 1)) /* with the NUL */
+#define TOGETHER_TEXT_BYTES ((size_t)TOGETHER_MAX * (TOGETHER_PREFIX_MAX + 1)) /* includes the NUL */
 
 struct store;
 
@@ -23,27 +23,27 @@ struct together_prefix {
     char text[TOGETHER_PREFIX_MAX + 1];
 };
 
-/* Zeros are the empty list. No prefix begins with another. */
+/* A zeroed list is empty. No prefix begins with another. */
 struct together {
     unsigned n;
     struct together_prefix prefixes[TOGETHER_MAX];
 };
 
-/* Returns NULL, or why the prefix is refused and what to do. Adding one that is there changes nothing. */
+/* Adds a prefix, unless the list has it already. Returns NULL, or why the prefix is refused and what to do. */
 const char *together_add(struct together *list, struct iovec prefix);
-/* Add the prefixes of a comma-separated text. Returns as together_add does. */
+/* Adds the prefixes of a comma-separated text. Returns as together_add does. */
 const char *together_parse(struct together *list, struct iovec text);
-/* Returns the length. */
+/* Formats the list as text, and returns its length. */
 size_t together_format(const struct together *list, char text[TOGETHER_TEXT_BYTES]);
 bool together_equal(const struct together *a, const struct together *b);
-/* 0 for the empty list. */
+/* Returns a digest of the list, or 0 if it is empty. */
 uint64_t together_digest(const struct together *list);
 
-/* The prefix that decides the key's slot. NULL: none does. */
+/* Returns the prefix that decides the key's slot, or NULL if none does. */
 const struct together_prefix *together_find(const struct together *list, struct iovec key);
 unsigned together_slot(const struct together *list, struct iovec key);
 
-/* The store's list; empty if it has no slot table. Borrowed until the next entry is applied. */
+/* Returns the store's list, which is empty if it has no slot table. Borrowed until the next entry is applied. */
 const struct together *store_together(const struct store *store);
 
 #endif

@@ -13,11 +13,11 @@
 
 struct store_transcript_part {
     /* public, read only */
-    struct iovec frame; /* empty: the shard is no participant */
+    struct iovec frame; /* the shard's frame; empty if the shard is not a participant */
     /* private */
     struct iovec reply;
-    size_t matched;            /* the bytes of `frame` that the pass has repeated, or passed by */
-    struct reply_reader found; /* the replies to the operations after those */
+    size_t matched;            /* the bytes of `frame` that the pass has repeated or skipped */
+    struct reply_reader found; /* the replies to the operations after the matched ones */
     size_t n_found;
     bool differs; /* the pass has made another frame */
 };
@@ -34,23 +34,23 @@ struct store_transcript {
 
 /* Frees the frames and replies. */
 void store_transcript_clear(struct store_transcript *transcript);
-/* Copies a participant's reply to its frame, which need not be valid. False: out of memory. */
+/* Copies a participant's reply to its frame, which need not be valid. Returns false if memory is exhausted. */
 bool store_transcript_add_reply(struct store_transcript *transcript, unsigned shard, struct iovec reply);
 
 enum store_transcript_result {
     STORE_TRANSCRIPT_AGREES, /* the effects and `replies` are complete */
     STORE_TRANSCRIPT_FAILS,  /* see store_speculation_failure. The transcript is cleared */
-    STORE_TRANSCRIPT_DIFFERS /* send the new frames, and run another pass. A failure of this one counts for nothing */
+    STORE_TRANSCRIPT_DIFFERS /* send the new frames, and run another pass; ignore a failure of this pass */
 };
 /* Call in place of store_speculation_finish, also after a request has failed. */
 enum store_transcript_result store_speculation_conclude(struct store_scripts *scripts, struct reply_record *replies);
 
 enum store_shots {
-    STORE_SHOTS_ONE,     /* the replies that its operations depend on can usually be guessed */
-    STORE_SHOTS_SEVERAL, /* it needs values of one shard in another, such as RENAME */
-    STORE_SHOTS_UNKNOWN  /* it has a script, or uses keys that it does not name. It must not run in passes */
+    STORE_SHOTS_ONE,     /* the replies that the request's operations depend on can usually be guessed */
+    STORE_SHOTS_SEVERAL, /* the request needs values of one shard in another, as RENAME does */
+    STORE_SHOTS_UNKNOWN  /* the request has a script, or uses keys that it does not name; it must not run in passes */
 };
-/* How many exchanges of frames a request needs. */
+/* Returns how many exchanges of frames a request needs. */
 enum store_shots store_request_shots(const struct store_request *request);
 
 #endif

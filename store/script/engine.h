@@ -29,13 +29,13 @@ struct script_run;
 /* --- eval --------------------------------------------------------------------------------------------------------- */
 
 void eval_reply_error(struct reply_record *reply, const char *text);
-/* Parses numkeys and the following arguments into `run`. False: an error has been replied. */
+/* Parses numkeys and the following arguments into `run`. On failure, replies with an error and returns false. */
 bool eval_read_keys(const struct iovec *argv, unsigned argc, struct script_run *run);
 /* True if this text will fit into the script cache when the entry is applied. The overlay can't show that. */
 bool eval_text_fits(const struct store_scripts *s, struct iovec name, struct iovec text);
 /* True if the script's shebang flags allow this command to run it. Otherwise an error has been replied. */
 bool eval_may_run(struct store_scripts *s, const struct script_run *run);
-/* Execute a command with the flag COMMAND_SCRIPT. */
+/* Executes a command that has the flag COMMAND_SCRIPT. */
 void eval_command(struct store_scripts *s, const struct store_command *command, const struct store_queued *words,
                   struct reply_record *reply);
 
@@ -51,28 +51,28 @@ enum {
     SCRIPT_NO_HEADER = 1u << 5 /* the script has no shebang line: the older rules apply */
 };
 struct script_header {
-    struct iovec body; /* from the end of the shebang line on, so that errors name the right lines */
+    struct iovec body; /* the text from the end of the shebang line on, so that errors name the right lines */
     unsigned flags;
 };
-extern const char *const shebang_flag_names[SCRIPT_FLAGS]; /* by bit */
-/* The bit of the flag with this name, or 0 if there is none. */
+extern const char *const shebang_flag_names[SCRIPT_FLAGS]; /* indexed by the number of the flag's bit */
+/* Returns the bit of the flag with this name, or 0 if there is none. */
 unsigned shebang_flag(const char *name);
-/* Parses the name from "#!lua name=x", the first line of a library. False: an error has been replied. */
+/* Parses the name in a library's first line, "#!lua name=x". On failure, replies with an error and returns false. */
 bool shebang_read_library(struct iovec text, struct iovec *name, struct store_reply *reply);
-/* Parses a script's shebang line, if it has one. False: an error has been replied. */
+/* Parses a script's shebang line, if it has one. On failure, replies with an error and returns false. */
 bool shebang_read(struct iovec text, struct script_header *header, struct store_reply *reply);
 
 /* --- interpreter -------------------------------------------------------------------------------------------------- */
 
 struct script_run {
-    const char *sha; /* SCRIPT_SHA_BYTES */
+    const char *sha; /* the script's SHA-1, of SCRIPT_SHA_BYTES digits */
     struct iovec text;
     struct script_header header;
     const struct iovec *keys, *args;
     unsigned n_keys, n_args;
     struct reply_record *reply;
 };
-/* Run a script and give its reply. */
+/* Runs a script, and records its reply. */
 void interpreter_run(struct store_scripts *s, const struct script_run *run);
 /* True if the script compiles. Otherwise the error has been replied. */
 bool interpreter_compiles(struct store_scripts *s, const struct script_run *run);
@@ -81,20 +81,20 @@ void interpreter_close(struct store_scripts *s);
 void interpreter_tidy(struct store_scripts *s);
 /* Calls `main` in Lua's protected mode. Any error, also one of the interpreter itself, becomes the reply. */
 void interpreter_call(struct store_scripts *s, lua_CFunction main, void *ctx, struct reply_record *reply);
-/* Push a table of strings. */
+/* Pushes a table of strings. */
 void interpreter_push_strings(lua_State *lua, const struct iovec *strings, unsigned n);
 /* The message handler for lua_pcall: turns any error into a table with the fields `err`, `source` and `line`. */
 int interpreter_explain_error(lua_State *lua);
-/* Replies with the error that interpreter_explain_error has left on the stack. `name`: of the script or function. */
+/* Replies with the error that interpreter_explain_error has left on the stack, for the script or function `name`. */
 void interpreter_reply_error(lua_State *lua, struct iovec name, struct store_reply *reply);
 /* Replies with the value on top of the stack. */
 void interpreter_reply_result(lua_State *lua, struct reply_record *reply);
-/* Ask the host whether to go on. If not, `ended` is set. */
+/* Asks the host whether the script may continue, and sets store_scripts.ended if not. */
 void interpreter_poll_host(struct store_scripts *s);
 /* Records that `lua`, the main state or a coroutine, runs from now on. */
 void interpreter_enter(struct store_scripts *s, lua_State *lua);
-/* Long work inside a C function of a library: asks the host about every 0.1 ms, and raises an error if the script must
- * end. */
+/* Call during long work in a library's C function. Polls the host about every 0.1 ms, and raises an error if the script
+ * must end. */
 void interpreter_poll(lua_State *lua);
 /* Calls interpreter_poll on every 4096th call, for loops with cheap iterations. */
 static inline void interpreter_count(lua_State *lua, unsigned *steps)
@@ -107,23 +107,23 @@ struct store_scripts *interpreter_engine(lua_State *lua);
 
 /* --- functions ---------------------------------------------------------------------------------------------------- */
 
-/* FCALL, FCALL_RO and FUNCTION. */
+/* Executes FCALL, FCALL_RO or FUNCTION. */
 void functions_command(struct store_scripts *s, const struct store_queued *words, struct reply_record *reply);
-/* redis.register_function */
+/* Implements redis.register_function. */
 int functions_register(lua_State *lua);
 
 /* --- libraries: the functions that are loaded --------------------------------------------------------------------- */
 
-/* The texts of all libraries, as the running request sees them. */
+/* Returns the texts of all libraries, as the running request sees them. */
 const struct script_texts *libraries_texts(const struct store_scripts *s);
-/* Loads the libraries that have changed since the last call. False: an error has been replied. */
+/* Loads the libraries that have changed since the last call. On failure, replies with an error and returns false. */
 bool libraries_load(struct store_scripts *s, struct reply_record *reply);
 
 /* --- sandbox ------------------------------------------------------------------------------------------------------ */
 
 /* Opens the Lua libraries, and makes them read-only. May raise Lua errors. */
 void sandbox_open(lua_State *lua);
-/* Positions in Lua's registry of what every call needs, so that it neither hashes nor allocates for them. */
+/* The values that every call needs have fixed positions in Lua's registry, to avoid hashing and allocation. */
 enum {
     REGISTRY_GLOBALS = 1, /* the real globals, which scripts see through a read-only proxy */
     REGISTRY_COMPILED,    /* functions by the SHA-1 of their scripts */
@@ -138,7 +138,7 @@ int sandbox_call_original(lua_State *lua);
 /* Which globals the code of a library sees. */
 enum sandbox_view {
     SANDBOX_RUNNING,
-    SANDBOX_LOADING,        /* nothing but what registers functions */
+    SANDBOX_LOADING,        /* only the globals that are needed to register functions */
     SANDBOX_LOADING_LEVEL7, /* as SANDBOX_LOADING, on nodes that know no feature level above 7 */
     SANDBOX_VIEWS
 };
@@ -151,19 +151,19 @@ void sandbox_push_functions(lua_State *lua, enum sandbox_view view);
 void api_open(lua_State *lua);
 /* As api_open, with the table that a library sees while it is being loaded. */
 void api_open_loading(lua_State *lua, enum sandbox_view view);
-/* Push a table with the field `err`. "-CODE text" gets its code from there, all others ERR. */
+/* Pushes a table with the field `err`. A text of the form "-CODE text" keeps its code; any other gets the code ERR. */
 void api_push_error(lua_State *lua, const char *text);
 
 /* --- convert ------------------------------------------------------------------------------------------------------ */
 
-/* Push the reply as the script gets it. */
+/* Pushes a command's reply as the Lua value that the script receives. */
 void convert_to_lua(lua_State *lua, const struct reply_record *record, int proto);
-/* Replies with the value on top of the stack. False: it is nested too deeply, and the reply is incomplete. */
+/* Replies with the value on top of the stack. Returns false, with an incomplete reply, if it is nested too deeply. */
 bool convert_from_lua(lua_State *lua, struct store_reply *reply);
 
 /* --- string_hash -------------------------------------------------------------------------------------------------- */
 
-/* Asserts that the Lua library is laid out as string_hash.c expects, and calls it. Raises errors. */
+/* Asserts that Lua has the layout that string_hash.c expects, and uses that file's hash. May raise Lua errors. */
 void string_hash_check(lua_State *lua);
 
 #endif

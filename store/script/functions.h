@@ -9,22 +9,22 @@
     "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"
 
 bool libraries_name_is_valid(struct iovec name);
-/* Loads a library without adding it, and pushes the array of its functions. False: an error has been replied. */
+/* Loads a library without adding it, and pushes the array of its functions. Returns false after an error reply. */
 bool libraries_push_new(lua_State *lua, struct iovec code, enum sandbox_view view, struct store_reply *reply);
-/* Pushes the table of a function: name, callback, flags, description, library. False: there is none, and nil is pushed.
- * Call libraries_load first. */
+/* Pushes the table of a function (name, callback, flags, description, library). If there is no such function, pushes
+ * nil and returns false. Call libraries_load first. */
 bool libraries_push_function(lua_State *lua, struct iovec name);
-/* Push the array of a library's functions. */
+/* Pushes the array of a library's functions. Returns false if there is no such library. */
 bool libraries_push_library(lua_State *lua, struct iovec name);
 
 struct library_options {
     bool replaces;   /* an existing library of the same name may be replaced */
-    bool is_restore; /* for FUNCTION RESTORE, where Redis has another error text */
+    bool is_restore; /* the command is FUNCTION RESTORE, for which Redis has another error text */
 };
-/* Adds a library, and replies with its name. False: an error has been replied. */
+/* Adds a library, and replies with its name. On failure, replies with an error and returns false. */
 bool functions_add(struct store_scripts *s, struct iovec code, const struct library_options *options,
                    struct reply_record *reply);
-/* The flags of a function. 0: it has none, or there is no such function. */
+/* Returns the flags of a function, or 0 if it has none or does not exist. */
 unsigned functions_flags(struct store_scripts *s, struct iovec name, struct reply_record *errors);
 /* Replies with the error for a wrong number of arguments to the subcommand `word`. */
 void functions_reply_arity(struct iovec word, struct reply_record *reply);

@@ -8,7 +8,7 @@
 #include <stddef.h>
 
 #define PATTERN_CAPTURES_MAX 32
-/* The most backtracking points that a match may have at one time. More are an error. */
+/* The most backtracking points that a match may have at one time. A match that needs more fails with an error. */
 #define PATTERN_CHOICES_MAX 200000u
 #define PATTERN_CHOICES_INLINE 64u
 
@@ -16,14 +16,14 @@ enum { PATTERN_CAPTURE_OPEN = -1, PATTERN_CAPTURE_POSITION = -2 };
 
 struct pattern_capture {
     const char *begin;
-    ptrdiff_t len; /* or PATTERN_CAPTURE_OPEN or PATTERN_CAPTURE_POSITION */
+    ptrdiff_t len; /* the length, or PATTERN_CAPTURE_OPEN or PATTERN_CAPTURE_POSITION */
 };
 
 /* A backtracking point: where matching resumes after a mismatch. */
 struct pattern_choice {
     enum { CHOICE_LESS, CHOICE_MORE, CHOICE_OTHER, CHOICE_REOPEN, CHOICE_DROP } kind;
-    int capture;         /* to reopen */
-    const char *at;      /* in the text */
+    int capture;         /* the capture to reopen */
+    const char *at;      /* the position in the text */
     const char *least;   /* a repetition gives back characters down to here */
     const char *item;    /* the character class of a repetition that may take one more character */
     const char *pattern; /* where in the pattern matching resumes */
@@ -45,8 +45,8 @@ struct pattern_match {
     struct pattern_choice inline_choices[PATTERN_CHOICES_INLINE];
 };
 
-/* Borrows text and pattern, which ends at its first byte 0, as for Lua. Leaves one value on the stack of Lua, which
- * must stay there while the match is used. */
+/* Prepares a match, which borrows `text` and `pattern`. As in Lua, the pattern ends at its first zero byte. Leaves one
+ * value on Lua's stack, which must stay there while the match is used. */
 void pattern_begin(struct pattern_match *match, lua_State *lua, const char *text, size_t len, const char *pattern);
 /* Matches the pattern starting at `at`. Returns the end of the match, or NULL. May raise Lua errors. */
 const char *pattern_match(struct pattern_match *match, const char *at, const char *pattern);

@@ -25,14 +25,14 @@
 #define SCRIPT_EVALUATED_MAX 500u
 /* SCRIPT LOAD is refused above this size, which counts names, texts and 64 bytes of overhead for each. */
 #define SCRIPT_TEXTS_BYTES_MAX ((size_t)16 * 1024 * 1024)
-/* Above that size there is a reserve for those who have not filled the cache: see script_texts_allow. */
+/* Above SCRIPT_TEXTS_BYTES_MAX there is a reserve for owners who have not filled the cache (script_texts_allow). */
 #define SCRIPT_TEXTS_BYTES_LIMIT (SCRIPT_TEXTS_BYTES_MAX + (size_t)4 * 1024 * 1024)
 #define SCRIPT_TEXTS_FULL "ERR the scripts of the cluster take too much room: SCRIPT FLUSH forgets them"
-#define SCRIPT_OWNER_BYTES 8u /* of an owner in the log, in snapshots and in moves */
+#define SCRIPT_OWNER_BYTES 8u /* the size of an owner's id in the log, in snapshots and in moves */
 #define SCRIPT_SHA_BYTES 40u  /* hexadecimal, lower case */
 #define SCRIPT_LIBRARY_NAME_MAX 256u
 #define SCRIPT_INDEX_NAME_MAX 256u
-#define SCRIPT_INDEX_MARK '@' /* before the name of an index */
+#define SCRIPT_INDEX_MARK '@' /* precedes the name of an index */
 
 enum script_origin {
     SCRIPT_EVALUATED = 1, /* by EVAL */
@@ -52,14 +52,14 @@ struct script_row;
 struct script_text {
     struct iovec name, text;
     enum script_origin origin;
-    uint64_t revision; /* of the change that added or renewed the text */
-    uint64_t owner;    /* the id of the tenant that has loaded the script first; 0: it is charged to nobody */
+    uint64_t revision; /* the revision at which the text was added or renewed */
+    uint64_t owner;    /* the id of the tenant that loaded the script first, or 0 if it is charged to nobody */
 };
 
 struct script_texts {
     /* public, read only */
     unsigned n, n_evaluated, n_libraries, n_indexes;
-    size_t bytes;             /* as SCRIPT_TEXTS_BYTES_MAX counts them */
+    size_t bytes;             /* the total size, counted as for SCRIPT_TEXTS_BYTES_MAX */
     uint64_t digests;         /* sum of the digests of all texts; 0 without any */
     uint64_t library_digests; /* sum of the digests of libraries only */
     uint64_t flushed_ms;      /* see store_scripts_flushed_ms; not replicated */
@@ -76,27 +76,27 @@ bool script_texts_find(const struct script_texts *texts, struct iovec name, stru
 bool script_texts_at(const struct script_texts *texts, unsigned i, struct script_text *text);
 /* True for a text of EVAL that is halfway to eviction, by the number or the bytes of newer texts. */
 bool script_texts_is_aging(const struct script_texts *texts, const struct script_text *text);
-/* True if the texts that can't be evicted may take `all` bytes, of which `own` have the owner of a new one. In the
- * reserve an owner may have as much as stays free, so it is never used up. Without tenants, `own` equals `all`. */
+/* True if the unevictable texts may take `all` bytes, of which `own` belong to the new text's owner (without tenants,
+ * all do). An owner may take only as much of the reserve as stays free, so the reserve is never used up. */
 static inline bool script_texts_allow(size_t all, size_t own)
 {
     return all <= SCRIPT_TEXTS_BYTES_MAX || all + own <= SCRIPT_TEXTS_BYTES_LIMIT;
 }
-/* What a text adds to texts.bytes. */
+/* Returns the bytes that a text adds to script_texts.bytes. */
 size_t script_text_bytes(const struct script_text *text);
-/* Add a text, or replace the one of the same name. The oldest text of EVAL goes if there are too many. Aborts when
+/* Adds a text, or replaces the one of the same name. Evicts the oldest text of EVAL if there are too many. Aborts when
  * memory is exhausted: a replica that skips an operation has diverged. */
 void script_texts_put(struct script_texts *texts, const struct script_text *text);
-/* Removes the text of the same name, then evicts those of EVAL, oldest first, until `text` fits. False: that would not
- * be enough, and nothing is removed. A text that a leader has admitted already may use all of the reserve. */
+/* Removes the text of the same name, then evicts those of EVAL, oldest first, until `text` fits. If it can't fit,
+ * removes nothing and returns false. A text that a leader has already admitted may use the whole reserve. */
 bool script_texts_evict_for(struct script_texts *texts, const struct script_text *text, bool is_admitted);
 void script_texts_remove(struct script_texts *texts, struct iovec name);
-/* Remove all scripts, or all libraries. */
+/* Removes all libraries if `libraries` is set, and otherwise all scripts. */
 void script_texts_flush(struct script_texts *texts, bool libraries);
 /* True if the text's name and origin are well-formed. */
 bool script_text_is_valid(const struct script_text *text);
 
-/* The name of a script. `sha` is not terminated. */
+/* Computes a script's SHA-1, which is its name. `sha` is not NUL-terminated. */
 void script_sha(struct iovec text, char sha[SCRIPT_SHA_BYTES]);
 
 #endif

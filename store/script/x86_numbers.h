@@ -18,7 +18,7 @@ static inline int64_t x86_to_int64(double number)
     return number > -0x1p63 && number < 0x1p63 ? (int64_t)number : INT64_MIN;
 }
 
-/* As gcc compiles the conversion. A negative number wraps around. */
+/* Converts as the code that gcc generates for x86-64 does: a negative number wraps around. */
 static inline uint64_t x86_to_uint64(double number)
 {
     if (number >= 0x1p63) {
@@ -27,7 +27,7 @@ static inline uint64_t x86_to_uint64(double number)
     return (uint64_t)x86_to_int64(number);
 }
 
-/* Returns the result of an operation on `a` and `b`. If it is a new NaN, as that of 0/0, it is negative. */
+/* Returns the `result` of an operation on `a` and `b`. A NaN that the operation creates, as 0/0 does, is negative. */
 static inline double x86_result(double result, double a, double b)
 {
 #ifdef __x86_64__

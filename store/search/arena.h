@@ -6,17 +6,17 @@
 #include <stddef.h>
 #include <sys/uio.h>
 
-/* All zero: empty. */
+/* A zeroed arena is empty. */
 struct arena {
     struct arena_block *newest;
     size_t left;
 };
 
-/* Zeroed, and aligned to 8 bytes. */
+/* Returns zeroed memory that is aligned to 8 bytes. */
 void *arena_alloc(struct arena *arena, size_t bytes);
 /* As arena_alloc, but returns NULL if memory is exhausted. */
 void *arena_try_alloc(struct arena *arena, size_t bytes);
-/* The copy is followed by a zero byte. */
+/* Copies bytes into the arena, and appends a zero byte. */
 struct iovec arena_copy(struct arena *arena, struct iovec bytes);
 void arena_fini(struct arena *arena);
 

@@ -9,7 +9,7 @@
 enum component_type { COMPONENT_FLOAT32, COMPONENT_FLOAT64, COMPONENT_FLOAT16, COMPONENT_BFLOAT16 };
 extern const char *const component_type_names[]; /* ends with NULL */
 
-/* Converts `n` little-endian components. False: `blob` has another size. */
+/* Converts `n` little-endian components. Returns false if `blob` has the wrong size. */
 bool components_read(enum component_type type, struct iovec blob, float *to, unsigned n);
 /* Rounds numbers that came as text to the type's precision, so that they equal the same vector given as a blob. */
 void components_round(enum component_type type, float *vector, unsigned n);

@@ -28,7 +28,7 @@ enum search_flag {
     SEARCH_INDEXEMPTY = 1u << 6,
     SEARCH_INDEXMISSING = 1u << 7
 };
-/* Keywords by value, or by bit. Each list ends with NULL. */
+/* The keywords, indexed by value, or for flags by bit. Each list ends with NULL. */
 extern const char *const search_type_names[], *const search_metric_names[], *const search_flag_names[];
 
 /* The location of a field's value within a key. */
@@ -39,11 +39,11 @@ struct search_location {
 
 struct search_field {
     struct search_location location;
-    struct iovec name; /* in queries */
+    struct iovec name; /* the name by which queries refer to the field */
     unsigned number;   /* its position in the schema */
     enum search_type type;
     unsigned flags;
-    struct iovec separator; /* of tags: one byte, or none */
+    struct iovec separator; /* the byte that separates tags; may be empty */
     double weight;
     unsigned dimensions;
     enum component_type component;
@@ -57,7 +57,7 @@ struct search_definition {
     enum keyspace_type type;
     const char *language;
     double score;
-    const struct iovec *stop_words; /* NULL: the default ones */
+    const struct iovec *stop_words; /* the stop words, or NULL for the default ones */
     unsigned n_stop_words;
     struct search_field fields[SEARCH_FIELDS_MAX];
     unsigned n_fields;
@@ -65,9 +65,9 @@ struct search_definition {
     struct buffer aliases; /* memory of `about.aliases`, the only part of a definition that changes */
 };
 
-/* Writes the stored form of `argv` and `aliases` to an empty buffer. False: it is too long. */
+/* Writes the stored form of `argv` and `aliases` to an empty buffer. Returns false if it is too long. */
 bool search_definition_encode(struct buffer *to, const struct store_index *index);
-/* Copies the stored form, which may be any bytes. False: see `error`. Call search_definition_fini in both cases. */
+/* Copies and parses untrusted bytes. On failure, sets `error` and returns false. Always call search_definition_fini. */
 bool search_definition_init(struct search_definition *definition, struct iovec stored, struct search_error *error);
 void search_definition_fini(struct search_definition *definition);
 /* True if the stored form is valid at this feature level. */

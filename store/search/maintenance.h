@@ -4,8 +4,8 @@
 
 #include "store/search/catalog.h"
 
-/* Every 100 ms or so, and not while work is paused: frees what is unused, and keeps the graphs growing. The store has
- * indexes. */
+/* Frees unused memory, and keeps the graphs growing. Call every 100 ms or so if the store has indexes, but not while
+ * work is paused. */
 void search_maintenance(struct store *store);
 
 #endif

@@ -9,15 +9,15 @@
 struct search_measure {
     /* public, read only */
     int64_t dictionary_bytes; /* what the changes add to the dictionaries */
-    uint64_t work;            /* of the last call, in the units of keyspace_should_continue */
+    uint64_t work;            /* the work of the last call, in the units of keyspace_should_continue */
     /* private */
     struct measured_row *rows; /* a hash table */
     uint32_t n_rows, capacity;
-    bool is_full;  /* there was no memory for a larger one */
+    bool is_full;  /* there was no memory for a larger table */
     uint16_t pass; /* counts the calls */
 };
 
-/* What search_key_bytes will be if the key of this name in database 0 becomes `key`; NULL: it is removed. */
+/* Returns what search_key_bytes will be once `name` in database 0 holds `key`, or is removed if `key` is NULL. */
 uint64_t search_measure_key(struct search_measure *measure, struct store *store, struct iovec name,
                             const struct key *key, uint64_t time_ms);
 void search_measure_clear(struct search_measure *measure);

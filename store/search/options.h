@@ -8,12 +8,12 @@
 /* Arguments for "%.*s": the first 64 bytes of a client's argument. */
 #define SEARCH_QUOTED(word) (int)((word).iov_len < 64 ? (word).iov_len : 64), (const char *)(word).iov_base
 
-/* An error reply. All zero: none. */
+/* The text of an error reply. A zeroed struct means no error. */
 struct search_error {
     char text[256];
 };
 
-/* Does nothing if there is an error already. */
+/* Sets the error, unless one is set already. */
 void search_fail(struct search_error *error, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 static inline bool search_ok(const struct search_error *error)
@@ -21,7 +21,7 @@ static inline bool search_ok(const struct search_error *error)
     return error->text[0] == '\0';
 }
 
-/* Borrows the arguments. `at` is never the first argument of the command. */
+/* A reader that borrows the arguments. `at` never points to the command's first argument. */
 struct search_options {
     const struct iovec *at, *end;
     struct search_error *error;
@@ -38,7 +38,7 @@ struct iovec search_option_arg(struct search_options *options);
 unsigned search_option_number(struct search_options *options, unsigned min, unsigned max);
 /* Parses the next argument as a real number from 0 to `max`. */
 double search_option_real(struct search_options *options, double max);
-/* The position of the next argument among `choices`, which end with NULL. */
+/* Takes the next argument, and returns its position among `choices`, which end with NULL. */
 unsigned search_option_choice(struct search_options *options, const char *const *choices);
 /* Takes a count and that many arguments, and returns a reader for them. */
 struct search_options search_option_list(struct search_options *options, unsigned max);

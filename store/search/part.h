@@ -12,14 +12,14 @@ enum part_flags { PART_DOCUMENTS = 1, PART_SCORES = 2, PART_DESCENDING = 4, PART
  * if that is missing; and an array of names and values. */
 #define PART_ROW_ITEMS 6u
 
-/* Runs a query, and records its partial result. `is_alone`: no other group takes part, so rows before the offset need
- * no fields. False: see the query's error. */
+/* Runs a query, and records its partial result. With `is_alone`, no other group takes part, so rows before the offset
+ * need no fields. On failure, sets the query's error and returns false. */
 bool part_of_query(struct query *query, bool is_alone, struct reply_record *to);
-/* Gives the partial result of FT.INFO. May pause. */
+/* Writes the partial result of FT.INFO. May pause. */
 void part_of_info(struct store *store, const struct search_index *index, struct store_reply *to);
 
-/* Reads bytes that may be malformed, or have another shape than expected. Then `error` is set, and all further values
- * are empty. */
+/* A reader of a partial result. If the bytes are malformed or have an unexpected shape, `error` is set, and all further
+ * values are empty. */
 struct part_reader {
     struct reply_reader reader;
     struct iovec error; /* the reply itself, if that is an error */
@@ -34,7 +34,7 @@ struct reply_element part_take(struct part_reader *part, enum reply_kind kind, e
 void part_take_array(struct part_reader *part, size_t n);
 uint64_t part_take_number(struct part_reader *part);
 struct iovec part_take_text(struct part_reader *part);
-/* Keeps the first error. */
+/* Sets the reader's error, unless one is set already. */
 void part_fail(struct part_reader *part, const char *error);
 /* Copies the reader's error, if any, to `error`. Returns true if `error` is still empty. */
 bool part_check(const struct part_reader *part, struct search_error *error);
@@ -43,7 +43,7 @@ bool part_check(const struct part_reader *part, struct search_error *error);
 #define PART_BYTES_MAX ((size_t)256 * 1024 * 1024)
 #define PART_TOO_LARGE "ERR the result exceeds 256 MiB"
 void part_record_init(struct reply_record *record);
-/* Sets the error if the record is incomplete, and makes the error fit for a reply. True: there is no error. */
+/* Sets the error if the record is incomplete, and removes line breaks from it. Returns true if there is no error. */
 bool part_record_check(const struct reply_record *record, struct search_error *error);
 
 static inline void part_put_text(struct store_reply *to, struct iovec text)

@@ -5,7 +5,7 @@
 #include "store/reply.h"
 
 struct pausing_reply {
-    struct store_reply reply; /* first: &pausing.reply is the sink */
+    struct store_reply reply; /* the sink; must be the first member */
     /* private */
     struct store_reply *to;
     bool (*spend)(void *ctx, uint64_t ns);

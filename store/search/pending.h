@@ -1,6 +1,6 @@
 /* Inside store/: queries that run ahead of their commands, in slices between log entries (docs/internals/SEARCH.md,
- * section Long queries). FT.SEARCH takes the result over, and checks only the documents that have changed since. So
- * it replies what it would have found alone at that moment. FT.AGGREGATE takes a whole reply, of a view. */
+ * section Long queries). FT.SEARCH takes the result over and rechecks only the documents that have changed since, so
+ * its reply is as if it had run at that moment. FT.AGGREGATE takes a whole reply, computed from a view. */
 #ifndef LOCKSTEP_STORE_SEARCH_PENDING_H
 #define LOCKSTEP_STORE_SEARCH_PENDING_H
 
@@ -16,7 +16,7 @@ enum pending_kind {
 };
 
 struct pending_call {
-    struct search_index *index; /* ready and current */
+    struct search_index *index; /* must be ready and up to date */
     enum pending_kind kind;
     const struct iovec *argv;
     unsigned argc;
@@ -27,12 +27,12 @@ struct pending_call {
 enum store_readiness pending_prepare(struct store *store, const struct pending_call *call);
 /* Runs one slice of one pending query. */
 enum store_backfill pending_step(struct store *store);
-/* Every 100 ms or so, and not while work is paused: drops queries that nobody asks for. */
+/* Drops the queries that nobody asks for. Call every 100 ms or so, but not while work is paused. */
 void pending_tick(struct search_catalog *catalog);
 /* Drops the pending queries of an index. Call before the index is freed. */
 void pending_drop_all(struct search_catalog *catalog, const struct search_index *index);
 
-/* Lends the prepared query, which may have failed. NULL: there is none. */
+/* Lends the prepared query, which may have failed. Returns NULL if there is none. */
 struct query *pending_take(struct store *store, const struct pending_call *call);
 void pending_give_back(struct query *query);
 

@@ -14,7 +14,7 @@ struct search_source {
     const struct key *key;
     bool is_json;
     uint64_t due_ms;           /* when time alone may change what was read */
-    struct json_document json; /* check its status after reading, also for a hash */
+    struct json_document json; /* the caller checks its status after reading, also for a hash */
     struct value hash;
     /* The value that search_source_next has found */
     enum json_kind kind; /* JSON_STRING in a hash */
@@ -29,21 +29,21 @@ struct search_source {
     struct json_buffer scratch;
 };
 
-/* Borrows the key. False: at this time, the key or all its fields have expired. */
+/* Opens the source on a key, which it borrows. Returns false if the key or all its fields have expired at `time_ms`. */
 bool search_source_open(struct search_source *source, const struct key *key, uint64_t time_ms);
-/* Right after opening: long reads pause, and may do as much work as a JSON command. */
+/* Lets long reads pause, and do as much work as a JSON command. Call right after search_source_open. */
 void search_source_allow_pauses(struct search_source *source, struct store *store);
 void search_source_fini(struct search_source *source);
 /* What the paths have cost since the source was opened, in the units of keyspace_should_continue. */
 uint64_t search_source_work(const struct search_source *source);
 
-/* Begins to read the values at a location. `flattens`: an array stands for its items, and nulls are left out. False:
- * nothing is there. */
+/* Begins to read the values at a location, and returns false if there are none. With `flattens`, an array stands for
+ * its items, and nulls are left out. */
 bool search_source_select(struct search_source *source, const struct search_location *location, bool flattens);
 bool search_source_next(struct search_source *source);
-/* The current value as a number. False: it is none. */
+/* Reads the current value as a number. Returns false if it is not a number. */
 bool search_source_number(const struct search_source *source, double *number);
-/* Replaces `to` with bytes that sort as the field's first value does. False: it has none. */
+/* Replaces `to` with bytes that sort as the field's first value does. Returns false if the field has no value. */
 bool search_source_sort_key(struct search_source *source, const struct search_field *field, struct buffer *to);
 
 #endif

@@ -10,7 +10,7 @@
 
 enum term_kind {
     TERM_VALUE, /* a tag, a word, a number, or a latitude and a longitude */
-    TERM_STEM,  /* of a word, if the two differ. An empty one marks a missing field */
+    TERM_STEM,  /* a word's stem, if it differs from the word. An empty stem marks a missing field */
     TERM_SORT,  /* the sort key of a SORTABLE field */
     TERM_KINDS
 };
@@ -46,7 +46,7 @@ static inline struct iovec term_value(struct iovec term)
     return term_span((const uint8_t *)term.iov_base + 1, term.iov_len - 1);
 }
 
-/* As memcmp, for any byte strings. */
+/* Compares any two byte strings, and returns as memcmp does. */
 static inline int term_compare(struct iovec a, struct iovec b)
 {
     const size_t len = a.iov_len < b.iov_len ? a.iov_len : b.iov_len;
@@ -66,7 +66,7 @@ static inline struct iovec term_successor(struct iovec prefix)
     return prefix;
 }
 
-/* An integer that sorts as the number does. Both zeros give the same one. */
+/* Returns an integer that sorts as the number does. 0 and -0 have the same rank. */
 static inline uint64_t term_rank(double number)
 {
     uint64_t bits;
@@ -83,7 +83,7 @@ static inline double term_unrank(uint64_t rank)
     return number;
 }
 
-/* Big-endian. */
+/* Stores a rank in big-endian order. */
 static inline void term_store(uint8_t *to, uint64_t rank)
 {
     rank = __builtin_bswap64(rank);

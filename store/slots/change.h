@@ -15,7 +15,7 @@ struct change {
     struct store *store;
     struct slots *slots;
     uint64_t numbers[NUMBERS_MAX];
-    uint64_t reply; /* 0: OK */
+    uint64_t reply; /* the number to reply with, or 0 to reply OK */
     bool has_replied;
 };
 

@@ -11,7 +11,7 @@ static inline bool runs_go_on(const struct slots *slots, unsigned slot, unsigned
            memcmp(slots->epochs + slot, slots->epochs + slot + 1, n * sizeof *slots->epochs) == 0;
 }
 
-/* The first slot of the next run, or KEY_SLOTS. Uses only replicated fields, no derived ones. */
+/* Returns the first slot of the next run, or KEY_SLOTS. Uses only replicated fields, no derived ones. */
 static inline unsigned runs_end(const struct slots *slots, unsigned slot)
 {
     enum { STRIDE = 128 };

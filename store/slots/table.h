@@ -35,24 +35,24 @@ struct slots {
     struct store_move move;
     uint64_t begun, given;                                      /* epochs of the last begun and given moves from here */
     uint64_t ended[STORE_SHARDS_MAX], opened[STORE_SHARDS_MAX]; /* epochs of the last moves to this shard, by source */
-    bool is_recovering; /* store/recovery.h. Owners, epochs and the move are then those of the copy */
-    uint64_t ballot;    /* of the last `lockstep.slots fence`; 0: that round has ended */
+    bool is_recovering; /* in recovery (store/recovery.h), owners, epochs and move are those of the copy */
+    uint64_t ballot;    /* the ballot of the last `lockstep.slots fence`, or 0 once that round has ended */
     /* Derived */
     uint8_t states[KEY_SLOTS];  /* enum store_slot_state */
     struct slot_set run_starts; /* slots whose state, owner or epoch differs from the previous slot's */
-    uint64_t digest;            /* of the replicated fields, without move.batches */
+    uint64_t digest;            /* the digest of the replicated fields, without move.batches */
     uint64_t states_digest;
-    struct slot_set served;                 /* open or frozen */
-    uint64_t served_digest;                 /* of these slots and their epochs; never 0 */
-    struct tally *tallies[SLOTS_DATABASES]; /* by slot; NULL: the database has had no keys */
-    struct slot_set tallied;                /* the tallies of all other slots are zeros */
-    unsigned tallies_end;                   /* those from this database on are NULL */
+    struct slot_set served;                 /* the slots that are open or frozen */
+    uint64_t served_digest;                 /* the digest of `served` and its epochs; never 0 */
+    struct tally *tallies[SLOTS_DATABASES]; /* by database, then slot; NULL if the database has had no keys */
+    struct slot_set tallied;                /* slots outside this set have only zero tallies */
+    unsigned tallies_end;                   /* the `tallies` from this database on are NULL */
     bool is_counting;                       /* the tallies include only the keys before `counted` */
     uint64_t counted;                       /* a database in the high bits, and a cursor in it */
     struct tally hidden[SLOTS_DATABASES];
     uint64_t leftover_keys;
-    bool has_parked; /* see slots_park */
-    /* Set only while observers are notified of a change that has such an effect */
+    bool has_parked; /* slots_park has parked a key since the last slots_unpark */
+    /* The effect of a change (store/slots_effect.h), set only while observers are notified of that change. */
     const struct store_slots_effect *announced;
     struct prepared prepared; /* replicated, in a format of its own */
 };
@@ -62,7 +62,7 @@ struct slots {
 /* Creates a table that owns no slots. Aborts when memory is exhausted: a replica that skips an operation diverges. */
 struct slots *slots_new(unsigned shard);
 void slots_free(struct slots *slots);
-/* The store takes `slots`, and frees the table that it had. NULL: it has none from now on. */
+/* The store takes `slots`, which may be NULL, and frees the table that it had. */
 void slots_attach(struct store *store, struct slots *slots);
 /* Recomputes the derived fields. Call after changing the replicated fields of the store's table. */
 void slots_refresh(struct store *store);
@@ -74,7 +74,7 @@ static inline bool slots_state_hides(unsigned state)
     return state != STORE_SLOT_OPEN && state != STORE_SLOT_FROZEN;
 }
 
-/* store_key_slot. `slots` may be NULL. */
+/* As store_key_slot, given the table. `slots` may be NULL. */
 static inline unsigned slots_key_slot(const struct slots *slots, struct iovec name)
 {
     return slots != NULL && slots->together.n > 0 ? together_slot(&slots->together, name)
@@ -92,7 +92,7 @@ static inline bool slots_is_usable(const struct slots *slots, unsigned slot)
     return slots->states[slot] == STORE_SLOT_OPEN && !slot_set_has(&slots->prepared.locks, slot);
 }
 
-/* The other shard of the move. */
+/* Returns the other shard of the move. */
 static inline unsigned slots_partner(const struct slots *slots)
 {
     return slots->move.source == slots->shard ? slots->move.target : slots->move.source;
@@ -117,18 +117,18 @@ static inline bool slots_has_all_keys(const struct slots *slots, unsigned slot)
 /* The reply to `fence` has the store's revision, token and time, and the ids of batches, before the table. */
 #define SLOTS_REPORT_IDS_AT 24u
 #define SLOTS_REPORT_HEAD_BYTES (SLOTS_REPORT_IDS_AT + sizeof(struct batch_ids))
-/* A store with one-shot batches puts this in front, which no revision equals; the numbers of its prepared ones and of
- * its marks; and then their ids and the marks. */
+/* A store with one-shot batches begins that reply with this marker, which no revision equals. The counts of its
+ * prepared one-shot batches and of its marks follow, and then the batches' ids and the marks. */
 #define SLOTS_REPORT_ONE_SHOTS UINT64_MAX
 #define SLOTS_REPORT_ONE_SHOTS_HEAD_BYTES 16u
 /* Encodes the table into `to`, which has space for SLOTS_BYTES_MAX. Returns the length. */
 size_t slots_encode(uint8_t *to, const struct slots *slots);
-/* Decodes the replicated fields only. NULL: the bytes are not valid. */
+/* Decodes the replicated fields only. Returns NULL if the bytes are not valid. */
 struct slots *slots_decode(const uint8_t *from, size_t len);
 
 /* --- tally.c: for a store with a table. Keys are of the selected database ----------------------------------------- */
 
-/* The slot of a key in any database. Cells have that of their client's key. STORE_NO_SLOT: it belongs to none. */
+/* Returns the slot of a key in any database, or STORE_NO_SLOT. A CRDT cell has the slot of its client's key. */
 unsigned slots_slot_in(const struct slots *slots, unsigned database, struct iovec name);
 /* True if the key is in a slot with this state. */
 bool slots_key_is(const struct slots *slots, unsigned database, struct iovec name, enum store_slot_state state);
@@ -151,11 +151,11 @@ uint64_t slots_checksum(const struct slots *slots, const struct slot_set *set);
 
 /* --- hidden.c: for any store -------------------------------------------------------------------------------------- */
 
-/* The store's table, or that of the store beneath an overlay. NULL: there is none. */
+/* Returns the store's table, or that of the store beneath an overlay, or NULL if there is none. */
 const struct slots *slots_of(const struct store *store);
 /* True if a key of the selected database is in a hidden slot. Idempotency records are never hidden. */
 bool slots_hide(const struct store *store, struct iovec name);
-/* The hidden keys of a database; zeros without a table. */
+/* Returns the totals of a database's hidden keys, or zeros if there is no table. */
 struct tally slots_hidden(const struct store *store, unsigned database);
 
 /* Keys expire only in usable slots. Any other key that is due is *parked*: it stays in the queue of deadlines, with a
@@ -163,7 +163,7 @@ struct tally slots_hidden(const struct store *store, unsigned database);
 #define SLOTS_PARKED_MS (KEYSPACE_NO_DEADLINE - 1)
 bool slots_stop_time(const struct store *store, const struct key *key);
 void slots_park(struct store *store, struct key *key);
-/* All keys that were parked in slots that were not open are due again. Walks all deadlines, and pauses. */
+/* Makes all keys due again that were parked in slots that were not open. Walks all deadlines, and pauses. */
 void slots_unpark(struct store *store);
 
 /* --- change.c ----------------------------------------------------------------------------------------------------- */

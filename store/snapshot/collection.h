@@ -7,7 +7,7 @@
 
 struct collection_reader {
     /* public */
-    const char *error; /* what is wrong with the bytes, NULL: nothing so far */
+    const char *error; /* what is wrong with the bytes, or NULL if nothing is so far */
     /* private */
     struct nodes *nodes;
     const struct value_type *type;
@@ -21,7 +21,7 @@ struct collection_reader {
 void collection_reader_init(struct collection_reader *reader, struct nodes *nodes, enum keyspace_type type);
 /* Frees the buffered partial element, but not the tree. */
 void collection_reader_fini(struct collection_reader *reader);
-/* True: the collection is complete, and `*taken` of the bytes belong to it. */
+/* Loads more bytes. Returns true once the collection is complete; `*taken` of the bytes then belong to it. */
 bool collection_reader_feed(struct collection_reader *reader, const uint8_t *data, size_t len, size_t *taken);
 
 /* True if the bytes are a valid small value of this type, as a key's block holds it. */

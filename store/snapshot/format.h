@@ -16,10 +16,10 @@
 
 #define SNAPSHOT_MAGIC "LSTPKEYS"
 #define SNAPSHOT_VERSION 8u
-/* Version 6 holds nothing of transactions across shards. Version 5 holds neither slots nor cells. Version 4 holds
- * neither request ids nor parts. Version 3 holds no chunked strings. Version 2 holds no prefixes. Version 1 begins like
- * the files that hold such streams. It has no number of the digest's formula, which is 1, and holds neither settings
- * nor removals. A dataset is written in the first version that can hold it, so that older programs can load it. */
+/* A dataset is written in the oldest version that can hold it, so that older programs can load it. Each older version
+ * lacks more: version 7 one-shot batches, 6 all transactions across shards, 5 slots and cells, 4 request ids and parts,
+ * 3 chunked strings, 2 prefixes, and 1 settings and removals. Version 1 begins with the magic below, like the files
+ * that hold such streams, and has no number for the digest's formula, which is 1. */
 #define SNAPSHOT_MAGIC_1 "LSTPSNAP"
 #define SNAPSHOT_HEADER_BYTES 72u
 #define SNAPSHOT_RECORD_HEADER_BYTES 16u
@@ -53,11 +53,11 @@ enum snapshot_record_kind {
 /* The table of slots, before all keys (store/slots/table.h). It is split into values of SNAPSHOT_WHOLE_MAX bytes, and a
  * shorter last one. */
 #define SNAPSHOT_SLOTS 20u
-#define SNAPSHOT_PREPARED 21u /* after that table (store/prepared/state.h) */
+#define SNAPSHOT_PREPARED 21u /* the prepared batches, after the table of slots (store/prepared/state.h) */
 #define SNAPSHOT_ONE_SHOT 22u /* the head of a further prepared batch */
 #define SNAPSHOT_MARKS 23u
 
-/* In the type of a script's record: further chunks of the text follow at once. */
+/* A flag in the type of a script's record: further chunks of the text follow at once. */
 #define SNAPSHOT_MORE 4u
 /* The most bytes of a script's text in one record; names are short. */
 #define SNAPSHOT_SCRIPT_CHUNK 3584u
@@ -71,12 +71,11 @@ struct snapshot_header {
     uint64_t digest; /* store_digest */
 };
 
-/* In the type of SNAPSHOT_LARGE: a large collection. Its chunks hold the name, the number of its elements (8 bytes),
- * and the elements as in runs (store/value/tree/packed.h). `value_len` is 0. */
+/* This flag in the type of SNAPSHOT_LARGE marks a large collection. Its chunks hold the name, the number of its
+ * elements (8 bytes), and the elements as in runs (store/value/tree/packed.h). `value_len` is 0. */
 #define SNAPSHOT_COLLECTION 8u
 
-/* The type of SNAPSHOT_LARGE for a chunked string (store/keyspace/digest/chunks.h). It is written as other strings
- * are. */
+/* The type of SNAPSHOT_LARGE for a chunked string (store/keyspace/digest/chunks.h), written like other strings. */
 #define SNAPSHOT_CHUNKED 8u
 
 /* A flag in a key record's type: the key is in an internal database, whose number is stored minus STORE_DATABASES. */
@@ -90,7 +89,7 @@ struct snapshot_record {
     uint64_t revision;
     uint32_t name_len, value_len;
     bool has_deadline;
-    uint64_t deadline_ms; /* KEYSPACE_NO_DEADLINE: none */
+    uint64_t deadline_ms; /* the deadline, or KEYSPACE_NO_DEADLINE */
 };
 
 /* The first byte holds the kind in its bits 0 to 2, and bits 3 to 7 of the type. The second one holds bits 0 to 2 of
@@ -108,15 +107,15 @@ static inline uint8_t *snapshot_record_encode(uint8_t *to, const struct snapshot
     return record->has_deadline ? entry_store64(to, record->deadline_ms) : to;
 }
 
-/* Set the database of a record that was encoded with database 0. */
+/* Sets the database of a record that was encoded with database 0. */
 static inline void snapshot_record_set_database(uint8_t *record, unsigned database)
 {
     record[0] = (uint8_t)(record[0] | (database_is_internal(database) ? SNAPSHOT_INTERNAL : 0u));
     record[1] = (uint8_t)(record[1] | database % STORE_DATABASES << SNAPSHOT_DATABASE_SHIFT);
 }
 
-/* The first 8 bytes of the record that tells how many keys a database other than 0 has. Idempotency records have the
- * number 0 there, and so have cells, with a 1 in the next byte. */
+/* Returns the first 8 bytes of the record with the key count of a database other than 0. The databases of idempotency
+ * records and of cells both have the number 0 there; that of cells has a 1 in the next byte. */
 static inline uint64_t snapshot_database_header(unsigned database)
 {
     return database_is_internal(database) ? (uint64_t)(database - STORE_DATABASES) << 16 | SNAPSHOT_DATABASE
@@ -133,7 +132,7 @@ static inline enum snapshot_record_kind snapshot_kind(const uint8_t *from)
     return type < SNAPSHOT_LAST_TOKEN ? SNAPSHOT_SCRIPT : SNAPSHOT_TOKENS;
 }
 
-/* The deadline is read if there is one. */
+/* Decodes a record's header, and its deadline if it has one. */
 static inline void snapshot_record_decode(const uint8_t *from, struct snapshot_record *record)
 {
     record->kind = snapshot_kind(from);
@@ -170,7 +169,7 @@ static inline void snapshot_record_of(struct snapshot_record *record, enum snaps
                                        .deadline_ms = key_deadline_get(key)};
 }
 
-/* Encode a small key as one record. `to` must have SNAPSHOT_RECORD_MAX bytes. Returns the end. */
+/* Encodes a small key as one record, and returns its end. `to` must have SNAPSHOT_RECORD_MAX bytes. */
 static inline uint8_t *snapshot_key_encode(uint8_t *to, const struct key *key)
 {
     struct key_view view;
@@ -182,7 +181,7 @@ static inline uint8_t *snapshot_key_encode(uint8_t *to, const struct key *key)
     return to + view.name_len + view.value_len;
 }
 
-/* `to` must have SNAPSHOT_RECORD_MAX bytes. Returns the end of the record. */
+/* Encodes a setting as one record, and returns its end. `to` must have SNAPSHOT_RECORD_MAX bytes. */
 static inline uint8_t *snapshot_setting_encode(uint8_t *to, const struct store_setting *setting)
 {
     const struct snapshot_record record = {.kind = SNAPSHOT_SETTING,
@@ -212,7 +211,7 @@ static inline uint8_t *snapshot_prefix_encode(uint8_t *to, const struct store_pr
     return to + row->prefix.iov_len + row->group.iov_len;
 }
 
-/* The owner of a script follows its name. */
+/* Returns the size of the name in a script's record. The script's owner, if any, follows the name and counts too. */
 static inline size_t snapshot_script_name_bytes(const struct script_text *script)
 {
     return script->name.iov_len + (script->owner != 0 ? SCRIPT_OWNER_BYTES : 0);
@@ -225,7 +224,7 @@ static inline size_t snapshot_script_bytes(const struct script_text *script)
     return script->text.iov_len + pieces * (SNAPSHOT_RECORD_HEADER_BYTES + snapshot_script_name_bytes(script));
 }
 
-/* Returns the end of the records. The last chunk may be empty. */
+/* Encodes a script, and returns the end of its records. The last chunk may be empty. */
 static inline uint8_t *snapshot_script_encode(uint8_t *to, const struct script_text *script)
 {
     const char *text = script->text.iov_base;

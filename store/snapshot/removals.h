@@ -1,6 +1,5 @@
 /* Inside store/: removals in a snapshot stream, one record for each bucket (docs/internals/FORMATS.md, section Snapshot
- * stream).
- */
+ * stream). */
 #ifndef LOCKSTEP_STORE_SNAPSHOT_REMOVALS_H
 #define LOCKSTEP_STORE_SNAPSHOT_REMOVALS_H
 
@@ -11,11 +10,11 @@
 /* The largest size of a removals record. */
 #define SNAPSHOT_REMOVALS_MAX (16u + 8u * REMOVALS_PER_BUCKET)
 
-/* Encode one bucket, and return the end of the record. */
+/* Encodes one bucket, and returns the end of the record. */
 uint8_t *snapshot_removals_encode(uint8_t *to, const struct removals *removals, unsigned bucket);
-/* The length of the record that begins with these 16 bytes; 0: they are invalid. */
+/* Returns the length of the record that begins with these 16 bytes, or 0 if they are invalid. */
 size_t snapshot_removals_bytes(const uint8_t *from);
-/* Read a whole record into `removals`, which the first record initializes. `revision` is that of the snapshot. Returns
+/* Reads a whole record into `removals`, which the first record initializes. `revision` is that of the snapshot. Returns
  * NULL, or an error text. */
 const char *snapshot_removals_decode(const uint8_t *from, struct removals *removals, uint64_t revision);
 

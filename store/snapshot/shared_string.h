@@ -16,17 +16,17 @@ struct shared_string {
     /* private */
     size_t len;
     size_t n_passed;  /* pages that are no longer needed */
-    uint8_t *pages[]; /* of DIGEST_CHUNK_BYTES, in `memory`; NULL: unchanged */
+    uint8_t *pages[]; /* the saved pages, of DIGEST_CHUNK_BYTES each, in `memory`; NULL for an unchanged page */
 };
 
-/* Capture the string as it is now. Free the result with shared_string_free. */
+/* Captures the string as it is now. Free the result with shared_string_free. */
 struct shared_string *shared_string_new(struct key *key);
 void shared_string_free(struct shared_string *string, struct memory *memory);
 
-/* Call it before the bytes from `from` up to `to` are overwritten. */
+/* Saves the pages with the bytes from `from` up to `to`. Call before those bytes are overwritten. */
 void shared_string_save(struct shared_string *string, struct memory *memory, size_t from, size_t to);
-/* Adjacent bytes of the old version from this page on: at least that page, and no further one beyond `bytes_max`. Frees
- * the pages before it. */
+/* Returns contiguous bytes of the old version from `page` on: at least that page, and further ones only within
+ * `bytes_max`. Frees the pages before `page`. */
 struct iovec shared_string_read(struct shared_string *string, struct memory *memory, size_t page, size_t bytes_max);
 
 #endif

@@ -8,7 +8,7 @@
 #define SNAPSHOT_SLOTS_HEADERS_MAX ((SLOTS_BYTES_MAX / SNAPSHOT_WHOLE_MAX + 1) * SNAPSHOT_RECORD_HEADER_BYTES)
 #define SNAPSHOT_SLOTS_BYTES_MAX (SNAPSHOT_SLOTS_HEADERS_MAX + SLOTS_BYTES_MAX)
 
-/* `to` must have SNAPSHOT_SLOTS_BYTES_MAX bytes. Returns the end of the records. */
+/* Encodes the table of slots, and returns the end of its records. `to` must have SNAPSHOT_SLOTS_BYTES_MAX bytes. */
 uint8_t *snapshot_slots_encode(uint8_t *to, const struct slots *slots);
 
 /* Starts as zeros. */
@@ -16,7 +16,7 @@ struct slots_reader {
     uint8_t *bytes; /* the owner frees them */
     size_t len;
 };
-/* Decode one record. The last one installs the slot table in the store. False: the record is not valid. */
+/* Decodes one record, and returns false if it is not valid. The last record installs the slot table in the store. */
 bool snapshot_slots_decode(struct slots_reader *reader, const struct snapshot_record *record, const uint8_t *payload,
                            struct store *store);
 

@@ -5,11 +5,11 @@
 #include "store/keyspace/locks/tokens.h"
 #include "store/snapshot/format.h"
 
-/* Length of all records; 0: there was no token. */
+/* Returns the length of all records, or 0 if there has been no token. */
 size_t snapshot_tokens_bytes(const struct tokens *tokens);
-/* Returns the end of the records. */
+/* Encodes the tokens and fills, and returns the end of the records. */
 uint8_t *snapshot_tokens_encode(uint8_t *to, const struct tokens *tokens);
-/* Reads one record. The last token comes before all fills. False: it is not valid. */
+/* Reads one record, and returns false if it is not valid. The record of the last token comes before all fills. */
 bool snapshot_tokens_decode(const struct snapshot_record *record, const uint8_t *payload, struct tokens *tokens);
 
 #endif

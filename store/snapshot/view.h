@@ -29,7 +29,7 @@
 
 struct view_chunk {
     struct view_chunk *next;
-    size_t begin, end; /* of what is to be emitted */
+    size_t begin, end; /* the range of `data` that is yet to be emitted */
     uint8_t data[VIEW_CHUNK_BYTES - 3 * sizeof(size_t)];
 };
 
@@ -38,11 +38,11 @@ struct view_large {
     struct view_large *next;
     struct key *key;
     size_t bytes;
-    unsigned database;            /* its number when the snapshot began */
+    unsigned database;            /* the database's number when the snapshot began */
     bool owned;                   /* no longer part of the keyspace */
     struct large *tree;           /* a collection's tree, co-owned by the view; `key` is a copy after this struct */
-    uint64_t n_flat, flat_sum;    /* the elements of a collection of which `key` has the flat form, and their sum */
-    struct shared_string *string; /* after view_share; `key` is its head */
+    uint64_t n_flat, flat_sum;    /* the number and the sum of the elements, if `key` is a collection's flat form */
+    struct shared_string *string; /* set by view_share; `key` is then the string's head */
 };
 
 /* The walk goes through the tables in the order of their ids. A position is the id of a table, above a cursor in it. */
@@ -62,27 +62,27 @@ struct snapshot_view {
     struct view_large *saved, *saved_last; /* queued by writes; the view owns them */
     struct view_large *walked;             /* queued by the walk or view_share; owned after a write replaces them */
     struct read_ahead cold;
-    struct view_excluded **excluded; /* a hash table by revision; NULL: no key is excluded */
+    struct view_excluded **excluded; /* a hash table by revision; NULL if no key is excluded */
     size_t n_excluded, n_excluded_buckets;
-    size_t side_bytes;     /* of chunks, of blocks in `saved`, and of `excluded` */
+    size_t side_bytes;     /* the size of the chunks, of the blocks in `saved`, and of `excluded` */
     size_t excluded_bytes; /* the part of side_bytes that is never emitted */
     size_t side_bytes_max;
-    uint64_t logical_bytes, mapped_bytes; /* at the view: the resident part of store_memory, and memory_mapped */
+    uint64_t logical_bytes, mapped_bytes; /* at the start: the resident part of store_memory, and memory_mapped */
     /* By database: keys emitted or in chunks so far, and the sum of their digests. */
     uint64_t n_keys[DATABASES_ALL], digests[DATABASES_ALL];
 };
 
-/* Start a view of the store's current state. */
+/* Starts a view of the store's current state. */
 void view_init(struct snapshot_view *cut, struct store *store, size_t side_bytes_max);
 /* Hands what the view has kept to the store's allocator, which returns it to the system. */
 void view_fini(struct snapshot_view *cut);
 /* If the dataset has shrunk since the snapshot began, and more than `bytes_max` of the deleted data are still mapped,
- * fail the snapshot and free them at once. Returns these bytes, or 0. */
+ * fails the snapshot and frees them at once. Returns their size, or 0. */
 uint64_t view_limit_deleted(struct snapshot_view *cut, uint64_t bytes_max);
 
 /* Call before a write changes or removes a key: copies the key if the snapshot needs it. `digest` is digest_key's. */
 void view_save(struct snapshot_view *cut, const struct key *key, uint64_t digest);
-/* Exclude a key of the selected database that has changed after view_save, but kept its revision. */
+/* Excludes a key of the selected database that has changed after view_save, but kept its revision. */
 void view_exclude(struct snapshot_view *cut, const struct key *key);
 /* Call before a write loads a cold tree. The snapshot gets the stub, since it would keep a shared tree in memory. */
 void view_save_early(struct snapshot_view *cut, const struct key *stub);
@@ -92,28 +92,27 @@ bool view_has(const struct snapshot_view *cut, uint32_t table_id, const struct k
 bool view_keeps(const struct snapshot_view *cut, const struct key *key);
 /* Lets a huge string of which view_keeps is true change in place. The caller gives it a new revision at once. */
 void view_share(struct snapshot_view *cut, struct key *key);
-/* The copy-on-write state of a block after view_share; NULL if none, or if `cut` is NULL. Valid until the next pause.
- */
+/* Returns a block's state from view_share, valid until the next pause; NULL if it has none, or if `cut` is NULL. */
 struct shared_string *view_shared(const struct snapshot_view *cut, const struct key *key);
 /* True if the view points to this block of the keyspace, so that it must not move. */
 bool view_pins(const struct snapshot_view *cut, const struct key *key);
-/* Takes a block of which view_keeps was true. False: the snapshot has failed, and the block is still the caller's. */
+/* Takes a block of which view_keeps was true. If the snapshot has failed, returns false, and the caller keeps it. */
 bool view_take_block(struct snapshot_view *cut, struct key *key, size_t bytes);
-/* For a flush: take the tables of all databases and all of the store's memory. False if they were taken before. */
+/* Takes the tables of all databases and all of the store's memory, for a flush. Returns false if it did so before. */
 bool view_take_dataset(struct snapshot_view *cut);
 
-/* The table of this id as it belongs to the view; without segments if there is none. */
+/* Returns the view's table with this id. If there is none, the result has no segments. */
 const struct table *view_table(const struct snapshot_view *cut, uint32_t id);
-/* Queue a large key or collection that the walk has reached, to be emitted later. */
+/* Queues a large key or collection that the walk has reached, to be emitted later. */
 void view_remember(struct snapshot_view *cut, struct key *key, size_t bytes, unsigned database);
 /* As view_remember, for the value of a cold key, which is copied again. */
 void view_remember_copy(struct snapshot_view *cut, struct tier_fetch *fetch, unsigned database);
-/* Count a key of the database that has been emitted, or copied to be emitted. */
+/* Counts a key of the database that has been emitted, or copied to be emitted. */
 void view_count(struct snapshot_view *cut, unsigned database, uint64_t digest);
-/* The next large block to be emitted, NULL if there is none; it stays in its list until view_drop. */
+/* Returns the next large block to be emitted, or NULL if there is none. It stays in its list until view_drop. */
 struct view_large *view_next_large(const struct snapshot_view *cut);
 void view_drop(struct snapshot_view *cut, struct view_large *large);
-/* Drop the first chunk, after it has been emitted. */
+/* Drops the first chunk, after it has been emitted. */
 void view_drop_chunk(struct snapshot_view *cut);
 
 #endif

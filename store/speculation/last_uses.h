@@ -8,16 +8,16 @@
 
 #include "store/speculation/overlay.h"
 
-/* Starts as zeros. Commands go by their positions in the transaction. */
+/* Starts as zeros. Commands are identified by their positions in the transaction. */
 struct last_uses {
     /* public */
     bool is_by_key;
     /* private */
     size_t n_hashes;
-    unsigned *first_by_hash; /* of a key's name: where its list begins in `links`; 0: the list is empty */
+    unsigned *first_by_hash; /* by the hash of a key's name: where its list begins in `links`, or 0 if it is empty */
     struct use_link *links;  /* the commands that name the keys, in their order */
     unsigned n_links;
-    bool *has_run_ahead;    /* by command; NULL: there was no memory for the lists */
+    bool *has_run_ahead;    /* by command; NULL if there was no memory for the lists */
     unsigned *queue;        /* the commands that have run, in that order */
     unsigned n_run, n_done; /* the length of the queue, and of its part whose keys were dealt with */
     unsigned last_unnamed;  /* the last command that may use keys which it does not name */
@@ -30,7 +30,7 @@ struct run_ahead {
     void *ctx;
 };
 
-/* Call after the turn of the command at `at`. */
+/* Frees the keys that no later command uses. Call after the turn of the command at `at`. */
 void last_uses_forget(struct last_uses *uses, struct overlay *overlay, const struct store_request *transaction,
                       unsigned at, const struct run_ahead *ahead);
 bool last_uses_ran_ahead(const struct last_uses *uses, unsigned at);

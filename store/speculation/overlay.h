@@ -5,7 +5,7 @@
  * A command costs here what it costs in the store itself:
  *
  * - A large collection shares its tree with the store beneath.
- * - Of a long string only the pages are copied that commands use (ranges.h).
+ * - A long string is copied only in the pages that commands use (ranges.h).
  * - Commands on all keys, such as SCAN, and keyspace_borrow read the store beneath (store/keyspace/overlay_base.h). */
 #ifndef LOCKSTEP_STORE_SPECULATION_OVERLAY_H
 #define LOCKSTEP_STORE_SPECULATION_OVERLAY_H
@@ -26,19 +26,19 @@ struct overlay_pages;
 /* A name that was touched. Whether the key exists, and its value, are in the overlay's own store. */
 struct overlay_name {
     uint64_t hash;
-    size_t at; /* offset in the overlay's `bytes`, plus one; 0: this table slot is free */
+    size_t at; /* the offset in the overlay's `bytes` plus one, or 0 if this table slot is free */
     size_t len;
-    uint64_t indexed_bytes; /* once it is changed: search_measure_key */
+    uint64_t indexed_bytes; /* the result of search_measure_key, once the key is changed */
     unsigned database;
-    bool changed;                /* by a command, since it was copied in */
-    struct overlay_pages *pages; /* of a long string; NULL: all of the value is here */
+    bool changed;                /* a command has changed the key since it was copied in */
+    struct overlay_pages *pages; /* the pages of a long string, or NULL if the whole value is here */
 };
 
 struct overlay_indexes {
     struct search_measure measure;
     int64_t document_bytes; /* by how much the changes have raised search_key_bytes */
-    struct buffer
-        *deleted; /* by FT.DROPINDEX: for each prefix the database beneath, the type of keys, and the prefix */
+    /* What FT.DROPINDEX has deleted: for each prefix, the database beneath, the type of keys, and the prefix. */
+    struct buffer *deleted;
 };
 
 struct guard;
@@ -50,34 +50,34 @@ struct overlay {
     bool has_only_demanded;    /* the last command was a decrement that failed, and asked other regions for units */
     uint64_t copied;           /* bytes of store_memory that were copied from the store beneath */
     uint64_t shared;           /* the part of `copied` in large collections and blank pages: no memory here */
-    uint64_t copied_resident;  /* as `copied`, of store_resident_memory */
+    uint64_t copied_resident;  /* as `copied`, in terms of store_resident_memory */
     uint64_t allocated_before; /* memory_bytes of `store` when the last command began to execute */
-    uint64_t source_bytes;     /* with `is_tiered`: what it must load if all its values are cold */
-    uint64_t target_bytes;     /* with `only_measures`: the size of the keys that it may replace */
-    enum store_event event;    /* of the last change */
-    uint64_t event_bytes;      /* the size of its value */
+    uint64_t source_bytes;     /* with `is_tiered`: what the command must load if all its values are cold */
+    uint64_t target_bytes;     /* with `only_measures`: the size of the keys that the command may replace */
+    enum store_event event;    /* the event of the last change */
+    uint64_t event_bytes;      /* the size of the value of the last change */
     bool has_hidden;           /* with `only_measures`: a command has deleted a key without seeing it */
     bool ahead;       /* a guard named a revision that the log has not reached yet (guard_names_future_revision) */
     bool conflicts;   /* a command depends on an unapplied entry; no further command is executed */
     bool anticipates; /* something has expired here that has not yet by the time of the store beneath */
-    struct lifespan lifespan; /* of the keys that were looked up beneath, and of those that were written */
+    struct lifespan lifespan; /* the lifespan of the keys that were looked up beneath, or were written */
     /* public */
     bool is_tiered;     /* see store_resident_memory */
     bool only_measures; /* the replies of the running request are not used */
     /* What the changes add outside `store`: forgotten keys, and estimates for the cells beneath. */
     struct store_added elsewhere;
     /* Called before a key of the selected database is used that has expiry ops due (store/overdue.h). `key` is borrowed
-     * until the first overlay_run_expiry_op. NULL, as after overlay_begin: keys are used as they are. */
+     * until the first overlay_run_expiry_op. If this is NULL, as after overlay_begin, keys are used as they are. */
     void (*expire_due)(void *ctx, const struct key *key, struct iovec name);
     void *expire_due_ctx;
-    /* Asked, with `view.trial`, before much of a long string is copied in. NULL: the command can't be refused. */
+    /* Called with `view.trial` before much of a long string is copied in. If it is NULL, no command is refused. */
     bool (*reserve)(void *speculation, uint64_t bytes);
     bool is_refused; /* `reserve` has refused, so the last overlay_run has not executed its command */
-    /* Asked before each megabyte or so is copied in or mapped; NULL after overlay_begin. False: the key is left out,
-     * so the speculation must not go on. */
+    /* Called before each megabyte or so is copied in or mapped; NULL after overlay_begin. If it returns false, the key
+     * is left out, and the speculation must not continue. */
     bool (*reserve_mapping)(void *speculation, uint64_t bytes);
-    uint64_t unreserved; /* bytes that were copied since it was last asked */
-    /* store_script_host.is_pending. NULL, as after overlay_begin: no entry is missing beneath. */
+    uint64_t unreserved; /* the bytes that were copied since `reserve_mapping` was last called */
+    /* A copy of store_script_host.is_pending. If it is NULL, as after overlay_begin, no entry is missing beneath. */
     bool (*is_pending)(void *ctx, uint64_t hash);
     void *pending_ctx;
     /* private */
@@ -90,23 +90,23 @@ struct overlay {
     bool has_pages; /* some name has had `pages` */
     bool reads;     /* the running command only reads, so it may be aborted */
     bool flushes_all;
-    /* The number that each database has beneath; SWAPDB exchanges them. The names, and `flushed`, go by that number. */
+    /* The number that each database has beneath; SWAPDB exchanges them. `names` and `flushed` use that number. */
     unsigned origins[STORE_DATABASES];
-    /* By database: it was flushed, so the keys beneath are no longer visible. */
+    /* True for a database that was flushed, so that its keys beneath are no longer visible. */
     bool flushed[STORE_DATABASES];
     uint64_t hidden[STORE_DATABASES];       /* keys beneath whose names were touched */
     uint64_t copied_from[STORE_DATABASES];  /* bytes of the keys that were copied in */
     uint64_t forgotten_in[STORE_DATABASES]; /* bytes of the keys that overlay_forget has dropped */
     struct overlay_name *names;
-    /* By bucket: its fills (GETFILL) were copied in. Nothing more is copied once all fills have ended. */
+    /* True for a bucket whose fills (GETFILL) were copied in. Nothing more is copied once all fills have ended. */
     bool fills_copied[FILL_BUCKETS];
     bool fills_ended;
-    size_t n_names, names_capacity; /* a power of two */
-    uint8_t *bytes;                 /* of the names */
+    size_t n_names, names_capacity; /* the capacity is a power of two */
+    uint8_t *bytes;                 /* the bytes of the names */
     size_t bytes_len, bytes_capacity;
 };
 
-/* False: out of memory. */
+/* Initializes an overlay of `beneath`. Returns false if memory is exhausted. */
 bool overlay_init(struct overlay *overlay, struct store *beneath);
 void overlay_fini(struct overlay *overlay);
 /* Starts with the dataset of the store beneath, as an entry of this feature level will find it at `time_ms`. */
@@ -114,22 +114,22 @@ void overlay_begin(struct overlay *overlay, uint64_t time_ms, unsigned level);
 /* Discards all changes and copied keys. */
 void overlay_end(struct overlay *overlay);
 
-/* Execute a command of the store, whose arity is checked. */
+/* Executes a command of the store, whose arity must have been checked. */
 void overlay_run(struct overlay *overlay, const struct store_command *command, const struct store_queued *words,
                  unsigned level, struct store_reply *reply);
-/* For overlay.expire_due: executes an expiry op, which does not count in `changes`. False: it changed nothing. */
+/* Executes an expiry op for overlay.expire_due, without counting it in `changes`. Returns true if it changed data. */
 bool overlay_run_expiry_op(struct overlay *overlay, const struct store_request *step, struct store_reply *reply);
 /* Copies in what a guard reads (store/guards/guard.h): the keys of its conditions, and its idempotency record. */
 void overlay_touch_guard(struct overlay *overlay, const struct guard *guard);
-/* Frees a key other than a ledger. It still counts with its size. No command may use it afterwards. */
+/* Frees a key, unless it is a ledger. Its size still counts, and no command may use it afterwards. */
 void overlay_forget(struct overlay *overlay, unsigned database, struct iovec name);
 /* True if the key has not changed since the client's WATCH. */
 bool overlay_is_unchanged(struct overlay *overlay, const struct store_watch *watch, unsigned level);
-/* Data that the speculation has seen expires at this time, so `lifespan` ends then, or right after its own time. */
+/* Ends `lifespan` at the deadline of data that the speculation has seen, but only after the overlay's own time. */
 void overlay_depends_on(struct overlay *overlay, uint64_t deadline_ms);
-/* key_value_bytes, or 0 if there is no such key. Copies no long value. */
+/* Returns the key's key_value_bytes, or 0 if there is no such key. Copies no long value. */
 uint64_t overlay_value_bytes(struct overlay *overlay, unsigned database, struct iovec name);
-/* store_database.bytes as it will be when the changes are applied. */
+/* Returns store_database.bytes as it will be when the changes are applied. */
 uint64_t overlay_database_bytes(const struct overlay *overlay, unsigned database);
 /* The approximate memory of what the overlay has copied from the store beneath. */
 uint64_t overlay_bytes(const struct overlay *overlay);

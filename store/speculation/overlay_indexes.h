@@ -8,20 +8,19 @@
 
 /* Call after a key of database 0 has changed, and before `touched->changed` is set. */
 void overlay_indexes_changed(struct overlay *o, struct overlay_name *touched, const struct store_change *change);
-/* What the changes add to the indexes beneath. */
+/* Returns the bytes that the changes add to the indexes beneath; negative if they free more. */
 static inline int64_t overlay_indexes_change(const struct overlay *o)
 {
     return o->indexes.document_bytes + o->indexes.measure.dictionary_bytes;
 }
-/* The same, but lost postings are no credit for the growth of keys. */
+/* As overlay_indexes_change, but at least 0: freed postings don't offset the growth of keys. */
 static inline uint64_t overlay_indexes_growth(const struct overlay *o)
 {
     return overlay_indexes_change(o) > 0 ? (uint64_t)overlay_indexes_change(o) : 0;
 }
 /* Call before a command that changes definitions. No later request may use the overlay. */
 void overlay_indexes_copy(struct overlay *o);
-/* Needs `o->indexes.deleted`. True if FT.DROPINDEX has deleted this key beneath, in the database of that number there.
- */
+/* True if FT.DROPINDEX has deleted this key beneath. `database` is numbered as there. Needs `o->indexes.deleted`. */
 bool overlay_indexes_hide(const struct overlay *o, unsigned database, const struct key *key);
 void overlay_indexes_clear(struct overlay *o);
 

@@ -4,8 +4,8 @@
  *   budget       keeps them within the memory
  *   measure      runs requests without scripts, to learn what they add
  *   last_uses    frees the keys that such a request no longer needs
- *   effects      what the log gets of a request
- *   reach        which slots a request may use */
+ *   effects      collects the writes that the log gets of a request
+ *   reach        decides which slots a request may use */
 #ifndef LOCKSTEP_STORE_SPECULATION_SPECULATION_H
 #define LOCKSTEP_STORE_SPECULATION_SPECULATION_H
 
@@ -25,13 +25,13 @@ struct script_sum {
 #define SCRIPT_SUMS 64u
 
 struct budget {
-    struct store_added before, now; /* the growth when the running request began, and when its command did */
+    struct store_added before, now; /* the growth when the running request began, and when its current command began */
     bool is_discarded;              /* the overlay has changes that won't be logged, so `before` counts */
     bool is_host_full;              /* the host has refused memory */
     uint64_t reserved;              /* the overlay's memory when the host was last asked for more */
     uint64_t working;               /* the running command's working memory */
-    uint64_t peak_reserved, allocated_reserved; /* its peak and its allocations when the host was last asked */
-    uint64_t peak, peak_ahead; /* the running command's; the largest of those that ran ahead of their turn */
+    uint64_t peak_reserved, allocated_reserved; /* the command's peak and allocations when the host was last asked */
+    uint64_t peak, peak_ahead; /* the running command's peak, and the largest peak of those that ran ahead */
     uint64_t needed;           /* the largest growth during the running request */
 };
 
@@ -47,63 +47,63 @@ struct store_scripts {
     bool runs_plain;            /* the running request is logged as it is, not as effects */
     bool texts_flushed;         /* the speculation has flushed the store's scripts */
     bool libraries_copied;      /* the overlay's libraries are in use, not the store's */
-    struct store_batch effects; /* of the running request */
+    struct store_batch effects; /* the effects of the running request */
     unsigned n_incidental;      /* effects that are expiry ops, lockstep.origin, or overlay.has_only_demanded */
-    uint32_t checksum;          /* of the replies to `effects` */
+    uint32_t checksum;          /* the checksum of the replies to `effects` */
     bool effects_lost;          /* the effects have exceeded their size limit */
     struct budget budget;
     unsigned limited;                       /* bit mask: the databases that have a limit (store/database_rules.h) */
-    uint64_t bytes_before[STORE_DATABASES]; /* of those, when the running request began */
-    const struct store_measure *measure;    /* NULL: the running request is not measured */
-    struct last_uses last_uses;             /* of that request */
-    bool has_run;                           /* that request has passed its guards */
+    uint64_t bytes_before[STORE_DATABASES]; /* the sizes of those databases when the running request began */
+    const struct store_measure *measure;    /* set only if the running request is measured */
+    struct last_uses last_uses;             /* the last uses of the measured request's keys */
+    bool has_run;                           /* the measured request has passed its guards */
     struct store_script_caller caller;
     unsigned slot;                       /* store_request_slot of the request that runs, in a sharded store */
     bool has_written;                    /* the request that runs has executed a write command */
     bool has_read_time;                  /* the running request has executed TIME */
     struct script_sum sums[SCRIPT_SUMS]; /* memoized SHA-1s of recent EVAL texts */
     /* The interpreter. */
-    struct lua_State *lua;     /* NULL: the next script creates it */
+    struct lua_State *lua;     /* the Lua state; if NULL, the next script creates it */
     size_t lua_bytes, work;    /* bytes in use; bytes allocated and freed since the host was last polled */
     size_t longest;            /* an upper bound on the bytes of any Lua string */
     struct lua_State *current; /* the coroutine that runs */
     bool closing;              /* the engine is being freed, so the host is not polled */
     unsigned n_compiled;
     uint64_t n_calls, n_compared;
-    uint64_t functions_digest; /* of the libraries that are loaded; 0: none were */
-    size_t n_functions;        /* in the loaded libraries */
+    uint64_t functions_digest; /* the digest of the loaded libraries, or 0 if none were loaded */
+    size_t n_functions;        /* the number of functions in the loaded libraries */
     /* The running script. */
     const struct store_queued *fcall; /* the FCALL command; NULL if the script is not a function */
     const char *ended;                /* why the script must end: its error reply. Scripts can't catch this */
-    const char *refusal;              /* its last error for exceeding a limit that Redis does not have; NULL: none */
-    bool read_only;                   /* it may not write */
+    const char *refusal;              /* its last error for exceeding a limit that Redis does not have, or NULL */
+    bool read_only;                   /* the script may not write */
     unsigned database;                /* selected by the script */
     uint64_t random;                  /* state of math.random */
-    bool allows_oom;                  /* it may add data above the memory limit */
+    bool allows_oom;                  /* the script may add data above the memory limit */
     int proto;                        /* the RESP version in which the script gets replies */
-    struct reply_record reply;        /* of the command that the script calls */
+    struct reply_record reply;        /* the reply of the command that the script calls */
     /* Across shards. */
     enum store_reach reach;
     unsigned request, n_requests; /* the running request's number, and how many have begun */
     struct store_failure failure;
     bool writes;              /* a request of the speculation has effects, or may get some in another shard */
     bool has_logged_origin;   /* the effects have lockstep.origin */
-    struct cross cross;       /* at the coordinator */
+    struct cross cross;       /* the state of a coordinator */
     bool serves;              /* the speculation runs frames for a coordinator */
     struct slot_set locks;    /* the slots that a participant's speculation has used */
-    uint32_t served_checksum; /* of the effects of all its requests */
+    uint32_t served_checksum; /* the checksum of the effects of all requests of a participant */
 };
 
 /* --- speculation -------------------------------------------------------------------------------------------------- */
 
-/* Execute a command on the overlay, and note its effects. */
+/* Executes a command on the overlay, and records its effects. */
 void speculation_command(struct store_scripts *s, const struct store_command *command, const struct store_queued *words,
                          struct store_reply *reply);
 /* Clears the reason for which the last request was aborted. */
 void speculation_resume(struct store_scripts *s);
-/* Discards all that the speculation has done. Only during its first request. */
+/* Discards all that the speculation has done. Allowed only during its first request. */
 void speculation_restart(struct store_scripts *s);
-/* The steps of a request, whose reply begins at `begin`. If one gives false, it can't run in this speculation. */
+/* The three steps of a request, whose reply starts at `begin`. After a false, it can't run in this speculation. */
 bool speculation_next(struct store_scripts *s, const struct store_request *request);
 bool speculation_execute(struct store_scripts *s, const struct store_request *request, struct reply_record *replies);
 enum store_speculation_result speculation_answer(struct store_scripts *s, struct store_batch *to,
@@ -116,7 +116,7 @@ void measure_command(struct store_scripts *s, const struct store_command *comman
 
 /* --- budget ------------------------------------------------------------------------------------------------------- */
 
-/* A `limit` of 0 is none. */
+/* True if `bytes` exceeds `limit`. A limit of 0 means no limit. */
 static inline bool budget_exceeds(uint64_t bytes, uint64_t limit)
 {
     return limit != 0 && bytes > limit;
@@ -129,11 +129,11 @@ void budget_run(struct store_scripts *s, const struct store_request *command, co
                 struct store_reply *reply);
 /* Asks the host for more memory if the overlay has grown. If there is none, `ended` is set. */
 void budget_check_copies(struct store_scripts *s);
-/* The running request's changes will not be logged, so no later request may use the overlay. */
+/* Records that the running request's changes will not be logged, so that no later request may use the overlay. */
 void budget_discard(struct store_scripts *s);
-/* True if a command that adds `bytes` must be refused. Never once the request has written: it would stay half done. */
+/* True if a command that adds `bytes` must be refused. A request that has written is never refused halfway. */
 bool speculation_is_full(struct store_scripts *s, uint64_t bytes);
-/* The error if the command adds to a full database (store/database_rules.h), and is no retry. Otherwise NULL. */
+/* Returns the error if the command adds to a full database (store/database_rules.h) and is no retry, or else NULL. */
 const char *speculation_database_refusal(const struct store_scripts *s, const struct store_request *request);
 /* Call after a command. Ends its request if that has added more to a database than its limit, or has taken a full
  * database beyond the grace. A request that frees as much as it adds always passes. */
@@ -163,7 +163,7 @@ void speculation_fail_at(struct store_scripts *s, enum store_failure_kind kind, 
 void speculation_fail_with(struct store_scripts *s, const struct store_failure *failure);
 /* Aborts the running request without effects; earlier requests stand. No other shard may have got a part of it. */
 void speculation_postpone(struct store_scripts *s);
-/* Whether the slot is open here and not locked; whether another shard serves it. If neither, requests must wait. */
+/* These test if a slot is open and unlocked here, and if another shard serves it. If neither, requests must wait. */
 bool speculation_may_use(const struct store_scripts *s, unsigned slot);
 bool speculation_is_foreign(const struct store_scripts *s, unsigned slot);
 /* Checks a command that the script calls. Returns an error that it can catch, or NULL. May fail the speculation. */

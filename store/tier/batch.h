@@ -15,10 +15,10 @@ struct tier;
 struct tier_fetch;
 
 struct tier_long {
-    uint64_t revision; /* of its key; 0: no long value is being written */
+    uint64_t revision; /* the revision of the value's key, or 0 if no long value is being written */
     uint32_t number;   /* counts the long values */
     uint32_t len, added_len;
-    unsigned n_written; /* these extents are pinned */
+    unsigned n_written; /* the extents that are written, and pinned */
     struct stub_extent extents[STUB_EXTENTS_MAX];
     unsigned database;
     size_t name_len;
@@ -27,11 +27,11 @@ struct tier_long {
 
 struct tier_batches {
     /* public, read only */
-    struct tier_batch *writing; /* submitted and not committed; NULL: none is */
-    size_t len;                 /* of the values in the open batch */
+    struct tier_batch *writing; /* the batch that is submitted and not yet committed, or NULL */
+    size_t len;                 /* the bytes of the values in the open batch */
     uint64_t saving;            /* the memory that committing the open batch will free */
     bool is_full;               /* the open batch takes no more */
-    int error;                  /* why the last write has failed, an errno; 0: it has not */
+    int error;                  /* the errno of the last write if it has failed, or else 0 */
     uint32_t error_tick;
     /* private */
     struct tier_batch *open, *spare;
@@ -41,19 +41,19 @@ struct tier_batches {
 void tier_batches_fini(struct tier_batches *batches);
 /* Forgets an old error once nothing is left to spill. */
 void tier_batches_tick(struct tier *tier);
-/* False for a second after a write has failed. */
+/* True if a write may start, which is always except for a second after a failed write. */
 bool tier_batch_can_write(const struct tier *tier);
 
 /* The longest value that can be written. */
 size_t tier_batch_value_bytes_max(const struct tier *tier);
-/* Adds a value to the open batch, or the first extents of a long one. False: the batch is full, or the device. */
+/* Adds a value, or the first extents of a long one, to the open batch. Returns false if batch or device is full. */
 bool tier_batch_add(struct tier *tier, const struct key *key, unsigned database);
-/* The same for a loaded fetch of one extent, which moves. */
+/* As tier_batch_add, to move the value of a loaded fetch with one extent to a new offset. */
 bool tier_batch_add_move(struct tier *tier, struct tier_fetch *fetch, unsigned database);
-/* Adds further extents of the long value, which fill the batch. False: none is being written. */
+/* Fills the batch with further extents of the long value. Returns false if no long value is being written. */
 bool tier_batch_continue_long(struct tier *tier);
 void tier_batch_abort_long(struct tier *tier);
-/* Writes the open batch, if it has values. With `blocks` it is committed, too; without, no other may be in flight. */
+/* Writes the open batch, if it has values. With `blocks`, also commits it; otherwise no other may be in flight. */
 void tier_batch_write(struct tier *tier, bool blocks);
 /* Commits the batch in flight if its write has ended. Replaces keys. */
 void tier_batch_poll(struct tier *tier);

@@ -20,7 +20,7 @@ struct tier_fetch {
     uint32_t bytes, references, tick;
     bool is_held;
     uint32_t missing;         /* a bit for each extent that is not loaded */
-    struct built_copy *built; /* the tree of a large collection; NULL: nobody has needed it */
+    struct built_copy *built; /* the tree of a large collection, or NULL until it is needed */
     /* public, read only */
     bool is_loaded, is_prefetched;
     struct stub stub;
@@ -34,7 +34,7 @@ struct tier_fetch {
 /* Reads that wait for a buffer. */
 struct fetch_queue {
     struct fetch_read *first, *last;
-    uint64_t running_bytes; /* the buffers of those that the device has */
+    uint64_t running_bytes; /* the buffer bytes of the reads that the device is running */
 };
 
 struct tier_fetches {
@@ -52,30 +52,29 @@ struct tier_fetches {
 };
 
 void tier_fetches_init(struct tier_fetches *fetches, uint64_t n_buckets);
-/* No read may be in flight. */
+/* Frees the fetches. No read may be in flight. */
 void tier_fetches_fini(struct tier_fetches *fetches);
 /* Frees the fetches that nobody is going to use. */
 void tier_fetches_tick(struct tier *tier);
 /* Frees all fetches. No read may be in flight, and no walk may use one. */
 void tier_fetches_clear(struct tier *tier);
 
-/* The key with the bytes of the scratch file. Those of a large collection are its flat form (value/flat.h). */
+/* Returns the key with the bytes of the scratch file, which for a large collection are its flat form (value/flat.h). */
 static inline struct key *tier_fetch_raw(struct tier_fetch *fetch)
 {
     return (struct key *)fetch->copy;
 }
 
-/* The copy of a loaded fetch. Builds the tree of a large collection, which counts as work of the store. */
+/* Returns the copy of a loaded fetch. Builds the tree of a large collection, which counts as work of the store. */
 struct key *tier_fetch_copy(struct tier *tier, struct tier_fetch *fetch);
-/* The fetch of a result of the last two functions. */
+/* Returns the fetch to which a result of tier_fetch_raw or tier_fetch_copy belongs. */
 struct tier_fetch *tier_fetch_of(const struct key *copy);
 /* The memory that the fetch of a stub takes with its copy. */
 uint64_t tier_fetch_bytes(const struct key *stub);
 
-/* The fetch of a stub; NULL: there is none. */
+/* Returns the fetch of a stub, or NULL if there is none. */
 struct tier_fetch *tier_fetch_find(const struct tier *tier, const struct key *stub);
-/* Gives a reference for tier_fetch_put. The value is read after the next tier_fetches_start, unless it is there
- * already. */
+/* Returns a reference, to be dropped by tier_fetch_put. The next tier_fetches_start reads the value if needed. */
 struct tier_fetch *tier_fetch_begin(struct tier *tier, const struct key *stub);
 /* Reads the values of the new fetches. Neighbours in the file share a request. */
 void tier_fetches_start(struct tier *tier, enum store_tier_io_kind kind);
@@ -85,9 +84,9 @@ void tier_fetch_put(struct tier *tier, struct tier_fetch *fetch);
 
 /* Sets whether a command is yet to use the fetch, of which the caller has a reference. */
 void tier_fetch_set_prefetched(struct tier *tier, struct tier_fetch *fetch, bool is_prefetched);
-/* No command is going to use the stub's value, in case that was prefetched. */
+/* Reports that no command is going to use the stub's value, in case it was prefetched. */
 void tier_fetch_abandon(struct tier *tier, const struct key *stub);
-/* Takes a reference, and keeps it until tier_fetches_release. */
+/* Takes over the caller's reference, and keeps it until tier_fetches_release. */
 void tier_fetch_hold(struct tier *tier, struct tier_fetch *fetch);
 /* Drops the references that were held after `last`, an earlier value of fetches.held. */
 void tier_fetches_release(struct tier *tier, const struct tier_fetch *last);

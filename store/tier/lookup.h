@@ -6,7 +6,7 @@
 
 #include "store/tier/state.h"
 
-/* See tier.call. */
+/* The value of tier.call during a pause, when no command is running. */
 extern const struct store_call tier_no_call;
 
 /* Sets tier.call if the store has a tier, and returns its earlier value. */
@@ -23,11 +23,12 @@ static inline const struct store_call *tier_set_call(struct store *store, const 
 /* Executes a call of store_read. */
 void tier_read(struct store_call *call);
 
-/* What a lookup gives for a stub in `database`. A copy lasts until its command ends, or outside commands until the next
- * store_tier_step. NULL: the running read is aborted. */
+/* Returns what a lookup yields for a stub in `database`, or NULL if the running read is aborted. A copy lasts until its
+ * command ends, or outside commands until the next store_tier_step. */
 struct key *tier_resolve(const struct store *store, unsigned database, struct key *stub, bool may_promote);
 
-/* For a key of the selected database that a lookup has found, or NULL. `hash` is that of its name. */
+/* Marks a key that a lookup has found in the selected database as used, and resolves it if it is a stub. `key` may be
+ * NULL. `hash` is that of its name. */
 static inline struct key *tier_found(const struct store *store, uint64_t hash, struct key *key)
 {
     if (key == NULL) {
@@ -60,7 +61,7 @@ const struct key *tier_open_used(const struct store *store, unsigned database, u
 
 /* Promotes a stub of the selected database, to change it outside a command. Returns the new block. */
 struct key *tier_promote_now(struct store *store, struct key *stub);
-/* Brings the values back into memory that reads have found hot. */
+/* Brings those values back into memory that reads have found to be hot. */
 void tier_promote(struct tier *tier);
 
 #endif

@@ -11,8 +11,8 @@
 /* Starts as zeros. All functions but read_ahead_push allow a store without tiering. */
 struct read_ahead {
     /* public, read only */
-    struct read_ahead_item *first; /* NULL: the queue is empty */
-    size_t memory_bytes;           /* of the stubs */
+    struct read_ahead_item *first; /* the first item, or NULL if the queue is empty */
+    size_t memory_bytes;           /* the memory of the queued stubs */
     /* private */
     struct read_ahead_item *last;
     uint64_t value_bytes;
@@ -20,13 +20,13 @@ struct read_ahead {
 
 void read_ahead_push(struct read_ahead *queue, struct store *store, const struct key *stub, unsigned database);
 bool read_ahead_is_full(const struct read_ahead *queue, const struct store *store);
-/* The bytes of values by which the queue is more than full. */
+/* Returns the bytes by which the queued values exceed the queue's limit. */
 size_t read_ahead_excess(const struct read_ahead *queue, const struct store *store);
 /* True if the first value is being read, or has arrived. */
 bool read_ahead_has_begun(const struct read_ahead *queue);
-/* Reads the first values, as many as fill the queue, unless that has begun. True: the first one has arrived. */
+/* Starts reading a queue's worth of values, unless that has begun. Returns true if the first one has arrived. */
 bool read_ahead_start(struct read_ahead *queue, struct store *store);
-/* The finished fetch of the first key, and its database. Borrowed until read_ahead_pop. NULL: it is not there yet. */
+/* Returns the first key's fetch and its database, or NULL if it is not finished. Borrowed until read_ahead_pop. */
 struct tier_fetch *read_ahead_peek(const struct read_ahead *queue, unsigned *database);
 void read_ahead_pop(struct read_ahead *queue, struct store *store);
 void read_ahead_clear(struct read_ahead *queue, struct store *store);

@@ -7,10 +7,10 @@
 
 struct tier;
 
-/* The value has been written to these extents. */
+/* Replaces a key by its stub, once its value has been written to these extents. */
 void tier_replace_by_stub(struct store *store, uint64_t hash, struct key *key, const struct stub_extent *extents,
                           unsigned n);
-/* `copy` is the stub's key with its value. Returns the new block. */
+/* Replaces a stub by `copy`, which is the same key with its value. Returns the new block. */
 struct key *tier_replace_by_value(struct store *store, uint64_t hash, struct key *stub, const struct key *copy);
 /* Drops a reference, and frees the nodes at once: the limits of memory count them as gone. */
 void tier_drop_tree(struct store *store, struct large *large);

@@ -13,21 +13,21 @@ struct tier {
     /* Tags of recently used keys, by their hash: the reference bits of CLOCK. A collision only loses a mark. */
     uint8_t *marks;
     uint64_t marks_mask;
-    /* The read that is running, or tier_no_call during a pause. NULL: store->running counts. */
+    /* The running read, or tier_no_call during a pause. If it is NULL, store->running is used instead. */
     const struct store_call *call;
     struct store_tier_stats stats;
-    struct store *store; /* NULL: it is freed, and the tier only waits for its requests */
+    struct store *store; /* NULL once the store is freed, and the tier only waits for its requests */
     struct store_tier_config config;
     uint64_t cold_memory;         /* store_cold_memory */
-    uint64_t extra_memory;        /* the part of it that small and oversized values make up: stub_extra_saving */
-    uint64_t load_overhead_bytes; /* real less logical memory, while a snapshot is loaded and no tick allows for it */
+    uint64_t extra_memory;        /* the part of `cold_memory` in small and oversized values (stub_extra_saving) */
+    uint64_t load_overhead_bytes; /* real minus logical memory while a snapshot loads, until a tick accounts for it */
     uint64_t events;              /* store_tier_events */
     uint32_t tick;
-    unsigned n_requests; /* at the device */
+    unsigned n_requests; /* the requests that are running on the device */
     /* Tags of cold keys that were read recently. A second read brings the value back into memory. */
     uint16_t *ghosts;
     uint64_t ghosts_mask;
-    uint8_t *changed;    /* as many second marks, for large values that are changed often (sweep.c) */
+    uint8_t *changed;    /* a second mark for each of `marks`, for large values that change often (sweep.c) */
     bool has_promotions; /* some fetches have is_promoted */
     bool (*aborts)(void *ctx);
     void *aborts_ctx;
@@ -58,7 +58,7 @@ static inline uint64_t tier_warm_bytes(const struct tier *tier)
 void *tier_io_buffer(size_t len);
 /* Runs a request and its `done` now if `blocks`, and otherwise submits it. `done` must end with tier_io_end. */
 void tier_io_begin(struct tier *tier, struct store_tier_io *io, bool blocks);
-/* May free the tier. */
+/* Ends a request. May free the tier, if its store is gone. */
 void tier_io_end(struct tier *tier);
 
 #endif

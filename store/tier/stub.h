@@ -20,10 +20,10 @@
 #define STUB_NAME_BYTES_MAX 1024u
 #define STUB_EXTENT_BYTES_MAX (1u << 20)
 #define STUB_EXTENTS_MAX (2 * STUB_STRING_BYTES_MAX / STUB_EXTENT_BYTES_MAX)
-/* About what a narrow stub has in place of its value, with its longer header; and a wide one of a single extent. */
+/* About the bytes that a stub takes in place of its value, with its longer header: narrow, and wide with one extent. */
 #define STUB_COST_BYTES 20u
 #define STUB_WIDE_COST_BYTES 96u
-/* A tree and its flat form together take at most about so many times its bytes. */
+/* A tree and its flat form together take at most about this many times the flat form's bytes. */
 #define STUB_TREE_TIMES 3u
 
 /* A part of a value that lies in one segment. The hash is that of its bytes, or the `hash` of a narrow stub. */
@@ -33,12 +33,12 @@ struct stub_extent {
 };
 
 struct stub {
-    uint64_t offset; /* of the first extent */
-    uint64_t hash;   /* of a wide stub's collection: that of the first extent */
+    uint64_t offset; /* the file offset of the first extent */
+    uint64_t hash;   /* for a collection with a wide stub, the hash of the first extent */
     uint64_t sum;
     uint64_t due_ms, emptied_ms; /* when the first field expires, and when none is left; or KEYSPACE_NO_DEADLINE */
     uint32_t len, plain_len;
-    uint32_t n_elements, derived_bytes; /* of a large collection, which is stored flat (value/flat.h); else 0 */
+    uint32_t n_elements, derived_bytes; /* set only for a large collection, which is stored flat (value/flat.h) */
     uint32_t n_extents;
     uint32_t is_wide;
 };
@@ -48,9 +48,9 @@ struct stub stub_of(const struct key *key);
 struct stub_extent stub_extent_at(const struct key *key, unsigned i);
 /* Writes what the stub of `key` has in place of the value, and returns its length. */
 size_t stub_encode(uint8_t to[STUB_BYTES_MAX], const struct key *key, const struct stub_extent *extents, unsigned n);
-/* The same for a string that consists of one extent of a wide stub, which can so be read alone. */
+/* As stub_encode, for a string that consists of one extent of a wide stub, so that the extent can be read alone. */
 size_t stub_encode_extent(uint8_t to[STUB_BYTES_MAX], struct stub_extent extent);
-/* Extent `i` was copied to `offset`. */
+/* Records that extent `i` was copied to `offset`. */
 void stub_move(struct key *key, unsigned i, uint64_t offset);
 
 /* True if the value's type and size allow a stub. */
@@ -62,13 +62,13 @@ size_t stub_value_bytes(const struct key *key);
 uint64_t stub_saving_slow(const struct key *key);
 
 #define STUB_SHAPE_MASK (KEY_LONG_NAME | 3u << KEY_VALUE_WIDTH_SHIFT)
-/* A quick test. False: the key is no stub, and its block has too short a value for one. */
+/* A quick test: true if the key may be a stub, or the value in its block may be long enough for one. */
 static inline bool stub_is_concerned(const struct key *key)
 {
     return (key->info & STUB_SHAPE_MASK) != 0;
 }
 
-/* Another quick test. True: the key is no stub, and has 256 bytes to 64 KiB that a narrow one would save. */
+/* A quick test: true if the key is not a stub, and has a value of 256 bytes to 64 KiB that suits a narrow stub. */
 static inline bool stub_is_common(const struct key *key)
 {
     const unsigned last_type = key_has_deadline(key) ? KEYSPACE_ZSET : KEYSPACE_HASH;
@@ -84,7 +84,7 @@ static inline uint64_t stub_common_saving(const struct key *key)
     return len - STUB_COST_BYTES;
 }
 
-/* stub_saving of a large collection of this type, whose flat form has `len` bytes, under a short name. */
+/* Returns the stub_saving of a large collection of this type with a short name, whose flat form has `len` bytes. */
 static inline uint64_t stub_tree_saving(unsigned type, uint64_t len)
 {
     const bool may_spill = type <= KEYSPACE_HASH || type == KEYSPACE_JSON;

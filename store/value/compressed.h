@@ -14,9 +14,9 @@
 #define COMPRESSED_PLAIN_MIN 256u
 #define COMPRESSED_PLAIN_MAX (1024u * 1024)
 
-/* `to` must be as large as `plain`. Returns the bytes written, or 0 if the string is to stay plain. */
+/* Compresses into `to`, which is as large as `plain`. Returns the length, or 0 if the string is to stay plain. */
 size_t compressed_write(uint8_t *to, struct iovec plain);
-/* True if the block format obliges every decoder to accept the bytes. The functions below demand that. */
+/* True if the block format obliges every decoder to accept the bytes. The functions below require that. */
 bool compressed_is_valid(struct iovec bytes);
 size_t compressed_plain_len(struct iovec bytes);
 void compressed_expand(void *to, struct iovec bytes);

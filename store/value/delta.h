@@ -25,17 +25,16 @@
 
 #include "store/keyspace/keyspace.h"
 
-/* --- Sending: from the store's thread, between entries --------------------------------------------------------------
- */
+/* --- Sending: from the store's thread, between entries ------------------------------------------------------------ */
 
 #define DELTA_CAPACITY_MIN 256u
 
 struct delta_sender;
 
 struct delta_chunk {
-    uint8_t *bytes;  /* the caller's */
+    uint8_t *bytes;  /* the caller's buffer */
     size_t capacity; /* at least DELTA_CAPACITY_MIN. Elements that don't fit are staged, so 64 KiB or more is best */
-    size_t len;      /* set by delta_step; 0: there is nothing to send this time */
+    size_t len;      /* set by delta_step; 0 if there is nothing to send this time */
 };
 
 enum delta_state {
@@ -47,20 +46,19 @@ enum delta_state {
 
 /* True if the key is a large collection, which needs a sender. False for NULL, strings and small collections. */
 bool delta_is_for(const struct key *key);
-/* Creates a sender for one key. An idle sender takes about 150 bytes, and keeps the nodes alive that clients have
- * replaced since its last round. NULL: out of memory. */
+/* Creates a sender for one key, or returns NULL if memory is exhausted. An idle sender takes about 150 bytes, and keeps
+ * alive the nodes that clients have replaced since its last round. */
 struct delta_sender *delta_sender_new(struct store *store, unsigned database, struct iovec name);
 /* Works for about 0.2 ms at most, and writes at most one chunk. `key` is the key that has the name now, even if it was
  * replaced since the last call. The first chunk replaces whatever the receiver has. */
 enum delta_state delta_step(struct delta_sender *sender, const struct key *key, struct delta_chunk *chunk);
-/* An estimate of the bytes still to be sent for `key`, in constant time. 0 only if the receiver's value is equal. */
+/* Estimates the bytes still to be sent for `key`, in constant time. Returns 0 only if the receiver's value is equal. */
 uint64_t delta_left(const struct delta_sender *sender, const struct key *key);
-/* Takes constant time: nodes_free_dead frees the nodes. Allowed at any time before the store is freed, also after a
- * flush. Unless the last step gave DELTA_EQUAL or DELTA_GONE, the receiver may keep a staged list. NULL is allowed. */
+/* Frees a sender (or NULL) in constant time; nodes_free_dead frees its nodes. Allowed until the store is freed, also
+ * after a flush. Unless the last step gave DELTA_EQUAL or DELTA_GONE, the receiver may keep a staged list. */
 void delta_sender_free(struct delta_sender *sender);
 
-/* --- Receiving: within an entry -------------------------------------------------------------------------------------
- */
+/* --- Receiving: within an entry ----------------------------------------------------------------------------------- */
 
 /* Applies one chunk. `key` is the key of that name, even if it has expired, or NULL. It keeps its deadline, unless it
  * is replaced or becomes empty on the way. Makes up to three mutations with `event`. Returns NULL, or what is wrong

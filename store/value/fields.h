@@ -1,5 +1,4 @@
-/* Inside store/value/: numbers and texts side by side in an element. Whatever reads them accepts bytes that may be
- * damaged. Pure. */
+/* Inside store/value/: numbers and texts side by side in an element. The readers accept damaged bytes. Pure. */
 #ifndef LOCKSTEP_STORE_VALUE_FIELDS_H
 #define LOCKSTEP_STORE_VALUE_FIELDS_H
 
@@ -34,7 +33,7 @@ static inline uint8_t *put_text(uint8_t *to, struct iovec text)
     return to + text.iov_len;
 }
 
-/* `ok` is false once something was not valid. */
+/* A reader of fields. `ok` becomes false at the first invalid field, and stays so. */
 struct reader {
     const uint8_t *at, *end;
     bool ok;

@@ -10,7 +10,7 @@
 
 #define HLL_HEAD_BYTES 16u
 #define HLL_REGISTERS 16384u
-/* A string that holds every register. */
+/* The size of a dense string, which holds every register. */
 #define HLL_DENSE_BYTES (HLL_HEAD_BYTES + HLL_REGISTERS * 6 / 8)
 /* A valid string is never longer: a run of registers takes up to 2 bytes. */
 #define HLL_BYTES_MAX (HLL_HEAD_BYTES + HLL_REGISTERS * 2)
@@ -22,7 +22,7 @@ enum hll_status {
 };
 
 enum hll_status hll_check(struct iovec string);
-/* These read, in place, a string that hll_check has accepted. */
+/* The following functions read, in place, a string that hll_check has accepted. */
 bool hll_is_dense(struct iovec string);
 /* True if adding the element would change nothing. */
 bool hll_covers(struct iovec string, struct iovec element);
@@ -31,7 +31,7 @@ struct hll_patch {
     size_t at, len;
     uint8_t bytes[2];
 };
-/* Computes the patch that adds an element. False: no patch suffices, since the string is sparse or caches a count. */
+/* Computes the patch that adds an element. Returns false if none suffices: the string is sparse or caches a count. */
 bool hll_patch(struct iovec string, struct iovec element, struct hll_patch *patch);
 /* Raises `registers` to those of the string. */
 void hll_unite(struct iovec string, uint8_t registers[HLL_REGISTERS]);
@@ -46,9 +46,9 @@ struct hll {
     size_t len;
 };
 
-/* A copy of a checked string, or an empty HyperLogLog if its length is 0. */
+/* Initializes `hll` as a copy of a checked string, or as an empty HyperLogLog if the string is empty. */
 void hll_init(struct hll *hll, struct iovec string);
-/* Borrows `hll`. */
+/* Returns the string, which is borrowed from `hll`. */
 struct iovec hll_string(struct hll *hll);
 /* Converts to the dense encoding. */
 void hll_make_dense(struct hll *hll);

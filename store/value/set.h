@@ -7,9 +7,9 @@
 /* The mark (sort prefix: see tree_order) of a member. */
 uint64_t set_mark(struct iovec member);
 bool set_has(const struct value *set, struct iovec member);
-/* True: the member is new. It must not point into the dataset. */
+/* Adds a member, which must not point into the dataset. Returns true if it is new. */
 bool set_add(struct value_change *set, struct iovec member);
-/* False: there is no such member. */
+/* Removes a member. Returns false if there is no such member. */
 bool set_remove(struct value_change *set, struct iovec member);
 
 #endif

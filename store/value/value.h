@@ -46,28 +46,28 @@ struct value_type {
     /* Builds the search key that finds `element`, or its insertion point. NULL for lists. */
     void (*want)(struct wanted *wanted, struct iovec element);
     /* Small values keep the order in which elements came, as Redis shows it: for hashes and sets. `same` compares an
-     * element with what is wanted. NULL: small values are ordered, too. */
+     * element with what is wanted. If it is NULL, small values are ordered, too. */
     bool (*same)(const struct wanted *wanted, struct iovec element);
     /* The reply of OBJECT ENCODING: the encoding that Redis would use for the same value. */
     const char *(*encoding)(const struct value *value);
-    /* True for elements that affect the encoding name; value_special counts them. NULL: there are none. */
+    /* True for elements that affect the encoding name; value_special counts them. NULL if the type has none. */
     bool (*special)(struct iovec element);
     /* Large values may have a second tree, with an element for each one of the first, to find elements in another
      * order. It is kept up to date automatically, and is part of neither digests nor snapshots. `index_element` writes
-     * the second element, and gives its length; 0: this element needs none. Equal ones are allowed. Hashes of names
-     * use `seed`, so that nobody makes equal ones by accident. NULL: none. */
+     * the second element, and returns its length, or 0 if the element needs none. Equal ones are allowed. Hashes of
+     * names use `seed`, so that nobody makes equal ones by accident. NULL if the type has no second tree. */
     struct tree_order index_order;
     void (*index_want)(struct wanted *wanted, struct iovec index_element);
     size_t (*index_element)(uint8_t to[VALUE_INDEX_BYTES_MAX], struct iovec element, uint32_t seed);
     /* Replaces `index_element` when the index has VALUE_INDEX_ALIKE_MAX elements of this mark. Its output must be
-     * unique even for names that a client chose, and sort after that of `index_element` for this mark. NULL: none. */
+     * unique even for names that a client chose, and sort after that of `index_element` for this mark. Optional. */
     size_t (*index_distinct)(uint8_t to[VALUE_INDEX_BYTES_MAX], struct iovec element, uint32_t seed);
     /* Large values may have a map of some elements, too, maintained like the index, to detect quickly that an element
-     * is absent. Each item is a hash made with `seed`, and a number above 0 that leads to the element. Returns how many
-     * it has. NULL: there is no map. */
+     * is absent. Each item is a hash made with `seed`, and a number above 0 that leads to the element. Returns the
+     * number of the element's items. NULL if the type has no map. */
     unsigned (*map_items)(struct iovec element, uint32_t seed, struct value_map_item items[VALUE_MAP_ITEMS_MAX]);
-    /* Elements may have deadlines of their own. Then the next three are there, and the index begins with an element
-     * for each deadline, the soonest first. NULL: no element has one. */
+    /* If elements may have deadlines of their own, the next three functions are set, and the index begins with an
+     * element for each deadline, the soonest first. Otherwise they are NULL. */
     bool (*timed)(struct iovec element);
     uint64_t (*next_deadline)(const struct value *value); /* the soonest, or KEYSPACE_NO_DEADLINE */
     /* Removes up to `budget` expired elements (a ledger: fewer). Returns the cost in keys for keyspace_advance. */
@@ -81,7 +81,7 @@ bool value_type_known(unsigned type);
 /* A large value. */
 struct large {
     uint32_t owners;
-    uint32_t seed; /* of `index` and `map` */
+    uint32_t seed; /* the hash seed of `index` and `map` */
     uint64_t n_special;
     uint64_t deadline_ms; /* what `next_deadline` gives */
     /* Rises by about the bytes of each change, and starts far from that of other values (delta_left). Not
@@ -90,7 +90,7 @@ struct large {
     struct tree tree;
     struct tree index; /* see value_type */
     struct map map;    /* see value_type */
-    struct memo *memo; /* see value_memo_find; NULL: nothing is remembered */
+    struct memo *memo; /* the cache of value_memo_find, or NULL */
 };
 
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
@@ -98,24 +98,24 @@ struct large {
 /* A read-only view of a value, valid until its key changes. */
 struct value {
     /* public */
-    uint64_t count; /* elements */
-    bool timed;     /* some have deadlines; in a change: perhaps. Whoever adds one sets it */
+    uint64_t count; /* the number of elements */
+    bool timed;     /* some elements have deadlines (during a change: may have); whoever adds one sets this */
     /* private */
     const struct value_type *type;
-    const struct large *large; /* NULL: a small one */
+    const struct large *large; /* the large value, or NULL for a small one */
     const uint8_t *run;
     size_t run_bytes;
 };
 
-/* `key` holds a value of a type above; NULL: an empty one of `type`. */
+/* Opens the value of `key`, which must be a collection. If `key` is NULL, opens an empty value of `type`. */
 void value_open(struct value *value, const struct key *key, enum keyspace_type type);
-/* Puts `cursor` on an element, by its rank from 0. False: there is none, and the cursor is at the end. Then cursor_next
- * and cursor_previous walk on. */
+/* Puts `cursor` on the element with this rank, from 0, for cursor_next and cursor_previous. If there is none, puts it
+ * at the end and returns false. */
 bool value_at(const struct value *value, uint64_t rank, struct cursor *cursor);
-/* Puts `cursor` on the first element that does not come before what is wanted. True: it is the wanted one. In small
+/* Puts `cursor` on the first element that does not come before what is wanted. Returns true if it matches. In small
  * hashes and sets, which have no order, the cursor is at the end if nothing was found. */
 bool value_find(const struct value *value, const struct wanted *wanted, struct cursor *cursor);
-/* The soonest deadline of an element, KEYSPACE_NO_DEADLINE if there is none. */
+/* Returns the soonest deadline of an element, or KEYSPACE_NO_DEADLINE if there is none. */
 static inline uint64_t value_deadline(const struct value *value)
 {
     return !value->timed          ? KEYSPACE_NO_DEADLINE
@@ -132,33 +132,33 @@ static inline struct iovec value_first(const struct value *value)
     (void)packed_read(value->run, &element);
     return element;
 }
-/* Bytes of all elements, and how many of them are special. */
+/* These return the bytes of all elements, and the number of special elements. */
 uint64_t value_bytes(const struct value *value);
 uint64_t value_special(const struct value *value);
 
 /* --- Changing ----------------------------------------------------------------------------------------------------- */
 
-/* One mutation of one value: begin, any reads and changes, end. It is a mutation only if something was changed. Only
- * one at a time, and no other change of the store in between. On the stack. */
+/* One change of one value: begin, any reads and changes, end. It is a mutation only if something was changed. Only one
+ * may be open at a time, and nothing else may change the store meanwhile. The struct lives on the stack. */
 struct value_change {
     /* public */
-    struct value value;   /* as it is now */
-    uint64_t deadline_ms; /* value_change_begin_new: of the key. KEYSPACE_NO_DEADLINE, unless the caller sets it */
+    struct value value;   /* the value as it is now */
+    uint64_t deadline_ms; /* the key's deadline, for value_change_begin_new; KEYSPACE_NO_DEADLINE by default */
     /* private */
     struct store *store;
     struct iovec name;
-    struct key *key; /* NULL: there is none yet */
+    struct key *key; /* the key, or NULL if there is none yet */
     struct large *large;
     bool changed;
     bool spliced;   /* this change has already modified the tree of a large value */
     bool makes_new; /* begun by value_change_begin_new */
     struct mutation mutation;
-    bool by_sum;  /* the mutation wants to know `sum` */
-    uint64_t sum; /* of all elements in `run`, less what it was in the beginning */
+    bool by_sum;  /* the mutation needs `sum` */
+    uint64_t sum; /* the sum of all elements in `run`, minus that sum at the beginning */
     uint8_t run[VALUE_SMALL_BYTES + PACKED_LENGTH_BYTES_MAX];
 };
 
-/* `key` is what keyspace_find gives for `name`, and of that type if there is one. Both are borrowed until the end. */
+/* Begins a change. `key` is the result of keyspace_find for `name`: NULL or of `type`. Borrows both until the end. */
 void value_change_begin(struct value_change *change, struct store *store, struct iovec name, struct key *key,
                         enum keyspace_type type);
 /* As value_change_begin, but builds a new value for `name`. The key's old value, of any type, stays readable until the
@@ -174,35 +174,34 @@ void value_change_begin_copy(struct value_change *change, struct store *store, s
 void value_insert(struct value_change *change, const struct cursor *cursor, struct chunks element);
 void value_replace(struct value_change *change, const struct cursor *cursor, struct chunks element);
 void value_remove(struct value_change *change, const struct cursor *cursor);
-/* Removes the element at the cursor, and puts another one where `wanted` leads. Not for lists. `index`: the first
- * element of the index with the mark of the removed one; the end, if that is not its own; NULL: unknown. */
+/* Removes the element at the cursor, and inserts another where `wanted` leads. Not for lists. `index` is on the first
+ * index element with the removed one's mark, or at the end if that belongs to another element; NULL if unknown. */
 void value_move(struct value_change *change, const struct cursor *cursor, const struct cursor *index,
                 const struct wanted *wanted, struct chunks element);
 /* Overwrites the last bytes of an element in place, if nothing has to move. Its sort position must not change, and all
- * cursors stay valid. False: nothing was changed. Not for lists, nor for elements of the index. */
+ * cursors stay valid. Otherwise returns false without a change. Not for lists, nor for elements of the index. */
 bool value_overwrite(struct value_change *change, const struct cursor *cursor, struct iovec end);
 /* A large value caches the positions that value_memo_add reports after an overwrite. `hash` is any hash of the element,
  * and `begin` a prefix that only this element has. A cursor from the cache is valid only for value_overwrite. */
 bool value_memo_find(const struct value_change *change, uint64_t hash, struct iovec begin, struct cursor *cursor);
 void value_memo_add(struct value_change *change, uint64_t hash, const struct cursor *cursor);
-/* Adds an element at the end that is neither special nor in the index, with its number in the map; 0: none. The hash is
- * made with value_seed. `last`: a cursor on the last element, NULL: unknown. */
+/* value_append appends an element that is neither special nor in the index. Unless `number` is 0, the map gets it under
+ * `hash`, which is made with value_seed. `last` is a cursor on the last element, or NULL if unknown. */
 uint32_t value_seed(const struct value_change *change);
 void value_append(struct value_change *change, const struct cursor *last, struct chunks element, uint32_t hash,
                   uint32_t number);
-/* Remove `n` elements from the one at `rank` on. Takes as long as there are elements that go, or that stay if those are
- * fewer. Lists lose whole leaves, whose elements are not read. */
+/* Removes `n` elements from `rank` on. The time is proportional to the removed or the remaining elements, whichever are
+ * fewer. Lists drop whole leaves without reading their elements. */
 void value_remove_range(struct value_change *change, uint64_t rank, uint64_t n);
-/* Ends the mutation, and removes the key if the value is empty. Observers get `event`. True: there was a change. */
+/* Ends the change, and removes the key if it is empty. Observers get `event`. Returns true if anything changed. */
 bool value_change_end(struct value_change *change, enum store_event event);
 
-/* After value_change_begin_new, instead of value_change_end: the value goes, and nothing was changed. For commands that
- * only reply it. */
+/* Discards a new value, in place of value_change_end, and changes nothing. For commands that only reply the value. */
 void value_change_forget(struct value_change *change);
 
 /* --- For the keyspace and snapshots ------------------------------------------------------------------------------- */
 
-/* The soonest deadline of an element, KEYSPACE_NO_DEADLINE if there is none. Any key. */
+/* Returns the soonest deadline of an element, or KEYSPACE_NO_DEADLINE. The key may be of any type. */
 uint64_t value_next_deadline(const struct key *key);
 /* Removes up to `budget` expired elements, as one mutation. Returns the cost in keys for keyspace_advance. */
 unsigned value_expire(struct store *store, struct key *key, unsigned budget);
@@ -214,7 +213,7 @@ uint64_t value_sum(const struct key *key);
 struct large *large_new(struct nodes *nodes, const struct value_type *type);
 /* Drops one reference to the value. */
 void large_drop(struct nodes *nodes, struct large *large);
-/* Appends an element. False: it is out of order. After appending to a list, call tree_update_sums for its sum. */
+/* Appends an element, or returns false if it is out of order. After appending to a list, call tree_update_sums. */
 bool large_append(struct nodes *nodes, const struct value_type *type, struct large *large, struct iovec element);
 /* Extends `sum`, the sum of a value's first `n` elements, by the elements of one more run. */
 uint64_t value_sum_add(const struct value_type *type, uint64_t sum, uint64_t n, const struct cursor *run);

@@ -7,9 +7,9 @@
 #include <stdint.h>
 
 uint64_t vector_count_bits(const uint8_t *bytes, size_t len);
-/* Raises each of `n` bytes, a multiple of 4, to its number in `packed`. Those have 6 bits each, the lowest first. */
+/* Raises each of `n` bytes (a multiple of 4) to its number in `packed`, which has 6 bits for each, the lowest first. */
 void vector_raise_to_sixes(uint8_t *bytes, const uint8_t *packed, size_t n);
-/* Packs `n` bytes below 64 in that form. */
+/* Packs `n` bytes, each below 64, into 6 bits each, as vector_raise_to_sixes reads them. */
 void vector_pack_sixes(uint8_t *packed, const uint8_t *bytes, size_t n);
 
 #endif

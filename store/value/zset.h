@@ -14,16 +14,16 @@ struct zset_member {
     struct iovec name;
 };
 void zset_member_read(struct zset_member *member, struct iovec element);
-/* Below 0: `a` comes before `b` among members of one score. */
+/* Compares the names of two members with the same score, and returns as memcmp does. */
 int zset_compare_names(struct iovec a, struct iovec b);
 
-/* For tree_prefetch: the marks of a score, and of a name in the index of a large set. */
+/* These return marks for tree_prefetch: that of a score, and that of a name in the index of a large set. */
 uint64_t zset_mark(double score);
 uint64_t zset_large_hash(const struct large *zset, struct iovec name);
-/* When a search has led to a name's leaf in the index: the mark of the member's score. False: there is no such name. */
+/* Gets the mark of a member's score, once a search has reached its name's leaf in the index. False if it is absent. */
 bool zset_prefetch_mark(const struct tree_prefetch_item *search, uint64_t *mark);
 
-/* Puts `cursor` on a member. False: there is none of this name. */
+/* Puts `cursor` on a member. Returns false if there is none of this name. */
 bool zset_find(const struct value *zset, struct iovec name, struct cursor *cursor);
 
 /* As zset_find. For a large set it also sets `index` for zset_move, valid until the next change. */
@@ -35,9 +35,9 @@ double zset_stored_score(const struct value *zset, struct iovec name, double sco
 /* Applies zset_stored_score to all members of a new sorted set, once it is complete. */
 void zset_forget_signs(struct value_change *zset);
 
-/* Add a member that is not in the set. */
+/* Adds a member that is not in the set. */
 void zset_insert(struct value_change *zset, struct iovec name, double score);
-/* Give the member at `cursor` another score. `index`: from zset_find_to_move, or NULL. */
+/* Changes the score of the member at `cursor`. `index` comes from zset_find_to_move, or is NULL. */
 void zset_move(struct value_change *zset, const struct cursor *cursor, const struct cursor *index, struct iovec name,
                double score);
 
@@ -46,13 +46,13 @@ struct zset_border {
     double score;
     bool after;
 };
-/* How many elements come before the border. `cursor` is put on the first one after it. */
+/* Returns how many elements come before the border, and puts `cursor` on the first one after it. */
 uint64_t zset_seek(const struct value *zset, const struct zset_border *border, struct cursor *cursor);
 
 /* Large sets can be walked in the order of the names' hashes, which a member keeps when its score changes. `cursor` is
  * for these functions and cursor_next alone. */
 uint64_t zset_hash(const struct value *zset, struct iovec name); /* 48 bits */
-/* To the first member whose hash is not below `hash`. False: there is none. */
+/* Puts `cursor` on the first member whose hash is not below `hash`. Returns false if there is none. */
 bool zset_hashed_seek(const struct value *zset, uint64_t hash, struct cursor *cursor);
 void zset_hashed_read(const struct cursor *cursor, uint64_t *hash, double *score);
 

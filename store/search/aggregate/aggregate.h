@@ -9,11 +9,11 @@
 /* What a group replies with: the command's reply, or a partial result (store/search_shared.h). */
 enum agg_output { AGG_REPLY, AGG_PART, AGG_PACKED_PART };
 
-/* Lives in the memory of its query, whose `aggregation` it is, and whose error it shares. */
+/* The state of an aggregation. It lives in the memory of its query (query.aggregation), and shares its error. */
 struct aggregation {
     /* public, read only */
     struct loader *loader;
-    struct reply_record reply; /* not packed yet. Meaningless after an error */
+    struct reply_record reply; /* the reply before packing; meaningless after an error */
     /* private */
     enum agg_output output;
     bool has_ended;
@@ -24,7 +24,7 @@ struct aggregation {
 /* As query_read, for the arguments of FT.AGGREGATE. */
 bool agg_read(struct query *query, const struct iovec *argv, unsigned argc, enum agg_output output);
 /* Does the aggregation's remaining work, or one slice if the query is sliced. Call it once the query has found its
- * current matches. The store may change between slices: see agg_loader_save. True: no work is left. */
+ * current matches. The store may change between slices: see agg_loader_save. Returns true when done. */
 bool agg_step(struct aggregation *aggregation);
 /* Frees the aggregation, which may be NULL or unfinished. Call it before query_fini. */
 void agg_fini(struct aggregation *aggregation);

@@ -9,15 +9,15 @@
 /* Cells of different kinds sort in this order. */
 enum cell_kind { CELL_MISSING, CELL_NULL, CELL_NUMBER, CELL_TEXT, CELL_LIST };
 
-/* All zero: missing. The functions here take no lists of lists, except for cells_sort and cell_append. */
+/* A zeroed cell is CELL_MISSING. Only cells_sort and cell_append accept lists of lists. */
 struct cell {
     enum cell_kind kind;
-    uint32_t len; /* in bytes or items */
+    uint32_t len; /* the bytes of a text, or the items of a list */
     union {
         double number;
         const char *text;
         struct cell *items;
-        struct agg_lookup *lookup; /* in a reducer's state, whose cell counts as missing */
+        struct agg_lookup *lookup; /* used only in a reducer's state; the cell counts as missing */
     };
 };
 
@@ -35,7 +35,7 @@ static inline struct iovec cell_text(struct cell cell)
     return term_span(cell.text, cell.len);
 }
 
-/* These two treat any other cell as a list of itself. */
+/* cell_count and cell_item treat a cell that is not a list as a list of that one cell. */
 static inline uint32_t cell_count(struct cell cell)
 {
     return cell.kind == CELL_LIST ? cell.len : 1;
@@ -46,19 +46,19 @@ static inline struct cell cell_item(struct cell cell, uint32_t i)
     return cell.kind == CELL_LIST ? cell.items[i] : cell;
 }
 
-/* Converts a cell to a number. False: it is neither a number nor the text of one. */
+/* Converts a cell to a number. Returns false if the cell is neither a number nor the text of one. */
 bool cell_to_number(struct agg_work *work, struct cell cell, double *number);
-/* A text, or a number as clients get it. Empty for other kinds. */
+/* Returns the cell's text, or its number formatted as clients get it. The result is empty for other kinds. */
 struct iovec cell_to_text(struct cell cell, char digits[NUMBER_DOUBLE_BYTES_MAX]);
 bool cell_is_true(struct cell cell);
-/* Equal cells have equal hashes. The cell is no list. */
+/* Hashes a cell, which must not be a list. Equal cells have equal hashes. */
 uint64_t cell_hash(struct agg_work *work, struct cell cell, uint64_t seed);
-/* A total order, as memcmp. Inside a list, null comes last. */
+/* Compares two cells by a total order, and returns as memcmp does. Inside a list, null comes last. */
 int cell_compare(struct agg_work *work, struct cell a, struct cell b);
 /* As cell_compare, for SORTBY, where null and missing cells come last in both directions. */
 int cell_order(struct agg_work *work, struct cell a, struct cell b, bool is_descending);
 
-/* After a failure, these two give empty cells. */
+/* These allocate a list of `n` items, or a copy of a cell, in `pool`. After a failure they return empty cells. */
 struct cell cell_new_list(struct agg_work *work, struct agg_pool *pool, size_t n);
 struct cell cell_copy(struct agg_work *work, struct agg_pool *pool, struct cell cell);
 /* Appends a shallow copy of `item`. The list must have begun empty, and have grown only by this function. */

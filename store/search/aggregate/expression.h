@@ -6,9 +6,9 @@
 
 struct agg_instruction;
 
-/* Gives the first instruction, in the arena of the columns. It must not be run after an error. */
+/* Compiles into the arena of `columns`, and returns the first instruction. Don't run it after an error. */
 const struct agg_instruction *agg_expression_compile(struct agg_columns *columns, struct iovec text);
-/* The result may borrow from the program, the row and the scratch. */
+/* Evaluates a program for one row. The result may borrow from the program, the row and `work->scratch`. */
 struct cell agg_expression_run(struct agg_work *work, const struct agg_instruction *first, const struct cell *row);
 
 #endif

@@ -15,8 +15,8 @@ struct agg_function {
     const char *name;
     unsigned args_min, args_max;
     struct cell (*run)(const struct agg_call *call); /* the result may borrow from the arguments and the scratch */
-    unsigned precedence; /* of an operator; higher ones bind more tightly. 0: it is a function */
-    int variant;         /* for `run` */
+    unsigned precedence; /* operators with a higher one bind more tightly; 0 for a function */
+    int variant;         /* distinguishes the functions that share one `run` */
     double (*math)(double);
 };
 /* The precedence of `!`, `&&` and `||`. */

@@ -7,13 +7,13 @@
 
 struct loader;
 
-/* Call before the query's first select_step. A failure is reported as the query's error. */
+/* Creates the loader; call before the query's first select_step. A failure is reported as the query's error. */
 struct loader *agg_loader_new(struct query *query, const struct agg_pipeline *pipeline);
 /* Call it when the query's matches are complete and current. All rows show the documents as they are now. */
 void agg_loader_begin(struct loader *loader);
 /* After agg_loader_begin, call before a document or its record changes: loads its row if needed. `key` may be NULL. */
 void agg_loader_save(struct loader *loader, uint32_t id, const struct key *key);
-/* Gives a list of some rows, in any order, and the pool that holds them. Empty: there are no more. */
+/* Returns a list of some rows, in any order, and the pool that holds them. The list is empty if there are no more. */
 struct cell agg_loader_next(struct loader *loader, struct agg_pool *pool);
 /* True if a sliced query has failed only because one document takes too long to read without a pause. */
 bool agg_loader_needs_pauses(const struct loader *loader);

@@ -6,10 +6,10 @@
 #include "store/search/aggregate/cell.h"
 
 struct agg_keyed_list {
-    struct agg_pool *pool;      /* for the lookup */
+    struct agg_pool *pool;      /* the pool in which the lookup is allocated */
     struct agg_lookup **lookup; /* begins as NULL, and stays so while the list is short */
     struct cell list;
-    unsigned n_keys; /* of each item, as cell_item counts */
+    unsigned n_keys; /* the number of leading cells (as cell_item counts them) that are an item's keys */
 };
 
 /* Returns the position of the item with the same keys as `wanted`, or else the length of the list. The caller must then

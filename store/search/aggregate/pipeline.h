@@ -15,7 +15,7 @@ struct agg_step {
     /* The last two collect their input in a table (table.h). AGG_ARRANGE is SORTBY and LIMIT. */
     enum agg_kind { AGG_APPLY, AGG_FILTER, AGG_GROUP, AGG_ARRANGE } kind;
     const struct agg_instruction *expression;
-    unsigned output; /* the column of APPLY, or the first one of GROUPBY */
+    unsigned output; /* the column that APPLY writes, or the first one that GROUPBY writes */
     unsigned keys[AGG_KEYS_MAX], n_keys;
     bool is_descending[AGG_KEYS_MAX];
     struct reducer *reducers;
@@ -27,13 +27,14 @@ struct agg_pipeline {
     struct agg_columns columns;
     struct agg_step steps[AGG_STEPS_MAX + 2]; /* the first is for KNN, and the last is an AGG_ARRANGE */
     struct agg_step *first, *end;
-    struct agg_step *counted; /* the number of its input rows is the total of the reply */
+    struct agg_step *counted; /* the step whose number of input rows is the total of the reply */
     bool loads_all, has_scores;
     struct store_search_paging paging;
-    struct buffer query_argv; /* struct iovec: the FT.SEARCH that finds the documents */
+    struct buffer query_argv; /* an array of struct iovec: the FT.SEARCH that finds the documents */
 };
 
-/* False: see `error`, which is borrowed. Call agg_pipeline_fini in both cases. The pipeline must not be moved. */
+/* Parses the arguments. On failure, sets `error`, which stays borrowed, and returns false. Call agg_pipeline_fini in
+ * both cases. The pipeline must not be moved. */
 bool agg_pipeline_init(struct agg_pipeline *pipeline, const struct iovec *argv, unsigned argc,
                        struct search_error *error);
 /* Puts a step before all others that keeps the `k` nearest rows. */

@@ -22,7 +22,7 @@ enum reducer_kind {
     REDUCER_COUNT_DISTINCTISH,
     REDUCER_TOLIST
 };
-/* By kind, and then NULL. */
+/* The reducers' names, indexed by kind. The list ends with NULL. */
 extern const char *const reducer_names[];
 
 struct reducer {
@@ -30,12 +30,12 @@ struct reducer {
     unsigned column, by; /* `by` orders the rows for FIRST_VALUE */
     bool is_descending;
     double quantile;
-    struct iovec name; /* of its result */
+    struct iovec name; /* the name of the result's column */
 };
 
 /* Initializes `state` from one row, from which it borrows. */
 void reducer_seed(struct agg_work *work, const struct reducer *reducer, const struct cell *row, struct cell *state);
-/* `state` begins as zeros, and lives in the pool. `other` may be any cells. */
+/* Merges the state `other`, which may hold any cells, into `state`, which begins as zeros and lives in `pool`. */
 void reducer_merge(struct agg_work *work, struct agg_pool *pool, const struct reducer *reducer, struct cell *state,
                    const struct cell *other);
 /* Returns the reducer's result, which borrows from `state`. */

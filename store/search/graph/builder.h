@@ -15,14 +15,14 @@ struct builder_batch {
     struct buffer ids, vectors;
 };
 
-/* NULL: out of memory. */
+/* Returns a new builder, or NULL if memory is exhausted. */
 struct builder *builder_new(const struct hnsw_config *config, store_search_spawn *spawn);
 /* Frees the graph now, waiting for at most one insertion. Only builder_close may follow. */
 void builder_free_graph(struct builder *builder);
-/* Does not wait: another thread frees the graph. */
+/* Closes the builder without waiting: another thread frees the graph. */
 void builder_close(struct builder *builder);
 
-/* Lends the last batch, which is in the graph now, to be filled again. NULL: it is still being inserted. */
+/* Lends the last batch to be filled again. Returns NULL while it is being inserted, or if the builder has failed. */
 struct builder_batch *builder_idle_batch(struct builder *builder);
 void builder_start(struct builder *builder);
 /* True if the builder ran out of memory or threads. Searches then find nothing. */

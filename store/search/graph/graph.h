@@ -9,22 +9,22 @@
 
 struct graph_build {
     /* public, read only */
-    struct builder *builder; /* NULL: there is no graph */
+    struct builder *builder; /* the graph's builder, or NULL if there is no graph */
     struct id_set current;   /* documents whose one vector is in the graph */
     uint32_t n_nodes;
     /* private */
     struct id_set unsent, nodes;
     uint32_t next_id;    /* the next id to send: round-robin, however often some ids change */
-    unsigned rest_ticks; /* after a failure */
+    unsigned rest_ticks; /* the ticks to wait after a failure */
 };
 
-/* All zero: no document has a vector. */
+/* In a zeroed struct, no document has a vector. */
 struct graph {
     /* public, read only */
     struct id_set present; /* documents with a vector */
     uint32_t n_present;
     struct graph_build searched;
-    struct graph_build successor; /* while it is built, the searched graph gets no vectors */
+    struct graph_build successor; /* while the successor is built, `searched` gets no vectors */
 };
 
 struct graph_budget {
@@ -32,7 +32,7 @@ struct graph_budget {
     bool is_urgent; /* a graph that doesn't fit is freed at once, not by another thread */
 };
 
-/* Report that the vectors of a document have changed. */
+/* Reports that the vectors of a document have changed. */
 void graph_note(struct graph *graph, uint32_t id, bool has_vector);
 /* Hands the next vectors of the field's column to the builder, if that is idle. */
 void graph_feed(struct graph *graph, const struct search_field *field, const struct iovec *column);
@@ -43,12 +43,12 @@ uint64_t graph_tick(struct graph *graph, const struct search_field *field, uint6
 /* As graph_tick, for the successor, with the memory that the searched graphs of all fields have left over. */
 uint64_t graph_tick_successor(struct graph *graph, const struct search_field *field, uint64_t available_bytes,
                               store_search_spawn *spawn);
-/* Subtracts the final size of a build from `room`. False: the build had failed or did not fit, and is dropped. */
+/* Subtracts the final size of a build from `room`. Drops the build and returns false if it failed or does not fit. */
 bool graph_fit(const struct graph *graph, struct graph_build *build, const struct search_field *field,
                struct graph_budget *room);
 /* An estimate of the graph's memory. */
 uint64_t graph_bytes(const struct graph *graph, const struct search_field *field);
-/* The links of a node, on its upper layers. */
+/* Returns the number of links that a node has on the upper layers (M in HNSW). */
 unsigned graph_links(const struct search_field *field);
 void graph_fini(struct graph *graph);
 

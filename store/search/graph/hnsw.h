@@ -17,7 +17,7 @@ struct hnsw_config {
     size_t stride, m, ef_construction;
 };
 
-/* NULL: out of memory. */
+/* Returns a new graph, or NULL if memory is exhausted. */
 struct hnsw *hnsw_new(const struct hnsw_config *config);
 void hnsw_free(struct hnsw *hnsw);
 enum hnsw_result {

@@ -19,7 +19,7 @@ struct search_draft {
     /* Results, until the next call */
     const struct search_record *record;
     bool has_new_words;
-    struct buffer words; /* if `has_new_words`: their terms, length-prefixed. An empty one ends a value */
+    struct buffer words; /* with `has_new_words`, the length-prefixed terms; an empty term ends a value */
     struct iovec vectors[SEARCH_FIELDS_MAX]; /* by field; prepared as in distance.h */
     struct search_error failure;             /* why the record has failed */
     uint64_t work;                           /* in the units of keyspace_should_continue */
@@ -30,8 +30,8 @@ struct search_draft {
     struct buffer terms, bytes, floats, word, block;
 };
 
-/* `old` is the key's record so far, so that unchanged texts are not split again; NULL allowed. False: the key
- * has expired, or is of another type. */
+/* Derives the results from a key. `old` is the key's current record or NULL, and avoids splitting unchanged texts
+ * again. Returns false if the key has expired, or has another type than the index. */
 bool search_draft_make(struct search_draft *draft, const struct key *key, uint64_t time_ms,
                        const struct search_record *old);
 /* Invalidates the results, and frees most of the draft's memory. */

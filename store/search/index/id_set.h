@@ -13,10 +13,10 @@
 
 struct id_page {
     uint64_t bits[ID_PAGE_WORDS];
-    uint8_t counts[]; /* for the owner, one for each id, if the set has them */
+    uint8_t counts[]; /* with `has_counts`, one count for each id, which the owner maintains */
 };
 
-/* All zero: empty, and without counts. */
+/* A zeroed set is empty, and has no counts. */
 struct id_set {
     bool has_counts;
     uint32_t n_pages;
@@ -24,7 +24,7 @@ struct id_set {
     size_t bytes;
 };
 
-/* NULL: none of the page's ids is in the set. */
+/* Returns the page for `id`, or NULL if it is not allocated, in which case none of its ids is in the set. */
 static inline struct id_page *id_set_page(const struct id_set *set, uint32_t id)
 {
     return id / ID_PAGE_IDS < set->n_pages ? set->pages[id / ID_PAGE_IDS] : NULL;
@@ -58,12 +58,12 @@ static inline struct id_page *id_set_put(struct id_set *set, uint32_t id, bool i
     return page;
 }
 
-/* The lowest id from `from` on, or ID_NONE. */
+/* Returns the lowest member from `from` on, or ID_NONE. */
 uint32_t id_set_next(const struct id_set *set, uint32_t from);
 /* Frees the pages, and zeroes the set. */
 void id_set_fini(struct id_set *set);
 
-/* Unlike __builtin_popcountll, this is no call on the oldest x86-64 processors, for which the program is built. */
+/* Counts the set bits. __builtin_popcountll would be a call, since the build targets the oldest x86-64 processors. */
 static inline uint64_t id_bits_count(uint64_t bits)
 {
     bits -= bits >> 1 & UINT64_MAX / 3;
@@ -71,7 +71,7 @@ static inline uint64_t id_bits_count(uint64_t bits)
     return ((bits + (bits >> 4)) & UINT64_MAX / 17) * (UINT64_MAX / 255) >> 56;
 }
 
-/* The lowest set bit from `from` on; `64 * n_words` if there is none. */
+/* Returns the position of the lowest set bit from `from` on, or `64 * n_words` if there is none. */
 static inline uint32_t id_bits_next(const uint64_t *bits, uint32_t n_words, uint32_t from)
 {
     uint64_t mask = UINT64_MAX << from % 64;

@@ -23,9 +23,9 @@ void postings_set(struct nodes *nodes, struct tree *tree, struct iovec term, uin
 /* Changes the id of the only pair that has this string. */
 void postings_replace(struct tree *tree, struct iovec term, uint32_t id);
 bool postings_contain(const struct tree *tree, struct iovec term, uint32_t id);
-/* Moves the cursor to the first pair that is not below this one. False: there is none, and the cursor is at the end. */
+/* Moves the cursor to the first pair that is not below this one. Returns false, at the end, if there is none. */
 bool postings_seek(const struct tree *tree, struct iovec term, uint32_t id, struct cursor *cursor);
-/* The number of pairs with a lower string. */
+/* Returns the number of pairs whose string is below `term`. */
 uint64_t postings_rank(const struct tree *tree, struct iovec term);
 
 #endif

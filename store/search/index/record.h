@@ -6,11 +6,11 @@
 #include "store/search/term.h"
 
 struct search_record {
-    uint64_t due_ms;    /* when expiry may change it */
-    uint64_t text_hash; /* of all TEXT fields, to notice that they are unchanged */
-    uint32_t bytes;     /* of the block; a multiple of 8 */
+    uint64_t due_ms;    /* when expiry may change the record */
+    uint64_t text_hash; /* a hash of all TEXT fields, to detect that they are unchanged */
+    uint32_t bytes;     /* the size of the block, a multiple of 8 */
     uint32_t n_terms;
-    uint32_t n_words; /* in all TEXT fields, with stop words */
+    uint32_t n_words; /* the words in all TEXT fields, including stop words */
     uint32_t name_len : 31;
     uint32_t has_failed : 1; /* the key can't be indexed: it has no terms, and no query finds it */
     /* Followed in memory by the name, n_terms of struct search_record_term, and the bytes of the terms. */
@@ -42,7 +42,7 @@ static inline struct iovec search_record_term(const struct search_record *record
     return term_span((const uint8_t *)(terms + record->n_terms) + begin, terms[i].end - begin);
 }
 
-/* The number of terms below this one. */
+/* Returns the number of the record's terms that are below `term`. */
 static inline uint32_t search_record_rank(const struct search_record *record, struct iovec term)
 {
     uint32_t low = 0, high = record->n_terms;

@@ -26,7 +26,7 @@ struct best {
 /* The slow path of best_offer. */
 void best_insert(struct best *best, struct selected row);
 
-/* False: a row with this key is not among the best so far. */
+/* True if a row with this key may be among the best so far. */
 static inline bool best_admits(const struct best *best, const struct order_key *key)
 {
     return best->n < best->capacity || (best->n > 0 && order_compare(key, &best->rows->key, best->is_descending) <= 0);
@@ -40,9 +40,9 @@ static inline void best_offer(struct best *best, const struct selected *row)
     }
 }
 
-/* Drops the rows of these documents. If it was full, the capacity shrinks with them. */
+/* Drops the rows of these documents. If the heap was full, its capacity shrinks to the rows that remain. */
 void best_remove(struct best *best, const struct id_set *ids);
-/* Returns the rows in order; the caller frees the array. Rows borrow their texts. NULL: the query has failed. */
+/* Returns the sorted rows, which borrow their texts, or NULL if the query has failed. The caller frees the array. */
 struct selected *best_sorted(const struct best *best);
 /* Drops all rows, and frees their memory. */
 void best_clear(struct best *best);

@@ -6,7 +6,7 @@
 
 struct clause *clause_all(struct query *query);
 struct clause *clause_not(struct query *query, struct clause *operand);
-/* CLAUSE_AND or CLAUSE_OR. */
+/* Joins two clauses. `kind` is CLAUSE_AND or CLAUSE_OR. */
 struct clause *clause_join(struct query *query, enum clause_kind kind, struct clause *left, struct clause *right);
 
 /* How a normalized tag or word is to match. */
@@ -19,14 +19,14 @@ struct clause *clause_tag(struct query *query, const struct search_field *field,
 /* Words that must follow each other. */
 struct clause_phrase {
     struct iovec text;                    /* not normalized */
-    bool has_stop_words;                  /* they count, too: `plan-a` is not `plan-b` */
+    bool has_stop_words;                  /* stop words must match, too: `plan-a` is not `plan-b` */
     bool has_star_before, has_star_after; /* the first word is a suffix, the last one a prefix */
 };
-/* These two look in the TEXT fields among the bits of `fields`. */
+/* These two clauses search the TEXT fields whose bits are set in `fields`. */
 struct clause *clause_word(struct query *query, uint64_t fields, const struct clause_string *word);
 struct clause *clause_phrase(struct query *query, uint64_t fields, const struct clause_phrase *phrase);
 
-/* Numbers whose term_rank is at least `low`, and below `high`. */
+/* Builds a clause for the numbers whose term_rank is at least `low`, and below `high`. */
 struct clause *clause_numbers(struct query *query, const struct search_field *field, uint64_t low, uint64_t high);
 struct clause *clause_circle(struct query *query, const struct search_field *field, struct geo_point centre,
                              double metres);

@@ -5,7 +5,7 @@
 
 #include "store/search/query/query.h"
 
-/* Both return false if the slice is over; call them again. They may give up, and then the sink is not collected. */
+/* Both return false if the slice is over; call them again. If they give up, the sink's `is_collected` is false. */
 bool collect_pairs(struct query *query, struct clause *clause);
 /* As collect_pairs, for words. Also adds the postings to the estimate, and gives up above `postings_max`. */
 bool collect_words(struct query *query, struct clause *clause, uint64_t postings_max);

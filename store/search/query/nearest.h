@@ -5,7 +5,7 @@
 
 #include "store/search/query/query.h"
 
-/* NULL: the query has no KNN on a field with a graph. */
+/* Returns the graph of the query's KNN field, or NULL if the query has no KNN or the field has no graph. */
 const struct graph *nearest_graph(const struct query *query);
 
 enum nearest { NEAREST_PROPOSED, NEAREST_SCAN /* all matches must be measured */, NEAREST_BUSY /* try again later */ };

@@ -9,7 +9,7 @@
 struct clause *operand_text(struct scanner *scanner, uint64_t fields);
 /* Parses what follows the name of a field that is not TEXT. */
 struct clause *operand_field(struct scanner *scanner, const struct search_field *field);
-/* The arguments of FILTER, for SEARCH_NUMERIC, or of GEOFILTER. They read as if they stood in brackets. */
+/* Parses the arguments of FILTER (for SEARCH_NUMERIC) or of GEOFILTER, as if they stood in a query's brackets. */
 struct clause *operand_filter(struct query *query, struct search_options *options, enum search_type type);
 /* Parses the KNN clause after `=>[`, and sets the query's `knn`. */
 void operand_knn(struct scanner *scanner);

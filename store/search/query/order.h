@@ -6,11 +6,11 @@
 
 struct order_key {
     bool is_missing; /* a missing key sorts last, in both directions */
-    uint64_t rank;   /* of a number */
+    uint64_t rank;   /* the term_rank of a number */
     struct iovec text;
 };
 
-/* As memcmp. The caller breaks ties by the names of the keys. */
+/* Compares two sort keys, and returns as memcmp does. The caller breaks ties by the documents' key names. */
 static inline int order_compare(const struct order_key *a, const struct order_key *b, bool is_descending)
 {
     if (a->is_missing || b->is_missing) {

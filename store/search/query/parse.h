@@ -4,7 +4,7 @@
 
 #include "store/search/query/query.h"
 
-/* Sets the query's clauses, or its error. Its options are parsed already. */
+/* Parses `text` into the query's clauses, or sets its error. The query's options must be parsed already. */
 void query_parse(struct query *query, struct iovec text);
 
 #endif

@@ -6,12 +6,12 @@
 
 #include "store/search/query/query.h"
 
-/* Estimates all clauses, and notes the statistics for scores. The query has a root. */
+/* Estimates all clauses, and notes the statistics for scores. The query must have a root. */
 void plan_estimate(struct query *query);
-/* Collects ids. False: the slice is over; call it again. */
+/* Collects the clauses' ids. Returns false if the slice is over; then call it again. */
 bool plan_collect(struct query *query);
-/* The number of matches of a root that is `*`, or has one pair for each match. Leaving out hidden keys takes time, but
- * none of the budget: a move of slots must not make queries fail. */
+/* Counts the matches of a root that is `*`, or that has one posting for each match. Leaving out hidden keys takes time,
+ * but none of the budget: a move of slots must not make queries fail. */
 uint64_t plan_count(struct query *query);
 
 #endif

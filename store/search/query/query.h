@@ -18,7 +18,7 @@
 #define QUERY_SLICED_BUDGETS 100
 #define QUERY_SLICE_NS 250000
 #define QUERY_WORK_PER_NS 8u
-/* The least that it costs to take a candidate, and to check it against the clauses. */
+/* The minimum costs of taking a candidate, and of checking it against the clauses. */
 #define QUERY_RECORD_NS 30u
 #define QUERY_CLAUSE_NS 15u
 #define QUERY_CANCELLED "ERR the query was cancelled"
@@ -42,13 +42,13 @@ enum clause_kind {
     CLAUSE_GEO
 };
 
-/* The value of a term in the dictionary, as of one of its versions. All zero: not looked up. */
+/* The value of a term in the dictionary, as of one of its versions. If zeroed, the term was not looked up. */
 struct word_ref {
     uint64_t version;
     uint32_t value;
 };
 
-/* Where a window has left a word's postings: on one that it has not used. Valid within one epoch of the plan. */
+/* A word's position in its postings after a window: on the first unused one. Valid within one epoch of the plan. */
 struct word_cursor {
     uint64_t epoch;
     struct word_list list;
@@ -69,9 +69,9 @@ struct clause {
     struct iovec low, high;
     struct iovec pattern; /* text to find */
     struct word_ref word;
-    struct phrase_word *parts; /* of a phrase */
+    struct phrase_word *parts; /* the words of a phrase */
     unsigned n_parts;
-    bool has_stop_words; /* of a phrase: they count, too */
+    bool has_stop_words; /* the stop words of a phrase must match, too */
     double radius;       /* in edits, metres, or the vector metric */
     struct geo_point centre;
     const float *vector;
@@ -79,7 +79,7 @@ struct clause {
     bool has_score;
     bool is_query_term;  /* see score.h */
     bool is_frequency;   /* it is a query term or part of one, so it yields a frequency in place of a score */
-    uint32_t query_word; /* of a leaf: which word of the query it stands for, from 1. 0: none, or one in a phrase */
+    uint32_t query_word; /* the query word that a leaf stands for, from 1; 0 if none, or if in a phrase */
     double weight;
     /* The plan */
     uint64_t estimate;   /* the postings to read for all matches; above any real count if it needs a scan */
@@ -89,11 +89,11 @@ struct clause {
     struct clause *sink; /* the highest such union that it is part of, or itself */
     bool is_collected;   /* its matches are in `ids` */
     struct id_set ids;
-    uint64_t n_documents; /* that have the query term, or this part of it */
+    uint64_t n_documents; /* the documents that have the query term, or this part of it */
     double idf;
-    /* Of the current window */
+    /* The state of the current window */
     const uint64_t *wanted;
-    struct word_cursor *cursor; /* of a word that has been read */
+    struct word_cursor *cursor; /* the position in a word's postings, once they have been read */
     uint32_t next;              /* the clause has no match between the window and this id */
 };
 
@@ -104,11 +104,11 @@ static inline bool clause_is_word(const struct clause *clause)
 }
 
 struct query_plan {
-    struct clause **clauses; /* of the tree, operands before their operators */
+    struct clause **clauses; /* all clauses of the tree, operands before their operators */
     unsigned n;
     uint64_t n_documents, n_words;
     uint64_t epoch;        /* grows whenever the index may have changed or moved */
-    double average_length; /* of documents, for scores */
+    double average_length; /* the average length of documents, for scores */
     /* How far plan_collect has come */
     unsigned at;
     struct buffer term;
@@ -130,31 +130,31 @@ struct query {
     bool is_sliced;      /* it runs ahead of its command (pending.h), and never pauses */
     uint32_t spare_rows; /* if sliced, it keeps this many more rows than it needs */
     struct search_error error;
-    int64_t budget_ns; /* what is left */
+    int64_t budget_ns; /* the remaining budget */
     /* Options */
     unsigned dialect, offset, limit;
     bool returns_arrays; /* a column is a JSON array of all values at its path */
     bool has_content, has_scores, is_verbatim, is_descending;
     uint64_t text_fields; /* a mask of the fields in which words without a field are searched */
     struct search_options parameters;
-    struct query_column *sort;    /* NULL: by distance or score */
-    struct query_column *columns; /* NULL: the whole document */
+    struct query_column *sort;    /* the SORTBY column, or NULL to sort by distance or score */
+    struct query_column *columns; /* the columns to return, or NULL for the whole document */
     unsigned n_columns;
-    struct clause *filter; /* of FILTER and GEOFILTER; it becomes part of the tree */
+    struct clause *filter; /* the clause of FILTER and GEOFILTER; it becomes part of the tree */
     const struct scorer *scorer;
     unsigned tanh_factor;
     bool lists_matches; /* select_take_matches will be called */
     /* The query string */
     struct clause *root;
-    struct clause *knn; /* NULL: none. Not in the tree */
+    struct clause *knn; /* the KNN clause, which is not in the tree; NULL if there is none */
     unsigned k, n_clauses, n_query_words;
-    unsigned ef_runtime;                          /* 0: that of the field */
+    unsigned ef_runtime;                          /* the query's EF_RUNTIME, or 0 for that of the field */
     bool is_exact;                                /* KNN uses no graph */
     struct query_column yields[QUERY_YIELDS_MAX]; /* distances that have names */
     unsigned n_yields;
     struct query_plan plan;
-    struct selector *selector;       /* of select.c */
-    struct aggregation *aggregation; /* NULL: the command is not FT.AGGREGATE */
+    struct selector *selector;       /* the state of select.c */
+    struct aggregation *aggregation; /* the state of FT.AGGREGATE; NULL for other commands */
     /* Scratch */
     struct buffer results; /* pointers to struct window_result */
     struct arena arena;
@@ -162,7 +162,7 @@ struct query {
     struct search_source source;
 };
 
-/* Parses the arguments of FT.SEARCH. False: see `error`. Call query_fini in both cases. */
+/* Parses the arguments of FT.SEARCH. On failure, sets the query's error and returns false. Always call query_fini. */
 bool query_init(struct query *query, struct store *store, struct search_index *index, const struct iovec *argv,
                 unsigned argc);
 /* As query_init, for a query that is all zero except for its first four members. */
@@ -177,7 +177,7 @@ unsigned query_default_dialect(const struct store *store);
 /* The slow path of query_spend: fails the query if its budget is spent, or pauses. */
 void query_interrupt(struct query *query);
 
-/* Charges `ns` of estimated CPU time to the budget, and may pause. False: the query has failed, now or before. */
+/* Charges `ns` of estimated CPU time to the budget, and may pause. Returns false once the query has failed. */
 static inline bool query_spend(struct query *q, uint64_t ns)
 {
     q->budget_ns -= (int64_t)ns;
@@ -188,13 +188,13 @@ static inline bool query_spend(struct query *q, uint64_t ns)
     return search_ok(&q->error);
 }
 
-/* False: the query has failed, or its slice is over. */
+/* True if the query has not failed, and its slice is not over. */
 static inline bool query_goes_on(const struct query *q)
 {
     return search_ok(&q->error) && (!q->is_sliced || q->store->work < (uint64_t)QUERY_SLICE_NS * QUERY_WORK_PER_NS);
 }
 
-/* Opens `source` on the key of a record. False: the query has failed. */
+/* Opens the query's `source` on the key of a record. Returns false if the query has failed. */
 bool query_open(struct query *query, const struct search_record *record);
 /* As query_open, for a key as it was at `time_ms`. Fails if `key` is NULL. */
 bool query_open_key(struct query *query, const struct key *key, uint64_t time_ms);

@@ -11,7 +11,7 @@
 struct scorer {
     const char *name;
     double (*idf)(double n_documents, double n_with_term);
-    double gain; /* 0: terms don't score */
+    double gain; /* is 0 if terms don't score */
     double base, per_frequency, per_length, per_average_length, per_relative_length, per_top_frequency;
     bool takes_maximum;     /* a union has the score of its best operand, not the sum */
     bool ignores_document;  /* the index's SCORE is no factor */
@@ -38,7 +38,7 @@ static inline double score_term(const struct score_formula *f, const struct text
     return f->factor * frequency / (f->per_frequency * frequency + f->base + f->per_length * texts->lengths[id] + top);
 }
 
-/* The score of a document, from that of the query's root. It is never higher than that. */
+/* Returns a document's final score, given the `score` of the query's root. The result is never above `score`. */
 double score_finish(struct query *query, uint32_t id, double score);
 
 #endif

@@ -6,7 +6,7 @@
 
 #include "store/search/query/query.h"
 
-/* Lies within one page of an id_set. */
+/* A range of ids that lies within one page of an id_set. */
 struct window {
     uint32_t base; /* a multiple of 64 */
     uint32_t n_words;
@@ -44,8 +44,8 @@ static inline uint32_t window_list(struct window window, const uint64_t *bits, u
     return n;
 }
 
-/* `wanted` has a bit for each document to check. The result is borrowed until the next call, whose window must come
- * later, unless the clauses' `next` are reset. NULL: the query has failed. */
+/* Matches the documents whose bits are set in `wanted`. Returns NULL if the query has failed. The result is borrowed
+ * until the next call, whose window must come later, unless the clauses' `next` are reset. */
 struct window_result *window_match(struct query *query, struct window window, const uint64_t *wanted);
 
 #endif

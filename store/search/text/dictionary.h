@@ -10,17 +10,17 @@
 #include "store/search/text/word_list.h"
 
 struct word {
-    struct word_list list; /* includes deleted documents until they are swept. Empty for a stop word */
+    struct word_list list; /* the postings, with deleted documents until they are swept; empty for a stop word */
     uint32_t n_documents;  /* live documents that contain the word */
-    uint32_t n_first;      /* those of them that have it in no earlier field */
-    uint32_t references;   /* by documents, and by words with this stem */
-    uint32_t stem;         /* the number of its stem; 0: the word is its own stem */
+    uint32_t n_first;      /* the live documents that have the word in no earlier field */
+    uint32_t references;   /* the references by documents, and by words with this stem */
+    uint32_t stem;         /* the number of the word's stem, or 0 if the word is its own stem */
     uint32_t tally;        /* scratch of texts.c */
     uint32_t len : 31, is_stop : 1;
     uint8_t bytes[];
 };
 
-/* All zero: empty. */
+/* A zeroed dictionary is empty. */
 struct dictionary {
     /* public, read only */
     struct tree terms; /* pairs of a term and its value */
@@ -28,19 +28,19 @@ struct dictionary {
     uint64_t n_inlined;
     /* private */
     struct buffer words, free_numbers;
-    struct buffer cache; /* numbers by a hash of the term. A miss costs a search of the tree */
+    struct buffer cache; /* word numbers by a hash of the term; a miss costs a search of the tree */
 };
 
 /* A word that occurs more often in its document is not inlined. */
 #define DICTIONARY_INLINED_COUNT_MAX 7u
 
-/* All word numbers are below the result. */
+/* Returns a number above all word numbers. */
 static inline uint32_t dictionary_end(const struct dictionary *d)
 {
     return (uint32_t)(d->words.len / sizeof(struct word *)) + 1;
 }
 
-/* NULL: the number is free. */
+/* Returns the word with this number, or NULL if the number is free. */
 static inline struct word *dictionary_word(const struct dictionary *d, uint32_t number)
 {
     return ((struct word **)(void *)d->words.data)[number - 1];
@@ -57,26 +57,26 @@ struct dictionary_entry {
     uint32_t n_documents, n_first; /* as in struct word, but 0 for a stop word */
 };
 
-/* The value of a term. 0: there is no such term. */
+/* Returns the value of a term, or 0 if there is no such term. */
 uint32_t dictionary_find(const struct dictionary *dictionary, struct iovec term);
 /* True if the value is that of an inlined word. `*id` is then its document. */
 bool dictionary_is_inlined(uint32_t value, uint32_t *id);
-/* Replaces `stem` with the term of a word's stem. False: the word is its own stem. */
+/* Replaces `stem` with the term of a word's stem. Returns false if the word is its own stem. */
 bool dictionary_stem_of(const struct analyzer *analyzer, struct iovec term, struct buffer *stem);
-/* The entry of the value 0 is empty. */
+/* Returns the entry for a term's value. The entry of the value 0 is empty. */
 struct dictionary_entry dictionary_entry(const struct dictionary *dictionary, uint32_t value);
-/* The number of a word. Adds the word if it is new, and then the caller gives it its first reference. If the word or
- * its stem is inlined, it ceases to be. */
+/* Returns the number of a word. A new word is added, and the caller must then give it its first reference. If the word
+ * or its stem is inlined, it ceases to be. */
 uint32_t dictionary_intern(struct dictionary *dictionary, struct nodes *nodes, const struct analyzer *analyzer,
                            struct iovec term);
 /* True if a word that has this posting can be inlined. */
 bool dictionary_can_inline(const struct word *word, struct word_posting posting);
-/* Inlines such a word, and frees its number. */
+/* Inlines a word of which dictionary_can_inline is true, and frees its number. */
 void dictionary_inline(struct dictionary *dictionary, struct nodes *nodes, uint32_t number,
                        struct word_posting posting);
 /* True if the tree has as many terms as it should. */
 bool dictionary_is_sound(const struct dictionary *dictionary);
-/* Drops a reference to a word, and removes the word with its last one. */
+/* Drops a reference to a word, and removes the word if that was the last reference. */
 void dictionary_release(struct dictionary *dictionary, struct nodes *nodes, uint32_t number);
 /* As word_list_compact, for one number. */
 unsigned dictionary_compact(struct dictionary *dictionary, struct memory *memory, uint32_t number, memory_move *move);

@@ -15,7 +15,7 @@
 #define TOKEN_SPELLED 1u
 
 struct token {
-    uint32_t number; /* 0: it is spelled, or ends a value */
+    uint32_t number; /* the word's number, or 0 if the token is spelled or ends a value */
     bool is_stop;
     struct iovec spelling; /* the term, if it is spelled */
 };
@@ -37,7 +37,7 @@ static inline struct token token_take(const uint8_t **at)
     return (struct token){.spelling = term_span(earlier, len)};
 }
 
-/* Empty at the end of a value. */
+/* Returns the token's term, which is empty at the end of a value. */
 static inline struct iovec token_term(const struct dictionary *d, struct token token)
 {
     return token.number != 0 ? word_term(dictionary_word(d, token.number)) : token.spelling;
@@ -48,7 +48,7 @@ static inline void token_put_number(struct buffer *to, const struct dictionary *
     buffer_add_number(to, 2 * (uint64_t)number + (number != 0 && dictionary_word(d, number)->is_stop));
 }
 
-/* `earlier` is 0, or the result of a call with the same term and buffer. */
+/* Appends a spelled term, and returns its position. `earlier` is 0, or the result for the same term and buffer. */
 static inline uint32_t token_put_spelling(struct buffer *to, struct iovec term, uint32_t earlier)
 {
     buffer_add_number(to, TOKEN_SPELLED);

@@ -14,7 +14,7 @@ struct word_block {
     };
 };
 
-/* All zero: empty. Most words are rare, and need no further memory. */
+/* A zeroed list is empty. Most words are rare, and their lists need no further memory. */
 struct word_list {
     uint32_t n_blocks;
     union {
@@ -27,20 +27,20 @@ struct word_posting {
     uint32_t id, count; /* the id is below 2^31 */
 };
 
-/* A list of one posting, whose count is below 128. It takes no further memory. */
+/* Returns a list of one posting, whose count must be below 128. The list allocates no memory. */
 struct word_list word_list_of(struct word_posting posting);
 /* Adds or changes a posting. A count of 0 removes it. */
 void word_list_set(struct word_list *list, struct memory *memory, struct word_posting posting);
-/* As memory_defrag_block, for all its memory. `move` gets the address of the pointer. */
+/* Calls memory_defrag_block for all of the list's memory. `move` gets the address of the pointer. */
 unsigned word_list_compact(struct word_list *list, struct memory *memory, memory_move *move);
 
-/* Reads one block. Valid until the list changes or moves. */
+/* A reader of one block. It is valid until the list changes or moves. */
 struct word_reader {
     const uint8_t *at, *end;
     struct word_posting posting;
     uint32_t block;
 };
-/* Opens the first block with an id of at least `id`. False: there is none. */
+/* Opens the first block with an id of at least `id`. Returns false if there is none. */
 bool word_list_seek(const struct word_list *list, uint32_t id, struct word_reader *reader);
 /* As word_list_seek, for a reader of this list that is in an earlier block. Fast if the block is near. */
 bool word_list_advance(const struct word_list *list, uint32_t id, struct word_reader *reader);
@@ -65,7 +65,7 @@ static inline uint32_t word_take_varint(const uint8_t **at)
     return number;
 }
 
-/* False: the block has ended, and `posting` stays. */
+/* Reads the next posting. At the end of the block, returns false and leaves `posting` unchanged. */
 static inline bool word_reader_next(struct word_reader *r)
 {
     if (r->at == r->end) {

@@ -35,13 +35,13 @@ const char *json_status_text(enum json_status status);
 /* What is wrong with a text or a path. */
 struct json_error {
     enum json_status status;
-    const char *reason; /* a constant; with JSON_BAD_TEXT and JSON_BAD_PATH only */
+    const char *reason; /* a constant text, set only with JSON_BAD_TEXT and JSON_BAD_PATH */
     size_t offset;
 };
 
 #define JSON_BUFFER_BYTES_MAX ((size_t)256 * 1024 * 1024)
 
-/* All zero: empty. After a failure the data is incomplete, and the status stays. */
+/* A zeroed buffer is empty. After a failure its data is incomplete, and its status stays set. */
 struct json_buffer {
     char *data;
     size_t len, capacity;
@@ -51,13 +51,13 @@ struct json_buffer {
 void json_buffer_fini(struct json_buffer *buffer);
 bool json_buffer_grow(struct json_buffer *buffer, size_t more);
 
-/* Reserves `more` bytes at the end and returns them; the caller raises `len`. NULL: see `status`. */
+/* Reserves and returns `more` bytes at the end; the caller raises `len`. On failure, sets `status` and returns NULL. */
 static inline void *json_buffer_reserve(struct json_buffer *buffer, size_t more)
 {
     return buffer->capacity - buffer->len > more || json_buffer_grow(buffer, more) ? buffer->data + buffer->len : NULL;
 }
 
-/* `bytes` must not point into the buffer. */
+/* Appends bytes, which must not point into the buffer. */
 static inline void json_buffer_add(struct json_buffer *buffer, const void *bytes, size_t len)
 {
     void *to = json_buffer_reserve(buffer, len);
@@ -72,7 +72,7 @@ static inline void json_buffer_add_char(struct json_buffer *buffer, char c)
     json_buffer_add(buffer, &c, 1);
 }
 
-/* For a buffer that is a stack: moves its last `len` bytes to `to`. False: it is empty. */
+/* Pops the buffer's last `len` bytes into `to`. Returns false if it has fewer. */
 static inline bool json_buffer_pop(struct json_buffer *buffer, void *to, size_t len)
 {
     if (buffer->len < len) {

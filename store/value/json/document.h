@@ -28,27 +28,27 @@ struct json_document {
 /* One value in a document. */
 struct json_node {
     /* public */
-    const char *text; /* canonical (text.h). Of an array or object perhaps a reference instead: use json_write */
+    const char *text; /* canonical text (text.h), or for a container perhaps a reference: use json_write */
     uint32_t len;
-    uint32_t name_len; /* of a member: the bytes of `"name":`, which precede `text`. Else 0 */
-    uint32_t depth;    /* containers around it */
+    uint32_t name_len; /* the bytes of a member's `"name":`, which precede `text`; 0 for other values */
+    uint32_t depth;    /* the number of containers around the value */
     /* private */
     uint32_t label;
     uint64_t id;     /* with `label`: the element that holds the text */
-    uint32_t offset; /* of `text` in the element's value */
+    uint32_t offset; /* the offset of `text` in the element's value */
 };
 
-/* `key` holds a document. Long work pauses through `store`; NULL: it never pauses. */
+/* Opens the document that `key` holds. Long work pauses through `store`, unless that is NULL. */
 void json_open_key(struct json_document *document, const struct key *key, struct store *store);
 void json_open_value(struct json_document *document, const struct value *value, struct store *store);
 /* As keyspace_should_continue; `store` may be NULL. Much work is reported in parts, because the owner's clock starts
  * with the first report after a pause: so each pass over a long string gets a loop iteration of its own. */
 bool json_goes_on(struct store *store, uint64_t work);
-/* Counts work. False: the document has failed, now or before. */
+/* Counts work against the limit. Returns false if the document has failed, now or before. */
 bool json_work(struct json_document *document, uint64_t work);
 /* Declares about how much memory the command needs, as keyspace_admits does. Returns as json_work does. */
 bool json_needs(struct json_document *document, uint64_t bytes, uint64_t working_bytes);
-/* Keeps `status` if it is the first failure. True: there has been none. */
+/* Records `status` if it is the first failure. Returns true if there has been no failure. */
 bool json_check(struct json_document *document, enum json_status status);
 
 struct json_node json_root(const struct json_document *document);
@@ -62,10 +62,10 @@ static inline bool json_is_true(const struct json_node *node)
 {
     return node->text[0] == 't';
 }
-/* `node` must be a number. */
+/* Returns the value of `node`, which must be a number. */
 double json_as_real(const struct json_node *node);
-/* The bytes of a string, without quotes and escapes: borrowed from the node, or else from `scratch`, whose content is
- * replaced. Check the status of `scratch`. */
+/* Returns the bytes of a string, without quotes and escapes. They are borrowed from the node, or else from `scratch`,
+ * whose content is replaced. The caller checks the status of `scratch`. */
 struct iovec json_as_bytes(const struct json_node *node, struct json_buffer *scratch);
 /* Returns the length of a string after unescaping. */
 size_t json_count_bytes(struct json_document *document, const struct json_node *node);
@@ -76,13 +76,13 @@ struct json_node json_name(const struct json_node *member);
 
 struct json_children {
     /* public */
-    struct json_node node; /* after json_next has returned true */
+    struct json_node node; /* the current child, after json_next has returned true */
     /* private */
     const char *at, *end; /* the rest of the container's text, or of a run of elements */
     bool is_object, is_split;
 };
 
-/* Starts an iteration over the children at `index`. A scalar has no children. */
+/* Starts an iteration over the children, from child number `index` on. A scalar has no children. */
 void json_children(struct json_document *document, const struct json_node *parent, uint64_t index,
                    struct json_children *children);
 bool json_next(struct json_document *document, struct json_children *children);
@@ -92,12 +92,12 @@ uint64_t json_count(struct json_document *document, const struct json_node *pare
 bool json_item(struct json_document *document, const struct json_node *array, int64_t index, struct json_node *child);
 bool json_member(struct json_document *document, const struct json_node *object, struct iovec name,
                  struct json_node *child);
-/* False: it is not an array of exactly `n` numbers. */
+/* Reads an array of numbers into `to`. Returns false unless it is an array of exactly `n` numbers. */
 bool json_floats(struct json_document *document, const struct json_node *array, float *to, size_t n);
 
 /* --- Any value ---------------------------------------------------------------------------------------------------- */
 
-/* Appends the canonical text. False: see the document's status. */
+/* Appends the canonical text. On failure, sets the document's status and returns false. */
 bool json_write(struct json_document *document, const struct json_node *node, struct json_buffer *to);
 /* Returns the canonical text, borrowed as in json_as_bytes. Check the document's status. */
 struct iovec json_as_text(struct json_document *document, const struct json_node *node, struct json_buffer *scratch);

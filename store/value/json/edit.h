@@ -7,7 +7,7 @@
 
 #include "store/value/json/document.h"
 
-/* A longer container is split, unless it is a vector. A document of this length is still a small value. */
+/* A longer container is split (element.h), unless it is a vector. A document of this length is still a small value. */
 #define JSON_INLINE_BYTES_MAX 3968u
 /* The most values inside a container that is stored as one text. An edit may turn each into an element. */
 #define JSON_INLINE_VALUES_MAX 4096u
@@ -44,7 +44,7 @@ void json_plan_add(struct json_plan *plan, const struct json_node *object, struc
 /* Applies a merge patch (RFC 7396). */
 void json_plan_merge(struct json_plan *plan, const struct json_node *node, struct iovec patch);
 
-/* Call after the last edit. False: see the document's status. */
+/* Checks the plan after its last edit. On failure, sets the document's status and returns false. */
 bool json_plan_check(struct json_plan *plan);
 /* Applies the edits to `change`, the plan's document, invalidating its nodes. Returns how many had an effect. */
 uint64_t json_plan_apply(struct json_plan *plan, struct value_change *change);

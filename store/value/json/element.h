@@ -34,11 +34,11 @@ static inline bool json_is_split(const struct json_node *node)
 
 /* The id to which a split node refers. */
 uint64_t json_split_id(const struct json_node *node);
-/* Decodes an element. The node's depth is set to 0, and so is its length if the element is a head. */
+/* Decodes an element. The node's depth is 0. For a head, its length is 0 as well. */
 struct json_node json_element_read(struct iovec element);
 /* Writes id and label, and returns their length. */
 size_t json_element_key(uint8_t to[JSON_KEY_BYTES_MAX], uint64_t id, uint32_t label);
-/* As value_find. `label` may be JSON_LABELS. */
+/* As value_find, for the element with this id and label. `label` may be JSON_LABELS. */
 bool json_element_find(const struct value *value, uint64_t id, uint64_t label, struct cursor *cursor);
 /* The number of elements that sort before this id and label. */
 uint64_t json_element_rank(const struct value *value, uint64_t id, uint64_t label);

@@ -9,8 +9,8 @@ struct json_name {
     uint32_t at, len;
 };
 
-/* `text` ends with `n` members, each followed by a comma. Of those with equal names, the first gives the position and
- * the last the value. Pauses through `store`, which may be NULL. */
+/* Merges members with equal names: the first gives the position, and the last the value. `text` must end with `n`
+ * members, each followed by a comma. Pauses through `store`, which may be NULL. */
 enum json_status json_names_deduplicate(struct json_buffer *text, const struct json_name *names, size_t n,
                                         struct store *store);
 

@@ -5,10 +5,10 @@
 
 #include "store/value/json/document.h"
 
-/* The feature level that brought `=~`. */
+/* The feature level that introduced `=~`. */
 #define STORE_LEVEL_REGEX 10u
 #define JSON_PATH_BYTES_MAX 65536u
-/* Values that a path may select, or pass through in one step. */
+/* The most values that a path may select, or pass through in one step. */
 #define JSON_MATCHES_MAX (1u << 21)
 
 /* The memory for one match while a write is planned. */
@@ -32,13 +32,14 @@ struct json_path {
     bool is_singular; /* each segment is one name or index, so there is at most one match */
     unsigned n_segments;
     /* private */
-    struct json_buffer steps, texts; /* path_program.h */
+    struct json_buffer steps, texts; /* the compiled program (path_program.h) */
 };
 
-/* Keeps nothing of `text`. False: see `error`. json_path_fini is allowed in both cases, and needed after true. */
+/* Compiles a path, without borrowing `text`. On failure, sets `error` and returns false. json_path_fini is needed after
+ * success, and allowed after a failure. */
 bool json_path_init(struct json_path *path, struct iovec text, unsigned level, struct json_error *error);
 void json_path_fini(struct json_path *path);
-/* A check that is much faster than compiling the path. False: the path is singular, or malformed. */
+/* True if the path may select several values; false if it is singular or malformed. Much faster than compiling it. */
 bool json_path_may_branch(struct iovec text);
 
 /* The nodes that a path selects; empty if zeroed. Can be reused for several paths, and must not be moved. */
@@ -52,10 +53,10 @@ struct json_matches {
 };
 void json_matches_fini(struct json_matches *matches);
 
-/* Replaces the matches. A singular path allocates nothing. False: see the document's status; there are no matches. */
+/* Replaces the matches; a singular path allocates nothing. Returns false, and no matches, if the document fails. */
 bool json_select(struct json_document *document, const struct json_path *path, struct json_matches *matches);
-/* For a singular path with segments: finds the value to which the last one applies. False: there is none. In both cases
- * `name` is that segment's, as for json_member, or empty for an index. */
+/* Finds the value to which the last segment of a singular, non-empty path applies, or returns false. In both cases,
+ * sets `name` to that segment's name, as for json_member; it is empty for an index. */
 bool json_select_parent(struct json_document *document, const struct json_path *path, struct json_node *parent,
                         struct iovec *name);
 

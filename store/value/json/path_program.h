@@ -7,7 +7,7 @@
 
 #include "store/value/json/path.h"
 
-/* Open brackets, parentheses and operators at any point of a path. Bounds the machine's stacks. */
+/* The most open brackets, parentheses and operators at any point of a path. This bounds the machine's stacks. */
 #define PATH_NESTING_MAX 64u
 /* Marks a slice bound that the path omits. */
 #define PATH_OMITTED INT64_MIN
@@ -51,8 +51,8 @@ enum path_op {
 struct path_step {
     enum path_op op;
     uint32_t partner;           /* for a step that begins or ends a loop: the step at the other end */
-    uint32_t text_at, text_len; /* of a name or literal, in the path's `texts` */
-    int64_t start, end, stride; /* of a slice; `start` of an index, too */
+    uint32_t text_at, text_len; /* where a name or literal is in the path's `texts` */
+    int64_t start, end, stride; /* the bounds of a slice; `start` also holds an index */
 };
 
 static inline struct path_step *path_steps(const struct json_path *path)

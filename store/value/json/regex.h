@@ -12,12 +12,12 @@
 
 enum regex_op {
     REGEX_SET,   /* takes a character that is in one of the `a` ranges after this step. `b` has flags */
-    REGEX_RANGE, /* from `a` to `b` */
-    REGEX_JUMP,  /* by `a` steps */
-    REGEX_FORK,  /* goes on with the next step, and also jumps */
+    REGEX_RANGE, /* a range of characters from `a` to `b` */
+    REGEX_JUMP,  /* jumps by `a` steps */
+    REGEX_FORK,  /* continues with the next step, and also jumps */
     REGEX_BEGIN,
     REGEX_END,
-    REGEX_BOUNDARY /* of a word. `b` has flags */
+    REGEX_BOUNDARY /* matches at a word boundary. `b` has flags */
 };
 enum regex_flag { REGEX_NEGATED = 1, REGEX_ANY_CASE = 2, REGEX_OF_WORDS = 4 /* undecided beyond ASCII */ };
 
@@ -30,12 +30,12 @@ struct regex {
     } steps[REGEX_STEPS_MAX];
 };
 
-/* The nodes are strings. Work and errors go to the document, and an error gives false. */
+/* Compiles `pattern`, a string node. Work and errors go to the document. Returns false after an error. */
 bool regex_compile(struct regex *regex, struct json_document *document, const struct json_node *pattern);
-/* True if any part of the text matches. */
+/* True if any part of `text`, a string node, matches. Work and errors go to the document; an error gives false. */
 bool regex_search(const struct regex *regex, struct json_document *document, const struct json_node *text);
 
-/* Takes a code point from the inside of a JSON string. Stays at the closing quote, with REGEX_NO_CHARACTER. */
+/* Takes a code point from inside a JSON string. At the closing quote, returns REGEX_NO_CHARACTER without advancing. */
 static inline int32_t regex_next_character(const char **at)
 {
     if (**at == '"') {

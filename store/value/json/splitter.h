@@ -23,7 +23,7 @@ struct json_splitter {
     size_t chunk_bytes;
     struct json_buffer chunk;
     size_t begin, end;     /* the part of the text that the chunk covers */
-    unsigned placeholders; /* names and values that were added at its end */
+    unsigned placeholders; /* the names and values that were added at the chunk's end */
     bool ends_in_string;
     /* private */
     size_t reopening_len;

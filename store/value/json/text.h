@@ -13,14 +13,14 @@
 struct store;
 
 struct json_parse {
-    struct store *store;     /* in: long work pauses through it; NULL: it never pauses */
+    struct store *store;     /* in: long work pauses through this store, unless it is NULL */
     bool is_patch;           /* in: drop a canonical text's members that are null, except inside arrays (RFC 7396) */
-    size_t chunk_bytes;      /* in: for tests; 0: JSON_CHUNK_BYTES */
+    size_t chunk_bytes;      /* in: for tests; 0 means JSON_CHUNK_BYTES */
     unsigned depth;          /* out: nesting depth of the deepest container; 0 for a scalar */
     struct json_error error; /* out */
 };
 /* Appends the canonical form of any JSON text (RFC 8259). Of members with equal names, the first gives the position and
- * the last the value. False: see `error`. */
+ * the last the value. On failure, sets `parse->error` and returns false. */
 bool json_parse(struct iovec text, struct json_buffer *to, struct json_parse *parse);
 
 /* Appends UTF-8 as a canonical string. */
@@ -31,7 +31,7 @@ static inline struct iovec json_span(const char *from, size_t len)
     return (struct iovec){.iov_base = (void *)(uintptr_t)from, .iov_len = len};
 }
 
-/* The end of the value that begins at `at`, and ends at or before `end`. A string need not be valid. */
+/* Returns the end of the value that begins at `at`, and ends at or before `end`. A string need not be valid. */
 const char *json_skip(const char *at, const char *end);
 /* As json_skip for a container, but stops after about `bytes`. `*depth` is 0 at first, and again at the end. */
 const char *json_skip_part(const char *at, const char *end, size_t bytes, int *depth);
@@ -57,15 +57,15 @@ struct json_number {
     double real; /* set for integers, too */
 };
 #define JSON_NUMBER_BYTES 48u
-/* Bytes by which the canonical form can be longer: 1e15 is written out. */
+/* The most bytes by which a number's canonical form can be longer, as when 1e15 is written out. */
 #define JSON_NUMBER_GROWTH_MAX 14u
 
 struct json_number json_number_read(struct iovec text);
 /* Formats a number, which must be finite. Returns the length. */
 size_t json_number_write(char to[JSON_NUMBER_BYTES], struct json_number number);
-/* True if it has neither a fraction nor an exponent. */
+/* True if the number has neither a fraction nor an exponent. */
 bool json_number_is_whole(struct iovec text);
-/* As memcmp, by value. */
+/* Compares two numbers by value, and returns as memcmp does. */
 int json_number_compare(struct iovec a, struct iovec b);
 
 #endif

@@ -13,7 +13,7 @@
 #include "store/value/stream/stream.h"
 
 #define LEDGER_LEGS_MAX 16u
-#define LEDGER_NAME_BYTES_MAX 128u /* of an account, a consumer, and a transfer's id */
+#define LEDGER_NAME_BYTES_MAX 128u /* the limit for names of accounts and consumers, and for transfer ids */
 #define LEDGER_UNIT_BYTES_MAX 16u
 #define LEDGER_DATA_BYTES_MAX 4096u /* limit of a transfer's data, and of an account's metadata */
 /* Later than all times in a ledger. */
@@ -33,33 +33,33 @@ enum ledger_flags {
     LEDGER_TIMED_IDS = 1u << 3,
     LEDGER_WIDE = 1u << 4,
     LEDGER_IMPORTING = 1u << 5,
-    LEDGER_EXTENDED = 1u << 6, /* it was written at STORE_LEVEL_CHAIN, and the head has the fields after `stage` */
+    LEDGER_EXTENDED = 1u << 6, /* the ledger was written at STORE_LEVEL_CHAIN; the head has the fields after `stage` */
     LEDGER_CHAINED = 1u << 7,
-    LEDGER_SUSPENDED = 1u << 8 /* it waits for a replay: clients can change nothing, and no hold times out */
+    LEDGER_SUSPENDED = 1u << 8 /* the ledger awaits a replay: clients can change nothing, and no hold times out */
 };
 
 #define LEDGER_DEDUP_SECONDS_MIN 600u
 #define LEDGER_DEDUP_SECONDS_DEFAULT 86400u
-#define LEDGER_SECONDS_MAX UINT32_MAX /* of KEEP and DEDUP */
+#define LEDGER_SECONDS_MAX UINT32_MAX /* the limit for KEEP and DEDUP */
 
 struct ledger_chain {
     struct ledger_identity identity;
     struct ledger_hash start;
-    struct ledger_hash trimmed; /* after the newest trimmed entry, or `start` if that is later */
+    struct ledger_hash trimmed; /* the hash after the newest trimmed entry, or `start` if that is later */
 };
 
 struct ledger_head {
-    struct stream_head journal; /* as of a stream with these entries; `deleted` is the newest trimmed one */
+    struct stream_head journal; /* the head of a stream with these entries; `deleted` is the newest trimmed one */
     unsigned flags;
     uint64_t keep_s, dedup_s;
-    /* See ledger_retention.c. */
+    /* The state of retention (ledger_retention.c). */
     uint64_t due_ms;       /* when retention has work next */
     uint64_t step_ms;      /* when the cutoff may advance next */
     uint64_t cutoff_ms;    /* ids up to this time may be forgotten */
-    uint64_t forgotten_ms; /* ids up to this time have been forgotten. Never decreases; 0: none */
+    uint64_t forgotten_ms; /* ids up to this time have been forgotten (0 if none); never decreases */
     uint64_t blocks;       /* blocks of tombstones that were ever made */
-    uint64_t tombstones;   /* in the blocks that are left */
-    /* Of an import: the batches so far, and the type of the last record. */
+    uint64_t tombstones;   /* the tombstones in the blocks that are left */
+    /* The progress of an import: the batches so far, and the type of the last record. */
     uint64_t batches, stage;
     uint64_t token; /* every command of the running import must present it */
     /* Times in ids (ledger_refusal.h, ledger_id.h). */
@@ -69,9 +69,9 @@ struct ledger_head {
     uint64_t chain_start;           /* the number of entries before the chain */
     struct ledger_chain chain;
 };
-/* An empty value has the defaults. */
+/* Reads the ledger's head. An empty value yields the defaults. */
 void ledger_head_read(const struct value *ledger, struct ledger_head *head);
-/* Creates the ledger if there is none. */
+/* Writes the head, and creates the ledger if there is none. */
 void ledger_head_write(struct value_change *ledger, const struct ledger_head *head);
 
 /* Reads only the head's `forgotten_ms`. The ledger must exist. */
@@ -93,7 +93,7 @@ static inline bool ledger_in_range(unsigned flags, int128 amount)
 bool ledger_has_money(const struct value *ledger);
 /* True if the key is a ledger that is protected only by holds that have timed out at the store's time. May pause. */
 bool ledger_protection_is_over(struct store *store, const struct key *key);
-/* The work that is due in the ledger of this key. */
+/* Returns the work that is due at `time_ms` in the ledger of this key. */
 struct store_backlog ledger_backlog(const struct key *key, uint64_t time_ms);
 
 #endif

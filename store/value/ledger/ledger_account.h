@@ -11,22 +11,22 @@ enum account_state { ACCOUNT_ACTIVE, ACCOUNT_NO_DEBIT, ACCOUNT_FROZEN, ACCOUNT_C
 
 struct ledger_account {
     int128 balance;
-    int128 reserved; /* by open holds; part of the balance. Never negative */
+    int128 reserved; /* the part of the balance that open holds reserve; never negative */
     int128 floor;    /* lower bound of balance - reserved, or LEDGER_NO_FLOOR */
     struct iovec name;
-    uint64_t last; /* number of the newest entry about this account, 0: none */
+    uint64_t last; /* the number of the newest entry about this account, or 0 */
     uint8_t state; /* enum account_state */
     bool has_limits;
-    bool is_extended; /* when it was read. If false, the account is active, has no limits, and a 64-bit balance */
+    bool is_extended; /* as of the read; if false, the account is active, without limits, with a 64-bit balance */
     uint8_t unit_len;
     char unit[LEDGER_UNIT_BYTES_MAX];
 };
 
-/* `account->name` is `name`, borrowed. False: there is no such account. */
+/* Reads an account, whose `name` then borrows the argument. Returns false if there is no such account. */
 bool ledger_account_read(const struct value *ledger, struct iovec name, struct ledger_account *account);
 /* Inserts or updates the account. Creates the ledger if there is none. */
 void ledger_account_write(struct value_change *ledger, const struct ledger_account *account);
-/* An account's metadata, borrowed from the ledger. The length is 0 if there is none; writing length 0 removes it. */
+/* These read (borrowed from the ledger) and write an account's metadata. A length of 0 means that there is none. */
 struct iovec ledger_metadata_read(const struct value *ledger, struct iovec name);
 void ledger_metadata_write(struct value_change *ledger, struct iovec name, struct iovec text);
 
@@ -71,7 +71,7 @@ struct iovec account_element(uint8_t bytes[ACCOUNT_BYTES_MAX], const struct ledg
 /* Decodes the part of an account's element between the unit and the tail. */
 void account_take_middle(const uint8_t *at, const uint8_t *tail, struct ledger_account *account);
 
-/* `element` is in a ledger, so it is valid. Most accounts reserve nothing, and have a floor of 0 or none. */
+/* Decodes an element of a ledger, without validation. Most accounts reserve nothing, and have a floor of 0 or none. */
 static inline void account_take(struct iovec element, struct ledger_account *account)
 {
     static const uint8_t no_floor[] = {0, 255, 255, 255, 255, 255, 255, 255, 255, 255, 1};

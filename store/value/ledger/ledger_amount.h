@@ -27,7 +27,7 @@ static inline int128 amount_sum(int128 a, int128 b)
 uint8_t *put_wide_amount(uint8_t *to, int128 amount);
 int128 take_wide_amount(struct reader *r);
 
-/* The encoding of put_signed, continued beyond 64 bits. */
+/* Writes an amount in the encoding of put_signed, extended beyond 64 bits. */
 static inline uint8_t *put_amount(uint8_t *to, int128 amount)
 {
     return amount_is_narrow(amount) ? put_signed(to, (int64_t)amount) : put_wide_amount(to, amount);
@@ -47,7 +47,7 @@ static inline int128 take_amount(struct reader *r)
     return wide_amount;
 }
 
-/* With the syntax of arg_integer. */
+/* Parses an amount, with the syntax of arg_integer. */
 bool amount_parse(struct iovec text, int128 *amount);
 /* Formats the amount. The result points into `text`. */
 struct iovec amount_format(int128 amount, char text[AMOUNT_TEXT_BYTES]);

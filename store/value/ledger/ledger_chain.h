@@ -7,7 +7,7 @@
 
 /* Starts the chain with the present balances. Changes `head`, which the caller writes. Pauses. */
 void ledger_chain_start(const struct value_change *ledger, struct ledger_head *head);
-/* The hash after entry `n`. False: it is unknown, or no longer known. */
+/* Gets the chain's hash after entry `n`. Returns false if it is unknown, or no longer known. */
 bool ledger_chain_at(const struct value *ledger, const struct ledger_head *head, uint64_t n, struct ledger_hash *hash);
 
 #endif

@@ -6,19 +6,19 @@
 #include "store/value/ledger/ledger.h"
 #include "store/value/stream/stream_element.h"
 
-/* The first byte of an element: part of the format. This is also their order. */
+/* The kind of an element is its first byte, and part of the format. Elements are sorted by kind, and then as noted. */
 enum ledger_element {
     ELEMENT_HEAD = STREAM_HEAD,
     ELEMENT_ACCOUNT = 1,     /* by the hash of its name */
-    ELEMENT_RECORD = 2,      /* of a hold or a refusal: by the hash of its id */
+    ELEMENT_RECORD = 2,      /* the record of a hold or a refusal: by the hash of its id */
     ELEMENT_DUE = 3,         /* the expiry of a hold's or refusal's record: by time and id */
     ELEMENT_HELD = 4,        /* the legs of an open hold whose entries are trimmed: by the hash of its id */
     ELEMENT_CONSUMER = 5,    /* by the hash of its name */
-    ELEMENT_LIMITS = 7,      /* of an account, by the hash of its name */
-    ELEMENT_METADATA = 8,    /* of an account, by the hash of its name */
+    ELEMENT_LIMITS = 7,      /* the limits of an account: by the hash of its name */
+    ELEMENT_METADATA = 8,    /* the metadata of an account: by the hash of its name */
     ELEMENT_TALLY = 9,       /* a sum that an import has yet to bring to 0 */
     ELEMENT_TOMBSTONES = 10, /* a block of tombstones, by its number */
-    ELEMENT_REFUSAL = 11,    /* of a timed id, by the id's bits */
+    ELEMENT_REFUSAL = 11,    /* the refusal of a timed id: by the id's bits */
     ELEMENT_REVERSED = 12,   /* how much of a payment has been reversed: by the id of its first entry */
     ELEMENT_ENTRY = STREAM_ENTRY
 };
@@ -53,7 +53,7 @@ static inline bool cursor_is(const struct cursor *cursor, enum ledger_element ki
     return cursor->element.iov_base != NULL && element_kind(cursor->element) == kind;
 }
 
-/* 0 for any element but a configured head. */
+/* Returns the flags of a configured head, or 0 for any other element. */
 static inline unsigned element_flags(struct iovec element)
 {
     const uint8_t *at = element.iov_base;
@@ -84,7 +84,7 @@ static inline struct iovec take_rest(const struct reader *r)
     return (struct iovec){(void *)(uintptr_t)r->at, (size_t)(r->end - r->at)};
 }
 
-/* A copy of a name in the ledger, which outlives the next change. */
+/* Copies a name out of the ledger, so that it outlives the next change. */
 static inline struct iovec name_copy(char to[LEDGER_NAME_BYTES_MAX], struct iovec name)
 {
     return (struct iovec){name.iov_len > 0 ? memcpy(to, name.iov_base, name.iov_len) : to, name.iov_len};

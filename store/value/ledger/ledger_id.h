@@ -10,27 +10,27 @@
 
 struct ledger_id {
     /* public, read only */
-    struct iovec text; /* as it is stored, or is to be */
+    struct iovec text; /* the id as it is stored, or is to be stored */
     bool is_timed;
     struct timed_id timed;
     /* private */
     char buffer[TIMED_ID_TEXT_MAX];
 };
 
-/* Reads don't upgrade a ledger, so they add the flag that a write at this feature level would set. */
+/* Returns the ledger's flags plus the one that a write at this feature level would set, since reads don't set it. */
 static inline unsigned ledger_flags_at(const struct value *ledger, unsigned level)
 {
     return ledger_flags(ledger) | (level >= STORE_LEVEL_CHAIN ? LEDGER_EXTENDED : 0u);
 }
 
-/* Gives LEDGER_DONE with the record, whose id is id->text; or LEDGER_ID_NEW, LEDGER_ID_EXPIRED or LEDGER_ID_NOT_TIMED.
- */
+/* Looks up an id. Returns LEDGER_DONE with the record, whose id is id->text; or else LEDGER_ID_NEW, LEDGER_ID_EXPIRED
+ * or LEDGER_ID_NOT_TIMED. */
 enum ledger_outcome ledger_id_find(const struct value *ledger, unsigned flags, struct iovec text, struct ledger_id *id,
                                    struct record *record);
-/* Chooses the time for the entries of a new id, whose own time may be at most LEDGER_ID_AHEAD_MS later. It is cluster
- * time, or later while cluster time lags. False: the id is too far in the future. */
+/* Chooses the time for the entries of a new id, whose own time may be at most LEDGER_ID_AHEAD_MS later. The result is
+ * cluster time, or later while cluster time lags. Returns false if the id is too far in the future. */
 bool ledger_id_time(const struct store *store, unsigned flags, const struct ledger_id *id, uint64_t *time_ms);
-/* To be called for each id that is stored. */
+/* Records the spelling of a timed id in the head. Call for each id that is stored. */
 void ledger_id_note(struct value_change *ledger, unsigned flags, const struct ledger_id *id);
 
 #endif

@@ -4,8 +4,8 @@
  * A condition that spans records is a *tally*: a sum that must end at 0. It is an element of the ledger while it is not
  * 0, so the final check only has to see that none is left.
  *
- * Each function gives NULL, or what is wrong. After that the ledger is inconsistent, and the caller removes it. The
- * caller has checked the order of the records, and the range of each field. Nothing may be borrowed from the ledger. */
+ * Each function returns NULL, or an error text; after an error the caller removes the inconsistent ledger. The caller
+ * has checked the order of the records, and the range of each field. Nothing may be borrowed from the ledger. */
 #ifndef LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_IMPORT_H
 #define LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_IMPORT_H
 
@@ -18,7 +18,7 @@
 struct ledger_import {
     /* public */
     struct ledger_head head;
-    bool has_terms; /* from STORE_LEVEL_TERMS on */
+    bool has_terms; /* entries get terms (ledger_journal.h); true from STORE_LEVEL_TERMS on */
     /* private */
     struct value_change *ledger;
     struct tombstone_writer tombstones;
@@ -26,14 +26,14 @@ struct ledger_import {
 void import_begin(struct ledger_import *import, struct value_change *ledger);
 void import_end(struct ledger_import *import);
 
-/* The caller has filled in the head's settings, `added` and `deleted`. `entries` entry records will follow. */
+/* Imports the head, whose settings, `added` and `deleted` the caller has set. `entries` entry records will follow. */
 const char *import_head(struct ledger_import *import, uint64_t entries, uint64_t watermark_ms);
-/* `account->last` is its newest trimmed entry. */
+/* Imports an account. `account->last` must be its newest trimmed entry. */
 const char *import_account(struct ledger_import *import, const struct ledger_account *account, struct iovec metadata);
 const char *import_limit(struct ledger_import *import, struct iovec name, const struct ledger_limit *limit);
 /* Imports an entry, and fills in its links to the previous entries of its accounts. `unit` is theirs, or empty. */
 const char *import_entry(struct ledger_import *import, struct ledger_entry *entry, struct iovec unit);
-/* A hold or a refusal. `detached`: the legs of an open hold whose entries are trimmed, else NULL. */
+/* Imports a hold or a refusal. `detached` has the legs of an open hold whose entries are trimmed, or else is NULL. */
 const char *import_record(struct ledger_import *import, const struct record *record,
                           const struct ledger_legs *detached);
 /* Imports a long-term refusal of a timed id (ledger_refusal.h). */
@@ -43,7 +43,7 @@ const char *import_tombstone(struct ledger_import *import, const uint8_t fingerp
                              const struct record *record);
 const char *import_consumer(struct ledger_import *import, const struct ledger_consumer *consumer);
 
-/* Makes the ledger usable. `subject`: the unit or account that an error is about, borrowed from the ledger. */
+/* Makes the ledger usable. On an error, `subject` is the unit or account concerned, borrowed from the ledger. */
 const char *import_commit(struct value_change *ledger, struct iovec *subject);
 
 bool tally_valid(struct iovec element);

@@ -37,22 +37,22 @@ struct ledger_leg {
 /* All legs of one transfer, post or release. */
 struct ledger_legs {
     struct iovec data;
-    struct iovec reverses; /* the id of the payment that a transfer reverses; empty: none */
+    struct iovec reverses; /* the id of the payment that a transfer reverses, or empty */
     unsigned n;
     struct ledger_leg at[LEDGER_LEGS_MAX];
 };
 
 struct ledger_entry {
     struct ledger_leg leg;
-    int128 from_balance, to_balance; /* after this entry */
+    int128 from_balance, to_balance; /* the balances after this entry */
     struct stream_id at;
     uint64_t n;                      /* 1 for the first entry of the ledger, and one more for each */
-    uint64_t from_before, to_before; /* numbers of the previous entries about these accounts, 0: none */
+    uint64_t from_before, to_before; /* the numbers of the previous entries about these accounts, or 0 */
     struct iovec id, data;           /* like the names, borrowed from the element */
-    struct iovec terms;              /* no iov_base: it has none */
+    struct iovec terms;              /* the entry's terms; iov_base is NULL if it has none */
     enum ledger_entry_kind kind;
     unsigned left; /* entries of the same change still to come */
-    bool alone;    /* its id is remembered by the journal alone: there is no record of it */
+    bool alone;    /* only the journal remembers the id, which has no record */
 };
 
 struct hold_terms {
@@ -60,10 +60,10 @@ struct hold_terms {
 };
 #define HOLD_TERMS_BYTES_MAX (2 * NUMBER_BYTES_MAX)
 struct iovec hold_terms_encode(uint8_t bytes[HOLD_TERMS_BYTES_MAX], struct hold_terms terms);
-/* False: they are malformed. */
+/* Decodes the terms of a hold. Returns false if they are malformed. */
 bool hold_terms_decode(struct iovec bytes, struct hold_terms *terms);
 
-/* The id of the payment that the entry reverses. The length is 0 if there is none. */
+/* Returns the id of the payment that the entry reverses. The length is 0 if there is none. */
 static inline struct iovec ledger_entry_reverses(const struct ledger_entry *entry)
 {
     return entry->kind == LEDGER_TRANSFER ? entry->terms : (struct iovec){0};
@@ -84,30 +84,30 @@ static inline struct stream_id ledger_next_id(struct stream_id last, uint64_t ti
 
 bool entry_valid(struct iovec element);
 void ledger_entry_read(struct ledger_entry *entry, struct iovec element);
-/* `cursor` is on the first entry of a change, and ends after its last. Balances and chains are not read. */
+/* Reads the legs of the change that starts at `cursor`, and moves past it. Balances and chains are not read. */
 void ledger_legs_read(struct cursor *cursor, struct ledger_entry *first, struct ledger_legs *legs);
-/* The hash of the chain after this entry. False: it has none, and `hash` is unchanged. */
+/* Gets the hash of the chain after this entry. Returns false, and leaves `hash` unchanged, if the entry has none. */
 bool ledger_entry_hash(struct iovec element, struct ledger_hash *hash);
-/* `last`: as for value_append. `chain` is the hash before the entry, and is advanced; NULL: there is no chain. */
+/* Appends an entry, with `last` as for value_append. Advances `chain`, the hash before the entry, unless it is NULL. */
 void ledger_entry_append(struct value_change *ledger, const struct cursor *last, const struct ledger_entry *entry,
                          struct ledger_hash *chain);
 
 /* Sets `last` and `added` of `head` from the newest entry, so that a transfer need not write the head. Puts the cursor
  * `last` on the last element. */
 void ledger_journal_end(const struct value *ledger, struct stream_head *head, struct cursor *last);
-/* Puts `cursor` on the entry of this number. False: it was trimmed, or is still to come. */
+/* Puts `cursor` on the entry of this number. Returns false if it was trimmed, or does not exist yet. */
 bool ledger_entry_at(const struct value *ledger, const struct stream_head *head, uint64_t n, struct cursor *cursor);
-/* The id of the entry of this number, which may also be the newest trimmed one. False: it is unknown. */
+/* Gets the id of entry `n`, which may also be the newest trimmed one. Returns false if the id is unknown. */
 bool ledger_entry_id(const struct value *ledger, const struct stream_head *head, uint64_t n, struct stream_id *id);
-/* False: the journal is empty. */
+/* Reads the oldest entry. Returns false if the journal is empty. */
 bool ledger_oldest_entry(const struct value *ledger, struct ledger_entry *entry);
 
 /* A walk back through the entries about one account. */
 struct ledger_walk {
     /* public */
     struct stream_head head;
-    uint64_t n;                /* of the entry that the next step reads, which may be trimmed. 0: there is none */
-    int128 balance;            /* after that entry */
+    uint64_t n;                /* the number of the next entry to read, which may be trimmed; 0 if there is none */
+    int128 balance;            /* the account's balance after entry `n` */
     uint64_t bound;            /* the walk began before the entry of this number */
     struct ledger_entry entry; /* the entry that ledger_walk_step read last */
     /* private */
@@ -117,10 +117,10 @@ struct ledger_walk {
 /* Begins with the account's newest entry whose id is at most `id`, or with its newest trimmed one. */
 void ledger_walk_begin(struct ledger_walk *walk, const struct value *ledger, const struct ledger_account *account,
                        struct stream_id id);
-/* Moves to the account's previous entry. False: the journal has no more, and the walk is unchanged. */
+/* Moves to the account's previous entry. If the journal has no more, returns false and leaves the walk unchanged. */
 bool ledger_walk_step(struct ledger_walk *walk);
 
-/* For the ledger's row of `struct value_type`. Elements of the index have 16 bytes, and are ordered by them. Those of
+/* These are callbacks of the ledger's `struct value_type`. Index elements are ordered by their 16 bytes. Those of
  * entries begin with a set bit, so deadlines come first. */
 #define LEDGER_INDEX_BYTES 16u
 size_t ledger_entry_index(uint8_t to[LEDGER_INDEX_BYTES], struct iovec element, uint32_t seed);

@@ -16,8 +16,8 @@ struct limit_usage {
 
 struct ledger_limit {
     uint64_t seconds;
-    uint64_t bucket;                        /* number of used[0], counted from 1970 */
-    struct limit_usage most;                /* each may be LIMIT_NONE */
+    uint64_t bucket;                        /* the number of the bucket used[0], counted from 1970 */
+    struct limit_usage most;                /* the maximum amount and count; each may be LIMIT_NONE */
     struct limit_usage used[LIMIT_BUCKETS]; /* the newest first */
 };
 
@@ -33,13 +33,13 @@ void ledger_limits_read(const struct value *ledger, struct iovec account, uint64
 struct limit_usage ledger_limit_used(const struct ledger_limit *limit);
 
 enum limit_change { LIMIT_UNCHANGED, LIMIT_CHANGED, LIMIT_TOO_MANY };
-/* Adds the window, gives an existing one these maxima, or removes it if there are none. Writes the account, too. */
+/* Adds a window or changes its maxima, or removes it if both are LIMIT_NONE. Writes the account, too. */
 enum limit_change ledger_limit_set(struct value_change *ledger, struct ledger_account *account,
                                    const struct ledger_limit *limit);
 
 /* True if the limits let a transfer debit `amount`, after its earlier legs have debited `planned`. */
 bool ledger_limits_allow(const struct value_change *ledger, struct iovec account, int128 planned, int128 amount);
-/* Counts one transfer. */
+/* Counts one transfer of `amount` against the account's limits. */
 void ledger_limits_charge(struct value_change *ledger, struct iovec account, int128 amount, uint64_t time_ms);
 
 #endif

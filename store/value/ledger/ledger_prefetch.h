@@ -12,7 +12,7 @@ struct ledger_prefetch {
 };
 /* Starts prefetching for a transfer. `arguments` are its id, its source account and its destination account. */
 void ledger_prefetch_begin(struct ledger_prefetch *ahead, const struct large *ledger, const struct iovec arguments[3]);
-/* The second stage, to be called a little later. Returns how many `searches` it has left for tree_prefetch. */
+/* Runs the second stage; call it a little later. Returns how many `searches` it has filled in for tree_prefetch. */
 unsigned ledger_prefetch_end(const struct ledger_prefetch *ahead, const struct nodes *nodes,
                              struct tree_prefetch_item searches[2]);
 

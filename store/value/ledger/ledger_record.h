@@ -20,7 +20,7 @@ enum ledger_outcome {
     LEDGER_OVER_LIMIT,
     LEDGER_FINAL_MAX = LEDGER_OVER_LIMIT,
     /* These are not remembered: */
-    LEDGER_ID_NEW, /* only of ledger_id_find */
+    LEDGER_ID_NEW, /* only ledger_id_find returns this */
     LEDGER_ID_REUSED,
     LEDGER_ID_NOT_TIMED,
     LEDGER_ID_AHEAD,
@@ -36,7 +36,7 @@ enum ledger_outcome {
     LEDGER_MISSING /* there is no such ledger */
 };
 
-/* Part of the format. STATE_POSTED: all that was reserved. The element of a hold that timed out says STATE_VOIDED. */
+/* Part of the format. STATE_POSTED means in full. The element of a hold that has timed out says STATE_VOIDED. */
 enum record_state {
     STATE_DONE,
     STATE_REFUSED,
@@ -52,17 +52,17 @@ struct record {
     struct iovec id;
     enum record_state state;
     uint64_t arguments;          /* hash of the transfer's arguments */
-    struct stream_id first, end; /* entries that began and ended it; zeros: there are none */
+    struct stream_id first, end; /* the entries that began and ended the transfer, or zeros */
     uint64_t due_ms;             /* when a refusal is forgotten, or a hold times out */
     union {
-        uint64_t capture;     /* of a post: its one amount, or a hash of its amounts */
-        uint64_t true_due_ms; /* of an open hold that a replay keeps open for longer: its deadline; otherwise 0 */
+        uint64_t capture;     /* a post's one amount, or a hash of its amounts */
+        uint64_t true_due_ms; /* the deadline of a hold that a replay keeps open for longer; otherwise 0 */
     };
-    uint64_t legs;    /* of a hold */
-    uint64_t outcome; /* of a refusal */
+    uint64_t legs;    /* the number of a hold's legs */
+    uint64_t outcome; /* a refusal's enum ledger_outcome */
     union {
-        uint64_t leg;         /* of a refusal */
-        uint64_t is_reopened; /* of an open hold: 1 if a replay has taken its timeout back */
+        uint64_t leg;         /* the index of the leg that was refused */
+        uint64_t is_reopened; /* 1 for an open hold whose timeout a replay has undone */
     };
 };
 
@@ -75,16 +75,16 @@ static inline bool record_is_posted(const struct record *record)
 uint64_t ledger_arguments_hash(const struct ledger_legs *legs, uint64_t pending_ms);
 
 bool record_parse(struct iovec element, struct record *record);
-/* `flags` are the ledger's, and `record->id` borrows `id`. False: no transfer of this id is remembered. */
+/* Finds a transfer by `id`, which `record->id` borrows. Returns false if it is unknown. `flags` are the ledger's. */
 bool record_find(const struct value *ledger, unsigned flags, struct iovec id, struct record *record);
-/* The record that an ELEMENT_DUE is about. Its id is borrowed from `due`. */
+/* Reads the record that an ELEMENT_DUE refers to. Its id is borrowed from `due`. */
 void record_of_due(const struct value *ledger, struct iovec due, struct record *record);
 /* Returns the record's state, and distinguishes a timed-out hold from a voided one. */
 enum record_state record_exact_state(const struct value *ledger, const struct record *record);
-/* The legs that were asked for, borrowed from the ledger. False: they are trimmed, or it is a refusal. */
+/* Gets the requested legs, borrowed from the ledger. Returns false if they are trimmed, or for a refusal. */
 bool record_legs(const struct value *ledger, const struct record *record, struct ledger_legs *legs);
 
-/* Inserts or updates the record and its deadline. `held`: the legs of an open hold, else NULL. */
+/* Inserts or updates the record and its deadline. `held` has the legs of an open hold, and is otherwise NULL. */
 void record_write(struct value_change *ledger, const struct record *record, const struct ledger_legs *held);
 void record_remove_due(struct value_change *ledger, const struct record *record);
 /* Removes the deadline of a record, and the detached legs of a hold. */

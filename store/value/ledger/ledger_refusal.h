@@ -10,7 +10,7 @@
 
 #define LEDGER_REFUSALS_MAX 1000000u
 
-/* Neither sets `record->id`. */
+/* These two read a refusal, from an element or by its id. Neither sets `record->id`. */
 bool refusal_parse(struct iovec element, struct timed_id *id, struct record *record);
 bool refusal_find(const struct value *ledger, const struct timed_id *id, struct record *record);
 
@@ -21,13 +21,13 @@ void refusal_remove(struct value_change *ledger, const struct timed_id *id);
 /* The next three functions write the head themselves. refusal_keep keeps a refusal whose ten-minute record has expired,
  * if the ledger has TIMEDIDS. */
 void refusal_keep(struct value_change *ledger, const struct record *record);
-/* Remembers a refusal that a restore has lost. False, and nothing has changed: its id is remembered or expired, or the
- * ledger would have forgotten it by now. */
+/* Remembers a refusal that a restore has lost. Changes nothing and returns false if its id is remembered or expired, or
+ * if the ledger would have forgotten it by now. */
 bool refusal_restore(struct value_change *ledger, const struct record *record);
-/* Does nothing without TIMEDIDS, or if the watermark is at least `ms`. */
+/* Raises the watermark to `ms`. Does nothing without TIMEDIDS, or if it is already as high. */
 void refusals_raise_watermark(struct value_change *ledger, uint64_t ms);
 
-/* When refusals_purge has work next. */
+/* Returns the time at which refusals_purge next has work. */
 uint64_t refusals_due_ms(const struct value *ledger, const struct ledger_head *head);
 /* Marks all expired refusals as forgotten, and removes a bounded number of them. Returns how many it removed. */
 unsigned refusals_purge(struct value_change *ledger, struct ledger_head *head);

@@ -8,7 +8,8 @@
 /* How far the time in an id may be ahead of its entries. */
 #define LEDGER_ID_AHEAD_MS UINT64_C(60000)
 
-/* No forgotten id that was accepted or refused under TIMEDIDS has a later time. 0: nothing is forgotten. */
+/* Returns the watermark, or 0 if nothing is forgotten. No forgotten id that was accepted or refused under TIMEDIDS has
+ * a later time. */
 static inline uint64_t ledger_watermark_ms(const struct value *ledger)
 {
     const uint64_t forgotten_ms = ledger_forgotten_ms(ledger);
@@ -18,12 +19,12 @@ static inline uint64_t ledger_watermark_ms(const struct value *ledger)
                                                                               : refused_ms;
 }
 
-/* `head` is the ledger's, with new flags, KEEP or DEDUP. With LEDGER_EXTENDED, KEEP starts the chain. */
+/* Applies the new flags, KEEP or DEDUP in `head`, the ledger's head. With LEDGER_EXTENDED, KEEP starts the chain. */
 void ledger_configure(struct value_change *ledger, struct ledger_head *head);
-/* To be called when trimming may have become possible: after a change of consumers, or the first entry of an empty
- * journal. */
+/* Schedules retention work. Call when trimming may have become possible: after a change of consumers, or the first
+ * entry of an empty journal. */
 void ledger_schedule(struct value_change *ledger);
-/* Does a bounded part of the due retention work. Returns its cost in keys for keyspace_advance; 0: none was due. */
+/* Does a bounded part of the due retention work. Returns its cost in keys for keyspace_advance; 0 if none was due. */
 unsigned ledger_retain(struct value_change *ledger);
 /* XTRIM: removes the entries before `id` that retention allows, at most `limit`, but at least those of one transfer.
  * Returns their number. */

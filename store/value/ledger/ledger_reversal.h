@@ -15,16 +15,16 @@ struct ledger_reversed {
     unsigned n;
     int128 amounts[LEDGER_LEGS_MAX];
 };
-/* False: the element is malformed. */
+/* Decodes an element. Returns false if it is malformed. */
 bool reversed_parse(struct iovec element, struct ledger_reversed *reversed);
-/* False: nothing of this payment has been reversed, or it is trimmed. */
+/* Reads the reversed sums of a payment. Returns false if nothing of it has been reversed, or if it is trimmed. */
 bool reversed_find(const struct value *ledger, struct stream_id payment, struct ledger_reversed *reversed);
 void reversed_write(struct value_change *ledger, const struct ledger_reversed *reversed);
 /* Removes the sums of the payments up to this entry. */
 void reversed_trim(struct value_change *ledger, struct stream_id trimmed);
 
-/* Adds the legs of a new reversal to its payment's sums, and gives them in `after`. Changes nothing. Returns
- * LEDGER_DONE, or why the payment can't be reversed. An exact replay counts for as long as the entries are there. */
+/* Computes in `after` a payment's sums with the legs of a new reversal, and changes nothing. Returns LEDGER_DONE, or
+ * why the payment can't be reversed. An exact replay may also reverse a payment that is due to be trimmed. */
 enum ledger_outcome ledger_reversal_plan(const struct value_change *ledger, const struct ledger_legs *legs,
                                          bool is_exact, struct ledger_reversed *after);
 

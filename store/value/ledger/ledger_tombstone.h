@@ -17,7 +17,7 @@ static inline struct stream_id tombstone_entry(const struct record *record)
     return record->state == STATE_DONE ? record->first : record->end;
 }
 
-/* False: there is none, or it is forgotten. */
+/* Reads the tombstone of an id into `record`. Returns false if there is none, or if it is forgotten. */
 bool tombstone_find(const struct value *ledger, struct iovec id, struct record *record);
 
 struct tombstone_block {
@@ -32,13 +32,13 @@ bool tombstones_valid(struct iovec element);
 void tombstones_open(struct tombstone_block *block, struct iovec element);
 /* Reads the next of the block's `n` tombstones. Returns its fingerprint, borrowed from the element. */
 const uint8_t *tombstones_next(struct tombstone_block *block, struct record *record);
-/* For the ledger's row of `struct value_type`. */
+/* Computes a block's map items, for the ledger's `struct value_type`. */
 unsigned tombstones_map(struct iovec element, uint32_t seed, struct value_map_item items[VALUE_MAP_ITEMS_MAX]);
 
 /* Collects tombstones to append after the existing ones. Only tombstones_end changes the ledger. */
 struct tombstone_writer {
     /* public */
-    struct tombstone_block block; /* the caller ends it when it has BLOCK_TOMBSTONES_MAX */
+    struct tombstone_block block; /* the caller calls tombstones_end once this has BLOCK_TOMBSTONES_MAX */
     /* private */
     unsigned n_before;
     size_t rest_len;
@@ -48,7 +48,7 @@ struct tombstone_writer {
 void tombstones_begin(struct tombstone_writer *writer, const struct value *ledger, const struct ledger_head *head);
 void tombstones_add(struct tombstone_writer *writer, const uint8_t fingerprint[FINGERPRINT_BYTES],
                     const struct record *record);
-/* Updates `head`, which the caller writes. */
+/* Writes the collected tombstones to the ledger. Updates `head`, which the caller writes. */
 void tombstones_end(struct tombstone_writer *writer, struct value_change *ledger, struct ledger_head *head);
 
 #endif

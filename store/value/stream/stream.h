@@ -11,9 +11,9 @@ struct stream_id {
 };
 #define STREAM_ID_MAX ((struct stream_id){UINT64_MAX, UINT64_MAX})
 
-/* Below 0, 0 or above 0, as for memcmp. */
+/* Compares two ids, and returns as memcmp does. */
 int stream_id_compare(struct stream_id a, struct stream_id b);
-/* The next or the previous id. False: there is none. */
+/* These step to the next or the previous id. They return false if there is none. */
 bool stream_id_next(struct stream_id *id);
 bool stream_id_previous(struct stream_id *id);
 
@@ -22,10 +22,10 @@ bool stream_id_previous(struct stream_id *id);
 /* The kinds of elements, in their order, except that entries come last. The first byte of an element is its kind: part
  * of the format. A kind with sections has one for each group, consumer or producer, by its number. */
 enum stream_kind {
-    STREAM_HEAD,     /* one */
+    STREAM_HEAD,     /* exactly one */
     STREAM_GROUP,    /* by name */
     STREAM_CONSUMER, /* in a section for each group, by name */
-    STREAM_NAME,     /* of a consumer: the only element in its section */
+    STREAM_NAME,     /* a consumer's name: the only element in its section */
     STREAM_PENDING,  /* delivered, and not acknowledged: in a section for each group, by id */
     STREAM_TAKEN,    /* pending entries again, in a section for each consumer */
     STREAM_ENTRY,    /* by id */
@@ -39,9 +39,9 @@ enum stream_kind {
 
 /* Counts the elements of this kind and section. `section` is 0 for kinds without sections. */
 uint64_t stream_count(const struct value *stream, enum stream_kind kind, uint64_t section);
-/* Elements of the stream before this section. */
+/* Counts the elements of the stream that come before this section. */
 uint64_t stream_rank(const struct value *stream, enum stream_kind kind, uint64_t section);
-/* Puts `cursor` on the section's first element. False: there is none. Then stream_next walks through them. */
+/* Puts `cursor` on the section's first element, or returns false if it is empty. stream_next walks through the rest. */
 bool stream_first(const struct value *stream, enum stream_kind kind, uint64_t section, struct cursor *cursor);
 bool stream_next(struct cursor *cursor);
 
@@ -54,25 +54,25 @@ struct stream_head {
     uint64_t added;           /* entries that were ever added */
     uint64_t numbers;         /* groups and consumers that were ever made: each has one as its number */
 };
-/* All zeros if there is no such stream. */
+/* Reads the head, which is all zeros if there is no such stream. */
 void stream_head_read(const struct value *stream, struct stream_head *head);
-/* Creates the stream if there is none. */
+/* Writes the head, and creates the stream if there is none. */
 void stream_head_write(struct value_change *stream, const struct stream_head *head);
 
 /* --- Entries ------------------------------------------------------------------------------------------------------ */
 
-/* Entries in the stream. */
+/* Returns the number of entries in the stream. */
 uint64_t stream_length(const struct value *stream);
-/* Puts `cursor` on the first entry whose id is not below this one. True: it has this id. */
+/* Puts `cursor` on the first entry whose id is not below this one. Returns true if it has exactly this id. */
 bool stream_seek(const struct value *stream, struct stream_id id, struct cursor *cursor);
-/* The id of the newest entry. False: there is none, and the id is 0-0. */
+/* Gets the id of the newest entry. If there is none, gets 0-0 and returns false. */
 bool stream_last_id(const struct value *stream, struct stream_id *id);
 /* True if the stream has entries with higher ids. */
 bool stream_has_after(const struct value *stream, struct stream_id id);
-/* The id of the entry in `element`, and its fields: alternating names and values, as a run (store/value/tree/packed.h)
- * up to `end`. */
+/* Gets the id of the entry in `element`, and returns its fields: alternating names and values, as a run
+ * (store/value/tree/packed.h) up to `end`. */
 const uint8_t *stream_entry_read(struct iovec element, struct stream_id *id, const uint8_t **end);
-/* Add an entry at the end; `id` is above all others. The fields must not point into the stream. */
+/* Appends an entry, whose `id` must be above all others. The fields must not point into the stream. */
 void stream_append(struct value_change *stream, struct stream_id id, const struct iovec *fields, unsigned n);
 
 #endif

@@ -9,7 +9,7 @@
 
 #include "store/value/stream/stream.h"
 
-#define STREAM_NUMBER_BYTES 6u /* of a group, consumer or producer */
+#define STREAM_NUMBER_BYTES 6u /* the size of the number of a group, consumer or producer */
 #define STREAM_ID_BYTES 16u
 #define STREAM_SECTION_BYTES (1 + STREAM_NUMBER_BYTES)
 
@@ -52,14 +52,14 @@ static inline uint8_t *stream_section_write(uint8_t *to, enum stream_kind kind, 
 }
 
 /* Puts `cursor` on the first element that does not come before the one with this label: an id, a name, or nothing.
- * True: it is this one. */
+ * Returns true if the element has exactly this label. */
 bool stream_find(const struct value *stream, enum stream_kind kind, uint64_t section, struct iovec label,
                  struct cursor *cursor);
 /* True if `cursor` is on an element of this kind and section. */
 bool stream_is_in(const struct cursor *cursor, enum stream_kind kind, uint64_t section);
 /* Inserts an element in order, or replaces the equal one. The name may be empty. */
 void stream_put(struct value_change *stream, const uint8_t *head, size_t head_bytes, struct iovec name);
-/* False: there is no such element. */
+/* These remove the element with this label or id. They return false if there is none. */
 bool stream_remove(struct value_change *stream, enum stream_kind kind, uint64_t section, struct iovec label);
 bool stream_remove_id(struct value_change *stream, enum stream_kind kind, uint64_t section, struct stream_id id);
 

@@ -1,6 +1,5 @@
-/* Inside store/: consumer groups of streams, their consumers, and entries that were delivered to a consumer and not yet
- * acknowledged: pending ones. Names are borrowed: of what is found until the stream changes. Knows nothing of commands.
- */
+/* Inside store/: the consumer groups of streams, their consumers, and their *pending* entries: those delivered and not
+ * yet acknowledged. Names that were read are borrowed until the stream changes. Knows nothing of commands. */
 #ifndef LOCKSTEP_STORE_VALUE_STREAM_STREAM_GROUP_H
 #define LOCKSTEP_STORE_VALUE_STREAM_STREAM_GROUP_H
 
@@ -34,20 +33,20 @@ void stream_group_remove(struct value_change *stream, struct iovec name);
 struct stream_consumer {
     struct iovec name;
     uint64_t group, number;
-    uint64_t seen_ms;        /* when it last asked for entries */
-    uint64_t seen_before_ms; /* only from stream_consumer_see: before that call. STREAM_NEVER: it is new */
+    uint64_t seen_ms;        /* when the consumer last asked for entries */
+    uint64_t seen_before_ms; /* set by stream_consumer_see: the previous `seen_ms`, or STREAM_NEVER if new */
 };
-/* Instead of a time: the consumer has never got an entry. */
+/* Stands in place of a time if the consumer has never got an entry. */
 #define STREAM_NEVER UINT64_MAX
 void stream_consumer_read(struct iovec element, struct stream_consumer *consumer);
 bool stream_consumer_find(const struct value *stream, uint64_t group, struct iovec name,
                           struct stream_consumer *consumer);
 /* The name of a consumer by its number. */
 struct iovec stream_consumer_name(const struct value *stream, uint64_t number);
-/* When the consumer last got an entry that became pending. Unless that was set, it is when the consumer was seen. */
+/* Returns when the consumer last got an entry that became pending. If that was never set, returns `seen_ms`. */
 uint64_t stream_consumer_active_ms(const struct value *stream, const struct stream_consumer *consumer);
 void stream_consumer_set_active(struct value_change *stream, const struct stream_consumer *consumer, uint64_t time_ms);
-/* Finds or adds the consumer, which is seen at `time_ms`. The name must not point into the stream. True: it is new. */
+/* Finds or adds a consumer, seen at `time_ms`. Returns true if it is new. `name` must not point into the stream. */
 bool stream_consumer_see(struct value_change *stream, uint64_t group, struct iovec name, uint64_t time_ms,
                          struct stream_consumer *consumer);
 /* Removes a consumer with its pending entries. */
@@ -63,7 +62,7 @@ void stream_consumer_remove(struct value_change *stream, const struct stream_con
 struct stream_pending {
     uint64_t group;
     struct stream_id id;
-    uint64_t consumer; /* or the number of the group, if XNACK has released the entry */
+    uint64_t consumer; /* the consumer's number, or the group's if XNACK has released the entry */
     uint64_t delivered_ms;
     uint64_t deliveries;
     uint64_t sequence; /* orders the deliveries of one millisecond: stream_queue.h */
@@ -79,15 +78,14 @@ static inline uint64_t stream_pending_idle_ms(const struct stream_pending *pendi
     return now_ms > pending->delivered_ms ? now_ms - pending->delivered_ms : 0;
 }
 
-/* An element of STREAM_PENDING or STREAM_TAKEN; of the latter only `id` and `consumer`. */
+/* Decodes an element of STREAM_PENDING, or of STREAM_TAKEN, which sets only `id` and `consumer`. */
 void stream_pending_read(struct iovec element, struct stream_pending *pending);
-/* Puts `cursor` on the first one of the group, or of the consumer, whose id is not below this one. False: there is
- * none. */
+/* Puts `cursor` on the group's or consumer's first pending entry from `id` on. Returns false if there is none. */
 bool stream_pending_seek(const struct value *stream, enum stream_kind kind, uint64_t section, struct stream_id id,
                          struct cursor *cursor);
 bool stream_pending_find(const struct value *stream, uint64_t group, struct stream_id id,
                          struct stream_pending *pending);
-/* Adds one, or changes the one with this id, which may belong to another consumer. */
+/* Adds a pending entry, or changes the one with this id, which may belong to another consumer. */
 void stream_pending_write(struct value_change *stream, const struct stream_pending *pending);
 void stream_pending_remove(struct value_change *stream, const struct stream_pending *pending);
 /* The highest id that every group has delivered. May pause. */
@@ -105,7 +103,7 @@ void stream_unreference(struct value_change *stream, struct stream_id id);
 /* The facts about a stream from which a group's lag is computed. */
 struct stream_extent {
     struct stream_head head;
-    struct stream_id first; /* of the entries that are there */
+    struct stream_id first; /* the id of the oldest entry that is still in the stream */
     uint64_t length;
     bool is_strict; /* from STORE_LEVEL_STREAMS on, more cases count as unknown, in which Redis 7.0 guesses wrong */
 };
@@ -114,7 +112,7 @@ void stream_extent_read(const struct value *stream, unsigned level, struct strea
 uint64_t stream_added_up_to(const struct stream_extent *extent, struct stream_id id);
 /* Advances `group` past `id`, the next entry to deliver. Changes only the struct, not the stream. */
 void stream_group_pass(struct stream_group *group, const struct stream_extent *extent, struct stream_id id);
-/* Computes how many entries the group has not delivered yet. False: that is unknown. */
+/* Computes how many entries the group has not delivered yet. Returns false if that is unknown. */
 bool stream_group_lag(const struct stream_group *group, const struct stream_extent *extent, uint64_t *lag);
 
 #endif

@@ -17,17 +17,17 @@
 /* The settings and counters that all producers of a stream share. */
 struct stream_producers {
     uint32_t duration_s;
-    uint32_t records_max; /* of each producer */
+    uint32_t records_max; /* the most records for each producer */
     uint64_t added;       /* records that were ever added */
     uint64_t duplicates;  /* retries that were detected */
     uint64_t numbers;     /* producers that were ever made: each has one as its number */
 };
-/* False: the stream has never had any, nor settings for them, and `producers` has the defaults. */
+/* Reads the shared settings. Gives the defaults and returns false if the stream never had producers or settings. */
 bool stream_producers_read(const struct value *stream, struct stream_producers *producers);
 void stream_producers_write(struct value_change *stream, const struct stream_producers *producers);
 /* Removes all producers with their records. */
 void stream_producers_clear(struct value_change *stream);
-/* Records whose ids have a lower time than this have expired at `time_ms`. */
+/* Returns the cutoff at `time_ms`: records whose ids have a lower time have expired. */
 uint64_t stream_records_from_ms(const struct stream_producers *producers, uint64_t time_ms);
 
 struct stream_producer {
@@ -36,19 +36,19 @@ struct stream_producer {
 };
 /* Decodes an element of kind STREAM_PRODUCER. */
 void stream_producer_read(struct iovec element, struct stream_producer *producer);
-/* Returns how many of its records have not expired, and puts `cursor` on the oldest one, for stream_record_at. */
+/* Counts a producer's records that have not expired, and puts `cursor` on the oldest one, for stream_record_at. */
 uint64_t stream_producer_records(const struct value *stream, uint64_t number, uint64_t from_ms, struct cursor *cursor);
 
 struct stream_record {
     struct iovec producer, iid;
     struct stream_id id;
 };
-/* An element of STREAM_SENT_AT. Sets `iid`, which is borrowed until the stream changes, and `id`. */
+/* Decodes an element of STREAM_SENT_AT into `id` and `iid`, which is borrowed until the stream changes. */
 void stream_record_at(const struct value *stream, struct iovec element, struct stream_record *record);
-/* Sets `id`. False: the producer has no such record, or it has expired. */
+/* Finds the record with `record`'s producer and iid, and sets its `id`. Returns false if it is absent or expired. */
 bool stream_record_find(const struct value *stream, uint64_t from_ms, struct stream_record *record);
-/* Adds a record, or replaces the one with this iid. The oldest one of a producer that has too many goes, and so do
- * some that have expired. Counts in `producers`, which the caller then writes. May pause. */
+/* Adds a record, or replaces the one with this iid. Removes some expired records, and the producer's oldest if it has
+ * too many. Updates the counters in `producers`, which the caller then writes. May pause. */
 void stream_record_add(struct value_change *stream, struct stream_producers *producers,
                        const struct stream_record *record);
 

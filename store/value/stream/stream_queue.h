@@ -6,11 +6,11 @@
 
 #include "store/value/stream/stream_group.h"
 
-/* False: nothing is pending in the group. */
+/* Gets the first pending entry in this order. Returns false if nothing is pending in the group. */
 bool stream_queue_first(const struct value *stream, uint64_t group, struct stream_pending *pending);
-/* Replaces `pending` by the one that follows it. The stream may have changed since. False: there is none. */
+/* Replaces `pending` by its successor, even if the stream has changed since. Returns false if there is none. */
 bool stream_queue_next(const struct value *stream, struct stream_pending *pending);
-/* Below 0, 0 or above 0, as for memcmp. */
+/* Compares two pending entries in this order, and returns as memcmp does. */
 int stream_queue_compare(const struct stream_pending *a, const struct stream_pending *b);
 /* The sequence number that puts `pending` after all others delivered at the same time, or released like it. */
 uint64_t stream_queue_sequence(const struct value *stream, const struct stream_pending *pending);

@@ -18,9 +18,9 @@ enum diff_kind {
 
 struct diff_edit {
     enum diff_kind kind;
-    uint64_t n;           /* elements: more than 1 only for DIFF_KEEP */
-    struct iovec element; /* DIFF_INSERT */
-    size_t read_bytes;    /* of elements, to find this edit */
+    uint64_t n;           /* the number of elements; more than 1 only for DIFF_KEEP */
+    struct iovec element; /* the element that DIFF_INSERT inserts */
+    size_t read_bytes;    /* the bytes of elements that were read to find this edit */
 };
 
 struct diff_cursor {
@@ -49,10 +49,10 @@ struct diff {
     } seen[DIFF_SEEN_MAX];
 };
 
-/* `want` gives the order of elements (struct value_type); NULL: the trees are lists. */
+/* Starts a diff. `want` gives the order of elements (struct value_type), or is NULL if the trees are lists. */
 void diff_init(struct diff *diff, const struct tree *old, const struct tree *new,
                void (*want)(struct wanted *wanted, struct iovec element));
-/* The next edit. It stays the next one until it is taken. */
+/* Returns the next edit, which stays the same until diff_take. */
 struct diff_edit diff_peek(struct diff *diff);
 void diff_take(struct diff *diff, const struct diff_edit *edit);
 /* The rank of the next edit, and the number of elements, in the tree as the edits so far have left it. */

@@ -9,13 +9,13 @@
 #include "store/value/tree/node.h"
 
 struct map {
-    struct child root; /* node NULL: empty */
+    struct child root; /* its node is NULL if the map is empty */
     uint64_t count;    /* how many numbers the map holds */
 };
 
-/* `number` is not 0. */
+/* Adds a number, which must not be 0, under this hash. */
 void map_add(struct nodes *nodes, struct map *map, uint32_t hash, uint32_t number);
-/* False: it is not there. */
+/* Removes a number of this hash. Returns false if the map does not have it. */
 bool map_remove(struct nodes *nodes, struct map *map, uint32_t hash, uint32_t number);
 
 /* Iterates over the numbers of one hash, in any order. Valid until the map changes. */
@@ -25,7 +25,7 @@ struct map_search {
     uint32_t n_slots, at, hash;
 };
 void map_search_begin(struct map_search *search, const struct map *map, uint32_t hash);
-/* 0: there are no more. */
+/* Returns the next number, or 0 if there are no more. */
 uint32_t map_search_next(struct map_search *search);
 /* Prefetch for a search in two stages: first the path to the hash's page, and a little later the page. */
 void map_prefetch_path(const struct map *map, uint32_t hash);

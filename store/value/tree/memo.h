@@ -12,13 +12,13 @@
 struct memo;
 
 /* Puts `cursor` on the element of this hash that begins with `begin`. The cursor is valid for tree_overwrite only, and
- * its `run` is NULL. False: it is not remembered. `memo` may be NULL. */
+ * its `run` is NULL. Returns false if the position is not cached. `memo` may be NULL. */
 bool memo_find(struct memo *memo, const struct nodes *nodes, uint64_t hash, struct iovec begin, struct cursor *cursor);
 /* Caches a position after tree_overwrite. `n` estimates how many elements are worth caching. */
 void memo_note(struct memo **memo, struct nodes *nodes, uint64_t hash, const struct cursor *cursor, uint64_t n);
 void memo_forget(struct memo *memo);
 void memo_free(struct memo *memo, struct nodes *nodes);
-/* Prefetch in two stages: the slot that memo_find will read, and later the element. False: it is not cached. */
+/* These prefetch the slot that memo_find will read, and later the element. The second is false if it is not cached. */
 void memo_prefetch(const struct memo *memo, uint64_t hash);
 bool memo_prefetch_element(const struct memo *memo, const struct nodes *nodes, uint64_t hash);
 

@@ -14,9 +14,9 @@
 struct node {
     uint32_t owners;
     uint32_t bytes; /* in a leaf: the total size of its elements */
-    uint16_t n;     /* elements, or children */
-    uint8_t level;  /* 0: a leaf, whose elements follow (packed.h). Above: children follow */
-    uint8_t units;  /* size of a leaf with spare capacity; 0: it follows from `bytes`. Also has NODE_MARKED */
+    uint16_t n;     /* the number of elements, or of children */
+    uint8_t level;  /* 0 for a leaf, which elements follow (packed.h); children follow other nodes */
+    uint8_t units;  /* the size of a leaf with spare capacity, or 0 if `bytes` implies it; plus NODE_MARKED */
 };
 #define NODE_MARKED 128u /* a memo caches positions in this leaf (memo.h) */
 #define NODE_LEAF_HEAD sizeof(struct node)
@@ -24,18 +24,18 @@ struct node {
 
 struct child {
     struct node *node;
-    uint64_t count; /* elements below */
-    uint64_t mark;  /* see tree.h */
+    uint64_t count; /* the number of elements in the subtree */
+    uint64_t mark;  /* the subtree's mark (see tree_order in tree.h), or in a list its sum */
 };
 
 /* All nodes of one store. */
 struct nodes {
     struct memory *memory; /* borrowed */
-    uint32_t seed;        /* of hashes in indexes. ZSCAN gives them away, so it is the same on all nodes of a cluster */
-    uint32_t secret_seed; /* for hashes that clients never see; only this process knows it */
-    struct node *dead;    /* inner nodes without owners, whose children are still to be given up */
-    uint64_t moves;       /* how often a marked leaf was changed or released */
-    uint64_t n_values;    /* large values ever created; not replicated state */
+    uint32_t seed;         /* seeds the hashes in indexes; ZSCAN reveals them, so all cluster nodes share it */
+    uint32_t secret_seed;  /* for hashes that clients never see; only this process knows it */
+    struct node *dead;     /* inner nodes without owners, whose children are still to be given up */
+    uint64_t moves;        /* how often a marked leaf was changed or released */
+    uint64_t n_values;     /* large values ever created; not replicated state */
 };
 
 static inline uint8_t *node_elements(const struct node *node)
@@ -55,7 +55,7 @@ struct node *node_inner_new(struct nodes *nodes, unsigned n, unsigned level);
 struct node *node_leaf_with_capacity(struct nodes *nodes, size_t bytes, unsigned n, size_t most);
 /* True if the leaf can hold `bytes` without being reallocated. */
 bool node_leaf_fits(const struct node *leaf, size_t bytes);
-/* `run` is a leaf's elements. Returns the leaf, which is marked from now on. */
+/* Marks the leaf whose elements are `run` with NODE_MARKED, and returns it. */
 const struct node *node_leaf_mark(const uint8_t *run);
 /* Call this before moving elements within a leaf: it invalidates cached positions (memo.h). */
 void node_leaf_changes(struct nodes *nodes, struct node *leaf);
@@ -74,9 +74,9 @@ struct node_walk {
     uint16_t child[NODE_DEPTH_MAX];
 };
 /* Compaction: moves the unshared nodes at and below `*root` out of sparse pages (memory_defrag_block). Each leaf takes
- * its cost from `*budget`. True: the tree is done, and `walk` is zeros again. */
+ * its cost from `*budget`. Returns true when the tree is done; `walk` is then zeroed again. */
 bool nodes_compact(struct nodes *nodes, struct node **root, struct node_walk *walk, unsigned *budget);
-/* Frees up to `budget` dead nodes and their leaves; false when none is left. */
+/* Frees up to `budget` dead nodes and their leaves. Returns true if more are left. */
 bool nodes_free_dead(struct nodes *nodes, unsigned budget);
 
 #endif

@@ -15,7 +15,7 @@
 /* Longest length in front of an element. */
 #define PACKED_LENGTH_BYTES_MAX 5u
 
-/* Bytes that `length` takes. */
+/* Returns the size of `length` as a varint. */
 static inline size_t packed_length_bytes(size_t length)
 {
     size_t n = 1;

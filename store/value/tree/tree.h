@@ -17,7 +17,7 @@
 #define TREE_DEPTH_MAX 16u
 
 struct tree_order {
-    /* An element's *mark*: a sort prefix that never decreases along the order, and is compared first. NULL: a list. */
+    /* Returns the element's *mark*: a sort prefix that never decreases, and is compared first. NULL for a list. */
     uint64_t (*mark)(struct iovec element);
 };
 
@@ -30,19 +30,19 @@ struct wanted {
     /* The caller needs only an exact match, not its successor. So if there is no match, the cursor may be left at the
      * end of a leaf, on no element. */
     bool alone;
-    /* A prefix that only the wanted element has, by which it is found without calling `compare`. Length 0: unknown. */
+    /* A prefix that only the wanted element has, to find it without calling `compare`. Empty if none is known. */
     struct iovec begin;
-    /* For `compare` alone. */
+    /* Only `compare` uses the remaining fields. */
     struct iovec bytes;
     uint64_t number;
     const void *more;
 };
 
 struct tree {
-    struct node *root; /* NULL: empty */
+    struct node *root; /* the root, or NULL if the tree is empty */
     uint64_t count;
-    uint64_t bytes;  /* of all elements with their lengths */
-    uint64_t digest; /* see sum.h. Of a list perhaps TREE_SUM_UNKNOWN */
+    uint64_t bytes;  /* the size of all elements with their lengths */
+    uint64_t digest; /* the sum of the elements (sum.h); for a list it may be TREE_SUM_UNKNOWN */
 };
 /* A list is often changed many times in a row, so a change only marks the sums of the affected nodes as unknown.
  * tree_update_sums must recompute them before the digest is needed or the tree gets another owner. */
@@ -51,13 +51,13 @@ struct tree {
 /* A cursor in a run or a tree: on an element, or at the end. Valid until the next change. */
 struct cursor {
     /* public */
-    struct iovec element; /* iov_base NULL: the end */
+    struct iovec element; /* the current element; iov_base is NULL at the end */
     /* private */
     const struct wanted *wanted; /* the search key that positioned the cursor, or NULL */
     const uint8_t *run;
-    uint32_t run_bytes, run_n; /* of the run that holds the element */
-    uint32_t offset;           /* of the element's length in the run */
-    uint32_t index;            /* of the element in the run */
+    uint32_t run_bytes, run_n; /* the size and element count of the run that holds the element */
+    uint32_t offset;           /* the offset of the element's length in the run */
+    uint32_t index;            /* the index of the element in the run */
     unsigned depth;            /* inner nodes above the leaf */
     struct {
         const struct node *node;
@@ -73,10 +73,9 @@ struct chunks {
 
 /* --- Runs alone --------------------------------------------------------------------------------------------------- */
 
-/* Puts `cursor` on a run's element `index`; the run's end if there is none, then false. */
+/* Puts `cursor` on a run's element `index`. If there is none, puts it on the end and returns false. */
 bool run_at(struct cursor *cursor, const uint8_t *run, size_t bytes, unsigned n, unsigned index);
-/* Puts `cursor` on the first element that does not come before what is wanted, or on the end. True: it is the wanted
- * one. */
+/* Puts `cursor` on the first element that is not before `wanted`, or on the end. Returns true if it matches. */
 bool run_seek(struct cursor *cursor, const uint8_t *run, size_t bytes, unsigned n, const struct wanted *wanted);
 
 /* --- Finding ------------------------------------------------------------------------------------------------------ */
@@ -95,7 +94,8 @@ struct tree_prefetch_item {
 void tree_prefetch(struct tree_prefetch_item searches[], unsigned n);
 /* How many elements come before the cursor. */
 uint64_t cursor_rank(const struct cursor *cursor);
-/* Move to the next or previous element. False: there is none; the cursor is then at the end, or unchanged. */
+/* These move to the next or previous element. If there is none, they return false; cursor_next then leaves the cursor
+ * at the end, and cursor_previous leaves it unchanged. */
 bool cursor_next(struct cursor *cursor);
 bool cursor_previous(struct cursor *cursor);
 /* Moves the cursor past the last element of its run. */
@@ -114,18 +114,18 @@ struct tree_edit {
     bool keeps_sums;
 };
 
-/* Removes the element at the cursor (if `erase`), and inserts another one there (`add`, NULL: none), which must fit the
- * order. `add` must not point into the tree. */
+/* Removes the element at the cursor (if `erase`), and inserts `add` there, unless it is NULL. `add` must fit the order,
+ * and must not point into the tree. */
 void tree_change(const struct tree_edit *edit, const struct cursor *cursor, bool erase, const struct chunks *add);
 /* Overwrites the last bytes of an element in place, if nothing has to move. The element must keep its mark, and all
- * cursors stay valid. False: nothing was changed. Not for lists. */
+ * cursors stay valid. Otherwise changes nothing, and returns false. Not for lists. */
 bool tree_overwrite(struct tree *tree, const struct cursor *cursor, struct iovec end);
 
 /* Removes gone->count elements from `rank` on. `gone` has no root, and only describes them: their bytes with their
  * lengths, and the sum of their digests, which lists don't need. */
 void tree_remove_range(const struct tree_edit *edit, uint64_t rank, const struct tree *gone);
 
-/* Recomputes one unknown sum of a list. Returns how many bytes were read; 0: all sums are known. */
+/* Recomputes one unknown sum of a list. Returns how many bytes were read, or 0 if all sums are known. */
 uint64_t tree_update_sums(struct tree *list);
 
 #endif
