@@ -401,6 +401,9 @@ static void apply_whole(struct store *store, const void *data, size_t len, const
             prefetch_next(&ahead, store, store->changes_large);
             store->changes_large = false;
         }
+        if (ahead.n_values > 0) {
+            prefetch_value(&ahead);
+        }
         apply_with_hooks(store, expanded(store, &entry, at), entry.level, i, hooks);
         *applied = i + 1;
         at += record_header_load(at).bytes;

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "base/number.h"
 #include "store/commands/number.h"
 #include "store/commands/table.h"
 #include "store/entry/format.h"
@@ -15,6 +16,10 @@
 
 /* Elements with longer names are not prefetched, since reading the name twice would cost more than it saves. */
 #define PREFETCH_NAME_BYTES_MAX 256u
+/* A shorter value arrives with its key. The CPU fetches the rest of a longer one by itself, once it is being read. */
+#define PREFETCH_VALUE_BYTES_MIN 256u
+#define PREFETCH_VALUE_BYTES_MAX 2048u
+#define LINE_BYTES 64u
 
 /* --- Keys --------------------------------------------------------------------------------------------------------- */
 
@@ -201,8 +206,32 @@ static void fetch(const struct keyed *keyed, const struct store *store, bool ele
     }
 }
 
+/* A long argument mostly replaces a value of about its size, which is read for the digest before it is overwritten. The
+ * CPU would drop most prefetches of so many bytes, so each value is fetched only during the record before its own. */
+static void find_values(struct prefetch *ahead, const struct keyed *keyed, const struct store *store)
+{
+    const struct table *table = database_table(store, keyed->database);
+    if (keyed->n == 0 || table->n_segments == 0) {
+        return;
+    }
+    for (unsigned i = keyed->n; i-- > 0;) {
+        const size_t bytes = min_u64(record_header_load(keyed->records[i]).bytes, PREFETCH_VALUE_BYTES_MAX);
+        ahead->values[ahead->n_values++] = (struct prefetch_value){table_likely_block(table, keyed->hashes[i]), bytes};
+    }
+    prefetch_value(ahead);
+}
+
+void prefetch_value(struct prefetch *ahead)
+{
+    const struct prefetch_value *value = &ahead->values[--ahead->n_values];
+    for (size_t at = TABLE_PREFETCH_BYTES; value->block != 0 && at < value->bytes + LINE_BYTES; at += LINE_BYTES) {
+        __builtin_prefetch((const void *)(value->block + at));
+    }
+}
+
 void prefetch_next(struct prefetch *ahead, const struct store *store, bool elements)
 {
+    const uint8_t *begin = ahead->at;
     struct keyed keyed;
     keyed.n = keyed.database = 0;
     for (unsigned i = 0; i < PREFETCH_RECORDS && ahead->at != ahead->end; i++) {
@@ -225,4 +254,8 @@ void prefetch_next(struct prefetch *ahead, const struct store *store, bool eleme
         }
     }
     fetch(&keyed, store, elements);
+    ahead->n_values = 0;
+    if ((size_t)(ahead->at - begin) > (size_t)keyed.n * PREFETCH_VALUE_BYTES_MIN) {
+        find_values(ahead, &keyed, store);
+    }
 }

@@ -615,6 +615,13 @@ void table_prefetch(const struct table *table, const uint64_t *hashes, unsigned 
     }
 }
 
+uintptr_t table_likely_block(const struct table *table, uint64_t hash)
+{
+    struct spot spot;
+    spots_prefetch(table, &hash, 1, &spot);
+    return (uintptr_t)likely_key(&spot);
+}
+
 void table_insert(struct table *table, uint64_t hash, struct key *key)
 {
     uint32_t i = segment_of(table, hash);

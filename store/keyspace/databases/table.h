@@ -44,9 +44,13 @@ void table_fini(struct table *table);
 
 uint64_t table_hash(const struct table *table, const void *name, size_t len);
 struct key *table_find(const struct table *table, uint64_t hash, const void *name, size_t len);
-/* Fetch into the cache what table_find will read for up to TABLE_PREFETCH_MAX hashes: their slots and their keys. */
+/* Prefetches what table_find will read for up to TABLE_PREFETCH_MAX hashes: their slots, and the first
+ * TABLE_PREFETCH_BYTES of their keys' blocks. */
 #define TABLE_PREFETCH_MAX 32u
+#define TABLE_PREFETCH_BYTES 192u
 void table_prefetch(const struct table *table, const uint64_t *hashes, unsigned n);
+/* Returns the address of the key that most likely has this hash, without reading its block, or 0 if none has. */
+uintptr_t table_likely_block(const struct table *table, uint64_t hash);
 /* Prefetch only the slots of these hashes, for table_insert or table_remove. */
 void table_prefetch_slots(const struct table *table, const uint64_t *hashes, unsigned n);
 /* Add a key that is not there. */
