@@ -19,7 +19,6 @@
 #define STORE_CONVERT_COMMAND "lockstep.convert"
 #define STORE_STAGE_COMMAND "lockstep.stage"
 #define STORE_STAGE_RECORDS "records"
-#define STORE_LEVEL_CONVERSION 9u
 
 #define STORE_CONVERSION_BUSY "TRYAGAIN another change of prefixes has to end first, which needs all regions"
 #define STORE_CONVERSION_HAS_RECORDS                                                                                   \

@@ -26,9 +26,6 @@
 #define STORE_CROSS_SWAPDB                                                                                             \
     "CROSSSLOT SWAPDB needs a cluster with one shard: not executed, use MOVE or RENAME for each key"
 
-/* From this feature level on, a read-only batch takes no locks. */
-#define STORE_LEVEL_RELEASE 10u
-
 /* Which keys a request may use. */
 enum store_reach {
     STORE_REACH_SLOT,   /* the keys of one slot, as in Redis Cluster */
@@ -61,7 +58,7 @@ struct store_failure {
 const struct store_failure *store_speculation_failure(const struct store_scripts *scripts);
 /* Returns the span of time in which expiry changes none of the keys that the speculation has used so far. */
 struct lifespan store_speculation_lifespan(const struct store_scripts *scripts);
-/* From STORE_LEVEL_RELEASE on: true if the speculation has changed no key so far, nor sent another shard a write. */
+/* From LEVEL_RELEASE on: true if the speculation has changed no key so far, nor sent another shard a write. */
 bool store_speculation_only_reads(const struct store_scripts *scripts);
 /* True unless the speculation called a Lua function with upvalues, which a second run would change again. */
 bool store_speculation_is_repeatable(const struct store_scripts *scripts);

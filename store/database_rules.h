@@ -9,8 +9,6 @@
 
 #include "store/store.h"
 
-/* From this level on, apply neither evicts a key of a protected database, nor swaps one with an evictable database. */
-#define STORE_LEVEL_DATABASE_RULES 11u
 #define STORE_EVICT_DATABASES "evict-databases" /* the name of the setting */
 #define STORE_ALL_DATABASES ((1u << STORE_DATABASES) - 1)
 

@@ -20,9 +20,6 @@
 
 #include "store/store.h"
 
-/* The feature level that brought the option REFUSED. */
-#define STORE_LEVEL_ITEM_REMOVAL 12u
-
 #define ITEM_RELATIVE_S_MAX (30 * 24 * 60 * 60)
 /* The highest MAXLEN, which counts the value and its flags. A string with flags is copied and hashed whole at each
  * change. */

@@ -20,7 +20,7 @@ struct store_ledger_stats {
 bool store_ledger_stats(const struct store *store, unsigned database, struct iovec name,
                         struct store_ledger_stats *stats);
 /* As LEDGER.CONFIG SUSPEND, but releases no hold and trims nothing. Bypasses the log, so it is only for the data of a
- * cluster that does not run yet, from STORE_LEVEL_TERMS on. store_ledger_stats must find the ledger. */
+ * cluster that does not run yet, from LEVEL_TERMS on. store_ledger_stats must find the ledger. */
 void store_ledger_suspend(struct store *store, unsigned database, struct iovec name);
 
 #endif

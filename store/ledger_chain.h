@@ -6,9 +6,6 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-/* From this level on, a ledger with KEEP has a chain, and TIMEDIDS covers refusals, captures and spellings. */
-#define STORE_LEVEL_CHAIN 10u
-
 struct ledger_hash {
     uint8_t bytes[32];
 };

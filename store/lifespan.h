@@ -8,9 +8,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* From this level on, shards report lifespans, and a batch across shards counts TTLs from the coordinator's time. */
-#define STORE_LEVEL_LIFESPANS 10u
-
 /* This struct is part of the format of frames. */
 struct lifespan {
     uint64_t from_ms;  /* the shard's time: an absent key may have expired as late as this */

@@ -19,7 +19,6 @@
 #include "store/store.h"
 
 #define STORE_MERGE_COMMAND "lockstep.merge"
-#define STORE_LEVEL_MERGE 8u
 
 /* --- Names -------------------------------------------------------------------------------------------------------- */
 

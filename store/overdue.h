@@ -9,9 +9,6 @@
 
 #include "store/store.h"
 
-/* From this level on, a record first expires all that is overdue in the keys that it names or watches. */
-#define STORE_LEVEL_OVERDUE 10u
-
 #define STORE_EXPIRY_OP_ARGS_MAX 7u
 /* Builds an expiry op, at any feature level, for a ledger or all overdue fields of a hash. Borrows `argv`, `name`. */
 struct store_request store_overdue_op(struct iovec argv[STORE_EXPIRY_OP_ARGS_MAX], unsigned database, struct iovec name,

@@ -12,7 +12,6 @@
 #include "store/slot_set.h"
 
 #define STORE_OWNED_COMMAND "lockstep.owned"
-#define STORE_LEVEL_OWNED_DIGEST 12u
 
 /* The number of slots in a set, and the sum of a pseudorandom number for each. So the digests of disjoint sets add up
  * to that of their union. A zeroed struct is the digest of the empty set. */

@@ -8,8 +8,6 @@
 
 #include "store/store.h"
 
-/* From this feature level on, entries may be logged in parts. */
-#define STORE_LEVEL_PARTS 8u
 /* The largest entry that may be logged in parts, without its request ids. Replicas check it, and snapshots copy it,
  * without a pause: at this size that takes less than 100 ms. */
 #define STORE_WHOLE_BYTES_MAX ((size_t)64 * 1024 * 1024)

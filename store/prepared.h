@@ -6,7 +6,7 @@
  * source, and their slots are disjoint. The coordinator keeps a *mark* for each source and participant: the id of the
  * last batch that it has committed there.
  *
- * Source 0 has the first shard's interactive batches, and is the only one below STORE_LEVEL_ONE_SHOT.
+ * Source 0 has the first shard's interactive batches, and is the only one below LEVEL_ONE_SHOT.
  *
  * All this is replicated state, and belongs to the table of slots (store/slots.h). Locks change neither
  * store_slot_state nor store_slots_digest. Knows nothing of speculations or of the network. Called from the store's
@@ -14,12 +14,10 @@
 #ifndef LOCKSTEP_STORE_PREPARED_H
 #define LOCKSTEP_STORE_PREPARED_H
 
-#include "store/levels.h"
 #include "store/parts.h"
 #include "store/slots.h"
 
 #define STORE_BATCH_COMMAND "lockstep.batch"
-#define STORE_LEVEL_PREPARED 9u
 /* The size limit for the effects of one batch at one participant. */
 #define STORE_PREPARED_BYTES_MAX (STORE_WHOLE_BYTES_MAX - 4096)
 
@@ -84,7 +82,7 @@ void store_batch_op_commit(struct store_batch_op *step, struct store_batch_id id
  * time if its id is `committed`, and else discarded. Other batches, and a recovering store, are left alone. The command
  * is never refused, so it may be repeated or late. */
 void store_batch_op_finish(struct store_batch_op *step, struct store_batch_id horizon, struct store_batch_id committed);
-/* Makes the batch's idempotency records keep -UNKNOWN, not the speculated replies. Needs STORE_LEVEL_CHECKSUMS. */
+/* Makes the batch's idempotency records keep -UNKNOWN, not the speculated replies. Needs LEVEL_CHECKSUMS. */
 void store_batch_op_doubt(struct store_batch_op *finish);
 
 /* --- What the owner may ask: of any store, also while an entry is paused ------------------------------------------ */

@@ -18,7 +18,6 @@
 #include "store/slots.h"
 #include "store/together.h"
 
-#define STORE_LEVEL_RECOVERY 9u
 /* The version of a shard's copy of users, options and functions. The first shard uses it only while it recovers. */
 #define STORE_SHARED_VERSION_SETTING "shared-version"
 

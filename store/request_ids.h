@@ -13,8 +13,6 @@
 
 #include "store/store.h"
 
-/* The feature level from which entries may have request ids. */
-#define STORE_LEVEL_REQUEST_IDS 8u
 /* The request ids of one entry take at most this many bytes after its records. */
 #define STORE_REQUEST_IDS_BYTES_MAX (1024u * 1024)
 /* The number of records whose request ids fit in STORE_REQUEST_IDS_BYTES_MAX. A record with a tag counts twice. */

@@ -18,12 +18,8 @@
 /* DIGEST COMMAND ARGUMENTS...: executes FT.ALTER or FT.ALIAS*. If the sum of the indexes' digests is not DIGEST, 8
  * bytes, it replies with 0 instead: the caller has checked permissions against other definitions. */
 #define STORE_ALTER_COMMAND "lockstep.alterindex"
-#define STORE_LEVEL_ALIASES 10u
 /* Takes the arguments of FT.ALTER, and changes nothing. Replies with -OOM if the index would no longer fit. */
 #define STORE_ALTER_FITS_COMMAND "lockstep.alterfits"
-#define STORE_LEVEL_ALTER_EVICTS 12u /* from this feature level on, the command allows for eviction */
-/* The feature level that introduced STORE_ALTER_FITS_COMMAND, and vectors of 16 and 64 bits. */
-#define STORE_LEVEL_VECTOR_TYPES 11u
 /* These take the arguments of FT.SEARCH and FT.INFO. They reply with an array of the SLOTS whose keys were read, a
  * digest of all definitions, the index's DEFINITION (empty if it has none), and a part for store_search_merge. */
 #define STORE_QUERY_COMMAND "lockstep.query"
@@ -36,8 +32,6 @@
 #define STORE_PACKED_SEARCH_COMMAND "lockstep.packedsearch"
 #define STORE_PACKED_AGGREGATE_COMMAND "lockstep.packedaggregate"
 #define STORE_PACKED_TAGS_COMMAND "lockstep.packedtags"
-/* The feature level that introduced packed parts and cursors. */
-#define STORE_LEVEL_CURSORS 11u
 
 /* One merge of parts that may be large. Everything is borrowed. */
 struct store_search_merger {

@@ -8,7 +8,7 @@
  *   lockstep.settings WHEN NAME TYPE VALUE [NAME TYPE VALUE]...
  *   lockstep.users NAME REVISION RULES [NAME REVISION RULES]...
  *
- * WHEN is `always`, or `absent` to leave alone those that have a value. From STORE_LEVEL_SETTINGS_WHEN on, it may
+ * WHEN is `always`, or `absent` to leave alone those that have a value. From LEVEL_SETTINGS_WHEN on, it may
  * be `remove` to delete those that have the given values, or `bound` for numbers that must not fall while a
  * transaction is prepared. TYPE is `number` or `text`. All change at once, under one revision.
  *
@@ -20,7 +20,6 @@
 
 #include "store/store.h"
 
-#define STORE_LEVEL_SETTINGS_WHEN 10u
 #define STORE_SETTINGS_COMMAND "lockstep.settings"
 #define STORE_USER_PREFIX "user-"
 #define STORE_USER_CHANGED "TRYAGAIN the user was changed at the same time: not changed, retry"

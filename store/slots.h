@@ -46,7 +46,6 @@
 #define STORE_SLOTS_COMMAND "lockstep.slots"
 #define STORE_ARRIVE_COMMAND "lockstep.arrive"
 #define STORE_SLOTS_EARLY "TRYAGAIN the clock of the target is behind that of the source"
-#define STORE_LEVEL_SHARDS 8u
 #define STORE_SHARDS_MAX 64u
 
 enum store_slot_state {

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "base/number.h"
 #include "store/commands/call.h"
 #include "store/keyspace/digest/digest.h"

@@ -140,11 +140,9 @@ enum store_status store_batch_add(struct store_batch *batch, const struct iovec 
 enum store_status store_batch_add_transaction(struct store_batch *batch, const struct store_watch *watches,
                                               unsigned n_watches, const struct store_queued *commands,
                                               unsigned n_commands) __attribute__((warn_unused_result));
-/* From this level on, effects carry the checksum of their replies in speculation; below it, `checksum` is 0.
- * store_batch_add_effects adds the commands of another batch, which holds nothing else, as one transaction. A long copy
- * calls `pause`, if there is one, and ignores its answer. */
-#define STORE_LEVEL_CHECKSUMS 10u
 struct store_pause;
+/* Adds the commands of another batch, which holds nothing else, as one transaction. `checksum` is that of their replies
+ * in speculation, or 0 below LEVEL_CHECKSUMS. A long copy calls `pause`, if there is one, and ignores its answer. */
 enum store_status store_batch_add_effects(struct store_batch *batch, const struct store_batch *commands,
                                           uint32_t checksum, const struct store_pause *pause)
     __attribute__((warn_unused_result));
@@ -211,7 +209,7 @@ struct store_apply_hooks {
      * `executed` all that the client has sent. All is borrowed until return. Set both or neither. */
     void (*executes)(void *ctx, const struct store_command *command);
     void (*executed)(void *ctx, const struct store_command *command, const struct iovec *argv, unsigned argc);
-    /* Called after `begin` below STORE_LEVEL_CHECKSUMS. Returns store_speculation_checksum, or 0. May be NULL. */
+    /* Called after `begin` below LEVEL_CHECKSUMS. Returns store_speculation_checksum, or 0. May be NULL. */
     uint32_t (*checksum)(void *ctx);
     /* Called before `end` if the effects' replies differ from those of their speculation. The speculative replies to
      * this record and to all later ones of the entry may then be wrong. NULL allowed. */

@@ -4,11 +4,8 @@
 #ifndef LOCKSTEP_STORE_TENANTS_H
 #define LOCKSTEP_STORE_TENANTS_H
 
-/* The feature level that introduced the formats for charging both pools. */
-#define STORE_LEVEL_TENANTS 12u
-
 /* A group has this setting while the cluster has tenants. It is only added once all groups of all shards have
- * STORE_LEVEL_TENANTS, so the new formats may then be sent to any of them. */
+ * LEVEL_TENANTS, so the new formats may then be sent to any of them. */
 #define STORE_TENANTS_SETTING "has-tenants"
 
 #endif

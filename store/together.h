@@ -9,7 +9,6 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-#define STORE_LEVEL_TOGETHER 9u
 #define TOGETHER_NEEDS_LEVEL "ERR --together needs feature level 9: upgrade all nodes, then run lockstep upgrade"
 #define TOGETHER_MAX 16u
 #define TOGETHER_PREFIX_MAX 63u

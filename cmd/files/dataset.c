@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/levels.h"
 #include "cmd/files/shard_uuid.h"
 #include "cmd/files/spill.h"
 #include "consensus/members/configuration.h"
@@ -307,7 +308,7 @@ bool dataset_command(struct dataset *dataset, const struct iovec *argv, unsigned
     void *entry = NULL;
     size_t len = 0;
 
-    const unsigned level = store_is_sharded(dataset->store) ? SHARD_LEVEL_MERGE : STORE_LEVEL_MERGE;
+    const unsigned level = store_is_sharded(dataset->store) ? LEVEL_SHARDED_MERGE : LEVEL_MERGE;
     store_batch_init(&batch, COMMAND_BYTES_MAX);
     const bool is_sealed = store_batch_add(&batch, argv, argc) == STORE_OK &&
                            store_batch_seal(&batch, store_time_ms(dataset->store), level, &entry, &len) == STORE_OK;

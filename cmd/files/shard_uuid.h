@@ -11,10 +11,6 @@
 #include <xxhash.h>
 
 #define SHARD_CLUSTER_BYTES 8u
-/* From this feature level on, a sharded cluster takes new groups: all nodes name a group by its name. */
-#define SHARD_LEVEL_NEW_GROUPS 9u
-/* From this feature level on, a sharded cluster accepts merge groups. */
-#define SHARD_LEVEL_MERGE 9u
 /* A group that replaces a lost one keeps this many bytes of the old uuid, also in the first shard. */
 #define SHARD_KEPT_BYTES 12u
 

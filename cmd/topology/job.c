@@ -4,6 +4,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/levels.h"
+
 const char *const job_kinds[JOB_KINDS] = {"group add",      "group repair", "region add",  "region remove",
                                           "region recover", "prefix merge", "prefix give", "restart"};
 const char *const job_states[JOB_STATES] = {"running", "done", "failed", "cancelled"};
@@ -24,7 +26,7 @@ void job_end(struct job *job, enum job_state state)
 
 unsigned job_level(const struct job *job)
 {
-    return job->request.kind == JOB_RESTART ? JOB_LEVEL_RESTART : JOB_LEVEL;
+    return job->request.kind == JOB_RESTART ? LEVEL_RESTART_JOBS : LEVEL_JOBS;
 }
 
 bool job_is_in_one_shard(const struct job *job)

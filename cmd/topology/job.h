@@ -6,10 +6,6 @@
 #include "cmd/topology/place.h"
 #include "cmd/topology/report/origins.h"
 
-/* From this feature level on, the cluster stores and runs jobs. */
-#define JOB_LEVEL 10u
-#define JOB_LEVEL_RESTART 11u /* an older leader would not run a job of this kind */
-#define JOB_LEVEL_HOSTS 12u   /* an older leader would drop `struct job_sweep` from the record */
 #define JOB_PARKED_BYTES 2900u
 #define JOB_TEXT_BYTES 1024u
 #define JOB_ADVICE_BYTES 200u

@@ -8,7 +8,6 @@
 
 #include "cmd/topology/place.h"
 
-#define POOL_LEVEL 12u
 #define POOL_NOTICE_MAGIC "LSPOOLN1"
 #define POOL_ORDER_MAGIC "LSPOOLO1"
 #define POOL_MEMBERS_BYTES 824u

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/levels.h"
 #include "consensus/members/change.h"
 #include "consensus/members/founding.h"
 #include "consensus/replica/internal.h"
@@ -71,7 +72,7 @@ uint64_t replica_timeouts_promised_from(const struct replica *r)
 
 void replica_timeouts_proposed(const struct replica *r, struct configuration_settings *settings)
 {
-    if (settings->promised_from == 0 && settings->feature_level >= TIMEOUT_FEATURE_LEVEL) {
+    if (settings->promised_from == 0 && settings->feature_level >= LEVEL_TIMEOUT_CHANGES) {
         settings->promised_from = wal_last(r->log.wal) + 1;
     }
 }
@@ -158,7 +159,7 @@ static bool objects(struct replica *r, uint32_t timeout_ms, char why[REPLICA_WHY
                        CONFIGURATION_TIMEOUT_MS_MAX);
         return true;
     }
-    if (replica_feature_level(r) < TIMEOUT_FEATURE_LEVEL) {
+    if (replica_feature_level(r) < LEVEL_TIMEOUT_CHANGES) {
         (void)snprintf(why, REPLICA_WHY_MAX,
                        "at the cluster's feature level it can't be changed: run `lockstep upgrade` first");
         return true;

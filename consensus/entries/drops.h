@@ -6,7 +6,6 @@
 
 #include "consensus/wal/wal.h"
 
-#define DROP_FEATURE_LEVEL 12u
 #define ALL_RECORDS UINT32_MAX
 
 /* The data of the barrier. */

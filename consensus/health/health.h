@@ -6,9 +6,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Nodes that understand this feature level exchange health reports, whatever the level of the cluster. */
-#define HEALTH_FEATURE_LEVEL 11u
-
 struct replica;
 
 /* The states are ordered from good to bad. "Slow" means much slower than the other members, for some seconds. */

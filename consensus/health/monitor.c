@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "consensus/members/founding.h"
 #include "consensus/replica/internal.h"
 
@@ -111,7 +112,7 @@ static struct health_metrics own_metrics(struct replica *r)
 
 static bool has_monitor(const struct replica *r, const struct replica_peer *peer)
 {
-    return replica_features_shared(r, peer->id) >= HEALTH_FEATURE_LEVEL;
+    return replica_features_shared(r, peer->id) >= LEVEL_HEALTH;
 }
 
 static bool is_recent(const struct replica *r, uint64_t at_us)

@@ -1,3 +1,4 @@
+#include "base/levels.h"
 #include "consensus/health/stop.h"
 
 #include "consensus/replica/internal.h"
@@ -37,7 +38,7 @@ struct stop_flags replica_monitor_flags(const struct replica *r, uint64_t id)
 /* True if the peer's newest report was sent after this node raised its flag, or the peer's version has no flag. */
 static bool has_answered(const struct replica *r, const struct replica_peer *peer)
 {
-    return replica_features_shared(r, peer->id) < STOP_FEATURE_LEVEL || peer->health.flag_seen_us >= r->monitor.flag_us;
+    return replica_features_shared(r, peer->id) < LEVEL_STOP_PERMITS || peer->health.flag_seen_us >= r->monitor.flag_us;
 }
 
 enum stop_result replica_stop_result(struct replica *r)

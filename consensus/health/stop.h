@@ -7,8 +7,6 @@
 
 #include <stdbool.h>
 
-/* Nodes that understand this feature level have the flag, whatever the level of the cluster. */
-#define STOP_FEATURE_LEVEL 12u
 /* The flag of a stopped node counts for this long. By then all other nodes have noticed that it is gone. */
 #define STOP_FLAG_MS 30000u
 

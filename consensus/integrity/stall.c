@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/levels.h"
 #include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
@@ -96,7 +97,7 @@ static struct message_stalled own_report(const struct replica *r)
 
 void replica_stall_report(struct replica *r, uint64_t leader)
 {
-    if (replica_is_stalled(r) && replica_features_shared(r, leader) >= DROP_FEATURE_LEVEL) {
+    if (replica_is_stalled(r) && replica_features_shared(r, leader) >= LEVEL_DROPS) {
         const struct message m = {.type = MESSAGE_STALLED, .term = r->core.term, .stalled = own_report(r)};
         (void)replica_send(r, leader, &m);
     }
@@ -175,7 +176,7 @@ static const char *check_member(struct replica *r, uint64_t id, bool accepts_los
 /* Finds how many records of the stalled entry a drop keeps. False: `why` says why there can be none. */
 static bool plan_drop(struct replica *r, bool accepts_loss, uint32_t *kept, char why[REPLICA_WHY_MAX])
 {
-    const char *refusal = replica_feature_level(r) < DROP_FEATURE_LEVEL ? "the feature level is below 12" : "";
+    const char *refusal = replica_feature_level(r) < LEVEL_DROPS ? "the feature level is below 12" : "";
 
     *kept = r->stall.mark->fatal.records;
     for (unsigned i = 0; i < r->members.n && refusal[0] == '\0'; i++) {

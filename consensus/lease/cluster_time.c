@@ -1,5 +1,6 @@
 #include "consensus/lease/cluster_time.h"
 
+#include "base/levels.h"
 #include "consensus/quorum.h"
 #include "consensus/replica/internal.h"
 
@@ -98,7 +99,7 @@ uint64_t replica_time_left_from(struct replica *r)
 
 static bool exchanges_time(const struct replica *r, uint64_t id)
 {
-    return replica_features_shared(r, id) >= CLUSTER_TIME_FEATURE_LEVEL && !PLANT(PLANT_TIME_STALLS);
+    return replica_features_shared(r, id) >= LEVEL_CLUSTER_TIME && !PLANT(PLANT_TIME_STALLS);
 }
 
 void replica_time_receive_ack(struct replica *r, struct replica_peer *peer,

@@ -13,9 +13,6 @@
 struct replica;
 struct replica_peer;
 
-/* Nodes that understand this level exchange MESSAGE_TIME, whatever the level of the cluster is. */
-#define CLUSTER_TIME_FEATURE_LEVEL 9u
-
 struct peer_time {
     /* private */
     uint64_t wall_ms;              /* a sample of the peer's wall clock */

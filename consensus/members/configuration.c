@@ -29,7 +29,7 @@ struct wire_placement {
 static_assert(sizeof(struct wire_settings) + sizeof(struct wire_placement) == CONFIGURATION_SETTINGS_BYTES_HOME,
               "entry format");
 
-/* Follows in version 3, which leaders write from TIMEOUT_FEATURE_LEVEL on. */
+/* Follows in version 3, which leaders write from LEVEL_TIMEOUT_CHANGES on. */
 struct wire_change {
     uint32_t former_timeout_ms, reserved;
     uint64_t promised_from;
@@ -47,7 +47,7 @@ static_assert(CONFIGURATION_SETTINGS_BYTES_TIMEOUT + sizeof(struct wire_replacem
                   CONFIGURATION_SETTINGS_BYTES_REPLACEMENT,
               "entry format");
 
-/* Follows in version 5, which is written from HISTORY_FEATURE_LEVEL on. */
+/* Follows in version 5, which is written from LEVEL_HISTORY on. */
 struct wire_history_id {
     uint64_t id, parent, index;
     uint32_t founders, is_implicit;

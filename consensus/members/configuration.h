@@ -28,7 +28,6 @@ struct replacement {
     uint64_t new_id;   /* 0 until the new node is added */
     char address[256]; /* the address of the new node */
 };
-#define REPLACEMENT_FEATURE_LEVEL 9u
 
 /* Leases and elections need these to be the same on every node. */
 struct configuration_settings {
@@ -47,10 +46,6 @@ struct configuration_settings {
 /* Bounds of the election timeout. A heartbeat is at most a third of it. */
 #define CONFIGURATION_TIMEOUT_MS_MIN 20u
 #define CONFIGURATION_TIMEOUT_MS_MAX 60000u
-/* The level of a configuration that names none. */
-#define CONFIGURATION_FEATURE_LEVEL 1u
-/* The first level at which an election timeout can be changed. */
-#define TIMEOUT_FEATURE_LEVEL 4u
 /* Encoded size of the settings, which follow the servers: without a home region, with one, from feature level 4 on,
  * with a replacement, and with a history id. */
 #define CONFIGURATION_SETTINGS_BYTES 40u

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/levels.h"
 #include "consensus/members/change.h"
 #include "consensus/members/feature_level.h"
 #include "consensus/replica/internal.h"
@@ -13,7 +14,7 @@ void replica_features_init(struct replica *r)
 
 static uint32_t level_or_first(uint32_t level)
 {
-    return level != 0 ? level : CONFIGURATION_FEATURE_LEVEL;
+    return level != 0 ? level : LEVEL_OLDEST;
 }
 
 uint32_t replica_feature_level(const struct replica *r)

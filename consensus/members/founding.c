@@ -4,6 +4,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "base/levels.h"
 #include "consensus/replica/internal.h"
 #include "consensus/replica/start.h"
 
@@ -60,7 +61,7 @@ bool replica_was_always_alone(const struct replica *r, const char *address)
 
 bool replica_history_id_is_due(const struct replica *r)
 {
-    return replica_settings_newest(r)->history.id == 0 && replica_feature_level(r) >= HISTORY_FEATURE_LEVEL;
+    return replica_settings_newest(r)->history.id == 0 && replica_feature_level(r) >= LEVEL_HISTORY;
 }
 
 void replica_history_id_proposed(struct replica *r, struct configuration_settings *settings)

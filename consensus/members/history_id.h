@@ -7,7 +7,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define HISTORY_FEATURE_LEVEL 10u
 #define HISTORY_TEXT_BYTES 17u
 
 struct history_id {
@@ -15,7 +14,7 @@ struct history_id {
     uint64_t id;
     uint64_t parent; /* the parent's id, or 0 if there is no parent or its id was unknown */
     uint64_t index;  /* with a parent, the last entry that both have; otherwise the entry that has drawn the id */
-    /* A hash of the first members' addresses, or 0 if the group began with data, or before HISTORY_FEATURE_LEVEL. */
+    /* A hash of the first members' addresses, or 0 if the group began with data, or before LEVEL_HISTORY. */
     uint32_t founders;
     bool is_implicit; /* empty nodes bootstrapped it without `lockstep init` */
 };

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "consensus/members/change.h"
 #include "consensus/replica/internal.h"
 
@@ -22,7 +23,7 @@ static const char *objection(const struct replica *r, const struct placement *p)
     if (p->home[0] == '\0') {
         return p->survives_region || p->reads_everywhere ? "choose a home region first" : NULL;
     }
-    if (replica_feature_level(r) < PLACEMENT_FEATURE_LEVEL) {
+    if (replica_feature_level(r) < LEVEL_PLACEMENT) {
         return "the cluster's feature level knows no regions: run `lockstep upgrade` first";
     }
     if (!has_server_in(r, p->home)) {

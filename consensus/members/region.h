@@ -24,9 +24,6 @@ struct placement {
     bool reads_everywhere; /* nodes of all regions may hold read grants; else only those of the leader's region */
 };
 
-/* The first feature level at which a configuration entry may have a home. */
-#define PLACEMENT_FEATURE_LEVEL 3u
-
 /* True if the server with this address is in the home region, or if the group has none. */
 bool placement_is_home(const struct placement *placement, const char *address);
 bool placement_equals(const struct placement *a, const struct placement *b);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "consensus/members/change.h"
 #include "consensus/replica/internal.h"
 
@@ -163,7 +164,7 @@ void replacement_tick(struct replica *r, const struct replacement_groups *others
 /* Why this replacement is impossible; NULL: it is possible. `old` and `address` may be NULL. */
 static const char *objection(struct replica *r, const struct replica_server *old, const char *address)
 {
-    if (replica_feature_level(r) < REPLACEMENT_FEATURE_LEVEL) {
+    if (replica_feature_level(r) < LEVEL_REPLACEMENT) {
         return "a replacement needs feature level 9: run `lockstep upgrade`, or use `lockstep member` remove, add and "
                "promote";
     }

@@ -3,10 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "consensus/replica/internal.h"
-
-/* The first level whose nodes understand these messages. */
-#define EXCHANGE_FEATURE_LEVEL 11u
 
 /* The ranges in the log and the salvage. If there are too many, the salvage has the entries that are most likely to be
  * missing elsewhere. */
@@ -39,7 +37,7 @@ void inventory_announce(struct replica *r)
     uint64_t id;
 
     for (unsigned i = 0; (id = replica_linked_at(r, i)) != 0; i++) {
-        if (replica_features_shared(r, id) >= EXCHANGE_FEATURE_LEVEL) {
+        if (replica_features_shared(r, id) >= LEVEL_EXCHANGE) {
             (void)replica_send_data(r, id, &m, ranges, (uint32_t)(n * sizeof *ranges));
         }
     }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/levels.h"
 #include "consensus/replica/internal.h"
 
 /* The job that gives a node a new, empty replica also changes the leader, unless it is cancelled. */
@@ -46,7 +47,7 @@ void replica_loss_noticed(struct replica *r, struct replica_peer *peer, uint64_t
                       "is held, so that it gets them again",
                       (unsigned long long)peer->id, (unsigned long long)last + 1, (unsigned long long)match);
     }
-    if (replica_features_shared(r, peer->id) >= LOSS_FEATURE_LEVEL && !PLANT(PLANT_LOSER_VOTES)) {
+    if (replica_features_shared(r, peer->id) >= LEVEL_LOSS && !PLANT(PLANT_LOSER_VOTES)) {
         (void)replica_send(r, peer->id, &m);
     } else if (!awaits_voter(r, peer, index)) {
         replica_vote_raise_term(r, peer, r->core.term + 1);
@@ -157,7 +158,7 @@ void replica_loss_send_term_starts(struct replica *r, uint64_t peer)
     struct message m = {
         .type = MESSAGE_TERM_START, .term = r->core.term, .term_start.leads = r->core.role == CORE_LEADER};
 
-    for (unsigned i = SLOTS_TERM_STARTS; i-- > 0 && replica_features_shared(r, peer) >= LOSS_FEATURE_LEVEL;) {
+    for (unsigned i = SLOTS_TERM_STARTS; i-- > 0 && replica_features_shared(r, peer) >= LEVEL_LOSS;) {
         if (starts[i].first.term != 0 && starts[i].first.term <= r->core.term) {
             m.term_start.start = starts[i];
             (void)replica_send(r, peer, &m);

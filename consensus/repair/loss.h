@@ -11,9 +11,6 @@
 
 #include "consensus/messages/message.h"
 
-/* Nodes that understand this feature level accept a vote floor from their leader, whatever the level of the cluster. */
-#define LOSS_FEATURE_LEVEL 12u
-
 struct replica;
 struct message;
 struct replica_peer;

@@ -18,6 +18,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 #include "consensus/snapshot/requests.h"
@@ -233,7 +234,7 @@ static void done_cb(void *ctx, enum snapshot_status status, const char *error, c
 static struct snapshot_meta meta_of(const struct replica *r, const struct replica_view *cut)
 {
     const struct replica_take *t = &r->take;
-    struct configuration_settings settings = {.feature_level = CONFIGURATION_FEATURE_LEVEL};
+    struct configuration_settings settings = {.feature_level = LEVEL_OLDEST};
 
     (void)replica_settings_decode(t->configuration.data, t->configuration.len, &settings);
     struct snapshot_meta meta = {.index = t->info.index,

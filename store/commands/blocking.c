@@ -1,3 +1,4 @@
+#include "base/levels.h"
 #include "store/blocking.h"
 
 #include <math.h>
@@ -16,10 +17,10 @@
 static const char *read_seconds(struct iovec arg, uint64_t *ms)
 {
     long double seconds;
-    if (!number_parse_real(arg, STORE_LEVEL_REALS, &seconds) || isnan(seconds)) {
+    if (!number_parse_real(arg, LEVEL_REALS, &seconds) || isnan(seconds)) {
         return "ERR timeout is not a float or out of range";
     }
-    const long double exact_ms = real_multiply(STORE_LEVEL_REALS, seconds, 1000);
+    const long double exact_ms = real_multiply(LEVEL_REALS, seconds, 1000);
     if (seconds < 0 || exact_ms > (long double)STORE_BLOCK_MS_MAX) {
         return "ERR timeout is negative"; /* as in Redis, also if it is too large */
     }

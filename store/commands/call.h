@@ -5,7 +5,6 @@
 
 #include "store/arg.h"
 #include "store/command.h"
-#include "store/levels.h"
 #include "store/store.h"
 
 /* One execution of one command. Everything is borrowed until the function returns. */

@@ -2,7 +2,7 @@
  * double, which has 64 significant bits on x86-64 and 113 on arm64. Here every result is rounded to 64 bits, as x86-64
  * does. Comparing, negating, doubling and printing are exact in both formats, and need nothing from here. Pure.
  *
- * `level` is the feature level of the log entry. Below STORE_LEVEL_REALS the processor's own format is used, as older
+ * `level` is the feature level of the log entry. Below LEVEL_REALS the processor's own format is used, as older
  * versions do. */
 #ifndef LOCKSTEP_STORE_COMMANDS_REAL_H
 #define LOCKSTEP_STORE_COMMANDS_REAL_H
@@ -11,7 +11,7 @@
 #include <math.h>
 #include <stdbool.h>
 
-#define STORE_LEVEL_REALS 8u
+#include "base/levels.h"
 
 /* Both formats have the same range of exponents. */
 #define REAL_MAX 0x1.fffffffffffffffep16383L
@@ -26,7 +26,7 @@ long double real_emulate_root(long double value);
 
 static inline bool real_is_emulated(unsigned level)
 {
-    return LDBL_MANT_DIG == 113 && level >= STORE_LEVEL_REALS;
+    return LDBL_MANT_DIG == 113 && level >= LEVEL_REALS;
 }
 
 /* Returns the largest finite number. */

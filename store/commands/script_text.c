@@ -3,6 +3,7 @@
  * which are never in the log. */
 #include <string.h>
 
+#include "base/levels.h"
 #include "store/commands/call.h"
 #include "store/entry/format.h"
 #include "store/keyspace/mutation.h"
@@ -21,7 +22,7 @@ static void put(struct store_call *call, struct script_text *text, bool replaces
     }
     const bool full = texts->bytes + script_text_bytes(text) > SCRIPT_TEXTS_BYTES_MAX;
     const bool is_admitted = text->origin == SCRIPT_LOADED && call->argc == 4; /* it comes with its owner, or 0 */
-    if (full && (call->level < STORE_LEVEL_BOUNDS || !script_texts_evict_for(texts, text, is_admitted))) {
+    if (full && (call->level < LEVEL_BOUNDS || !script_texts_evict_for(texts, text, is_admitted))) {
         reply_error(call, SCRIPT_TEXTS_FULL);
         return;
     }
@@ -103,9 +104,9 @@ void cmd_script_text(struct store_call *call)
     } else if (call->argc == 3 && (arg_is(how, "eval") || arg_is(how, "load"))) {
         put_script(call, arg_is(how, "eval") ? SCRIPT_EVALUATED : SCRIPT_LOADED, 0);
     } else if (call->argc == 4 && arg_is(how, "load") && call->argv[3].iov_len == SCRIPT_OWNER_BYTES &&
-               call->level >= STORE_LEVEL_TENANTS) {
+               call->level >= LEVEL_TENANTS) {
         put_script(call, SCRIPT_LOADED, entry_load64(call->argv[3].iov_base));
-    } else if (call->argc == 3 && arg_is(how, "used") && call->level >= STORE_LEVEL_SCRIPT_USE) {
+    } else if (call->argc == 3 && arg_is(how, "used") && call->level >= LEVEL_SCRIPT_USE) {
         renew(call);
     } else if (call->argc == 4 && arg_is(how, "library")) {
         put_library(call);

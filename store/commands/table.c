@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "store/commands/call.h"
 #include "store/commands/collections/sort_options.h"
 #include "store/commands/growth.h"

@@ -1,4 +1,5 @@
 /* Commands about all keys, in transactions and scripts: every shard executes them. */
+#include "base/levels.h"
 #include "store/arg.h"
 #include "store/command.h"
 #include "store/commands/number.h"
@@ -49,7 +50,7 @@ bool cross_accepts_request(const struct store_scripts *s, const struct store_req
 static void leave_mixed_batch(struct store_scripts *s)
 {
     if (!s->writes || s->request == 0 || s->has_written || s->has_used_variables ||
-        s->speculation.level < STORE_LEVEL_RELEASE) {
+        s->speculation.level < LEVEL_RELEASE) {
         return;
     }
     if (s->cross.exchange.is_spread) {

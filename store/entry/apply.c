@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "store/commands/call.h"
 #include "store/commands/table.h"
 #include "store/cut.h"
@@ -215,7 +216,7 @@ __attribute__((noinline)) static bool apply_effects(struct store *store, const u
                                                     struct store_reply *reply, const struct store_apply_hooks *hooks)
 {
     uint32_t expected = record_checksum(at, level);
-    if (level < STORE_LEVEL_CHECKSUMS && hooks != NULL && hooks->checksum != NULL) {
+    if (level < LEVEL_CHECKSUMS && hooks != NULL && hooks->checksum != NULL) {
         expected = hooks->checksum(hooks->ctx);
     }
     if (expected != 0 && execute_effects(store, at, level, reply, hooks) != expected) {
@@ -232,7 +233,7 @@ __attribute__((always_inline)) static inline void apply_record(struct store *sto
                                                                const struct store_apply_hooks *hooks)
 {
     const bool is_transaction = record_header_load(at).kind == RECORD_TRANSACTION;
-    if ((is_transaction || level < STORE_LEVEL_CHECKSUMS) && apply_effects(store, at, level, reply, hooks)) {
+    if ((is_transaction || level < LEVEL_CHECKSUMS) && apply_effects(store, at, level, reply, hooks)) {
         return;
     }
     if (is_transaction) {
@@ -313,7 +314,7 @@ __attribute__((noinline)) static bool record_is_open(struct store *store, const 
 /* Expire the overdue parts of the record's keys. Logged effects are skipped: they include their own expiry ops. */
 __attribute__((noinline)) static void expire_overdue_parts(struct store *store, const uint8_t *at, unsigned level)
 {
-    if (level >= STORE_LEVEL_OVERDUE && record_checksum(at, level) == 0) {
+    if (level >= LEVEL_OVERDUE && record_checksum(at, level) == 0) {
         overdue_expire(store, read_request(store, at));
         request_end(store);
         mutation_notify_done(store);
@@ -375,7 +376,7 @@ static void note_level(struct store *store, const struct entry_header *entry)
     store->level = entry->level;
     store->has_mismatch = false;
     store->origin_ms = 0;
-    if (entry->level >= WATCH_LEVEL_REMOVALS && store->removals.buckets == NULL) {
+    if (entry->level >= LEVEL_WATCHED_REMOVALS && store->removals.buckets == NULL) {
         removals_begin(&store->removals, store->revision);
     }
 }

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/levels.h"
 #include "store/commands/table.h"
 #include "store/entry/format.h"
-#include "store/levels.h"
 #include "store/plant.h"
 
 #if __BYTE_ORDER__ != __ORDER_LITTLE_ENDIAN__

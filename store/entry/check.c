@@ -1,8 +1,8 @@
 /* Checking the bytes of an entry, so that applying it can't fail. */
+#include "base/levels.h"
 #include "store/commands/table.h"
 #include "store/entry/format.h"
 #include "store/entry/parts.h"
-#include "store/levels.h"
 #include "store/value/compressed.h"
 
 struct reader {
@@ -75,7 +75,7 @@ static inline enum store_status check_command(const struct record_header *header
     if (command == NULL || header->database >= STORE_DATABASES) {
         return STORE_VERSION; /* a command of a newer version */
     }
-    if (command->level > level || (header->database != 0 && level < STORE_LEVEL_DATABASES) ||
+    if (command->level > level || (header->database != 0 && level < LEVEL_DATABASES) ||
         header->n >= ENTRY_ARGUMENTS_MAX || !store_command_arity_ok(command, header->n + 1)) {
         return STORE_MALFORMED;
     }
@@ -91,7 +91,7 @@ __attribute__((noinline)) static enum store_status check_transaction(const struc
                                                                      struct reader body, struct rules *rules)
 {
     const unsigned level = rules->level;
-    if ((header->number != 0 && level < STORE_LEVEL_CHECKSUMS) || body.left < 4) {
+    if ((header->number != 0 && level < LEVEL_CHECKSUMS) || body.left < 4) {
         return STORE_MALFORMED;
     }
     const bool is_effects = record_checksum(body.at - RECORD_HEADER_BYTES, level) != 0;
@@ -102,7 +102,7 @@ __attribute__((noinline)) static enum store_status check_transaction(const struc
         if (database >= STORE_DATABASES) {
             return STORE_VERSION;
         }
-        if (database != 0 && level < STORE_LEVEL_DATABASES) {
+        if (database != 0 && level < LEVEL_DATABASES) {
             return STORE_MALFORMED;
         }
         ok = skip(&body, 8) && skip_bytes(&body);
@@ -159,7 +159,7 @@ enum store_status store_entry_check(const void *data, size_t len)
     }
     struct entry_header entry = entry_header_load(bytes);
     const bool is_part = (entry.flags & ENTRY_IS_PART) != 0;
-    const unsigned of_whole = entry.level >= STORE_LEVEL_COMPRESSION ? ENTRY_IS_COMPRESSED : 0u;
+    const unsigned of_whole = entry.level >= LEVEL_COMPRESSION ? ENTRY_IS_COMPRESSED : 0u;
     const unsigned known = ENTRY_HAS_REQUEST_IDS | (is_part ? ENTRY_IS_PART | ENTRY_IS_LAST_PART : of_whole);
     if ((entry.flags & ~known) != 0 || entry.level > STORE_LEVEL_MAX) {
         return STORE_VERSION;

@@ -2,9 +2,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "store/commands/table.h"
 #include "store/entry/format.h"
-#include "store/levels.h"
 #include "store/value/compressed.h"
 
 static bool is_candidate(struct store_request_reader *reader, const uint8_t *at)
@@ -54,7 +54,7 @@ void store_entry_compress(void **data, size_t *len)
     uint8_t *entry = *data;
     struct store_request_reader reader = {0};
 
-    if (entry_header_load(entry).flags != 0 || entry_header_load(entry).level < STORE_LEVEL_COMPRESSION) {
+    if (entry_header_load(entry).flags != 0 || entry_header_load(entry).level < LEVEL_COMPRESSION) {
         return;
     }
     const size_t end = candidates_end(&reader, entry, *len);

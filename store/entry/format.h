@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/levels.h"
 #include "store/budgets.h"
 #include "store/store.h"
 
@@ -160,7 +161,7 @@ static inline struct record_header record_header_load(const uint8_t *from)
 /* Returns the reply checksum of a speculation's effects (checksum.h), or 0 if the record has none. */
 static inline uint32_t record_checksum(const uint8_t *record, unsigned level)
 {
-    return record[4] == RECORD_TRANSACTION && level >= STORE_LEVEL_CHECKSUMS ? entry_load32(record + 4) >> 8 : 0;
+    return record[4] == RECORD_TRANSACTION && level >= LEVEL_CHECKSUMS ? entry_load32(record + 4) >> 8 : 0;
 }
 
 #endif

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "base/number.h"
 #include "store/entry/allocate.h"
 #include "store/keyspace/state.h"
@@ -43,7 +44,7 @@ bool part_is_valid(const uint8_t *entry, size_t len)
 {
     const struct entry_header header = entry_header_load(entry);
 
-    return header.level >= STORE_LEVEL_PARTS && header.count == 0 && (header.flags & ENTRY_HAS_REQUEST_IDS) == 0 &&
+    return header.level >= LEVEL_PARTS && header.count == 0 && (header.flags & ENTRY_HAS_REQUEST_IDS) == 0 &&
            len > PART_HEAD_BYTES &&
            entry_load32(entry + ENTRY_HEADER_BYTES) + (len - PART_HEAD_BYTES) <= JOINED_BYTES_MAX;
 }

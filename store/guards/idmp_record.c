@@ -6,6 +6,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "base/levels.h"
 #include "store/commands/call.h"
 #include "store/commands/growth.h"
 #include "store/keyspace/put.h"
@@ -167,7 +168,7 @@ bool idmp_record_is_valid(struct iovec name, struct iovec value)
 bool idmp_record_may_arrive(const struct store *store, struct iovec name, struct iovec value)
 {
     return idmp_record_is_valid(name, value) &&
-           (database_idmp_scope(name) == IDMP_SCOPE_ALL || store->level >= STORE_LEVEL_TENANTS);
+           (database_idmp_scope(name) == IDMP_SCOPE_ALL || store->level >= LEVEL_TENANTS);
 }
 
 static void reply_error_text(struct store_reply *reply, const char *text)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "store/commands/call.h"
 #include "store/guards/guarded.h"
 #include "store/keyspace/plain.h"
@@ -68,7 +69,7 @@ static void reply_fenced(const struct guard_condition *c, const struct key *key,
 
 static void reply_other_type(const struct store *store, bool in_transaction, struct store_reply *reply)
 {
-    const bool aborts = in_transaction && store->level >= STORE_LEVEL_REFUSALS;
+    const bool aborts = in_transaction && store->level >= LEVEL_REFUSALS;
     reply_error_text(reply, aborts ? EXEC_ABORTED "WRONGTYPE Operation against a key holding the wrong kind of value"
                                    : "WRONGTYPE a condition compares a key that holds no string; nothing was executed");
 }
@@ -187,7 +188,7 @@ static void execute_idmp(struct store_call *call)
  * to a ledger that does not exist, or a decrement whose units are in other regions. */
 static bool is_retryable_error(const struct store_call *call, const struct idmp_writer *writer)
 {
-    const bool of_ledger = call->level >= STORE_LEVEL_REFUSALS && (call->command->flags & COMMAND_LEDGER) != 0;
+    const bool of_ledger = call->level >= LEVEL_REFUSALS && (call->command->flags & COMMAND_LEDGER) != 0;
     struct reply_reader reader;
     struct reply_element first;
     if ((!of_ledger && call->store->merge == NULL) || writer->tee.record.failed) {

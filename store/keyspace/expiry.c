@@ -1,6 +1,7 @@
 /* Time moves forward, and keys expire. */
 #include <assert.h>
 
+#include "base/levels.h"
 #include "store/budgets.h"
 #include "store/commands/call.h"
 #include "store/keyspace/keys.h"
@@ -110,7 +111,7 @@ bool keyspace_is_emptied(const struct store *store, const struct key *key)
     if (!key_has_deadline(key) || key_type_exact(key) != KEYSPACE_HASH || value_next_deadline(key) > store->time_ms) {
         return false;
     }
-    if (store->running != NULL && store->running->level < STORE_LEVEL_OVERDUE && !store->is_speculative) {
+    if (store->running != NULL && store->running->level < LEVEL_OVERDUE && !store->is_speculative) {
         return false;
     }
     if (key_is_cold(key)) {

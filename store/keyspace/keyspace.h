@@ -36,7 +36,7 @@ struct key; /* one key, borrowed until the next mutation */
 /* Returns the key, or NULL if it does not exist or its deadline has passed. */
 struct key *keyspace_find(const struct store *store, struct iovec name);
 /* True for a hash whose fields are all overdue. A write never finds such a hash (store/overdue.h); a read can't remove
- * it, and must treat it as absent. Always false in entries below STORE_LEVEL_OVERDUE. */
+ * it, and must treat it as absent. Always false in entries below LEVEL_OVERDUE. */
 bool keyspace_is_emptied(const struct store *store, const struct key *key);
 /* As keyspace_find, but also NULL for a hash whose fields are all overdue. */
 struct key *keyspace_peek(const struct store *store, struct iovec name);
@@ -163,7 +163,7 @@ uint64_t keyspace_fill(struct store *store, struct iovec name, uint64_t until_ms
 /* Delete the key `name` for a client. If `key` is NULL, the key is absent and only its fill ends, so that the filling
  * client can't store a stale value. One mutation, or none if there is neither a key nor a fill. */
 void keyspace_remove(struct store *store, struct iovec name, struct key *key);
-/* As keyspace_remove, for a command whose result to store is empty. Below STORE_LEVEL_REFUSALS, the fill of an absent
+/* As keyspace_remove, for a command whose result to store is empty. Below LEVEL_REFUSALS, the fill of an absent
  * key continues. Returns false if no key was removed. */
 bool keyspace_store_nothing(struct store *store, struct iovec name);
 /* True if a GETFILL lease may be open. Then a flush changes state even if there are no keys. */

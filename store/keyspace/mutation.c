@@ -2,10 +2,10 @@
 
 #include <assert.h>
 
+#include "base/levels.h"
 #include "store/keyspace/digest/digest.h"
 #include "store/keyspace/digest/chunks.h"
 #include "store/keyspace/state.h"
-#include "store/levels.h"
 #include "store/migration/send.h"
 #include "store/overdue.h"
 #include "store/prefixes/conversion/marker.h"
@@ -244,7 +244,7 @@ void mutation_end(struct mutation *m, struct key *key, uint64_t deadline_ms, enu
     if (m->keeps_revision && store->cut != NULL) {
         view_exclude(store->cut, key);
     }
-    if (!m->keeps_revision || store->level < STORE_LEVEL_ITEMS) {
+    if (!m->keeps_revision || store->level < LEVEL_ITEMS) {
         end_fill(store, key);
     }
     const uint64_t digest = digest_of(m, key);
@@ -309,7 +309,7 @@ void mutation_end_removed(struct mutation *m, enum store_event event)
         end_fill(m->store, m->old);
     }
     /* A client that has watched an overdue key found it absent, and must not see its reclaiming as a change. */
-    const bool is_backdated = event == STORE_EVENT_EXPIRED && m->store->level >= STORE_LEVEL_OVERDUE;
+    const bool is_backdated = event == STORE_EVENT_EXPIRED && m->store->level >= LEVEL_OVERDUE;
     removals_add(&m->store->removals, m->store->selected, key_name(m->old),
                  is_backdated ? m->old_revision + 1 : m->revision);
     if (m->store->observers != NULL && !marker_hides(m->store, m->old)) {

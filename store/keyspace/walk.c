@@ -1,4 +1,5 @@
 /* Key iteration for SCAN and KEYS, and random keys. In an overlay, the keys of the base store are included. */
+#include "base/levels.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/pause.h"
 #include "store/prefixes/conversion/marker.h"
@@ -93,7 +94,7 @@ bool keyspace_is_protected(struct store *store, unsigned database)
 {
     const unsigned selected = store->selected;
     bool is_protected = false;
-    if (store->level < STORE_LEVEL_OVERDUE) {
+    if (store->level < LEVEL_OVERDUE) {
         return keyspace_protected(store, database) > 0;
     }
     for (unsigned i = 0; i < STORE_DATABASES && !is_protected; i++) {

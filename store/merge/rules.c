@@ -3,15 +3,13 @@
 #include <assert.h>
 #include <math.h>
 
+#include "base/levels.h"
 #include "store/arg.h"
 #include "store/guards/guard.h"
 #include "store/keyspace/state.h"
 #include "store/merge/hooks.h"
 #include "store/plant.h"
 #include "store/rdb/types.h"
-
-/* From this feature level on, bounded counters take IDMP. */
-#define BOUNDED_IDMP_LEVEL 9u
 
 #define ONE_WINNER (RULE_REGIONAL | RULE_CONDITIONAL)
 /* A value for `rule.step`: only one argument names an element. */
@@ -315,7 +313,7 @@ static const char *guards_refusal(const struct merge *merge, const struct store_
             (void)store_command_keys(one.command, one.argv, one.argc, check_regional_cb, &check);
         }
     }
-    return check.has_bounded && !has_conditions && merge->store->level >= BOUNDED_IDMP_LEVEL ? NULL : check.error;
+    return check.has_bounded && !has_conditions && merge->store->level >= LEVEL_BOUNDED_IDMP ? NULL : check.error;
 }
 
 const char *rules_refusal(const struct merge *merge, const struct store_request *request)

@@ -2,6 +2,7 @@
  * applied as they are read, so a malformed one ends the move: what has arrived becomes leftovers, on all replicas. */
 #include "store/migration/arrive.h"
 
+#include "base/levels.h"
 #include "store/commands/call.h"
 #include "store/commands/growth.h"
 #include "store/guards/idmp_record.h"
@@ -53,8 +54,7 @@ static bool has_next_deadline(const struct batch_record *r)
 /* True for the type of an encoded string that the store's feature level has. */
 static bool is_encoded(const struct store *store, unsigned type)
 {
-    return key_type_is_encoded(type) &&
-           store->level >= (type == KEY_COMPRESSED ? STORE_LEVEL_COMPRESSION : STORE_LEVEL_ITEMS);
+    return key_type_is_encoded(type) && store->level >= (type == KEY_COMPRESSED ? LEVEL_COMPRESSION : LEVEL_ITEMS);
 }
 
 static const char *put_whole(struct store *store, const struct batch_record *r, struct key *key)
@@ -157,7 +157,7 @@ static const char *put_script(struct store *store, const struct batch_record *r)
     struct store_call call = {.store = store,
                               .command = store_command_find(argv[0].iov_base, argv[0].iov_len),
                               .argv = argv,
-                              .argc = store->level >= STORE_LEVEL_TENANTS ? 4 : 3,
+                              .argc = store->level >= LEVEL_TENANTS ? 4 : 3,
                               .level = store->level};
 
     call.command->exec(&call);
@@ -252,7 +252,7 @@ static const char *apply_record(struct store *store, const struct batch_record *
         return "there is no such database";
     }
     database_select(store, r->database);
-    if (r->kind == BATCH_INDEX && store->level >= STORE_LEVEL_DOCUMENTS) {
+    if (r->kind == BATCH_INDEX && store->level >= LEVEL_DOCUMENTS) {
         return put_index(store, r);
     }
     if (r->kind == BATCH_SCRIPT || r->kind == BATCH_RESERVE) {

@@ -1,5 +1,6 @@
 /* lockstep.prefix: changes rows of the table of prefixes (store/prefixes.h). All checks come before the first change: a
  * command that is refused has changed nothing. */
+#include "base/levels.h"
 #include "store/commands/call.h"
 #include "store/guards/idmp_record.h"
 #include "store/keyspace/keyspace.h"
@@ -15,11 +16,6 @@
 
 #define PREFIX 2u /* argument: the prefix */
 #define PAIRS 3u  /* argument: the first pair of prefix and group, for `open`, or the revision before the pairs */
-
-/* From this feature level on, a shard takes merge prefixes. */
-#define SHARDED_MERGE_LEVEL 9u
-/* From this feature level on, `follow` keeps the revisions of received prefixes. */
-#define KEPT_REVISIONS_LEVEL 9u
 
 /* --- What a change depends on ------------------------------------------------------------------------------------- */
 
@@ -314,7 +310,7 @@ static void give(struct store_call *call)
     if (call->argc == 6) {
         reply_syntax_error(call);
     } else if (store_is_sharded(call->store) &&
-               (call->argc == 5 || (store_merge_rules_of(row.group) != 0 && call->level < SHARDED_MERGE_LEVEL))) {
+               (call->argc == 5 || (store_merge_rules_of(row.group) != 0 && call->level < LEVEL_SHARDED_MERGE))) {
         reply_error(call, STORE_PREFIXES_SHARDED);
     } else if ((call->argc == 5 || read_counters(call, 5, &floor, &token)) && check_row(call, &row) &&
                find_frozen(call, &frozen) && check_empty(call, &frozen)) {
@@ -489,7 +485,7 @@ static struct store_prefix followed_row(const struct store_call *call, unsigned 
 
     row.state = store->merge != NULL && store_merge_rules_of(row.group) != 0 ? STORE_PREFIX_OPEN : row.state;
     row.revision = revision;
-    if (call->level < KEPT_REVISIONS_LEVEL || !prefix_was_received(&row)) {
+    if (call->level < LEVEL_KEPT_REVISIONS || !prefix_was_received(&row)) {
         return row;
     }
     if (store->prefixes.n == 0) {

@@ -1,4 +1,5 @@
 /* Executes lockstep.batch (store/prepared.h) and lockstep.origin. Each step returns NULL, or the text of an error. */
+#include "base/levels.h"
 #include "store/commands/call.h"
 #include "store/entry/format.h"
 #include "store/keyspace/mutation.h"
@@ -19,7 +20,7 @@ static const char *prepare(const struct store_call *call)
     struct store_prepared batch;
 
     if (!prepared_read(&batch, call->argv, call->argc) ||
-        (store_batch_source(batch.id) != 0 && call->level < STORE_LEVEL_ONE_SHOT)) {
+        (store_batch_source(batch.id) != 0 && call->level < LEVEL_ONE_SHOT)) {
         return SYNTAX;
     }
     if (!store_may_prepare(store, batch.id) || slot_set_first_common(&batch.locks, store_locks(store)) < KEY_SLOTS) {
@@ -87,7 +88,7 @@ static const char *run(const struct store_call *call)
     if (call->argc == 3 && arg_is(call->argv[1], "commit")) {
         return commit(call->store, call->argv[2]);
     }
-    const bool is_doubted = call->argc == 4 && call->level >= STORE_LEVEL_CHECKSUMS && arg_is(call->argv[3], "doubted");
+    const bool is_doubted = call->argc == 4 && call->level >= LEVEL_CHECKSUMS && arg_is(call->argv[3], "doubted");
     if ((call->argc == 3 || is_doubted) && arg_is(call->argv[1], "finish")) {
         return finish(call->store, call->argv[2], is_doubted);
     }
@@ -109,7 +110,7 @@ void cmd_origin(struct store_call *call)
 {
     struct store *store = call->store;
     const struct iovec time = call->argv[1];
-    const bool is_in_batch = store->is_speculative || call->level >= STORE_LEVEL_ONE_SHOT ||
+    const bool is_in_batch = store->is_speculative || call->level >= LEVEL_ONE_SHOT ||
                              (store->slots != NULL && store->slots->prepared.is_finishing);
 
     if (!is_in_batch || time.iov_len != sizeof store->origin_ms || entry_load64(time.iov_base) > INT64_MAX) {

@@ -41,7 +41,7 @@ static inline bool prepared_has_batch(const struct prepared *prepared)
     return prepared->n_held > 0;
 }
 
-/* True if there is state that only STORE_LEVEL_ONE_SHOT has. */
+/* True if there is state that only LEVEL_ONE_SHOT has. */
 bool prepared_has_one_shots(const struct prepared *prepared);
 
 /* --- state.c: for a store with a table ---------------------------------------------------------------------------- */

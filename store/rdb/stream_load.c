@@ -1,9 +1,9 @@
 /* Streams with their consumer groups, from the RDB format. */
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "store/command.h"
 #include "store/entry/allocate.h"
-#include "store/levels.h"
 #include "store/rdb/stream.h"
 #include "store/value/stream/stream_group.h"
 #include "store/value/stream/stream_producer.h"
@@ -158,7 +158,7 @@ static bool load_consumer(struct loading *l, uint64_t group, struct pending *pen
                     (l->form < 3 || rdb_take_number(l->reader, 8, &active_ms)) && rdb_take_length(l->reader, &n) &&
                     seen_ms <= INT64_MAX && stream_consumer_see(l->stream, group, name.bytes, seen_ms, &consumer);
     rdb_text_free(&name);
-    if (ok && l->form >= 3 && l->level >= STORE_LEVEL_STREAMS) {
+    if (ok && l->form >= 3 && l->level >= LEVEL_STREAMS) {
         stream_consumer_set_active(l->stream, &consumer, active_ms <= INT64_MAX ? active_ms : STREAM_NEVER);
     }
     return ok && load_taken(l, pending, consumer.number, n);
@@ -270,7 +270,7 @@ bool rdb_load_stream(struct rdb_reader *reader, const struct rdb_type *type, uns
     struct loading loading = {.stream = stream, .reader = reader, .form = type->stream, .level = level};
     struct stream_id newest;
     uint64_t n = 0;
-    if (loading.form > 3 && level < STORE_LEVEL_STREAMS) {
+    if (loading.form > 3 && level < LEVEL_STREAMS) {
         return false;
     }
     stream_head_write(stream, &(struct stream_head){0});

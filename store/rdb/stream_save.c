@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "store/arg.h"
 #include "store/command.h"
 #include "store/entry/allocate.h"
-#include "store/levels.h"
 #include "store/rdb/stream.h"
 #include "store/value/stream/stream_producer.h"
 #include "store/value/stream/stream_queue.h"

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "store/arg.h"
 #include "store/command.h"
 #include "store/commands/ledger/idmp_lookup.h"
@@ -61,10 +62,6 @@ static bool read_args(lua_State *lua, struct iovec *argv, int argc)
     }
     return true;
 }
-
-/* From this feature level on, commands that would wait reply at once, as in a transaction. Below it most of them are
- * refused. */
-#define LEVEL_BLOCKING 8u
 
 /* True for BLPOP and its relatives, except BLMPOP and BZMPOP. */
 static bool is_blocking_pop(const struct store_command *command)
@@ -143,7 +140,7 @@ static const char *check(lua_State *lua, const struct store_command *command, co
     if (!is_valid) {
         return "Unknown Redis command called from script";
     }
-    const bool may_block = s->speculation.level >= LEVEL_BLOCKING;
+    const bool may_block = s->speculation.level >= LEVEL_BLOCKING_IN_SCRIPTS;
     if (((row->flags | command->flags) & (COMMAND_NOSCRIPT | COMMAND_SCRIPT)) != 0 ||
         (!may_block && is_blocking_pop(row))) {
         return "This Redis command is not allowed from script";

@@ -5,11 +5,11 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "base/levels.h"
 #include "store/arg.h"
 #include "store/command.h"
 #include "store/entry/format.h"
 #include "store/keyspace/state.h"
-#include "store/levels.h"
 #include "store/script/functions.h"
 #include "store/settings.h"
 #include "store/tenants.h"
@@ -75,7 +75,7 @@ static void note_use(struct store_scripts *s, const char *sha)
 {
     const struct iovec name = {.iov_base = (void *)(uintptr_t)sha, .iov_len = SCRIPT_SHA_BYTES};
     struct script_text text;
-    if (s->speculation.level >= STORE_LEVEL_SCRIPT_USE && !s->texts_flushed &&
+    if (s->speculation.level >= LEVEL_SCRIPT_USE && !s->texts_flushed &&
         script_texts_find(&s->store->scripts, name, &text) && script_texts_is_aging(&s->store->scripts, &text)) {
         change_texts(s, "used", &name, NULL);
     }
@@ -94,7 +94,7 @@ static void add_what_stays(const struct store_scripts *s, const struct script_te
     for (unsigned i = 0; script_texts_at(texts, i, &text); i++) {
         const bool gone = texts == &s->store->scripts && text.origin != SCRIPT_INDEX &&
                           (text.origin == SCRIPT_LIBRARY ? s->libraries_copied : s->texts_flushed);
-        const bool makes_room = s->speculation.level >= STORE_LEVEL_BOUNDS &&
+        const bool makes_room = s->speculation.level >= LEVEL_BOUNDS &&
                                 (text.origin == SCRIPT_EVALUATED || arg_equal(text.name, added->name));
         const size_t bytes = gone || makes_room ? 0 : script_text_bytes(&text);
         sums->all += bytes;
@@ -252,7 +252,7 @@ static void run_script_load(struct store_scripts *s, const struct iovec *argv, s
     }
     struct script_text known;
     const bool loaded = find_text(s, sha, &known) && known.origin == SCRIPT_LOADED;
-    const bool charges = s->host.tenant != NULL && s->speculation.level >= STORE_LEVEL_TENANTS;
+    const bool charges = s->host.tenant != NULL && s->speculation.level >= LEVEL_TENANTS;
     const struct script_text added = {
         .name = {sha, sizeof sha}, .text = argv[2], .owner = charges ? s->host.tenant(s->host.ctx) : 0};
     if (!loaded && !text_fits(s, &added)) {

@@ -5,9 +5,9 @@
  * The command that changes them is for the log, not for clients:
  *
  *   lockstep.script eval TEXT     a text that EVAL has sent: of these the newest SCRIPT_EVALUATED_MAX are kept
- *   lockstep.script used NAME     such a text becomes the newest; from STORE_LEVEL_SCRIPT_USE on
+ *   lockstep.script used NAME     such a text becomes the newest; from LEVEL_SCRIPT_USE on
  *   lockstep.script load TEXT     a text of SCRIPT LOAD: stays until SCRIPT FLUSH
- *   lockstep.script load TEXT OWNER     the same, charged to a tenant; from STORE_LEVEL_TENANTS on
+ *   lockstep.script load TEXT OWNER     the same, charged to a tenant; from LEVEL_TENANTS on
  *   lockstep.script flush         forgets both kinds
  *   lockstep.script library NAME TEXT   a library of FUNCTION LOAD: replaces the one of this name
  *   lockstep.script forget [NAME]       forgets a library, or all
@@ -21,7 +21,6 @@
 #include <sys/uio.h>
 
 #define SCRIPT_TEXT_COMMAND "lockstep.script"
-#define STORE_LEVEL_SCRIPT_USE 8u
 #define SCRIPT_EVALUATED_MAX 500u
 /* SCRIPT LOAD is refused above this size, which counts names, texts and 64 bytes of overhead for each. */
 #define SCRIPT_TEXTS_BYTES_MAX ((size_t)16 * 1024 * 1024)

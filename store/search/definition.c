@@ -2,8 +2,8 @@
 
 #include <xxhash.h>
 
+#include "base/levels.h"
 #include "store/keyspace/shortage/exhausted.h"
-#include "store/levels.h"
 #include "store/search_shared.h"
 
 #define PREFIXES_MAX 128u
@@ -35,7 +35,7 @@ static enum component_type parse_component(struct search_options *o, unsigned le
 {
     const enum component_type type = (enum component_type)search_option_choice(o, component_type_names);
 
-    if (type != COMPONENT_FLOAT32 && level < STORE_LEVEL_VECTOR_TYPES) {
+    if (type != COMPONENT_FLOAT32 && level < LEVEL_VECTOR_TYPES) {
         search_fail(o->error, "ERR %s needs feature level 11: upgrade all nodes, then run lockstep upgrade",
                     component_type_names[type]);
     }
@@ -248,7 +248,7 @@ static bool parse(struct search_definition *d, struct iovec stored, unsigned lev
     const bool has_aliases = take_aliases(&arguments).iov_len > 0;
 
     *d = (struct search_definition){.type = KEYSPACE_HASH, .language = languages[0], .score = 1};
-    if (stored.iov_len > SEARCH_DEFINITION_BYTES_MAX || (has_aliases && level < STORE_LEVEL_ALIASES) ||
+    if (stored.iov_len > SEARCH_DEFINITION_BYTES_MAX || (has_aliases && level < LEVEL_ALIASES) ||
         !decode(d, arguments)) {
         search_fail(error, "ERR the definition is malformed");
         return false;

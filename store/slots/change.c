@@ -8,6 +8,7 @@
 
 #include <assert.h>
 
+#include "base/levels.h"
 #include "store/commands/growth.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/mutation.h"
@@ -105,7 +106,7 @@ static const char *become(struct change *c, unsigned shard)
     if (argc > at + 1 || (argc > at && together_parse(&together, c->call->argv[at]) != NULL)) {
         return SYNTAX;
     }
-    if (argc > at && c->call->level < STORE_LEVEL_TOGETHER) {
+    if (argc > at && c->call->level < LEVEL_TOGETHER) {
         return TOGETHER_NEEDS_LEVEL;
     }
     if (c->slots != NULL) {
@@ -563,7 +564,7 @@ void slots_interrupt(struct store *store)
 enum needs {
     NEEDS_NOTHING,
     NEEDS_ANY_TABLE,
-    NEEDS_RECOVERY, /* any table, and STORE_LEVEL_RECOVERY */
+    NEEDS_RECOVERY, /* any table, and LEVEL_RECOVERY */
     NEEDS_TABLE,    /* a table, in a store that is not recovering */
     NEEDS_SOURCE    /* such a table, and SOURCE EPOCH as the first numbers */
 };
@@ -610,7 +611,7 @@ static const char *run(struct change *c, const struct row *row)
     if (row->needs != NEEDS_NOTHING && c->slots == NULL) {
         return SLOTS_NOT_SHARDED;
     }
-    if (row->needs == NEEDS_RECOVERY && c->call->level < STORE_LEVEL_RECOVERY) {
+    if (row->needs == NEEDS_RECOVERY && c->call->level < LEVEL_RECOVERY) {
         return "ERR a recovery needs feature level 9: run lockstep upgrade";
     }
     if (row->needs >= NEEDS_TABLE && c->slots->is_recovering) {

@@ -6,6 +6,7 @@
  * nothing. */
 #include <assert.h>
 
+#include "base/levels.h"
 #include "store/arg.h"
 #include "store/entry/checksum.h"
 #include "store/entry/format.h"
@@ -71,8 +72,7 @@ void effects_clear(struct store_scripts *s)
 
 enum store_status effects_add_to(const struct store_scripts *s, struct store_batch *to, const struct store_pause *pause)
 {
-    return store_batch_add_effects(to, &s->effects, s->speculation.level >= STORE_LEVEL_CHECKSUMS ? s->checksum : 0,
-                                   pause);
+    return store_batch_add_effects(to, &s->effects, s->speculation.level >= LEVEL_CHECKSUMS ? s->checksum : 0, pause);
 }
 
 uint32_t store_speculation_checksum(const struct store_scripts *s)

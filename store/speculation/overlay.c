@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "base/number.h"
 #include "store/commands/call.h"
 #include "store/command_databases.h"
@@ -736,7 +737,7 @@ bool overlay_is_unchanged(struct overlay *o, const struct store_watch *watch, un
                          value_next_deadline(key) <= store_time_ms(o->store)))) { /* a part of the key is overdue */
         return false;
     }
-    if (key == NULL && level >= WATCH_LEVEL_REMOVALS && o->beneath->removals.buckets == NULL) {
+    if (key == NULL && level >= LEVEL_WATCHED_REMOVALS && o->beneath->removals.buckets == NULL) {
         return watch->revision >= store_revision(o->beneath); /* removal tracking starts with the next entry */
     }
     return watch_is_unchanged(o->beneath, watch, level);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "store/arg.h"
 #include "store/commands/call.h"
 #include "store/entry/checksum.h"
@@ -552,7 +553,7 @@ struct lifespan store_speculation_lifespan(const struct store_scripts *s)
 
 bool store_speculation_only_reads(const struct store_scripts *s)
 {
-    return !s->writes && s->speculation.level >= STORE_LEVEL_RELEASE;
+    return !s->writes && s->speculation.level >= LEVEL_RELEASE;
 }
 
 bool store_speculation_is_repeatable(const struct store_scripts *s)

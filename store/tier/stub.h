@@ -55,7 +55,7 @@ void stub_move(struct key *key, unsigned i, uint64_t offset);
 
 /* True if the value's type and size allow a stub. */
 bool stub_is_possible(const struct key *key);
-/* True if the key, cold or not, needs a wide stub. Below STORE_LEVEL_WIDE_STUBS, some replicas can't spill it. */
+/* True if the key, cold or not, needs a wide stub. Below LEVEL_WIDE_STUBS, some replicas can't spill it. */
 bool stub_is_wide(const struct key *key);
 /* The bytes that the key's value has in the scratch file, or would have. */
 size_t stub_value_bytes(const struct key *key);

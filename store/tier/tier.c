@@ -1,4 +1,5 @@
 /* The life of a tier, its reactions to the store's events, and its statistics. */
+#include "base/levels.h"
 #include "store/entry/allocate.h"
 #include "store/tier.h"
 
@@ -8,7 +9,6 @@
 #include "store/commands/call.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/shortage/exhausted.h"
-#include "store/levels.h"
 #include "store/plant.h"
 #include "store/tier/hooks.h"
 #include "store/tier/lookup.h"
@@ -260,7 +260,7 @@ static uint64_t spillable_here(const struct store *store)
 /* A store that was just loaded knows no level. Too low a result would make its leader evict cold keys. */
 uint64_t store_spillable_memory(const struct store *store)
 {
-    const bool has_older = store->level != 0 && store->level < STORE_LEVEL_WIDE_STUBS && store->merge == NULL;
+    const bool has_older = store->level != 0 && store->level < LEVEL_WIDE_STUBS && store->merge == NULL;
 
     return spillable_here(store) - (has_older ? store->wide_bytes : 0);
 }

@@ -2,15 +2,15 @@
 #ifndef LOCKSTEP_STORE_VALUE_TYPES_H
 #define LOCKSTEP_STORE_VALUE_TYPES_H
 
-#include "store/levels.h"
+#include "base/levels.h"
 #include "store/value/value.h"
 
 /* X(type of key, id, what TYPE replies, feature level). The type defines `struct value_type value_ID`, and `struct
  * rdb_codec rdb_codec_ID` (store/rdb/codec.h). */
 #define VALUE_TYPES(X)                                                                                                 \
-    X(KEYSPACE_BLOOM, bloom, "MBbloom--", STORE_LEVEL_DOCUMENTS)                                                       \
+    X(KEYSPACE_BLOOM, bloom, "MBbloom--", LEVEL_DOCUMENTS)                                                             \
     X(KEYSPACE_HASH, hash, "hash", 0)                                                                                  \
-    X(KEYSPACE_JSON, json, "ReJSON-RL", STORE_LEVEL_DOCUMENTS)                                                         \
+    X(KEYSPACE_JSON, json, "ReJSON-RL", LEVEL_DOCUMENTS)                                                               \
     X(KEYSPACE_LEDGER, ledger, "ledger", 0)                                                                            \
     X(KEYSPACE_LIST, list, "list", 0)                                                                                  \
     X(KEYSPACE_SET, set, "set", 0)                                                                                     \

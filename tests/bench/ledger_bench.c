@@ -10,9 +10,9 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "store/arg.h"
 #include "store/command.h"
-#include "store/levels.h"
 #include "store/store.h"
 #include "tests/bench/measure.h"
 

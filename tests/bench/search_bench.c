@@ -4,9 +4,9 @@
  *   search_bench vectors COUNT DIMENSIONS    the 10 nearest by cosine */
 #include <stdarg.h>
 
+#include "base/levels.h"
 #include "store/arg.h"
 #include "store/command.h"
-#include "store/levels.h"
 #include "store/search.h"
 #include "tests/bench/measure.h"
 

@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "store/levels.h"
+#include "base/levels.h"
 #include "store/snapshot.h"
 #include "store/store.h"
 #include "tests/bench/measure.h"

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/levels.h"
+#include "base/levels.h"
 #include "store/store.h"
 #include "tests/bench/measure.h"
 

@@ -20,10 +20,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/render.h"
 #include "net/resp.h"
 #include "store/command.h"
-#include "store/levels.h"
 #include "store/store.h"
 
 #define CLIENTS_MAX 16

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/executor.h"
 #include "cmd/lockstepd/executor/remote/wire.h"
 #include "cmd/lockstepd/executor/render.h"

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "store/commands/call.h"
 #include "store/reply_record.h"
 #include "store/value/json/element.h"

@@ -5,11 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/render.h"
 #include "cmd/lockstepd/memcached/translator.h"
 #include "store/arg.h"
 #include "store/command.h"
-#include "store/levels.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

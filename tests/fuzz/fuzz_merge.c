@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/levels.h"
+#include "base/levels.h"
 #include "store/merge.h"
 #include "store/snapshot.h"
 

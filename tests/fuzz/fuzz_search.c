@@ -3,9 +3,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "store/arg.h"
 #include "store/command.h"
-#include "store/levels.h"
 #include "store/search_shared.h"
 
 #define ARGS_MAX 64u

@@ -5,6 +5,7 @@
  * This file stands for the node, its group and its links. */
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/control/prefixes/conversion.h"
 #include "cmd/lockstepd/control/prefixes/prefix_copy.h"
 #include "cmd/lockstepd/node/cluster_options.h"
@@ -93,8 +94,8 @@ uint64_t replica_cluster_time(struct replica *replica) { return 0; }
 bool replica_reads_refused(struct replica *replica) { return false; }
 uint64_t replica_applied(const struct replica *replica) { return 0; }
 uint64_t replica_fresh_us(struct replica *replica) { return 0; }
-uint32_t replica_feature_level(const struct replica *replica) { return STORE_LEVEL_SHARDS; }
-bool replica_feature_level_may_be(const struct replica *replica, uint32_t level) { return level <= STORE_LEVEL_SHARDS; }
+uint32_t replica_feature_level(const struct replica *replica) { return LEVEL_SHARDS; }
+bool replica_feature_level_may_be(const struct replica *replica, uint32_t level) { return level <= LEVEL_SHARDS; }
 uint32_t replica_election_timeout_ms(const struct replica *replica) { return 30; }
 void replica_info(struct replica *replica, struct replica_info *info) { *info = (struct replica_info){.term = 2}; }
 void replica_set_host_leaders(struct replica *replica, unsigned shard, uint64_t id, unsigned n) {}

@@ -12,8 +12,8 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "base/levels.h"
 #include "store/keyspace/digest/digest.h"
-#include "store/levels.h"
 #include "store/snapshot.h"
 #include "store/snapshot/format.h"
 #include "store/keyspace/state.h"

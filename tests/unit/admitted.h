@@ -4,7 +4,7 @@
 
 #include <assert.h>
 
-#include "store/levels.h"
+#include "base/levels.h"
 #include "store/script.h"
 
 static inline const char *admitted_ask_cb(void *ctx)

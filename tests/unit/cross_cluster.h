@@ -6,10 +6,10 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "store/arg.h"
 #include "store/cross.h"
 #include "store/division.h"
-#include "store/levels.h"
 #include "store/prepared.h"
 
 /* The keys b, c and a are in the shards 0, 1 and 2. */

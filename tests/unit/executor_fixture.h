@@ -9,6 +9,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/executor.h"
 #include "cmd/lockstepd/executor/remote/level1.h"
 #include "cmd/lockstepd/executor/remote/wire.h"
@@ -322,7 +323,7 @@ static unsigned frame_commands(unsigned frame, char *text, size_t capacity, uint
     text[0] = '\0';
     for (; wire_next_request(&items, &item); count++) {
         numbers[count] = item.number;
-        ck_assert_uint_eq(item.form == WIRE_RECORD, replica_feature_level(NULL) >= LEVEL1_RECORDS_FROM);
+        ck_assert_uint_eq(item.form == WIRE_RECORD, replica_feature_level(NULL) >= LEVEL_FORWARDED_RECORDS);
         struct store_record *record = item.form == WIRE_RECORD
                                           ? store_record_copy(item.bytes, item.len)
                                           : level1_read(item.bytes, item.len, item.form == WIRE_TRANSACTION_LEVEL1);

@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_TESTS_UNIT_EXECUTOR_LOG_H
 #define LOCKSTEP_TESTS_UNIT_EXECUTOR_LOG_H
 
+#include "base/levels.h"
 #include "store/request_ids.h"
 #include "tests/unit/executor_fixture.h"
 

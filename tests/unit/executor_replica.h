@@ -6,10 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/executor.h"
 #include "consensus/replica.h"
 #include "consensus/replica/write_times.h"
-#include "store/levels.h"
 #include "tests/unit/fake_stall.h"
 
 #define PROPOSALS_MAX 32u

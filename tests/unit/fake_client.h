@@ -2,6 +2,8 @@
 #ifndef LOCKSTEP_TESTS_UNIT_FAKE_CLIENT_H
 #define LOCKSTEP_TESTS_UNIT_FAKE_CLIENT_H
 
+#include "base/levels.h"
+
 static struct sessions *fake_sessions;
 static struct node_sessions fake_callbacks;
 static unsigned fake_stops;

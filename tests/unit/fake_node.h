@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/control/regions/naming.h"
 #include "cmd/lockstepd/executor/reads/lock_age.h"
 #include "cmd/lockstepd/executor/work/pause.h"
@@ -27,7 +28,6 @@
 #include "consensus/members/founding.h"
 #include "consensus/members/replacement.h"
 #include "consensus/entries/export.h"
-#include "store/levels.h"
 #include "tests/unit/fake_conn.h"
 #include "tests/unit/fake_damage.h"
 #include "tests/unit/fake_progress.h"

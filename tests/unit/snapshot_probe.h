@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "store/keyspace/keyspace.h"
-#include "store/levels.h"
 #include "store/snapshot.h"
 #include "store/value/value.h"
 #include "tests/unit/tier_device.h"

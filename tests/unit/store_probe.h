@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "store/command.h"
-#include "store/levels.h"
 #include "store/store.h"
 #include "tests/unit/suite.h"
 #include "tests/unit/tier_device.h"

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/audit/file.h"
 #include "cmd/lockstepd/audit/line.h"
 #include "cmd/lockstepd/console/console.h"

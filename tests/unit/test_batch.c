@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "store/commands/table.h"
-#include "store/levels.h"
 #include "store/store.h"
 #include "tests/unit/golden.h"
 #include "tests/unit/suite.h"

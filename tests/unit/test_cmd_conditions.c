@@ -1,3 +1,4 @@
+#include "base/levels.h"
 #include "tests/unit/store_probe.h"
 #include "tests/unit/suite.h"
 
@@ -181,7 +182,7 @@ START_TEST(younger_conditions_need_their_level)
     probe_ask(&probe, "SET k 1");
     ck_assert_str_eq(probe_ask(&probe, "SET k 2 IFNE 5"), "-ERR syntax error");
     ck_assert_str_eq(probe_ask(&probe, "SET k 2 IFEQ 1"), "+OK");
-    probe.level = STORE_LEVEL_REFUSALS - 1;
+    probe.level = LEVEL_REFUSALS - 1;
     ck_assert_str_eq(probe_ask(&probe, "INCREX k XX"), "-ERR syntax error");
     ck_assert_str_eq(probe_ask(&probe, "INCREX k NX"), "-ERR syntax error");
     probe_fini(&probe);

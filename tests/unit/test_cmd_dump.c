@@ -1,5 +1,6 @@
 /* DUMP and RESTORE. tests/conformance/dumps.py exchanges values with redis-server; here are the encodings that it no
  * longer writes, and bytes that are malformed. */
+#include "base/levels.h"
 #include "store/rdb.h"
 #include "tests/unit/store_probe.h"
 #include "tests/unit/suite.h"
@@ -237,7 +238,7 @@ START_TEST(deadlines_are_relative_or_absolute)
     ck_assert_str_eq(probe_ask(&probe, "EXISTS k"), ":0");
     for (unsigned i = 0; i < 2; i++) { /* who loads the absent key comes too late */
         char fill[64] = "SET k v IFFILL ";
-        probe.level = STORE_LEVEL_REFUSALS - 1 + i;
+        probe.level = LEVEL_REFUSALS - 1 + i;
         probe_ask(&probe, "DEL k");
         strcat(fill, strchr(probe_ask(&probe, "GETFILL k PX 1000"), ':') + 1);
         ck_assert_str_eq(probe_execute(&probe, argv, 6), "+OK");
@@ -322,9 +323,9 @@ START_TEST(long_streams_come_back)
     char *payload = malloc(probe.len);
     memcpy(payload, probe.text + 1, probe.len - 1); /* behind the "$" */
     const struct iovec restore[] = {{"RESTORE", 7}, {"t", 1}, {"0", 1}, {payload, probe.len - 1}};
-    probe.level = STORE_LEVEL_BOUNDS - 1;
+    probe.level = LEVEL_BOUNDS - 1;
     ck_assert_str_eq(probe_execute(&probe, restore, 4), "-ERR Bad data format");
-    probe.level = STORE_LEVEL_BOUNDS;
+    probe.level = LEVEL_BOUNDS;
     ck_assert_str_eq(probe_execute(&probe, restore, 4), "+OK");
     ck_assert_str_eq(probe_ask(&probe, "XLEN t"), ":7200");
     free(payload);

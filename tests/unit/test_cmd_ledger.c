@@ -1,3 +1,4 @@
+#include "base/levels.h"
 #include "store/arg.h"
 #include "store/effect.h"
 #include "tests/unit/store_probe.h"
@@ -337,7 +338,7 @@ START_TEST(history_begins_anywhere)
     reply = probe_ask(&probe, "LEDGER.HISTORY b ann BEFORE 1700000000000-12000");
     ck_assert_ptr_nonnull(strstr(reply, "$dep "));
     /* A reply that IDMP stores must be the one that nodes of the older version store. */
-    probe.level = STORE_LEVEL_RETENTION - 1;
+    probe.level = LEVEL_RETENTION - 1;
     ck_assert_ptr_nonnull(
         strstr(probe_ask(&probe, "IDMP a 1 LEDGER.HISTORY b ann BEFORE 1700000000000-10000"), "$dep "));
     ck_assert_ptr_nonnull(

@@ -1,3 +1,4 @@
+#include "base/levels.h"
 #include "store/eviction.h"
 #include "store/prefixes.h"
 #include "store/snapshot.h"
@@ -121,7 +122,7 @@ START_TEST(storing_nothing_ends_the_fill)
     for (unsigned i = 0; i < 2; i++) {
         struct probe probe;
         probe_init(&probe);
-        probe.level = STORE_LEVEL_REFUSALS - i;
+        probe.level = LEVEL_REFUSALS - i;
         ck_assert_str_eq(probe_ask(&probe, "GETFILL k PX 1000"), "*2 _ :" FIRST);
         ck_assert_str_eq(probe_ask(&probe, nothings[_i]), ":0");
         ck_assert_str_eq(probe_ask(&probe, "SET k v IFFILL " FIRST), i == 0 ? "_" : "+OK");

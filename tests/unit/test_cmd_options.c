@@ -1,4 +1,5 @@
-/* Options that came with STORE_LEVEL_OPTIONS. The replies are those of Redis 8.8 or Valkey 9.1. */
+/* Options that came with LEVEL_OPTIONS. The replies are those of Redis 8.8 or Valkey 9.1. */
+#include "base/levels.h"
 #include "tests/unit/store_probe.h"
 
 #define BITS "SET x \xf0\x0f; SET y \xcc; SET z \xaa\x03\x01; "
@@ -59,7 +60,7 @@ START_TEST(option_is_unknown_below_its_level)
     struct store_batch batch;
 
     probe_init(&probe);
-    probe.level = STORE_LEVEL_OPTIONS - 1;
+    probe.level = LEVEL_OPTIONS - 1;
     snprintf(script, sizeof script, "PING; %s", rows[_i].script);
     char *last = strrchr(script, ';');
     *last++ = '\0';

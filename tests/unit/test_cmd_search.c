@@ -1,4 +1,5 @@
 /* The replies of the search commands, and the syntax of queries. */
+#include "base/levels.h"
 #include "store/arg.h"
 #include "store/search/catalog.h"
 #include "tests/unit/store_probe.h"
@@ -293,7 +294,7 @@ START_TEST(copied_alias_needs_its_level_and_keeps_the_postings)
     struct probe probe;
 
     probe_init(&probe);
-    probe.level = STORE_LEVEL_DOCUMENTS;
+    probe.level = LEVEL_DOCUMENTS;
     probe_script(&probe, "FT.CREATE i SCHEMA t TAG; HSET k t x; FT.SEARCH i *");
     ck_assert_str_eq(probe_execute(&probe, copy, 3), "-ERR syntax error");
     probe.level = STORE_LEVEL_MAX;

@@ -1,3 +1,4 @@
+#include "base/levels.h"
 #include "tests/unit/store_probe.h"
 #include "tests/unit/suite.h"
 
@@ -123,7 +124,7 @@ START_TEST(equal_sets_lose_different_members)
     char first[3][200];
     struct probe probe;
     probe_init(&probe);
-    probe.level = _i == 0 ? STORE_LEVEL_PICKS : STORE_LEVEL_PICKS - 1;
+    probe.level = _i == 0 ? LEVEL_PICKS : LEVEL_PICKS - 1;
     for (unsigned i = 0; i < 3; i++) {
         char line[64];
         probe.database = i / 2;

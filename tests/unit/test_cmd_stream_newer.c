@@ -1,4 +1,5 @@
-/* What streams have from STORE_LEVEL_STREAMS on: references, released entries, CLAIM and idempotent producers. */
+/* What streams have from LEVEL_STREAMS on: references, released entries, CLAIM and idempotent producers. */
+#include "base/levels.h"
 #include "store/blocking.h"
 #include "tests/unit/store_probe.h"
 #include "tests/unit/suite.h"
@@ -88,7 +89,7 @@ START_TEST(below_the_level_writes_are_as_in_redis_7_0)
 {
     struct probe probe;
     probe_init(&probe);
-    probe.level = STORE_LEVEL_STREAMS - 1;
+    probe.level = LEVEL_STREAMS - 1;
     ck_assert_str_eq(probe_script(&probe, older_rows[_i].script), older_rows[_i].reply);
     probe_fini(&probe);
 }
@@ -126,9 +127,9 @@ START_TEST(idle_and_inactive_are_two_times)
 {
     struct probe probe;
     probe_init(&probe);
-    probe.level = STORE_LEVEL_STREAMS - 1; /* a consumer from before the level was active when it was seen */
+    probe.level = LEVEL_STREAMS - 1; /* a consumer from before the level was active when it was seen */
     (void)probe_script(&probe, READ "XLEN s");
-    probe.level = STORE_LEVEL_STREAMS;
+    probe.level = LEVEL_STREAMS;
     probe_advance(&probe, 100);
     (void)probe_ask(&probe, "XREADGROUP GROUP g alice STREAMS s 0");
     probe_advance(&probe, 10);
@@ -246,7 +247,7 @@ START_TEST(dump_has_the_newer_form_only_where_it_is_needed)
     free(info);
     ck_assert_str_eq(probe_ask(&probe, "XADD copy IDMP p i * a 1"), "$" T "-0");
     ck_assert_ptr_nonnull(strstr(probe_ask(&probe, "XREADGROUP GROUP g c CLAIM 9 COUNT 1 STREAMS copy >"), "$3-0"));
-    probe.level = STORE_LEVEL_STREAMS - 1;
+    probe.level = LEVEL_STREAMS - 1;
     ck_assert_str_eq(restore_as_copy(&probe, &type), "-ERR Bad data format");
     probe_fini(&probe);
 }

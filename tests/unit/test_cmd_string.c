@@ -1,5 +1,6 @@
 #include <locale.h>
 
+#include "base/levels.h"
 #include "tests/unit/store_probe.h"
 #include "tests/unit/suite.h"
 
@@ -250,9 +251,9 @@ START_TEST(an_option_of_a_higher_level_is_unknown)
     ck_assert_str_eq(probe_ask(&probe, "SET k 2 IFEQ 1"), "-ERR syntax error");
     probe.level = 2;
     ck_assert_str_eq(probe_ask(&probe, "SET k 2 IFEQ 1"), "+OK");
-    probe.level = STORE_LEVEL_REFUSALS - 1;
+    probe.level = LEVEL_REFUSALS - 1;
     ck_assert_str_eq(probe_ask(&probe, "INCREX k XX"), "-ERR syntax error");
-    probe.level = STORE_LEVEL_REFUSALS;
+    probe.level = LEVEL_REFUSALS;
     ck_assert_str_eq(probe_ask(&probe, "INCREX k XX"), "*2 :3 :1");
     probe_fini(&probe);
 }

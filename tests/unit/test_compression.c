@@ -1,4 +1,5 @@
 /* Compressed strings: no command, observer, snapshot or move may show a difference from plain ones. */
+#include "base/levels.h"
 #include "store/effect.h"
 #include "store/value/compressed.h"
 #include "tests/unit/admitted.h"
@@ -234,7 +235,7 @@ START_TEST(short_and_random_strings_and_older_levels_stay_plain)
     make_text(5000, 1);
     run_both("SET b @");
     make_text(5000, 3);
-    plain.probe.level = packed.probe.level = STORE_LEVEL_COMPRESSION - 1;
+    plain.probe.level = packed.probe.level = LEVEL_COMPRESSION - 1;
     run_both("SET c @");
     ck_assert_same(plain.probe.store, packed.probe.store);
 }
@@ -279,7 +280,7 @@ START_TEST(the_bytes_of_an_entry_are_pinned)
     ck_assert_uint_eq(stats_of(plain.probe.store).saved_bytes, 300 - 17);
     ck_assert_uint_eq(store_digest(plain.probe.store), UINT64_C(11781260970211965000));
     ck_assert_int_eq(store_record_check(entry + 16, len - 16), STORE_MALFORMED);
-    entry[2] = STORE_LEVEL_COMPRESSION - 1;
+    entry[2] = LEVEL_COMPRESSION - 1;
     ck_assert_int_eq(store_entry_check(entry, len), STORE_VERSION);
     entry[1] = 0;
     ck_assert_int_eq(store_entry_check(entry, len), STORE_MALFORMED);

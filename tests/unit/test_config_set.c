@@ -1,4 +1,5 @@
 /* CONFIG SET: options of this node change at once, those of the whole cluster as the cluster says. */
+#include "base/levels.h"
 #include "store/settings.h"
 #include "tests/unit/fake_node.h"
 #include "tests/unit/suite.h"

@@ -1,4 +1,5 @@
 /* Configuration entries: every encoded configuration is decoded again, and anything else is refused. */
+#include "base/levels.h"
 #include "consensus/members/configuration.h"
 
 #include <check.h>
@@ -17,11 +18,8 @@ struct sample {
     size_t len;
 };
 
-static const struct configuration_settings settings = {.election_timeout_ms = 300,
-                                                       .heartbeat_ms = 30,
-                                                       .rho_ppm = 10000,
-                                                       .feature_level = CONFIGURATION_FEATURE_LEVEL,
-                                                       .next_id = 17};
+static const struct configuration_settings settings = {
+    .election_timeout_ms = 300, .heartbeat_ms = 30, .rho_ppm = 10000, .feature_level = LEVEL_OLDEST, .next_id = 17};
 
 static struct sample encode_with(unsigned n, const struct configuration_settings *with)
 {
@@ -163,7 +161,7 @@ static struct configuration_settings with_home(const char *home)
     struct configuration_settings s = settings;
 
     (void)snprintf(s.placement.home, sizeof s.placement.home, "%s", home);
-    s.feature_level = PLACEMENT_FEATURE_LEVEL;
+    s.feature_level = LEVEL_PLACEMENT;
     s.placement.survives_region = true;
     return s;
 }
@@ -239,7 +237,7 @@ static struct configuration_settings with_timeout(const char *home, uint32_t for
     struct configuration_settings s = settings;
 
     (void)snprintf(s.placement.home, sizeof s.placement.home, "%s", home);
-    s.feature_level = TIMEOUT_FEATURE_LEVEL;
+    s.feature_level = LEVEL_TIMEOUT_CHANGES;
     s.former_timeout_ms = former_ms;
     s.promised_from = promised_from;
     return s;

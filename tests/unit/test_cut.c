@@ -1,10 +1,10 @@
 /* store/cut.h: what a drop leaves of an entry. */
+#include "base/levels.h"
 #include "store/cut.h"
 
 #include <stdlib.h>
 
 #include "cmd/lockstepd/node/groups/lost/stall_cause.h"
-#include "store/levels.h"
 #include "store/prepared.h"
 #include "store/request_ids.h"
 #include "tests/unit/suite.h"

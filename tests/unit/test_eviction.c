@@ -2,6 +2,7 @@
 #include <check.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "store/database_rules.h"
 #include "store/eviction.h"
 #include "store_probe.h"
@@ -298,7 +299,7 @@ START_TEST(a_victim_stays_if_its_database_is_protected_meanwhile)
     (void)ask("SET k v");
     ck_assert(store_choose_victim(one.store, false, &victim));
     ck_assert_str_eq(ask("lockstep.settings always evict-databases text 1,2"), "+OK");
-    one.level = STORE_LEVEL_DATABASE_RULES - (unsigned)_i;
+    one.level = LEVEL_DATABASE_RULES - (unsigned)_i;
     ck_assert_str_eq(ask("lockstep.evict k %llu", (unsigned long long)victim.revision), _i == 0 ? ":0" : ":1");
 }
 END_TEST

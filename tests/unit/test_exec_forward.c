@@ -1,6 +1,7 @@
 /* Commands to and from other nodes, and their replies, in every order in which frames may come or be lost. */
 #include <malloc.h>
 
+#include "base/levels.h"
 #include "store/reply_record.h"
 #include "tests/unit/executor_log.h"
 #include "tests/unit/executor_remote.h"
@@ -91,7 +92,7 @@ END_TEST
 /* The same node sends the frame, and gets it as the leader. */
 static void forward_script(uint8_t frame[512])
 {
-    fake.feature_level = STORE_LEVEL_REQUEST_IDS - 1;
+    fake.feature_level = LEVEL_REQUEST_IDS - 1;
     set_leader(2, 6);
     session.user = (struct exec_user){.id = 7, .mark = 5, .is_restricted = true};
     (void)submit("EVAL return(redis.call('INCR',KEYS[1])) 1 n");
@@ -218,7 +219,7 @@ END_TEST
 /* The reply may wait behind the frame. */
 START_TEST(a_large_frame_from_the_leader_keeps_requests_alive)
 {
-    fake.feature_level = STORE_LEVEL_REQUEST_IDS - 1;
+    fake.feature_level = LEVEL_REQUEST_IDS - 1;
     set_leader(2, 6);
     struct test_request *request = submit("SET a 1");
     turn();
@@ -255,7 +256,7 @@ END_TEST
 
 START_TEST(a_link_with_too_much_to_send_ends_the_sent_before_the_unsent)
 {
-    fake.feature_level = STORE_LEVEL_REQUEST_IDS - 1;
+    fake.feature_level = LEVEL_REQUEST_IDS - 1;
     set_leader(2, 6);
     struct test_request *first = submit("SET a 1");
     turn();
@@ -296,7 +297,7 @@ END_TEST
 /* The leader's process has ended. The replica still takes it for the leader, until the next election. */
 START_TEST(what_a_lost_link_did_not_take_waits_for_the_next_leader)
 {
-    fake.feature_level = STORE_LEVEL_REQUEST_IDS - 1;
+    fake.feature_level = LEVEL_REQUEST_IDS - 1;
     set_leader(2, 6);
     struct test_request *first = submit("SET a 1");
     turn();
@@ -338,7 +339,7 @@ END_TEST
 
 START_TEST(a_reply_to_a_later_request_waits_for_the_earlier)
 {
-    fake.feature_level = STORE_LEVEL_REQUEST_IDS - 1;
+    fake.feature_level = LEVEL_REQUEST_IDS - 1;
     set_leader(2, 6);
     struct test_request *write = submit("SET a 1");
     struct test_request *read = submit("GET a");
@@ -360,7 +361,7 @@ END_TEST
 
 START_TEST(what_was_declined_ends_before_what_is_lost)
 {
-    fake.feature_level = STORE_LEVEL_REQUEST_IDS - 1;
+    fake.feature_level = LEVEL_REQUEST_IDS - 1;
     set_leader(2, 6);
     struct test_request *first = submit("SET a 1");
     struct test_request *second = submit("SET a 2");

@@ -1,4 +1,5 @@
 /* The outcomes that a replica keeps of the writes of tunnels, and their bounds. */
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "tests/unit/executor_log.h"
 #include "tests/unit/suite.h"
@@ -26,7 +27,7 @@ static struct log_entry tagged_entry(struct store_tag tag, const struct iovec *a
 
     store_batch_init(&batch, 2 * IN_DOUBT_REPLY_BYTES_MAX);
     ck_assert_int_eq(store_batch_add(&batch, argv, argc), STORE_OK);
-    ck_assert_int_eq(store_batch_seal(&batch, 1000, STORE_LEVEL_REQUEST_IDS, &entry.data, &entry.len), STORE_OK);
+    ck_assert_int_eq(store_batch_seal(&batch, 1000, LEVEL_REQUEST_IDS, &entry.data, &entry.len), STORE_OK);
     store_request_ids_add(&stamps, &(struct store_request_id){.session = 9, .number = 1, .count = 1, .tag = tag});
     entry.len = store_entry_add_request_ids(&entry.data, entry.len, &stamps);
     store_request_ids_fini(&stamps);

@@ -1,4 +1,5 @@
 /* Node sessions: what becomes of requests whose replies are lost with a leader or a link. */
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/remote/recovery.h"
 #include "store/reply_record.h"
@@ -528,7 +529,7 @@ END_TEST
 
 START_TEST(without_numbers_a_lost_write_is_unknown)
 {
-    fake.feature_level = STORE_LEVEL_REQUEST_IDS - 1;
+    fake.feature_level = LEVEL_REQUEST_IDS - 1;
     struct test_request *get = submit("GET n"), *incr = submit("INCR n");
     (void)submit("GET m");
     turn();
@@ -542,7 +543,7 @@ END_TEST
 
 START_TEST(without_numbers_entries_have_no_stamps)
 {
-    fake.feature_level = STORE_LEVEL_REQUEST_IDS - 1;
+    fake.feature_level = LEVEL_REQUEST_IDS - 1;
     set_leader(1, 7);
     (void)submit("INCR n");
     turn();
@@ -553,7 +554,7 @@ END_TEST
 /* 0.2.0 also declines such a command if it has proposed it. */
 START_TEST(a_declined_command_with_idmp_may_have_been_executed)
 {
-    fake.feature_level = STORE_LEVEL_REQUEST_IDS - 1;
+    fake.feature_level = LEVEL_REQUEST_IDS - 1;
     struct test_request *once = submit("IDMP p 1 INCR n");
     turn();
     answer(0, 0, "-TRY\r\n", NOT_LEADER);

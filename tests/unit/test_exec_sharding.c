@@ -1,6 +1,7 @@
 /* Requests in a cluster with several shards: on slots that are open, that move, or that another shard has. */
 #include <inttypes.h>
 
+#include "base/levels.h"
 #include "store/command.h"
 #include "store/prepared.h"
 #include "store/reply_record.h"
@@ -290,7 +291,7 @@ static void apply_step(const struct store_batch_op *batch_step)
 
     store_batch_init(&batch, 4096);
     ck_assert_int_eq(store_batch_add_request(&batch, &batch_step->request), STORE_OK);
-    ck_assert_int_eq(store_batch_seal(&batch, store_time_ms(store), STORE_LEVEL_PREPARED, &data, &len), STORE_OK);
+    ck_assert_int_eq(store_batch_seal(&batch, store_time_ms(store), LEVEL_PREPARED, &data, &len), STORE_OK);
     store_apply(store, data, len, NULL);
     free(data);
     store_batch_fini(&batch);

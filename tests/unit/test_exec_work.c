@@ -1,4 +1,5 @@
 /* Entries and reads that take longer than a loop turn. */
+#include "base/levels.h"
 #include "tests/unit/executor_log.h"
 #include "tests/unit/suite.h"
 

@@ -6,6 +6,7 @@
  * journal id of a hold's timeout is that of its release. */
 #include <inttypes.h>
 
+#include "base/levels.h"
 #include "store/budgets.h"
 #include "store/overdue.h"
 #include "store/plant.h"
@@ -350,7 +351,7 @@ static void draw_command(char *text, bool is_alone, bool is_once)
     } while (is_refused(pattern) || row_of(pattern)->level > cluster.level ||
              (begins(pattern, "ledger") && !this_round.has_ledgers) ||
              ((begins(pattern, "flush") || begins(pattern, "swapdb")) &&
-              ((this_round.has_ledgers && cluster.level < STORE_LEVEL_OVERDUE) || is_once)) ||
+              ((this_round.has_ledgers && cluster.level < LEVEL_OVERDUE) || is_once)) ||
              (!is_alone && (row_of(pattern)->flags & (COMMAND_NOSCRIPT | COMMAND_SCRIPT)) != 0));
     text[0] = '\0';
     add_pattern(text, pattern);
@@ -578,8 +579,7 @@ static void run_round(void)
     static const char *const tags[] = {"{a}", "{b}", "{c}", "{d}"};
     draw_budgets();
     this_round.has_ledgers = draw(4) > 0;
-    this_round.is_all_in_trials =
-        way == ACROSS || cluster.level < STORE_LEVEL_OVERDUE || (way == SCRIPTED && draw(2) == 0);
+    this_round.is_all_in_trials = way == ACROSS || cluster.level < LEVEL_OVERDUE || (way == SCRIPTED && draw(2) == 0);
     for (size_t i = 0; i < sizeof tags / sizeof tags[0]; i++) {
         fill(tags[i], this_round.has_ledgers, this_round.is_all_in_trials);
     }
@@ -587,7 +587,7 @@ static void run_round(void)
     watch_a_key(false);
     cluster.time_ms += draw(4) == 0 ? 600000 : 100 + draw(2000); /* a refusal lasts ten minutes */
     reclaim(&reference);
-    if (cluster.level >= STORE_LEVEL_OVERDUE && draw(3) == 0) {
+    if (cluster.level >= LEVEL_OVERDUE && draw(3) == 0) {
         watch_a_key(true);
     }
     for (unsigned i = 0; i < BATCHES && difference[0] == '\0'; i++) {

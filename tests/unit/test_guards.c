@@ -1,4 +1,5 @@
 /* IDMP, CHECK and the conditions of EXEC: what is executed, what is remembered, and for how long. */
+#include "base/levels.h"
 #include "store/eviction.h"
 #include "store/idmp.h"
 #include "tests/unit/store_probe.h"
@@ -180,7 +181,7 @@ START_TEST(a_condition_on_another_type_aborts_the_transaction)
     probe_ask(&probe, "LPUSH l 1");
     ck_assert_str_eq(transact(&probe, condition, NULL), "-EXECABORT Transaction discarded because of: WRONGTYPE "
                                                         "Operation against a key holding the wrong kind of value");
-    probe.level = STORE_LEVEL_REFUSALS - 1;
+    probe.level = LEVEL_REFUSALS - 1;
     ck_assert_str_eq(transact(&probe, condition, NULL),
                      "-WRONGTYPE a condition compares a key that holds no string; nothing was executed");
     ck_assert_str_eq(probe_ask(&probe, "EXISTS a"), ":0");
@@ -274,7 +275,7 @@ START_TEST(a_missing_ledger_is_not_remembered)
     for (unsigned i = 0; i < 2; i++) {
         struct probe probe;
         probe_init(&probe);
-        probe.level = STORE_LEVEL_REFUSALS - i;
+        probe.level = LEVEL_REFUSALS - i;
         ck_assert_int_eq(strncmp(probe_ask(&probe, transfer), "-NOLEDGER ", 10), 0);
         probe_script(&probe, "LEDGER.OPEN b x NOFLOOR; LEDGER.OPEN b y");
         ck_assert_int_eq(probe_ask(&probe, transfer)[0], i == 0 ? '$' : '-');

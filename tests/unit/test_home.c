@@ -1,4 +1,5 @@
 /* The home of a group, set on a single replica: what is refused, and that the setting outlives restarts. */
+#include "base/levels.h"
 #include "tests/unit/replica_toy.h"
 #include "tests/unit/suite.h"
 
@@ -119,7 +120,7 @@ END_TEST
 
 START_TEST(an_old_feature_level_knows_no_home)
 {
-    config.feature_level_max = PLACEMENT_FEATURE_LEVEL - 1;
+    config.feature_level_max = LEVEL_PLACEMENT - 1;
     ck_assert_int_eq(begin_anew(""), REPLICA_OK);
     expect_refused("eu", false, false, "lockstep upgrade");
 }

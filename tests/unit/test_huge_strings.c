@@ -1,4 +1,5 @@
 /* Huge strings change in place and move, while a snapshot emits their old version. */
+#include "base/levels.h"
 #include "store/keyspace/relocate.h"
 #include "tests/unit/snapshot_probe.h"
 #include "tests/unit/suite.h"
@@ -47,7 +48,7 @@ static void check_stream(void)
 /* Before the walk reaches the key, and in the middle of its value; with both kinds of digest. */
 START_TEST(a_snapshot_keeps_only_the_changed_pages)
 {
-    entry_level = _i % 4 == 3 ? STORE_LEVEL_CHUNKS - 1 : STORE_LEVEL_MAX;
+    entry_level = _i % 4 == 3 ? LEVEL_CHUNKS - 1 : STORE_LEVEL_MAX;
     struct store *store = filled(), *twin = filled();
     const unsigned level = entry_level;
     snapshot = begin(store);

@@ -1,4 +1,5 @@
 /* How a document lies in elements changes no reply, leaks nothing, and survives snapshots. */
+#include "base/levels.h"
 #include "store/arg.h"
 #include "store/value/json/element.h"
 #include "store/value/json/path.h"
@@ -55,7 +56,7 @@ static char *read_document(const struct store *store)
     struct json_path path;
     json_open_key(&document, keyspace_find(store, arg_of("k")), NULL);
     const struct json_node root = json_root(&document);
-    ck_assert(json_path_init(&path, arg_of("$..*"), STORE_LEVEL_REGEX, &error) && json_select(&document, &path, &all));
+    ck_assert(json_path_init(&path, arg_of("$..*"), LEVEL_REGEX, &error) && json_select(&document, &path, &all));
     size_t elements = 1u + json_is_split(&root), len = 1;
     for (size_t i = 0; i < all.n; i++) {
         elements += (size_t)(all.at[i].offset == 0) + json_is_split(&all.at[i]);

@@ -1,6 +1,7 @@
 /* The operator `=~` of JSONPath. */
 #include <regex.h>
 
+#include "base/levels.h"
 #include "store/arg.h"
 #include "tests/unit/store_probe.h"
 
@@ -121,7 +122,7 @@ START_TEST(writes_need_the_feature_level)
     struct probe probe;
 
     probe_init(&probe);
-    probe.level = STORE_LEVEL_DOCUMENTS;
+    probe.level = LEVEL_DOCUMENTS;
     probe_script(&probe, "JSON.SET k $ [\"tea\",true,\"mate\",\"milk\"]");
     ck_assert_str_eq(probe_script(&probe, deletion),
                      "-ERR invalid JSONPath at byte 6: regular expressions are not supported");

@@ -1,4 +1,5 @@
 /* What involves more than one ledger or history: LEDGER.SEND, LEDGER.REPLAY, hashes in LEDGER.ACK, and two imports. */
+#include "base/levels.h"
 #include "tests/unit/ledger_probe.h"
 
 #define T "1700000000000"
@@ -104,7 +105,7 @@ END_TEST
 
 START_TEST(a_replay_takes_back_timeouts_from_before_the_chain)
 {
-    probe.level = STORE_LEVEL_RETENTION;
+    probe.level = LEVEL_RETENTION;
     probe_script(
         &probe,
         "LEDGER.CONFIG o KEEP 0; LEDGER.OPEN o a NOFLOOR; LEDGER.OPEN o b; LEDGER.TRANSFER o h a b 5 PENDING 1");

@@ -1,5 +1,6 @@
 /* Ledgers whose nodes have several owners: random transfers go on while snapshots are taken, scripts come to nothing,
  * and ledgers are copied. A twin, loaded from a snapshot now and then, must answer as the first store does. */
+#include "base/levels.h"
 #include "store/snapshot.h"
 #include "tests/unit/script_probe.h"
 #include "tests/unit/suite.h"
@@ -221,12 +222,12 @@ START_TEST(ledgers_with_several_owners_stay_apart)
     setup();
     probe_init(&twin);
     random_state = (uint64_t)_i;
-    probe.level = STORE_LEVEL_JOURNAL - 1;
+    probe.level = LEVEL_JOURNAL - 1;
     for (unsigned i = 0; i < LEDGERS; i++) {
         open_accounts(i);
     }
     for (unsigned i = 0; i < STEPS; i++) {
-        probe.level = i < STEPS / 4 ? STORE_LEVEL_JOURNAL - 1 : STORE_LEVEL_MAX;
+        probe.level = i < STEPS / 4 ? LEVEL_JOURNAL - 1 : STORE_LEVEL_MAX;
         step();
         if (i % 50 == 0) {
             ck_assert_uint_eq(store_digest(twin.store), store_digest(probe.store));

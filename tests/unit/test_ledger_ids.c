@@ -1,4 +1,5 @@
 /* Timed ids: their spellings, their refusals, and clocks. The ledger is from before the hash chain. */
+#include "base/levels.h"
 #include "store/value/ledger/ledger_refusal.h"
 #include "tests/unit/ledger_probe.h"
 
@@ -7,7 +8,7 @@ static struct probe probe;
 static void setup(void)
 {
     ledger_probe_init(&probe);
-    probe.level = STORE_LEVEL_RETENTION;
+    probe.level = LEVEL_RETENTION;
     probe_script(&probe, "LEDGER.CONFIG b KEEP 60 NOARCHIVE TIMEDIDS; LEDGER.OPEN b bank NOFLOOR; LEDGER.OPEN b ann");
     probe.level = STORE_LEVEL_MAX;
 }
@@ -41,7 +42,7 @@ START_TEST(an_id_pays_once_in_all_spellings)
     for (unsigned first = 0; first <= SPELLINGS; first++) {
         const struct word id = timed_id(probe.time_ms, 0), hold = timed_id(probe.time_ms, 2);
         const unsigned own = (first + 1) % (SPELLINGS + 1);
-        probe.level = first == 0 ? STORE_LEVEL_RETENTION : STORE_LEVEL_MAX;
+        probe.level = first == 0 ? LEVEL_RETENTION : STORE_LEVEL_MAX;
         expect(&probe, "$...", "LEDGER.TRANSFER b %s bank ann 1", spelled(id, own).text);
         expect(&probe, "$...", "LEDGER.TRANSFER b %s bank ann 1 PENDING 900", spelled(hold, own).text);
         ck_assert_ptr_nonnull(strstr(say(&probe, "XRANGE b - +"), spelled(id, own % SPELLINGS).text));
@@ -184,7 +185,7 @@ START_TEST(a_tried_replay_moves_no_money)
     expect(&probe, "$0-0", "LEDGER.REPLAY 1 0 0 TRY b %s bank ann 1", id.text);
     expect(&probe, "_", "LEDGER.GET b %s", id.text);
     expect(&probe, "*1 *2 :0 :0", "LEDGER.BALANCE b ann");
-    probe.level = STORE_LEVEL_CHAIN;
+    probe.level = LEVEL_CHAIN;
     expect(&probe, "-ERR syntax error", "LEDGER.REPLAY 1 0 0 TRY b %s bank ann 1", id.text);
 }
 END_TEST

@@ -1,5 +1,6 @@
 /* Random commands on a ledger, beside a naive model of it. A history begins at an old feature level, and the ledger is
  * configured, restarted and taken to other stores on the way. */
+#include "base/levels.h"
 #include "tests/unit/ledger_model.h"
 
 #define HISTORIES 12u
@@ -760,7 +761,7 @@ static void run_history(void)
 {
     memset(&model, 0, sizeof model);
     ledger_probe_init(&probe);
-    probe.level = STORE_LEVEL_JOURNAL - 1;
+    probe.level = LEVEL_JOURNAL - 1;
     model.now_ms = probe.time_ms;
     model.dedup_ms = DAY_MS;
     random_state = history;
@@ -781,7 +782,7 @@ static void run_history(void)
         if (probe.level == STORE_LEVEL_MAX && !model.has_chain_level) { /* any write extends the ledger */
             expect(&probe, ":0", "LEDGER.CONSUMER DESTROY b nobody");
             model.has_chain_level = true;
-            model.has_terms = probe.level >= STORE_LEVEL_TERMS;
+            model.has_terms = probe.level >= LEVEL_TERMS;
         }
         for (unsigned rest = draw(1000); rest >= kinds[kind].per_mille; kind++) {
             rest -= kinds[kind].per_mille;

@@ -3,6 +3,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "base/levels.h"
 #include "tests/unit/golden.h"
 #include "tests/unit/migration_probe.h"
 
@@ -174,7 +175,7 @@ static void run_history(const struct history *history, unsigned level)
 {
     uint64_t replies = 0, digests = 0;
     probe_init(&probe);
-    probe.level = STORE_LEVEL_JOURNAL - 1; /* its transfers have records of another kind */
+    probe.level = LEVEL_JOURNAL - 1; /* its transfers have records of another kind */
     random_state = history->steps;
     for (unsigned i = 0; i < history->accounts; i++) {
         say(&probe, "LEDGER.OPEN b a%u UNIT %s %s", i, i % 50 == 7 ? "USD" : "EUR", i % 9 == 1 ? "" : "NOFLOOR");

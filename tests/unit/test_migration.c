@@ -1,4 +1,5 @@
 /* Moves of slots between two stores: one rule in each test. test_migration_model.c has the random ones. */
+#include "base/levels.h"
 #include "store/keyspace/state.h"
 #include "store/keyspace/watch/watch.h"
 #include "store/search.h"
@@ -518,7 +519,7 @@ END_TEST
 START_TEST(a_target_of_a_lower_level_refuses_newer_types)
 {
     say(&source, "bf.insert a capacity %u items 1 2 3 4 5", _i == 0 ? 100 : 1000000);
-    target.level = STORE_LEVEL_DOCUMENTS - 1;
+    target.level = LEVEL_DOCUMENTS - 1;
     moving_begin(&m, SLOT_A);
     const char *reply = "+OK";
     for (unsigned i = 0; i < 10 && reply[0] == '+'; i++) {

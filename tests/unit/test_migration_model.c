@@ -1,6 +1,7 @@
 /* Two shards under random commands of all types, while slots move there and back. Replies and keys must be those of a
  * store without shards. Each shard has a follower, which is now and then rebuilt from a snapshot that was taken while
  * entries were applied, and from those entries. */
+#include "base/levels.h"
 #include "store/keyspace/key.h"
 #include "store/idmp.h"
 #include "tests/unit/migration_probe.h"

@@ -8,12 +8,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/commands/own.h"
 #include "cmd/lockstepd/node/links/known_nodes.h"
 #include "consensus/wal/tail.h"
 #include "net/resp.h"
-#include "store/levels.h"
 #include "store/snapshot.h"
 #include "tests/unit/suite.h"
 

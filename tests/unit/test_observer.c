@@ -1,4 +1,5 @@
 /* Observers hear of every change, on every replica. */
+#include "base/levels.h"
 #include "store_probe.h"
 #include "tests/unit/bytes.h"
 #include "tests/unit/suite.h"

@@ -1,4 +1,5 @@
 /* Keys, fields, holds and refusals that are overdue, behind a backlog of other keys: in reads, writes and trials. */
+#include "base/levels.h"
 #include "store/entry/format.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/watch/watch.h"
@@ -62,7 +63,7 @@ static const struct probe_row rows[] = {
 
 START_TEST(what_is_overdue_is_gone)
 {
-    make_backlog(STORE_LEVEL_OVERDUE);
+    make_backlog(LEVEL_OVERDUE);
     ck_assert_str_eq(probe_script(&probe, rows[_i].script), rows[_i].reply);
 }
 END_TEST
@@ -70,7 +71,7 @@ END_TEST
 START_TEST(reclaiming_does_not_change_a_watched_key)
 {
     const struct iovec dead = {"dead999", 7}, dying = {"dying", 5};
-    make_backlog(STORE_LEVEL_OVERDUE);
+    make_backlog(LEVEL_OVERDUE);
     probe_ask(&probe, "SET dying 1 PX 5");
     const struct store_watch watches[] = {{dead, store_watch_revision(probe.store, dead), 0},
                                           {dying, store_watch_revision(probe.store, dying), 0}};
@@ -88,7 +89,7 @@ END_TEST
 START_TEST(a_script_sees_the_layout_of_a_settled_hash)
 {
     char seen[64];
-    make_backlog(STORE_LEVEL_OVERDUE);
+    make_backlog(LEVEL_OVERDUE);
     ck_assert_int_eq(eval("return redis.call('object', 'revision', 'half')")[0], ':');
     (void)snprintf(seen, sizeof seen, "%s", eval("return redis.call('memory', 'usage', 'half')"));
     reclaim_all();
@@ -193,7 +194,7 @@ START_TEST(the_checksum_is_pinned)
 {
     begin();
     RUN("EVAL", "redis.call('set', 'a', 'x', 'get') redis.call('zadd', 'z', 1.5, 'm') redis.call('zpopmin', 'z')", "0");
-    ck_assert_uint_eq(record_checksum(effects.data + ENTRY_HEADER_BYTES, STORE_LEVEL_CHECKSUMS), 2587852);
+    ck_assert_uint_eq(record_checksum(effects.data + ENTRY_HEADER_BYTES, LEVEL_CHECKSUMS), 2587852);
     end();
 }
 END_TEST

@@ -1,4 +1,5 @@
 /* Entries that are logged in parts. */
+#include "base/levels.h"
 #include "store/parts.h"
 #include "tests/unit/snapshot_probe.h"
 #include "tests/unit/suite.h"
@@ -17,7 +18,7 @@ static void setup(void)
     for (size_t i = 0; i < sizeof value; i++) {
         value[i] = (char)(i % 251);
     }
-    entry_level = STORE_LEVEL_PARTS;
+    entry_level = LEVEL_PARTS;
     struct bytes whole = entry_of(1000, (struct iovec[]){{"SET", 3}, {"a", 1}, {value, sizeof value}}, 3);
     for (unsigned i = 0; i < PARTS; i++) {
         parts[i] = store_part_new((struct iovec){whole.data, whole.len}, i > 0 ? parts[i - 1].end : 0, 5000);

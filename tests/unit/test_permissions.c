@@ -1,4 +1,5 @@
 /* Sessions and the users of the cluster: who is let in, and what happens when users change. */
+#include "base/levels.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "cmd/lockstepd/session/permissions.h"

@@ -1,5 +1,6 @@
 /* Long strings: their digest is a sum over pieces, so a small change costs little, and is always that of the content.
  */
+#include "base/levels.h"
 #include "golden.h"
 #include "snapshot_probe.h"
 #include "store/keyspace/digest/chunks.h"
@@ -96,7 +97,7 @@ START_TEST(strings_of_older_levels_change_when_they_are_written)
                                         "APPEND d x"};
     static const unsigned in_pieces[] = {0, 0, 0, 1, 2, 2, 1, 0, 1};
     struct store *store = probe_store(1);
-    entry_level = STORE_LEVEL_CHUNKS - 1;
+    entry_level = LEVEL_CHUNKS - 1;
     tell(store, "SETRANGE a 20000 x");
     tell(store, "SETRANGE b 20000 x");
     entry_level = STORE_LEVEL_MAX;

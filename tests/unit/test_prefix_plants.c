@@ -1,6 +1,7 @@
 /* Groups that give prefixes to each other while clients read and write, and while whoever gives or opens a prefix may
  * stop at any step. A client sends each command to any group, as if its node knew nothing of prefixes. Whatever a group
  * executes must be as if there was a single group. The same runs must find bugs that are planted (store/plant.h). */
+#include "base/levels.h"
 #include "store/plant.h"
 #include "store/prefixes.h"
 #include "tests/unit/store_probe.h"

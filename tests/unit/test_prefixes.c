@@ -1,4 +1,5 @@
 /* Which group owns a key: how the log changes the table of prefixes, and that a group executes only what is its own. */
+#include "base/levels.h"
 #include "store/conversion.h"
 #include "store/succession.h"
 #include "tests/unit/store_probe.h"

@@ -1,5 +1,6 @@
 /* Prepared batches in the store: locks, outcomes, time, moves, snapshots and recovery. */
 
+#include "base/levels.h"
 #include "store/eviction.h"
 #include "store/prepared.h"
 #include "store/recovery.h"
@@ -384,7 +385,7 @@ START_TEST(the_bytes_of_the_steps_and_of_the_state_are_pinned)
     void *data;
     size_t len;
 
-    entry_level = STORE_LEVEL_PREPARED;
+    entry_level = LEVEL_PREPARED;
     struct bytes effects = effects_of("set a 1");
     store_batch_op_commit(&steps[0], id(3), 6);
     store_batch_op_finish(&steps[1], id(4), id(3));

@@ -1,4 +1,5 @@
 /* JSON documents and Bloom filters in the RDB format. */
+#include "base/levels.h"
 #include "store/arg.h"
 #include "store/rdb.h"
 #include "tests/unit/store_probe.h"
@@ -110,10 +111,10 @@ START_TEST(only_a_whole_dump_is_restored_and_only_at_its_level)
     probe_ask(&from, "DUMP k");
     const size_t whole = from.len - 1 - RDB_FOOTER_BYTES;
     for (size_t len = 1; len <= whole; len++) {
-        to.level = len < whole ? STORE_LEVEL_DOCUMENTS : STORE_LEVEL_DOCUMENTS - 1;
+        to.level = len < whole ? LEVEL_DOCUMENTS : LEVEL_DOCUMENTS - 1;
         ck_assert_str_eq(restore(&to, memcpy(payload, from.text + 1, len), len), BAD_FORMAT);
     }
-    to.level = STORE_LEVEL_DOCUMENTS;
+    to.level = LEVEL_DOCUMENTS;
     ck_assert_str_eq(restore(&to, payload, whole), "+OK");
     assert_same_dump(&to, &from);
     probe_fini(&from);

@@ -3,13 +3,14 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "store/commands/number.h"
 #include "store/commands/real.h"
 #include "store/commands/sorted/geo_earth.h"
 #include "store/value/hll.h"
 #include "tests/unit/suite.h"
 
-#define LEVEL STORE_LEVEL_REALS
+#define LEVEL LEVEL_REALS
 
 static uint64_t state = 1;
 

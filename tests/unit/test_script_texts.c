@@ -1,4 +1,5 @@
 /* The texts of scripts and libraries: what there is, what is kept, and that it survives. */
+#include "base/levels.h"
 #include "store/script/texts.h"
 
 #include "store/snapshot.h"
@@ -83,7 +84,7 @@ static void evaluate(unsigned n)
 START_TEST(a_text_that_is_used_is_kept)
 {
     char script[64];
-    probe.level = _i == 2 ? STORE_LEVEL_SCRIPT_USE - 1 : STORE_LEVEL_SCRIPT_USE;
+    probe.level = _i == 2 ? LEVEL_SCRIPT_USE - 1 : LEVEL_SCRIPT_USE;
     (void)ASK("EVAL", "return 7", "0");
     for (unsigned i = 0; i < SCRIPT_EVALUATED_MAX + 50; i++) {
         (void)snprintf(script, sizeof script, "return 'number %u'", i);

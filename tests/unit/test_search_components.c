@@ -1,6 +1,7 @@
 /* Vectors of 16 and 64 bits. */
 #include <math.h>
 
+#include "base/levels.h"
 #include "store/search/components.h"
 #include "store/search_shared.h"
 #include "tests/unit/store_probe.h"
@@ -72,7 +73,7 @@ START_TEST(the_types_need_their_feature_level)
     struct probe probe;
 
     probe_init(&probe);
-    probe.level = STORE_LEVEL_VECTOR_TYPES - 1;
+    probe.level = LEVEL_VECTOR_TYPES - 1;
     ck_assert_str_eq(probe_script(&probe, CREATE("HASH SCHEMA v", "FLOAT16") "FT._LIST"), "~0");
     ck_assert_str_eq(probe_script(&probe, CREATE("HASH SCHEMA v", "FLOAT32") "FT.ALTER i SCHEMA ADD w VECTOR FLAT 6 "
                                                                              "TYPE FLOAT64 DIM 1 DISTANCE_METRIC L2"),

@@ -1,5 +1,6 @@
 /* One region writes to a key that has expired there, while another has extended it (docs/internals/MERGE.md, section
  * Expiry). */
+#include "base/levels.h"
 #include "tests/unit/sites_fixture.h"
 
 static struct site *const a = &sites.at[0], *const b = &sites.at[1], *const c = &sites.at[2];
@@ -93,7 +94,7 @@ END_TEST
 START_TEST(a_group_at_an_older_level_keeps_nothing)
 {
     begin(1, 2);
-    sites.at[_i].dataset.level = STORE_LEVEL_MERGE;
+    sites.at[_i].dataset.level = LEVEL_MERGE;
     create(CART);
     site_expect(b, ":1", EXTEND);
     pass_ms(7000);

@@ -1,5 +1,5 @@
 /* The rules of merge prefixes (docs/internals/MERGE.md), their refusals, and scripts. */
-#include "store/levels.h"
+#include "base/levels.h"
 #include "tests/unit/sites_fixture.h"
 
 static struct site *const a = &sites.at[0], *const b = &sites.at[1];
@@ -322,7 +322,7 @@ START_TEST(a_sale_takes_idmp_but_no_condition)
 {
     begin(1, 2);
     site_expect(a, ":10", "INCRBY b:k 10");
-    a->dataset.level = STORE_LEVEL_MERGE;
+    a->dataset.level = LEVEL_MERGE;
     site_expect(a, "-" STORE_REGIONAL, "IDMP me 1 DECR b:k");
     a->dataset.level = STORE_LEVEL_MAX;
     for (unsigned i = 0; i < 2; i++) {

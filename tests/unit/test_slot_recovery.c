@@ -1,5 +1,6 @@
 /* Two stores agree on their slots after one of them, or both, began again with a copy. */
 
+#include "base/levels.h"
 #include "store/recovery.h"
 #include "tests/unit/migration_probe.h"
 
@@ -163,7 +164,7 @@ START_TEST(a_round_ends_when_another_one_has_fenced)
     for (unsigned i = 0; i < 2; i++) {
         (void)say(&shards[i], "lockstep.slots fence %d 0", BALLOT + 1);
         expect_reply(conclude(shards, verdict, i), "-TRYAGAIN a later attempt to recover has fenced the shard");
-        shards[i].level = STORE_LEVEL_RECOVERY - 1;
+        shards[i].level = LEVEL_RECOVERY - 1;
         ck_assert_int_eq(say(&shards[i], "lockstep.slots fence %d 0", BALLOT)[0], '-');
         probe_fini(&shards[i]);
     }

@@ -2,6 +2,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "base/levels.h"
 #include "snapshot_probe.h"
 #include "tests/unit/golden.h"
 #include "store/snapshot/format.h"
@@ -174,13 +175,13 @@ static struct store *sample_of_level(unsigned level)
 
 static struct store *sample_with_journal(void)
 {
-    return sample_of_level(STORE_LEVEL_TERMS - 1);
+    return sample_of_level(LEVEL_TERMS - 1);
 }
 
 /* Entries with each kind of terms, the sums of a reversal, and a suspended ledger. */
 static struct store *sample_with_terms(void)
 {
-    struct store *store = sample_of_level(STORE_LEVEL_TERMS);
+    struct store *store = sample_of_level(LEVEL_TERMS);
     tell_at(store, 1700000000000, "LEDGER.TRANSFER books back ann bank 9 REVERSES pay-1");
     tell_at(store, 1700000000000, "LEDGER.CONFIG other KEEP 3600");
     tell_at(store, 1700000000000, "LEDGER.OPEN other bob META a");
@@ -189,13 +190,13 @@ static struct store *sample_with_terms(void)
     return store;
 }
 
-/* The same from before STORE_LEVEL_JOURNAL. */
+/* The same from before LEVEL_JOURNAL. */
 static struct store *sample_with_ledger(void)
 {
-    return sample_of_level(STORE_LEVEL_JOURNAL - 1);
+    return sample_of_level(LEVEL_JOURNAL - 1);
 }
 
-/* Every element and field that STORE_LEVEL_RETENTION has brought. The first seven commands are trimmed. */
+/* Every element and field that LEVEL_RETENTION has brought. The first seven commands are trimmed. */
 static struct store *sample_with_retention(void)
 {
     static const char *const lines[] = {"LEDGER.CONFIG books KEEP 1 DEDUP 600 WIDE NOARCHIVE",
@@ -213,7 +214,7 @@ static struct store *sample_with_retention(void)
                                         "LEDGER.IMPORT other ADD 1 1 type ledger",
                                         "LEDGER.IMPORT other ADD 2 3 type account name a balance 5"};
     struct store *store = probe_store(PROBE_SEED);
-    entry_level = STORE_LEVEL_RETENTION;
+    entry_level = LEVEL_RETENTION;
     for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
         tell_at(store, i < 7 ? 1699999995000 : 1700000000000, lines[i]);
     }
@@ -235,7 +236,7 @@ static struct store *sample_with_chain(void)
         "LEDGER.ACK books archive 1 1699999000000-0 SEAL text",
         "LEDGER.IMPORT other TOKEN 9 BEGIN"};
     struct store *store = probe_store(PROBE_SEED);
-    entry_level = STORE_LEVEL_TERMS - 1;
+    entry_level = LEVEL_TERMS - 1;
     for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
         tell_at(store, i < 5 ? 1699999000000 : 1700000000000, lines[i]);
     }
@@ -243,7 +244,7 @@ static struct store *sample_with_chain(void)
     return store;
 }
 
-/* Two entries are pending, and a second consumer has got nothing. From STORE_LEVEL_STREAMS on there is a producer. */
+/* Two entries are pending, and a second consumer has got nothing. From LEVEL_STREAMS on there is a producer. */
 static struct store *sample_with_groups(void)
 {
     static const char *const lines[] = {"XADD s 1 a 1",
@@ -263,7 +264,7 @@ static struct store *sample_with_groups(void)
 
 static struct store *sample_with_older_groups(void)
 {
-    entry_level = STORE_LEVEL_STREAMS - 1;
+    entry_level = LEVEL_STREAMS - 1;
     struct store *store = sample_with_groups();
     entry_level = STORE_LEVEL_MAX;
     return store;

@@ -1,4 +1,5 @@
 /* Snapshots while writes go on: what they load to is the state at the cut, and the store is as if there were none. */
+#include "base/levels.h"
 #include "snapshot_probe.h"
 #include "tests/unit/suite.h"
 
@@ -392,7 +393,7 @@ START_TEST(random_writes_between_steps_leave_the_cut_as_it_was)
     struct history history;
     history_init(&history, (uint64_t)_i);
     for (unsigned i = 0; i < 4000; i++) {
-        entry_level = i < 3000 ? STORE_LEVEL_CHUNKS - 1 : STORE_LEVEL_MAX; /* an upgrade has ended */
+        entry_level = i < 3000 ? LEVEL_CHUNKS - 1 : STORE_LEVEL_MAX; /* an upgrade has ended */
         write_random(&history);
     }
     size_t sizes = sizeof step_sizes / sizeof step_sizes[0];

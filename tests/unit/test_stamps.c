@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "store/reply_record.h"
 #include "store/snapshot.h"
 #include "store/request_ids.h"
@@ -31,7 +32,7 @@ static struct entry entry_new(uint64_t time_ms, const struct store_request_id *e
     for (unsigned i = 0; i < 3; i++) {
         ck_assert_int_eq(store_batch_add_transaction(&batch, NULL, 0, NULL, 0), STORE_OK);
     }
-    ck_assert_int_eq(store_batch_seal(&batch, time_ms, STORE_LEVEL_REQUEST_IDS, &entry.data, &entry.len), STORE_OK);
+    ck_assert_int_eq(store_batch_seal(&batch, time_ms, LEVEL_REQUEST_IDS, &entry.data, &entry.len), STORE_OK);
     for (unsigned i = 0; i < n; i++) {
         store_request_ids_add(&stamps, &each[i]);
     }

@@ -1,3 +1,4 @@
+#include "base/levels.h"
 #include "store_probe.h"
 #include "tests/unit/bytes.h"
 #include "tests/unit/suite.h"

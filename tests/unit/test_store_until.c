@@ -1,5 +1,6 @@
 /* store_apply_until: an entry applied up to a revision leaves exactly the content that applying it whole passes through
  * at that revision. */
+#include "base/levels.h"
 #include "tests/unit/store_probe.h"
 #include "tests/unit/suite.h"
 

@@ -7,6 +7,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "base/levels.h"
 #include "store/eviction.h"
 #include "tests/unit/admitted.h"
 #include "tests/unit/store_probe.h"

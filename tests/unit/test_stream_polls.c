@@ -1,4 +1,5 @@
 /* A consumer that polls and gets nothing is seen, and the stream keeps its revision. */
+#include "base/levels.h"
 #include "store/commands/streams/consumer.h"
 #include "tests/unit/snapshot_probe.h"
 #include "tests/unit/store_probe.h"
@@ -26,13 +27,13 @@ static void expect_after_poll(unsigned level, const char *poll, const char *cons
 
 START_TEST(a_consumer_that_polls_is_inactive_but_not_idle)
 {
-    expect_after_poll(STORE_LEVEL_POLLS, polls[_i], "*1 %4 $name $alice $pending :1 $idle :0 $inactive :5000");
+    expect_after_poll(LEVEL_POLLS, polls[_i], "*1 %4 $name $alice $pending :1 $idle :0 $inactive :5000");
 }
 END_TEST
 
 START_TEST(below_the_level_a_poll_changes_nothing)
 {
-    expect_after_poll(STORE_LEVEL_POLLS - 1, polls[_i], "*1 %4 $name $alice $pending :1 $idle :5000 $inactive :5000");
+    expect_after_poll(LEVEL_POLLS - 1, polls[_i], "*1 %4 $name $alice $pending :1 $idle :5000 $inactive :5000");
 }
 END_TEST
 

@@ -1,4 +1,5 @@
 /* Tiering in the store (store/tier.h). A tiered store gets the same commands as a plain one, and must reply alike. */
+#include "base/levels.h"
 #include "store/keyspace/state.h"
 #include "tests/unit/migration_probe.h"
 #include "tests/unit/suite.h"
@@ -748,11 +749,11 @@ END_TEST
 
 START_TEST(large_values_count_as_spillable_once_all_nodes_spill_them)
 {
-    tiered.level = plain.level = STORE_LEVEL_WIDE_STUBS - 1;
+    tiered.level = plain.level = LEVEL_WIDE_STUBS - 1;
     fill_large();
     settle();
     ck_assert_uint_eq(store_spillable_memory(tiered.store), 0);
-    tiered.level = plain.level = STORE_LEVEL_WIDE_STUBS;
+    tiered.level = plain.level = LEVEL_WIDE_STUBS;
     BOTH("SET k v");
     ck_assert_uint_ge(store_spillable_memory(tiered.store), 2100000);
 }

@@ -1,4 +1,5 @@
 /* The election timeout of a group, changed on a single replica: what is refused, and that the log says what it is. */
+#include "base/levels.h"
 #include "consensus/members/configuration.h"
 #include "tests/unit/replica_toy.h"
 #include "tests/unit/suite.h"
@@ -115,7 +116,7 @@ START_TEST(an_old_feature_level_refuses_changes)
     close_replica();
     mem_env_free(mem);
     mem = mem_env_new(7);
-    config.feature_level_max = TIMEOUT_FEATURE_LEVEL - 1;
+    config.feature_level_max = LEVEL_TIMEOUT_CHANGES - 1;
     open_replica();
     turns(50);
     expect_refused(1000, "lockstep upgrade");

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/levels.h"
 #include "store/slots.h"
 #include "store/together.h"
 #include "tests/unit/store_probe.h"
@@ -11,9 +12,9 @@ START_TEST(the_list_needs_its_level_and_never_changes)
     struct probe p;
 
     probe_init(&p);
-    p.level = STORE_LEVEL_TOGETHER - 1;
+    p.level = LEVEL_TOGETHER - 1;
     ck_assert_str_eq(probe_ask(&p, "lockstep.slots first a:"), "-" TOGETHER_NEEDS_LEVEL);
-    p.level = STORE_LEVEL_TOGETHER;
+    p.level = LEVEL_TOGETHER;
     ck_assert_str_eq(probe_ask(&p, "lockstep.slots first a:,a"), "-ERR syntax error");
     ck_assert(!store_is_sharded(p.store));
     ck_assert_str_eq(probe_ask(&p, "lockstep.slots first b:,a:"), "+OK");

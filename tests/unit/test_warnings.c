@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/console/health_report.h"
 #include "cmd/lockstepd/console/protection.h"
 #include "tests/unit/golden.h"
@@ -115,7 +116,7 @@ END_TEST
 
 START_TEST(spares_replace_a_dead_node)
 {
-    facts.groups[0].level = REPLACEMENT_FEATURE_LEVEL;
+    facts.groups[0].level = LEVEL_REPLACEMENT;
     strcpy(facts.nodes[2].region, "eu");
     end_node(2, 10);
     facts.spares[facts.n_spares++] = (struct config_member){.region = "us"};

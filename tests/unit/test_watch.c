@@ -3,6 +3,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "base/levels.h"
 #include "snapshot_probe.h"
 #include "store/entry/format.h"
 #include "store/keyspace/watch/removals.h"

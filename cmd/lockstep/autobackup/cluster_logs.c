@@ -1,13 +1,12 @@
 #include "cmd/lockstep/autobackup/cluster_logs.h"
 
+#include "base/levels.h"
 #include "cmd/files/merge_uuid.h"
 #include "cmd/files/shard_uuid.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/view/cluster_status.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
-
-#define DIGESTS_LEVEL 11u /* the highest that release 0.6.0 knows; the cluster need not use it */
 
 static void miss(struct cluster_logs *s, const char *what, const char *why)
 {
@@ -37,7 +36,7 @@ static void add_log(struct cluster_logs *s, const struct cluster_view *view, con
             log.leader = node->member.address;
             log.term = status.term;
             log.n_groups = status.n_groups;
-            log.gives_digests = status.feature_level_max >= DIGESTS_LEVEL;
+            log.gives_digests = status.feature_level_max >= LEVEL_DIGESTS;
             log.history = status.history;
             log.name.history = status.history.id;
             memcpy(log.name.uuid, status.cluster, sizeof log.name.uuid);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/view/leader.h"
 #include "cmd/lockstep/cluster/view/node_name.h"
@@ -86,7 +87,7 @@ bool may_stop_take_permit(const struct cluster_view *view, uint64_t id, unsigned
     if (node == NULL || !node->up) {
         return true;
     }
-    if (node->status.feature_level_max < STOP_FEATURE_LEVEL) {
+    if (node->status.feature_level_max < LEVEL_STOP_PERMITS) {
         fprintf(stderr, "lockstep: note: the version of node %s takes no permit, so stop no other node meanwhile\n",
                 NODE_NAME(id, view->shard));
         return true;

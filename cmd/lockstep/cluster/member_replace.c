@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/jobs/follow.h"
 #include "cmd/lockstep/cluster/view/leader.h"
@@ -78,7 +79,7 @@ static enum follow_state poll_leader(struct replacing *r, struct node_status *st
     if (!leader_find_current(&search, status, &leader, r->why)) {
         return FOLLOW_WAITS;
     }
-    if (status->feature_level_max < REPLACEMENT_FEATURE_LEVEL) {
+    if (status->feature_level_max < LEVEL_REPLACEMENT) {
         return because(r, FOLLOW_FAILED, "the leader runs a version before 0.4.0: use remove, add and promote");
     }
     r->old_id = r->new_id != 0 && last->old_id == r->new_id ? r->new_id : r->old_id;

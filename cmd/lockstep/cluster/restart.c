@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/levels.h"
 #include "cmd/lockstep/cluster/jobs/job_client.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/status/health.h"
@@ -90,7 +91,7 @@ static uint64_t count_free_nodes(const struct job_client *p, const struct cluste
     struct shard_asker asker = {.seeds = p->seeds, .timeout_ms = (uint32_t)p->job.timeout_ms};
     uint64_t n = 0;
 
-    if (health_levels(cluster_status).used < POOL_LEVEL) {
+    if (health_levels(cluster_status).used < LEVEL_POOL) {
         return 0;
     }
     json_t *reply = shard_ask(&asker, (const char *[]){"HOSTS"}, 1);

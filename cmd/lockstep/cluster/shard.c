@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/levels.h"
 #include "cmd/files/shard_text.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/recovery/shard_join.h"
@@ -137,8 +138,7 @@ static bool is_below_level(const struct seeds *seeds)
     char error[CONNECTION_ERROR_MAX];
     unsigned at;
 
-    return node_status_first(seeds, STATUS_TIMEOUT_MS, &status, &at, error) &&
-           status.feature_level < STORE_LEVEL_TOGETHER;
+    return node_status_first(seeds, STATUS_TIMEOUT_MS, &status, &at, error) && status.feature_level < LEVEL_TOGETHER;
 }
 
 /* The second shard fixes the prefixes that stay together. */

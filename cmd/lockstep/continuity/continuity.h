@@ -17,7 +17,7 @@ struct continuity {
     /* Set by the caller; texts are borrowed */
     const char *what;   /* names the stored data in messages, such as "the archive" */
     const char *remedy; /* advice if the group does not continue the data: a sentence without its full stop */
-    uint64_t id;        /* history id of the stored data. 0: it was stored below HISTORY_FEATURE_LEVEL */
+    uint64_t id;        /* history id of the stored data. 0: it was stored below LEVEL_HISTORY */
     struct log_end end; /* only continuity_ask uses this, and only if `id` is 0 */
     bool adopts;        /* the operator has confirmed what `end` can't prove */
     /* Results */

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/levels.h"
 #include "base/text.h"
 #include "cmd/files/restored_dir.h"
 #include "cmd/lockstep/format.h"
@@ -142,7 +143,7 @@ void new_cluster_settings(struct new_cluster *c, const struct dataset *dataset)
 {
     const struct snapshot_meta *meta = &dataset->meta;
     c->settings = (struct configuration_settings){
-        .election_timeout_ms = 300, .heartbeat_ms = 30, .rho_ppm = 10000, .feature_level = CONFIGURATION_FEATURE_LEVEL};
+        .election_timeout_ms = 300, .heartbeat_ms = 30, .rho_ppm = 10000, .feature_level = LEVEL_OLDEST};
     if (meta->configuration_len > 0) {
         (void)configuration_check(meta->configuration, meta->configuration_len, REPLICA_SERVERS_MAX,
                                   REPLICA_ADDRESS_MAX, &c->settings);

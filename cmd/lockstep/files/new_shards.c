@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "base/text.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/files/shard_uuid.h"
@@ -344,7 +345,7 @@ bool new_shards_finish(const struct new_shards *shards, struct new_cluster_group
     } else if (shards->n > 1) { /* the group had no data */
         store_division_own(store, shards->own, shards->n, &shards->together);
     }
-    const unsigned level = shards->together.n > 0 ? STORE_LEVEL_TOGETHER : STORE_LEVEL_SHARDS;
+    const unsigned level = shards->together.n > 0 ? LEVEL_TOGETHER : LEVEL_SHARDS;
     if (shards->n > 1 && group->settings.feature_level < level) {
         group->settings.feature_level = level;
     }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/levels.h"
 #include "base/text.h"
 #include "cmd/files/artifact.h"
 #include "cmd/files/datadir.h"
@@ -415,8 +416,8 @@ static bool write_all(struct work *w)
 
     for (unsigned i = 0; ok && i < w->n; i++) {
         revisions[i] = store_revision(w->groups[i].dataset.store);
-        if (needs_level && w->groups[i].settings.feature_level < SHARD_LEVEL_MERGE) {
-            w->groups[i].settings.feature_level = SHARD_LEVEL_MERGE;
+        if (needs_level && w->groups[i].settings.feature_level < LEVEL_SHARDED_MERGE) {
+            w->groups[i].settings.feature_level = LEVEL_SHARDED_MERGE;
         }
         ok = examine(w, &w->groups[i]) && (!has_shards || new_shards_finish(r->shards, &w->groups[i], i, w->error));
     }

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "store/ledger.h"
 #include "store/ledger_search.h"
-#include "store/levels.h"
 
 struct found_ledger {
     unsigned database;
@@ -86,11 +86,11 @@ bool restore_ledgers_take(struct restore_ledgers *ledgers, struct store *store, 
 {
     struct finding f = {.store = store};
 
-    if (ledgers->suspends && level < STORE_LEVEL_TERMS) {
+    if (ledgers->suspends && level < LEVEL_TERMS) {
         (void)snprintf(error, NEW_CLUSTER_ERROR_MAX,
                        "--suspend-ledgers needs data of feature level %u, and the backup has level %u. Restore without "
                        "it, and keep the ledgers' clients stopped until lockstep ledger replay has finished",
-                       STORE_LEVEL_TERMS, level);
+                       LEVEL_TERMS, level);
         return false;
     }
     const bool ok = find_sorted(&f, store);

@@ -6,8 +6,6 @@
 #include "cmd/lockstepd/calls/table.h"
 #include "store/store.h"
 
-/* The feature level from which on a user may have such rules. Older nodes would lock that user out. */
-#define ACL_LEVEL_DATABASES 11u
 #define ACL_ALL_DATABASES ((UINT32_C(1) << STORE_DATABASES) - 1)
 
 /* The databases of one selector. A zeroed struct means `alldbs`. */

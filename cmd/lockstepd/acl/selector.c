@@ -435,7 +435,7 @@ void acl_selector_write_databases(const struct acl_selector *s, struct resp_buff
     resp_buffer_append(to, rule, strcmp(rule, "resetdbs") != 0 ? strlen(rule) : 0);
 }
 
-/* `alldbs` is left out, so that nodes below ACL_LEVEL_DATABASES can read the text. */
+/* `alldbs` is left out, so that nodes below LEVEL_USER_DATABASES can read the text. */
 void acl_selector_write(const struct acl_selector *s, struct resp_buffer *to, char separator)
 {
     acl_selector_write_keys(s, to, separator);

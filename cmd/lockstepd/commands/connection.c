@@ -1,5 +1,6 @@
 /* Commands about the connection itself. */
 
+#include "base/levels.h"
 #include "cmd/lockstepd/calls/modules.h"
 #include "cmd/lockstepd/commands/users/login.h"
 #include "cmd/lockstepd/errors/errors.h"
@@ -9,7 +10,6 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 #include "cmd/lockstepd/session/users/connection_limits.h"
-#include "store/levels.h"
 
 /* PING and ECHO: the store executes them, without its data and without the log. */
 void run_without_data(struct call *call)
@@ -48,7 +48,7 @@ void run_select(struct call *call)
         call_invalid(call, "ERR value is out of range, value must between %d and %d", INT32_MIN, INT32_MAX);
     } else if (!arg_database(call->argv[1], call->session->owner->config->databases, &database)) {
         call_invalid(call, "ERR DB index is out of range");
-    } else if (database != 0 && !replica_feature_level_may_be(replica, STORE_LEVEL_DATABASES) &&
+    } else if (database != 0 && !replica_feature_level_may_be(replica, LEVEL_DATABASES) &&
                merge_group_own(call->session->owner->node) == NULL) { /* a merge group implies the level */
         call_error(call, ERROR_ONE_DATABASE);
     } else {

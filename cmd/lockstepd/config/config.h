@@ -211,7 +211,6 @@ enum config_read_grants { READ_GRANTS_ALL, READ_GRANTS_LEADER };
 /* With several shards: which requests of a pipeline take effect in order. */
 enum config_pipeline_order { PIPELINE_ORDER_CONNECTION, PIPELINE_ORDER_SLOT, PIPELINE_ORDER_BATCH };
 enum config_shard_balance { SHARD_BALANCE_MANUAL, SHARD_BALANCE_AUTO, SHARD_BALANCE_ELASTIC };
-#define SHARD_BALANCE_ELASTIC_LEVEL 12u /* older nodes can't read that value */
 
 /* Returns the memory limit in force, or 0 if there is none. */
 static inline uint64_t config_maxmemory(const struct config *config)
@@ -305,7 +304,7 @@ static inline bool config_is_settable(const struct config_option *option)
     return config_is_set_per_node(option) || option->change == CONFIG_CLUSTER;
 }
 
-/* True for the options that nodes below STORE_LEVEL_DATABASE_RULES would ignore. */
+/* True for the options that nodes below LEVEL_DATABASE_RULES would ignore. */
 static inline bool config_needs_level_11(const struct config_option *option)
 {
     return option->type == CONFIG_DATABASES || option->type == CONFIG_DATABASE_LIMITS ||

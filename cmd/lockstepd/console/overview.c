@@ -4,6 +4,7 @@
 #include <sys/resource.h>
 #include <time.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/console/health_poll.h"
 #include "cmd/lockstepd/console/protection.h"
 #include "cmd/lockstepd/control/services.h"
@@ -277,7 +278,7 @@ struct health_status overview_health(struct sessions *owner, uint64_t id)
         if ((node->readings[NODE_METRIC_TROUBLES] & TROUBLE_LOADING) != 0) {
             return worst;
         }
-        if (node->readings[NODE_METRIC_LEVEL_MAX] < HEALTH_FEATURE_LEVEL ||
+        if (node->readings[NODE_METRIC_LEVEL_MAX] < LEVEL_HEALTH ||
             node->readings[NODE_METRIC_LEVEL_MAX] == NODE_METRIC_UNKNOWN) {
             return health_by_metrics(owner, node);
         }

@@ -1,5 +1,6 @@
 #include "cmd/lockstepd/console/warnings.h"
 
+#include "base/levels.h"
 #include "cmd/lockstepd/console/finder.h"
 
 /* An election takes less than a second, and clients' commands wait meanwhile. */
@@ -321,7 +322,7 @@ void finder_replace_node(struct finder *f, const struct state_node *node, struct
         step(w,
              "A free node of the pool replaces a member that stays down. If no other host has one, add a host:", NULL,
              "lockstep host add HOST");
-    } else if (f->facts->groups[0].level >= REPLACEMENT_FEATURE_LEVEL) {
+    } else if (f->facts->groups[0].level >= LEVEL_REPLACEMENT) {
         const char *blank = node->region[0] != '\0' ? " " : "";
         char flags[48], lines[48];
         (void)snprintf(flags, sizeof flags, "--spare 'HOST:%u%s%s'", node->port, blank, node->region);

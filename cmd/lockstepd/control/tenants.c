@@ -1,5 +1,6 @@
 #include "cmd/lockstepd/control/tenants.h"
 
+#include "base/levels.h"
 #include "cmd/lockstepd/control/fanout.h"
 #include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
@@ -23,10 +24,10 @@ static bool all_have_level(const struct sessions *sessions)
     bool have = true;
 
     for (unsigned i = 0; i < node_groups(sessions->node); i++) {
-        have = have && replica_feature_level(group_replica(node_group(sessions->node, i))) >= STORE_LEVEL_TENANTS;
+        have = have && replica_feature_level(group_replica(node_group(sessions->node, i))) >= LEVEL_TENANTS;
     }
     for (struct shards *at = sessions->shards; at != NULL; at = shards_next(at)) {
-        have = have && fanout_at_level(at, STORE_LEVEL_TENANTS) == fanout_listed(at);
+        have = have && fanout_at_level(at, LEVEL_TENANTS) == fanout_listed(at);
     }
     return have;
 }

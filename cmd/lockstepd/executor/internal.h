@@ -17,6 +17,7 @@
 
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/executor/admission/eviction.h"
 #include "cmd/lockstepd/executor/executor.h"
@@ -49,7 +50,6 @@
 #include "cmd/lockstepd/util/block_pool.h"
 #include "cmd/lockstepd/util/work_limits.h"
 #include "consensus/env.h"
-#include "store/levels.h"
 
 #define EXEC_SMALL_RECORD_BYTES 188u /* records up to this size come from executor.small_records */
 
@@ -189,7 +189,7 @@ static inline bool writes_are_full(const struct executor *ex)
 /* True if the feature level allows writes to be numbered in a node session (remote/recovery.h). */
 static inline bool recovery_is_on(const struct executor *ex)
 {
-    return replica_feature_level(ex->replica) >= STORE_LEVEL_REQUEST_IDS;
+    return replica_feature_level(ex->replica) >= LEVEL_REQUEST_IDS;
 }
 
 static inline uint64_t exec_now_us(const struct executor *ex)

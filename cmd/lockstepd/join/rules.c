@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/levels.h"
 
 /* Hosts of the same size may differ by 1/MEMORY_TOLERANCE of their memory. */
 #define MEMORY_TOLERANCE 64u
@@ -28,7 +29,7 @@ static bool admit_unknown(const struct join_requirements *t, const struct applic
         return a->kind != APPLICANT_SPARE ||
                REFUSE(why, "it does not answer at its peer port: check bind, spare and the firewall");
     }
-    return (t->feature_level <= PROFILE_LEVEL_WITHOUT && (is_named || is_open)) ||
+    return (t->feature_level <= LEVEL_WITHOUT_PROFILE && (is_named || is_open)) ||
            REFUSE(why, "it runs a version before 0.5.0: upgrade it");
 }
 

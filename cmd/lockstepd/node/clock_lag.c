@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/levels.h"
 #include "store/arg.h"
 #include "store/ledger_chain.h"
 #include "store/overdue.h"
@@ -20,7 +21,7 @@ void clock_lag_tick(struct group *group)
     char value[24];
 
     if (!store_may_have_ledgers(group_store(group)) || !replica_is_leader(replica) || !group_is_current(group) ||
-        replica_feature_level(replica) < STORE_LEVEL_CHAIN) {
+        replica_feature_level(replica) < LEVEL_CHAIN) {
         return;
     }
     const uint64_t wall_ms = env->ops->wall_ms(env), time_ms = replica_cluster_time(replica);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/files/shard_uuid.h"
 #include "store/arg.h"
 #include "store/command.h"
@@ -106,10 +107,10 @@ static bool is_dormant(const struct cluster_options *o, struct group *group, con
     const bool is_for_shards = option->type == CONFIG_ORDER || strncmp(option->name, "shard-", strlen("shard-")) == 0;
 
     if (config_needs_level_11(option)) {
-        return replica_feature_level_newest(group_replica(group)) < STORE_LEVEL_DATABASE_RULES;
+        return replica_feature_level_newest(group_replica(group)) < LEVEL_DATABASE_RULES;
     }
     if (option->type == CONFIG_BALANCE && o->config->shard_balance == SHARD_BALANCE_ELASTIC) {
-        return replica_feature_level_newest(group_replica(group)) < SHARD_BALANCE_ELASTIC_LEVEL;
+        return replica_feature_level_newest(group_replica(group)) < LEVEL_ELASTIC;
     }
     return !config_is_given(o->config, option) &&
            (is_for_shards ? !store_setting_find(group_store(group), "shard-0", &(struct store_setting){0})
@@ -122,7 +123,7 @@ const char *cluster_options_dormant(const struct config *config, struct group *g
     const struct config_option *option;
     unsigned i = 0;
 
-    if (replica_feature_level_newest(group_replica(group)) >= STORE_LEVEL_DATABASE_RULES || !group_is_current(group)) {
+    if (replica_feature_level_newest(group_replica(group)) >= LEVEL_DATABASE_RULES || !group_is_current(group)) {
         return NULL;
     }
     while ((option = next_option(&i)) != NULL) {

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/levels.h"
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/control/balancer/balancer.h"
 #include "cmd/lockstepd/control/services.h"
@@ -122,7 +123,7 @@ size_t pool_query(struct pool *pool, const void *frame, size_t len, const struct
     }
     order = (struct pool_order){.magic = POOL_ORDER_MAGIC, .process = notice.process, .kind = POOL_REFER};
     pool_list_first_shard(node, order.members);
-    if (replica_feature_level(group_replica(node_first_group(node))) < POOL_LEVEL && spare_has_data(node)) {
+    if (replica_feature_level(group_replica(node_first_group(node))) < LEVEL_POOL && spare_has_data(node)) {
         (void)snprintf(order.text, sizeof order.text, "the pool needs feature level 12: run `lockstep upgrade`");
     }
     const struct roster_node *waiting;
@@ -347,7 +348,7 @@ void pool_serve(struct pool *pool, const struct iovec *argv, unsigned argc, stru
     pool->asked_ms = now_ms(pool);
     if (i == ACTIONS || argc < actions[i].argc_min || argc > actions[i].argc_max) {
         refuse(reply, "ERR LOCKSTEP SHARD HOSTS | DRAIN host [CANCEL] | TAKE name [prefixes]");
-    } else if (replica_feature_level(group_replica(pool->sessions->first_group)) < POOL_LEVEL) {
+    } else if (replica_feature_level(group_replica(pool->sessions->first_group)) < LEVEL_POOL) {
         refuse(reply, "ERR hosts and their pool need feature level 12: run `lockstep upgrade`");
     } else if (!has_poll(pool)) {
         refuse(reply, ERROR_CHANGE_LATER, "the shards are being asked for their members");
@@ -443,7 +444,7 @@ static bool follow_leadership(struct pool *pool)
     struct group *first = pool->sessions->first_group;
     const struct shards *shards = pool->sessions->shards;
     const bool leads = replica_is_leader(group_replica(first)) && group_is_current(first) &&
-                       replica_feature_level(group_replica(first)) >= POOL_LEVEL && !shards_is_further(shards) &&
+                       replica_feature_level(group_replica(first)) >= LEVEL_POOL && !shards_is_further(shards) &&
                        !shards_is_outside(shards);
     const uint64_t term = leads ? group_term(first) : 0;
 

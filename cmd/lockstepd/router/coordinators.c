@@ -1,12 +1,12 @@
 /* Chooses the shard that coordinates a request (docs/internals/TRANSACTIONS.md). Every choice is correct, so these
  * rules only avoid conflicts and guesses. */
+#include "base/levels.h"
 #include "cmd/lockstepd/router/internal.h"
 
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/util/work_limits.h"
 #include "consensus/plant.h"
 #include "store/idmp.h"
-#include "store/levels.h"
 #include "store/transcript.h"
 
 #define RECENT_CREDIT 4u
@@ -108,7 +108,7 @@ void coordinators_note(struct routed *r, const struct store_request *in)
 
 static bool has_one_shots(const struct shard *shard)
 {
-    return shard != NULL && shard->level >= STORE_LEVEL_ONE_SHOT && !PLANT(PLANT_FIRST_COORDINATES);
+    return shard != NULL && shard->level >= LEVEL_ONE_SHOT && !PLANT(PLANT_FIRST_COORDINATES);
 }
 
 /* Returns ROUTER_SEVERAL_SHARDS if the request is for an interactive batch. */

@@ -8,6 +8,7 @@
  *
  * Merge groups are added together. All are recorded and begun before any node follows one, so a node restarts at most
  * twice. */
+#include "base/levels.h"
 #include "cmd/files/shard_uuid.h"
 #include "cmd/topology/planners/restart.h"
 #include "consensus/members/region.h"
@@ -192,7 +193,7 @@ enum plan_result addition_check(struct plan *p)
     if (p->view->leader == NULL) {
         return p->regions.n > 0 ? DONE : WAITS;
     }
-    if (p->view->shard[0] != '\0' && p->view->leader->status.feature_level < SHARD_LEVEL_NEW_GROUPS) {
+    if (p->view->shard[0] != '\0' && p->view->leader->status.feature_level < LEVEL_SHARDED_GROUPS) {
         return plan_refuse(p, "shard %s: new groups need feature level 9: upgrade all nodes, then run lockstep upgrade",
                            p->view->shard);
     }

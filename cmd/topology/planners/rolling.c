@@ -10,6 +10,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "cmd/topology/planners/restart.h"
 #include "cmd/topology/quorum.h"
 
@@ -49,7 +50,7 @@ bool rolling_should_sweep(const struct cluster_view *const *views, unsigned n)
     for (unsigned shard = 0; shard < n; shard++) {
         const struct cluster_view *view = views[shard];
         size_t id_bytes_max = 0;
-        if (view->leader == NULL || view->leader->status.feature_level < JOB_LEVEL_HOSTS) {
+        if (view->leader == NULL || view->leader->status.feature_level < LEVEL_HOST_JOBS) {
             return false;
         }
         for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {
@@ -150,7 +151,7 @@ enum plan_result rolling_check(struct plan *p)
         if (is_left_out(&p->job, p->view, id)) {
             continue;
         }
-        if (node->status.feature_level_max < JOB_LEVEL_RESTART) {
+        if (node->status.feature_level_max < LEVEL_RESTART_JOBS) {
             return plan_refuse(p,
                                "node %s runs a version before 0.6.0, which can't start another program. This time, "
                                "restart the nodes by hand, one after the other: wait until `lockstep status --may-stop "
@@ -199,7 +200,7 @@ static bool claim_all(struct plan *p, const struct cluster_node *next)
 
     for (const struct cluster_node *node = p->view->nodes; has_all && node < p->view->nodes + p->view->n; node++) {
         has_all = node == next || is_left_out(&p->job, p->view, node->member.id) ||
-                  node->status.feature_level_max < JOB_LEVEL_RESTART || claim(p, node);
+                  node->status.feature_level_max < LEVEL_RESTART_JOBS || claim(p, node);
     }
     return has_all;
 }

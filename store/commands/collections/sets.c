@@ -1,4 +1,5 @@
 /* Sets: everything but what combines several of them (set_algebra.c). */
+#include "base/levels.h"
 #include "store/value/set.h"
 
 #include "store/commands/collections/collection.h"
@@ -194,7 +195,7 @@ static uint64_t pop_random(const struct store_call *call)
     const uint64_t sum = key != NULL && key_type(key) == KEYSPACE_SET ? value_sum(key) : 0;
     const uint64_t cursor = STORE_PLANT(STORE_PLANT_PICK_BY_ADDRESS) ? (uintptr_t)key : 0;
     uint64_t name = 0;
-    if (call->level >= STORE_LEVEL_PICKS) {
+    if (call->level >= LEVEL_PICKS) {
         name = set_mark(call->argv[1]) * (2 * (uint64_t)keyspace_selected(call->store) + 1);
     }
     return store_time_ms(call->store) * UINT64_C(0x9e3779b97f4a7c15) ^ sum ^ name ^ cursor;

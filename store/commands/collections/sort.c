@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "base/number.h"
 #include "store/commands/collections/collection.h"
 #include "store/commands/collections/sort_options.h"
@@ -303,7 +304,7 @@ static void load_gets(struct sort *sort)
 /* Limits the bytes that the GET patterns copy from elements into key names. False: the error has been replied. */
 static bool names_ok(const struct sort *sort)
 {
-    const bool wraps = sort->call->level < STORE_LEVEL_BOUNDS; /* old log entries keep the old overflow */
+    const bool wraps = sort->call->level < LEVEL_BOUNDS; /* old log entries keep the old overflow */
     uint64_t bytes = 0;
     for (uint64_t i = sort->from; i < sort->to && sort->options.gets > 0 && bytes <= NAME_BYTES_MAX; i++) {
         const uint64_t more = (uint64_t)sort->items[i].element_len * sort->options.gets;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "store/entry/allocate.h"
 #include "store/keyspace/keyspace.h"
 #include "store/keyspace/state.h"
@@ -15,12 +16,6 @@ bool sort_pattern_names_keys(struct iovec pattern)
 {
     return pattern.iov_len > 0 && memchr(pattern.iov_base, '*', pattern.iov_len) != NULL;
 }
-
-/* IDMP stores errors, so their texts depend on the feature level. */
-#define LEVEL_REMEDY 9u
-
-/* From this feature level on, a Raft group accepts patterns that refer only to its own keys. */
-#define LEVEL_LOCAL_PATTERNS 9u
 
 static bool has_hash_tag(struct iovec name)
 {
@@ -54,7 +49,7 @@ static bool pattern_ok(struct store_call *call, const char *option, struct iovec
 {
     if (!keyspace_is_whole(call->store) && !stays_local(call, pattern)) {
         reply_error(call, "ERR %s option of SORT denied in cluster mode%s", option,
-                    call->level >= LEVEL_REMEDY ? ": read the pattern's keys with GET or HGET" : "");
+                    call->level >= LEVEL_SORT_REMEDY ? ": read the pattern's keys with GET or HGET" : "");
         return false;
     }
     if (pattern.iov_len > SORT_PATTERN_BYTES_MAX) {

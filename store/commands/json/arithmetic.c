@@ -1,5 +1,6 @@
 #include "store/commands/json/arithmetic.h"
 
+#include "base/levels.h"
 #include "store/commands/real.h"
 
 static bool power_overflows(int64_t base, int64_t exponent, int64_t *result)
@@ -16,7 +17,7 @@ static bool power_overflows(int64_t base, int64_t exponent, int64_t *result)
 /* Multiplies positive factors. Saturates beyond the range of doubles, and well within that of real.h. */
 static long double times(long double a, long double b)
 {
-    const long double product = real_multiply(STORE_LEVEL_REALS, a, b);
+    const long double product = real_multiply(LEVEL_REALS, a, b);
     return product > 0x1p2000L ? 0x1p2000L : product < 0x1p-2000L ? 0x1p-2000L : product;
 }
 
@@ -38,11 +39,11 @@ static double real_power(double base, double exponent)
         square = times(square, square);
     }
     for (unsigned i = 0; fraction > 0 && i < 80; i++) {
-        root = real_root(STORE_LEVEL_REALS, root);
+        root = real_root(LEVEL_REALS, root);
         fraction = modf(2 * fraction, &whole);
         result = whole == 1 ? times(result, root) : result;
     }
-    result = exponent < 0 ? real_divide(STORE_LEVEL_REALS, 1, result) : result;
+    result = exponent < 0 ? real_divide(LEVEL_REALS, 1, result) : result;
     return (double)(is_negative ? -result : result);
 }
 

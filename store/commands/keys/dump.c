@@ -1,4 +1,5 @@
 /* DUMP and RESTORE: a value as bytes that redis-server reads and writes, too. */
+#include "base/levels.h"
 #include "store/commands/call.h"
 #include "store/commands/keys/expiry.h"
 #include "store/keyspace/state.h"
@@ -178,7 +179,7 @@ void cmd_restore(struct store_call *call)
 {
     struct restore restore = {.call = call,
                               .reader = {.elements_max = ELEMENTS_FREE + call->argv[3].iov_len / 2,
-                                         .counts_shared_names = call->level < STORE_LEVEL_BOUNDS,
+                                         .counts_shared_names = call->level < LEVEL_BOUNDS,
                                          .worked = worked,
                                          .admits = admits,
                                          .ctx = call->store}};

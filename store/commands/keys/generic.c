@@ -1,4 +1,5 @@
 /* Commands on keys of any type: existence, names, and the whole dataset. */
+#include "base/levels.h"
 #include "store/commands/call.h"
 #include "store/database_rules.h"
 #include "store/keyspace/keyspace.h"
@@ -93,7 +94,7 @@ void cmd_evict(struct store_call *call)
 /* False: there is no such database, which has been replied. */
 static bool read_database(struct store_call *call, struct iovec arg, unsigned *database)
 {
-    const unsigned databases = call->level >= STORE_LEVEL_DATABASES ? keyspace_databases(call->store) : 1;
+    const unsigned databases = call->level >= LEVEL_DATABASES ? keyspace_databases(call->store) : 1;
     int64_t index = 0;
     if (!arg_integer(arg, &index)) {
         reply_not_integer(call);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "store/commands/number.h"
 #include "store/glob.h"
 #include "store/keyspace/keyspace.h"
@@ -190,7 +191,7 @@ bool scan_options_parse(struct store_call *call, unsigned from, enum scan_subjec
     *filter = (struct scan_filter){.all = true, .names_only = subject == SCAN_LEDGER};
     for (unsigned i = from; i < call->argc; i++) {
         const bool no_values = arg_is(call->argv[i], "NOVALUES");
-        if (call->level >= STORE_LEVEL_OPTIONS && (no_values || arg_is(call->argv[i], "NOSCORES"))) {
+        if (call->level >= LEVEL_OPTIONS && (no_values || arg_is(call->argv[i], "NOSCORES"))) {
             if (subject != (no_values ? SCAN_HASH : SCAN_ZSET)) {
                 reply_error(call, "ERR %s option can only be used in %s", no_values ? "NOVALUES" : "NOSCORES",
                             no_values ? "HSCAN" : "ZSCAN");

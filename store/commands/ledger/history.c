@@ -1,6 +1,7 @@
 /* LEDGER.HISTORY, LEDGER.STATEMENT and LEDGER.BALANCEAT: the past of accounts. */
 #include <inttypes.h>
 
+#include "base/levels.h"
 #include "store/commands/ledger/entry_reply.h"
 
 /* The average work of ledger_walk_begin. */
@@ -48,7 +49,7 @@ static bool parse_history(struct store_call *call, struct history_options *histo
     return true;
 }
 
-/* Below STORE_LEVEL_RETENTION, the search for BEFORE gave up after this many entries of the account and as many of the
+/* Below LEVEL_RETENTION, the search for BEFORE gave up after this many entries of the account and as many of the
  * journal. IDMP stores the reply, so replicas of all versions must agree on it. */
 #define OLD_STEPS_MAX 10000u
 
@@ -87,7 +88,7 @@ void cmd_ledger_history(struct store_call *call)
         return;
     }
     ledger_walk_begin(&walk, &ledger, &account, newest);
-    if (call->level < STORE_LEVEL_RETENTION && old_search_fails(&ledger, &account, &walk, history.before)) {
+    if (call->level < LEVEL_RETENTION && old_search_fails(&ledger, &account, &walk, history.before)) {
         reply_error(call,
                     "ERR no entry of this account is near that id: give BEFORE the id of an entry of the account");
         return;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "store/arg.h"
 #include "store/commands/ledger/send.h"
 #include "store/commands/ledger/transfers.h"

@@ -1,6 +1,7 @@
 /* LEDGER.IMPORT: builds a ledger in batches. Until it is committed, it is protected and unusable. */
 #include <inttypes.h>
 
+#include "base/levels.h"
 #include "store/commands/ledger/import_record.h"
 #include "store/commands/ledger/text.h"
 
@@ -41,8 +42,7 @@ static void begin(struct import_call *step)
 {
     struct store_call *call = step->call;
     if (step->ledger.value.count == 0) {
-        step->head.flags =
-            LEDGER_CONFIGURED | LEDGER_IMPORTING | (call->level >= STORE_LEVEL_CHAIN ? LEDGER_EXTENDED : 0u);
+        step->head.flags = LEDGER_CONFIGURED | LEDGER_IMPORTING | (call->level >= LEVEL_CHAIN ? LEDGER_EXTENDED : 0u);
         step->head.token = step->token;
         ledger_head_write(&step->ledger, &step->head);
         succeed(step);
@@ -61,7 +61,7 @@ static void add_records(struct import_call *step)
     char text[IMPORT_ERROR_BYTES];
     struct ledger_import import;
     import_begin(&import, &step->ledger);
-    import.has_terms = call->level >= STORE_LEVEL_TERMS;
+    import.has_terms = call->level >= LEVEL_TERMS;
     for (unsigned at = step->at + 2, number = 1; at < call->argc; number++) {
         const char *error = "it must begin with the number of its fields, at most 64, which follow with their values";
         int64_t n = 0;
@@ -133,7 +133,7 @@ void cmd_ledger_import(struct store_call *call)
     enum { BEGIN, ADD, COMMIT, ABORT, STEPS };
     static const char *const words[STEPS] = {"BEGIN", "ADD", "COMMIT", "ABORT"};
     static void (*const steps[STEPS])(struct import_call * step) = {begin, add, commit, cancel};
-    const bool has_token = call->level >= STORE_LEVEL_CHAIN && call->argc > 4 && arg_is(call->argv[2], "TOKEN");
+    const bool has_token = call->level >= LEVEL_CHAIN && call->argc > 4 && arg_is(call->argv[2], "TOKEN");
     struct import_call step = {.call = call, .at = has_token ? 4 : 2};
     const unsigned which = ledger_keyword_find(call->argv[step.at], words, STEPS);
     const struct key *key = keyspace_find(call->store, call->argv[1]);

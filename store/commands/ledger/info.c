@@ -1,4 +1,5 @@
 /* The settings and statistics of a ledger: LEDGER.INFO for clients, and store/ledger.h for the node. */
+#include "base/levels.h"
 #include "store/commands/ledger/text.h"
 #include "store/ledger.h"
 #include "store/value/ledger/ledger_chain.h"
@@ -20,14 +21,14 @@ static void reply_consumers(struct store_call *call, const struct value *ledger,
     reply_array(call, ledger_count(ledger, ELEMENT_CONSUMER));
     for (bool more = ledger_first(ledger, ELEMENT_CONSUMER, &cursor); more; more = ledger_next(&cursor)) {
         (void)consumer_parse(cursor.element, &consumer);
-        reply_map(call, call->level >= STORE_LEVEL_CHAIN ? 6 : 5);
+        reply_map(call, call->level >= LEVEL_CHAIN ? 6 : 5);
         reply_text(call, "name");
         reply_bulk(call, consumer.name);
         ledger_reply_integer_field(call, "n", consumer.n);
         ledger_reply_id_field(call, "entry", consumer.entry);
         ledger_reply_integer_field(call, "lag", head->journal.added - consumer.n);
         ledger_reply_id_field(call, "oldest", id_after(ledger, head, consumer.n));
-        if (call->level >= STORE_LEVEL_CHAIN && ledger_reply_field(call, "seal", consumer.seal.iov_len > 0)) {
+        if (call->level >= LEVEL_CHAIN && ledger_reply_field(call, "seal", consumer.seal.iov_len > 0)) {
             reply_bulk(call, consumer.seal);
         }
     }
@@ -50,7 +51,7 @@ static void reply_chain(struct store_call *call, const struct value *ledger, str
 
 static bool parse_at(struct store_call *call, uint64_t *n)
 {
-    if (call->argc != 4 || call->level < STORE_LEVEL_CHAIN || !arg_is(call->argv[2], "AT")) {
+    if (call->argc != 4 || call->level < LEVEL_CHAIN || !arg_is(call->argv[2], "AT")) {
         reply_error(call, "ERR wrong number of arguments for 'ledger.info' command");
         return false;
     }
@@ -67,7 +68,7 @@ void cmd_ledger_info(struct store_call *call)
     }
     const uint64_t entries = stream_length(&ledger);
     ledger_head_read(&ledger, &head);
-    reply_map(call, 15 + (call->level >= STORE_LEVEL_CHAIN ? CHAIN_FIELDS : 0) + (call->level >= STORE_LEVEL_TERMS));
+    reply_map(call, 15 + (call->level >= LEVEL_CHAIN ? CHAIN_FIELDS : 0) + (call->level >= LEVEL_TERMS));
     if (ledger_reply_field(call, "keep", (head.flags & LEDGER_KEEPS) != 0)) {
         reply_integer(call, (int64_t)head.keep_s);
     }
@@ -86,10 +87,10 @@ void cmd_ledger_info(struct store_call *call)
     ledger_reply_integer_field(call, "bytes", value_bytes(&ledger));
     reply_text(call, "consumers");
     reply_consumers(call, &ledger, &head);
-    if (call->level >= STORE_LEVEL_CHAIN) {
+    if (call->level >= LEVEL_CHAIN) {
         reply_chain(call, &ledger, &head, call->argc > 2 ? n : head.journal.added);
     }
-    if (call->level >= STORE_LEVEL_TERMS) {
+    if (call->level >= LEVEL_TERMS) {
         ledger_reply_integer_field(call, "suspended", (head.flags & LEDGER_SUSPENDED) != 0);
     }
 }

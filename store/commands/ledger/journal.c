@@ -1,5 +1,6 @@
 #include "store/commands/ledger/journal.h"
 
+#include "base/levels.h"
 #include "store/commands/ledger/entry_reply.h"
 
 bool journal_read(struct store_call *call, struct iovec name, struct value *journal)
@@ -21,8 +22,7 @@ unsigned journal_extra_of(struct store_call *call, unsigned at)
     const unsigned extra = arg_is(call->argv[at], "WITHTERMS")   ? JOURNAL_TERMS
                            : arg_is(call->argv[at], "WITHUNITS") ? JOURNAL_UNITS
                                                                  : 0;
-    const struct key *key =
-        extra != 0 && call->level >= STORE_LEVEL_TERMS ? keyspace_find(call->store, call->argv[1]) : NULL;
+    const struct key *key = extra != 0 && call->level >= LEVEL_TERMS ? keyspace_find(call->store, call->argv[1]) : NULL;
     return key != NULL && key_type(key) == KEYSPACE_LEDGER ? extra : 0;
 }
 

@@ -1,4 +1,5 @@
 /* LEDGER.GET, LEDGER.HOLDS and LEDGER.INCOMING: what a ledger remembers of transfers. */
+#include "base/levels.h"
 #include "store/commands/ledger/transfers.h"
 #include "store/value/ledger/ledger_order.h"
 #include "store/value/ledger/ledger_reversal.h"
@@ -80,7 +81,7 @@ void cmd_ledger_get(struct store_call *call)
         .outcome = ledger_id_find(&ledger, ledger_flags_at(&ledger, call->level), call->argv[2], &id, &record)};
     if (found.outcome == LEDGER_DONE) {
         reply_record(call, &ledger, &record);
-    } else if (found.outcome == LEDGER_ID_EXPIRED && call->level >= STORE_LEVEL_CHAIN) {
+    } else if (found.outcome == LEDGER_ID_EXPIRED && call->level >= LEVEL_CHAIN) {
         ledger_reply_result(call, NULL, &found, LEDGER_PLAIN);
     } else {
         reply_null(call);

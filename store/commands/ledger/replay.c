@@ -1,7 +1,7 @@
 /* LEDGER.REPLAY ms n previous-id change key ...: makes a change again that a restore has lost. */
+#include "base/levels.h"
 #include "store/commands/growth.h"
 #include "store/commands/ledger/changes.h"
-#include "store/levels.h"
 #include "store/value/ledger/ledger_rewind.h"
 
 /* The number of arguments before the replayed command. */
@@ -28,7 +28,7 @@ static const struct change *change_of(const struct store_call *call)
 {
     for (const struct change *c = changes; c < changes + sizeof changes / sizeof changes[0]; c++) {
         if (arg_is(call->argv[0], c->name) && call->argc >= c->argc_min && call->argc <= c->argc_max) {
-            return c->run != dry_run || call->level >= STORE_LEVEL_REPLAY ? c : NULL;
+            return c->run != dry_run || call->level >= LEVEL_REPLAY ? c : NULL;
         }
     }
     return NULL;
@@ -51,7 +51,7 @@ static bool seek(struct store_call *call, struct value_change *ledger, uint64_t 
         reply_null(call);
         return false;
     }
-    if (!follows || !ledger_rewind(ledger, n - 1, call->level >= STORE_LEVEL_TERMS)) {
+    if (!follows || !ledger_rewind(ledger, n - 1, call->level >= LEVEL_TERMS)) {
         reply_error(call, "NOENTRY the journal does not end with the previous entry");
         return false;
     }
@@ -79,7 +79,7 @@ void cmd_ledger_replay(struct store_call *call)
                ledger_open_change(call, inner.argv[1], &ledger) && ledger_exists(call, &ledger.value) &&
                (n == 0 || seek(call, &ledger, n, previous, replay.ms))) {
         replay.is_exact = n > 0;
-        replay.follows_id = n == 0 && call->level >= STORE_LEVEL_REPLAY;
+        replay.follows_id = n == 0 && call->level >= LEVEL_REPLAY;
         change->run(&inner, &replay);
         call->has_failed = inner.has_failed;
     }

@@ -1,4 +1,5 @@
 /* LEDGER.CONFIG, LEDGER.CONSUMER, LEDGER.ACK and LEDGER.DROP: how long a ledger keeps what. */
+#include "base/levels.h"
 #include "store/commands/ledger/text.h"
 #include "store/value/ledger/ledger_chain.h"
 #include "store/value/ledger/ledger_consumer.h"
@@ -26,7 +27,7 @@ static bool parse_config(struct store_call *call, struct ledger_head *head, bool
             head->flags |= LEDGER_NO_ARCHIVE;
         } else if (arg_is(call->argv[i], "ARCHIVE")) {
             head->flags &= ~(unsigned)LEDGER_NO_ARCHIVE;
-        } else if (call->level >= STORE_LEVEL_TERMS &&
+        } else if (call->level >= LEVEL_TERMS &&
                    (arg_is(call->argv[i], "SUSPEND") || arg_is(call->argv[i], "RESUME"))) {
             *resumes = arg_is(call->argv[i], "RESUME");
             head->flags = *resumes ? head->flags & ~(unsigned)LEDGER_SUSPENDED : head->flags | LEDGER_SUSPENDED;
@@ -48,7 +49,7 @@ void cmd_ledger_config(struct store_call *call)
     }
     ledger_head_read(&ledger.value, &head);
     if (parse_config(call, &head, &resumes)) {
-        head.flags |= call->level >= STORE_LEVEL_CHAIN ? LEDGER_EXTENDED : 0u;
+        head.flags |= call->level >= LEVEL_CHAIN ? LEDGER_EXTENDED : 0u;
         ledger_configure(&ledger, &head);
         if (resumes) {
             ledger_restore_deadlines(&ledger);
@@ -151,7 +152,7 @@ void cmd_ledger_ack(struct store_call *call)
     struct acknowledgement ack;
     struct ledger_consumer old, *new = &ack.position;
     struct value_change ledger;
-    if (call->argc > 5 && call->level < STORE_LEVEL_CHAIN) {
+    if (call->argc > 5 && call->level < LEVEL_CHAIN) {
         reply_error(call, "ERR wrong number of arguments for 'ledger.ack' command");
         return;
     }

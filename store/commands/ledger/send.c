@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <xxhash.h>
 
+#include "base/levels.h"
 #include "store/commands/growth.h"
 #include "store/commands/ledger/transfers.h"
 #include "store/keyspace/state.h"
@@ -239,7 +240,7 @@ static bool open_half(struct store_call *call)
 {
     struct value_change ledger;
     const bool is_open = ledger_open_change(call, call->argv[1], &ledger);
-    if (is_open && call->level >= STORE_LEVEL_TERMS) {
+    if (is_open && call->level >= LEVEL_TERMS) {
         ledger_release_overdue(call, &ledger);
     }
     return is_open;

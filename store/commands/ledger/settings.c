@@ -1,4 +1,5 @@
 /* LEDGER.OPEN, LEDGER.STATE and LEDGER.LIMIT: the settings of accounts. */
+#include "base/levels.h"
 #include "store/commands/ledger/changes.h"
 #include "store/value/ledger/ledger_limit.h"
 
@@ -62,8 +63,7 @@ static bool parse_opening(struct store_call *call, struct opening *opening)
     for (unsigned i = 3; i < call->argc; i++) {
         if (ledger_option_is(call, i, "UNIT") && opening->unit == NULL) {
             opening->unit = &call->argv[++i];
-        } else if (ledger_option_is(call, i, "META") && opening->metadata == NULL &&
-                   call->level >= STORE_LEVEL_RETENTION) {
+        } else if (ledger_option_is(call, i, "META") && opening->metadata == NULL && call->level >= LEVEL_RETENTION) {
             opening->metadata = &call->argv[++i];
         } else if (ledger_option_is(call, i, "FLOOR") && !opening->has_floor) {
             opening->has_floor = true;
@@ -125,7 +125,7 @@ static void journal_opening(struct value_change *ledger, const struct ledger_acc
 static struct iovec new_metadata(const struct store_call *call, const struct value *ledger,
                                  const struct opening *opening)
 {
-    if (call->level < STORE_LEVEL_TERMS || opening->metadata == NULL ||
+    if (call->level < LEVEL_TERMS || opening->metadata == NULL ||
         arg_equal(*opening->metadata, ledger->count > 0 ? ledger_metadata_read(ledger, call->argv[2]) : arg_of(""))) {
         return (struct iovec){0};
     }
@@ -155,7 +155,7 @@ void ledger_run_open(struct store_call *call, const struct ledger_replay *replay
                                           .kind = exists ? LEDGER_FLOOR_SET : LEDGER_OPENED,
                                           .metadata = new_metadata(call, &ledger.value, &opening)};
     /* An archive without terms does not show that an entry was made for metadata. */
-    const bool is_known_entry = replay != NULL && replay->is_exact && call->level >= STORE_LEVEL_TERMS;
+    const bool is_known_entry = replay != NULL && replay->is_exact && call->level >= LEVEL_TERMS;
     if (!exists || account.floor != opening.floor || change.metadata.iov_base != NULL || is_known_entry) {
         account.floor = opening.floor;
         ledger_account_write(&ledger, &account);

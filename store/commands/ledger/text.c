@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/levels.h"
 #include "store/value/ledger/ledger_order.h"
 #include "store/value/ledger/ledger_retention.h"
 
@@ -39,7 +40,7 @@ bool ledger_open_change(struct store_call *call, struct iovec name, struct value
         return false;
     }
     const unsigned flags = ledger_flags(&ledger->value);
-    if (flags == 0 || (flags & (LEDGER_EXTENDED | LEDGER_IMPORTING)) != 0 || call->level < STORE_LEVEL_CHAIN) {
+    if (flags == 0 || (flags & (LEDGER_EXTENDED | LEDGER_IMPORTING)) != 0 || call->level < LEVEL_CHAIN) {
         return ledger_is_usable(call, flags);
     }
     ledger_head_read(&ledger->value, &head);
@@ -52,8 +53,7 @@ bool ledger_open_change(struct store_call *call, struct iovec name, struct value
 void ledger_release_overdue(struct store_call *call, struct value_change *ledger)
 {
     struct cursor cursor;
-    if (call->level < STORE_LEVEL_RETENTION ||
-        (ledger_flags(&ledger->value) & (LEDGER_IMPORTING | LEDGER_SUSPENDED)) != 0) {
+    if (call->level < LEVEL_RETENTION || (ledger_flags(&ledger->value) & (LEDGER_IMPORTING | LEDGER_SUSPENDED)) != 0) {
         return;
     }
     while (ledger_first(&ledger->value, ELEMENT_DUE, &cursor) &&

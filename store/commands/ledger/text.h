@@ -15,7 +15,7 @@ extern const char *const ledger_record_states[RECORD_STATES];
 /* --- Opening the key ---------------------------------------------------------------------------------------------- */
 
 /* These work as collection_read of argv[1], and as collection_change. Both refuse a ledger that is being imported. From
- * STORE_LEVEL_CHAIN on, a configured ledger is extended before its first change. */
+ * LEVEL_CHAIN on, a configured ledger is extended before its first change. */
 bool ledger_open_read(struct store_call *call, struct value *ledger);
 bool ledger_open_change(struct store_call *call, struct iovec name, struct value_change *ledger);
 /* Releases all holds of argv[1] that have timed out, so that they cause no refusal. Opening releases only a few.

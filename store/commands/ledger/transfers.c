@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/levels.h"
 #include "store/commands/ledger/changes.h"
 
 #define PENDING_SECONDS_MAX (366 * 24 * 60 * 60)
@@ -138,7 +139,7 @@ static inline void end_with(struct store_call *call, struct value_change *ledger
 static bool take_detail(const struct store_call *call, unsigned at, enum ledger_detail *detail)
 {
     const bool balances = arg_is(call->argv[at], "WITHBALANCES");
-    if (call->level < STORE_LEVEL_RETENTION || (!balances && !arg_is(call->argv[at], "WITHSTATUS"))) {
+    if (call->level < LEVEL_RETENTION || (!balances && !arg_is(call->argv[at], "WITHSTATUS"))) {
         return false;
     }
     *detail = balances || *detail == LEDGER_WITH_BALANCES ? LEDGER_WITH_BALANCES : LEDGER_WITH_STATUS;
@@ -235,9 +236,9 @@ bool ledger_transfer_parse(struct store_call *call, const struct ledger_replay *
     struct ledger_legs *legs = &transfer->legs;
     unsigned at = 3;
     transfer->replay = replay;
-    transfer->has_terms = call->level >= STORE_LEVEL_TERMS;
+    transfer->has_terms = call->level >= LEVEL_TERMS;
     transfer->id = call->argv[2];
-    transfer->recorded = call->level < STORE_LEVEL_JOURNAL;
+    transfer->recorded = call->level < LEVEL_JOURNAL;
     legs->n = 0;
     if (!ledger_name_ok(call, transfer->id, ID)) {
         return false;
@@ -263,7 +264,7 @@ static bool parse_capture(struct store_call *call, unsigned argc, struct ledger_
     const unsigned first = per_leg ? 5 : 3;
     int64_t n;
     capture->n = argc - first;
-    if (per_leg && (call->level < STORE_LEVEL_RETENTION || !arg_is(call->argv[3], "AMOUNTS"))) {
+    if (per_leg && (call->level < LEVEL_RETENTION || !arg_is(call->argv[3], "AMOUNTS"))) {
         reply_syntax_error(call);
         return false;
     }

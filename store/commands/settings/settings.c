@@ -1,5 +1,6 @@
 /* lockstep.settings: changes settings of the whole cluster (store/settings.h). All checks come before the first change:
  * a command that is refused has changed nothing. */
+#include "base/levels.h"
 #include "store/commands/call.h"
 #include "store/commands/settings/settings_space.h"
 #include "store/keyspace/mutation.h"
@@ -65,8 +66,8 @@ static bool check(struct store_call *call, enum when when, unsigned *wanted)
 
 void cmd_settings(struct store_call *call)
 {
-    const bool removes = call->level >= STORE_LEVEL_SETTINGS_WHEN && arg_is(call->argv[1], "remove");
-    const bool is_bound = call->level >= STORE_LEVEL_SETTINGS_WHEN && arg_is(call->argv[1], "bound");
+    const bool removes = call->level >= LEVEL_SETTINGS_WHEN && arg_is(call->argv[1], "remove");
+    const bool is_bound = call->level >= LEVEL_SETTINGS_WHEN && arg_is(call->argv[1], "bound");
     const enum when when = removes                           ? WHEN_REMOVE
                            : is_bound                        ? WHEN_BOUND
                            : arg_is(call->argv[1], "absent") ? WHEN_ABSENT

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "store/commands/collections/collection.h"
 #include "store/commands/sorted/found.h"
 #include "store/commands/sorted/geo.h"
@@ -170,7 +171,7 @@ static unsigned parse_search_option(struct search *search, unsigned at, bool *ok
         search->stores_distance = true;
         return 1;
     }
-    if (behind >= 2 && !has_other && search->call->level >= STORE_LEVEL_OPTIONS && arg_is(argv[0], "BYPOLYGON")) {
+    if (behind >= 2 && !has_other && search->call->level >= LEVEL_OPTIONS && arg_is(argv[0], "BYPOLYGON")) {
         *ok = parse_polygon(search, &argv[1], behind);
         return 2 + 2 * search->shape.n_vertices;
     }

@@ -4,6 +4,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "store/commands/collections/collection.h"
 #include "store/commands/merge_sort.h"
 #include "store/commands/number.h"
@@ -113,7 +114,7 @@ static bool parse_aggregate(struct algebra *algebra, struct iovec word)
 {
     static const char *const words[] = {
         [AGGREGATE_SUM] = "SUM", [AGGREGATE_MIN] = "MIN", [AGGREGATE_MAX] = "MAX", [AGGREGATE_COUNT] = "COUNT"};
-    const unsigned last = algebra->call->level >= STORE_LEVEL_OPTIONS ? AGGREGATE_COUNT : AGGREGATE_MAX;
+    const unsigned last = algebra->call->level >= LEVEL_OPTIONS ? AGGREGATE_COUNT : AGGREGATE_MAX;
     for (unsigned i = 0; i <= last; i++) {
         if (arg_is(word, words[i])) {
             algebra->aggregate = (enum aggregate)i;

@@ -1,6 +1,7 @@
 /* ZSCAN. A cursor is a hash of names. So a member is found even if its score changes between two steps. */
 #include <math.h>
 
+#include "base/levels.h"
 #include "store/commands/collections/collection.h"
 #include "store/commands/number.h"
 #include "store/commands/keys/scan.h"
@@ -14,7 +15,6 @@
 /* Finding a member by its hash costs about as much as looking at this many. The choice decides the order of a reply,
  * which an idempotency record may hold: so it has a feature level. */
 #define LOOKUP_MEMBERS 24u
-#define LEVEL_LOOKUPS 9u
 
 /* Redis's bound for scores that are kept as integers, half of INT64_MAX. */
 #define INTEGER_MAX 4611686018427387904.0
@@ -165,7 +165,7 @@ void cmd_zscan(struct store_call *call)
     } else {
         const uint64_t long_step = scan.zset.count / LONG_STEP_PART;
         scan.scans_all =
-            (uint64_t)count >= (call->level >= LEVEL_LOOKUPS ? scan.zset.count / LOOKUP_MEMBERS : long_step);
+            (uint64_t)count >= (call->level >= LEVEL_ZSCAN_LOOKUPS ? scan.zset.count / LOOKUP_MEMBERS : long_step);
         if (!find_end(&scan, (uint64_t)count)) {
             scan.scans_all = true;
             (void)find_end(&scan, (uint64_t)count > long_step ? (uint64_t)count : long_step);

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/levels.h"
 #include "store/commands/collections/collection.h"
 #include "store/commands/streams/remove.h"
 #include "store/commands/streams/text.h"
@@ -126,7 +127,7 @@ static bool parse_option(struct store_call *call, unsigned *at, struct addition 
         new->only_if_it_exists = true;
         return true;
     }
-    if (call->level >= STORE_LEVEL_STREAMS &&
+    if (call->level >= LEVEL_STREAMS &&
         ((arg_is(word, "IDMP") && *at + 2 < call->argc) || (arg_is(word, "IDMPAUTO") && *at + 1 < call->argc))) {
         return parse_producer(call, at, &new->record);
     }
@@ -403,7 +404,7 @@ void cmd_xsetid(struct store_call *call)
         return;
     }
     stream_head_read(&stream.value, &head);
-    if (call->level >= STORE_LEVEL_STREAMS && stream_id_compare(new.last, head.deleted) < 0) {
+    if (call->level >= LEVEL_STREAMS && stream_id_compare(new.last, head.deleted) < 0) {
         reply_error(call, "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id");
         return;
     }

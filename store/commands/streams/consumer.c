@@ -1,5 +1,6 @@
 #include "store/commands/streams/consumer.h"
 
+#include "base/levels.h"
 #include "store/commands/collections/collection.h"
 #include "store/commands/streams/text.h"
 #include "store/value/stream/stream_queue.h"
@@ -42,7 +43,7 @@ void visit_see(struct visit *visit)
 struct stream_pending visit_queue_end(struct visit *visit)
 {
     struct stream_pending end = {.group = visit->group.number, .delivered_ms = visit->delivered_ms};
-    if (!visit->has_sequence && visit->level >= STORE_LEVEL_STREAMS) {
+    if (!visit->has_sequence && visit->level >= LEVEL_STREAMS) {
         visit->sequence = stream_queue_sequence(&visit->stream.value, &end);
         visit->has_sequence = true;
     }
@@ -66,7 +67,7 @@ void visit_deliver(struct visit *visit, struct stream_pending *pending)
 
 uint64_t visit_count(const struct visit *visit, uint64_t deliveries)
 {
-    return deliveries + (deliveries != INT64_MAX || visit->level < STORE_LEVEL_STREAMS);
+    return deliveries + (deliveries != INT64_MAX || visit->level < LEVEL_STREAMS);
 }
 
 static uint64_t active_before_ms(const struct visit *visit)
@@ -81,9 +82,9 @@ void visit_end(struct visit *visit, enum store_event event)
     struct stream_consumer known;
     const bool is_poll = visit->consumer.number == 0 &&
                          stream_consumer_find(&visit->stream.value, visit->group.number, visit->consumer.name, &known);
-    const bool is_seen = is_poll ? visit->level >= STORE_LEVEL_POLLS &&
+    const bool is_seen = is_poll ? visit->level >= LEVEL_POLLS &&
                                        store_time_ms(visit->stream.store) >= known.seen_ms + POLL_SEEN_EVERY_MS
-                                 : visit->level >= STORE_LEVEL_STREAMS;
+                                 : visit->level >= LEVEL_STREAMS;
     if (is_seen) {
         visit_see(visit);
         stream_consumer_set_active(&visit->stream, &visit->consumer,

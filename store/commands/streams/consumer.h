@@ -6,9 +6,6 @@
 #include "store/commands/call.h"
 #include "store/value/stream/stream_group.h"
 
-/* From this level on, a consumer that asks for entries and gets none counts as seen. */
-#define STORE_LEVEL_POLLS 9u
-
 /* One call of one consumer to one stream. */
 struct visit {
     /* public */
@@ -35,8 +32,8 @@ void visit_deliver(struct visit *visit, struct stream_pending *pending);
 uint64_t visit_count(const struct visit *visit, uint64_t deliveries);
 /* Returns the position in the group's queue at which this call's deliveries will begin. Call it before the first. */
 struct stream_pending visit_queue_end(struct visit *visit);
-/* Ends the change. From STORE_LEVEL_STREAMS on, the consumer is created even if it got no entry. Observers get `event`,
- * unless that is the only change. From STORE_LEVEL_POLLS on, an empty poll updates an existing consumer's seen-time at
+/* Ends the change. From LEVEL_STREAMS on, the consumer is created even if it got no entry. Observers get `event`,
+ * unless that is the only change. From LEVEL_POLLS on, an empty poll updates an existing consumer's seen-time at
  * most twice a second. The key keeps its revision then, so that polls don't abort a WATCH. */
 void visit_end(struct visit *visit, enum store_event event);
 

@@ -1,5 +1,6 @@
 /* XREADGROUP: delivers entries of streams to a consumer. It changes the group, and a second call gets other entries: so
  * it is a write, and all replicas deliver the same. */
+#include "base/levels.h"
 #include "store/commands/collections/collection.h"
 #include "store/commands/streams/consumer.h"
 #include "store/commands/streams/read.h"
@@ -18,7 +19,7 @@ struct delivery {
 static bool parse_wanted(struct store_call *call, struct iovec arg, bool *wants_new, struct stream_id *id)
 {
     *wants_new = arg_is(arg, ">");
-    if (arg_is(arg, "$") || (arg_is(arg, "+") && call->level >= STORE_LEVEL_STREAMS)) {
+    if (arg_is(arg, "$") || (arg_is(arg, "+") && call->level >= LEVEL_STREAMS)) {
         const char sign = *(const char *)arg.iov_base;
         reply_error(call,
                     "ERR The %c ID is meaningless in the context of XREADGROUP: you want to read the history of "

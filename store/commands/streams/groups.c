@@ -1,4 +1,5 @@
 /* XGROUP and XACK: consumer groups of streams, and what their consumers have processed. */
+#include "base/levels.h"
 #include "store/commands/collections/collection.h"
 #include "store/commands/streams/text.h"
 #include "store/value/stream/stream_group.h"
@@ -93,7 +94,7 @@ static uint64_t entries_read_of(const struct store_call *call, const struct valu
 {
     struct stream_head head;
     stream_head_read(stream, &head);
-    const bool is_cut = call->level >= STORE_LEVEL_STREAMS && position->entries_read != STREAM_READ_UNKNOWN &&
+    const bool is_cut = call->level >= LEVEL_STREAMS && position->entries_read != STREAM_READ_UNKNOWN &&
                         position->entries_read > head.added;
     return is_cut ? head.added : position->entries_read;
 }
@@ -159,7 +160,7 @@ void xgroup_createconsumer(struct store_call *call)
     const bool is_new = !stream_consumer_find(&stream.value, group.number, call->argv[4], &consumer);
     if (is_new) {
         stream_consumer_see(&stream, group.number, call->argv[4], store_time_ms(call->store), &consumer);
-        if (call->level >= STORE_LEVEL_STREAMS) {
+        if (call->level >= LEVEL_STREAMS) {
             stream_consumer_set_active(&stream, &consumer, STREAM_NEVER);
         }
         value_change_end(&stream, STORE_EVENT_XGROUP_CREATECONSUMER);

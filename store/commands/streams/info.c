@@ -1,4 +1,5 @@
 /* XINFO: what a stream is made of. */
+#include "base/levels.h"
 #include "store/commands/collections/collection.h"
 #include "store/commands/ledger/journal.h"
 #include "store/commands/streams/text.h"
@@ -56,7 +57,7 @@ static void reply_edge(struct store_call *call, const char *name, const struct v
 /* True if the reply includes the fields that were added after Redis 7.0. */
 static bool has_new_fields(const struct store_call *call)
 {
-    return call->level >= STORE_LEVEL_STREAMS;
+    return call->level >= LEVEL_STREAMS;
 }
 
 /* Replies 6 fields about producers. Expired records don't count, nor do producers that have only expired ones. */

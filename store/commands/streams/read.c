@@ -1,4 +1,5 @@
 /* Streams: reading their entries. */
+#include "base/levels.h"
 #include "store/commands/ledger/journal.h"
 #include "store/commands/streams/read.h"
 #include "store/commands/streams/text.h"
@@ -105,7 +106,7 @@ static unsigned parse_option(struct store_call *call, unsigned at, bool by_group
 {
     const struct iovec option = call->argv[at];
     const bool names_group = arg_is(option, "GROUP") && at + 2 < call->argc;
-    const bool claims = arg_is(option, "CLAIM") && call->level >= STORE_LEVEL_STREAMS;
+    const bool claims = arg_is(option, "CLAIM") && call->level >= LEVEL_STREAMS;
     if (arg_is(option, "COUNT") || arg_is(option, "BLOCK")) {
         return parse_number_option(call, at, reading) ? 2 : 0;
     }
@@ -146,7 +147,7 @@ bool stream_reading_parse(struct store_call *call, bool by_group, struct stream_
     reading->keys = store_command_streams(call->argv, call->argc, &reading->n);
     if (at + 1 >= call->argc) {
         reply_syntax_error(call);
-    } else if (reading->keys == 0 && call->level >= STORE_LEVEL_STREAMS) {
+    } else if (reading->keys == 0 && call->level >= LEVEL_STREAMS) {
         reply_error(call, "ERR Unbalanced '%s' list of streams: for each stream key an %s must be specified.",
                     call->command->name, by_group ? "ID or '>'" : "ID, '+', or '$'");
     } else if (reading->keys == 0) {
@@ -173,7 +174,7 @@ static bool parse_position(struct store_call *call, const struct value *stream, 
         *id = head.last;
         return true;
     }
-    if (arg_is(arg, "+") && call->level >= STORE_LEVEL_STREAMS) {
+    if (arg_is(arg, "+") && call->level >= LEVEL_STREAMS) {
         if (stream_last_id(stream, id)) {
             (void)stream_id_previous(id);
         }

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "store/commands/collections/collection.h"
 #include "store/commands/popped.h"
 #include "store/commands/streams/text.h"
@@ -12,14 +13,10 @@
 #include "store/value/ledger/ledger_retention.h"
 #include "store/value/stream/stream_group.h"
 
-/* From this level on, trimming with ACKED skips pending entries by a search. That trusts the highest deleted id, which
- * XSETID can lower, so it may keep entries that older versions trim. */
-#define LEVEL_SEARCHES_RUNS 9u
-
 /* KEEPREF, DELREF or ACKED, of which there may be one. False: `word` is something else, or a second one. */
 static bool parse_references(const struct store_call *call, struct iovec word, enum stream_references *references)
 {
-    if (call->level < STORE_LEVEL_STREAMS || *references != REFERENCES_DEFAULT) {
+    if (call->level < LEVEL_STREAMS || *references != REFERENCES_DEFAULT) {
         return false;
     }
     *references = arg_is(word, "KEEPREF")  ? REFERENCES_KEEP
@@ -115,7 +112,7 @@ static bool parse_limit(struct store_call *call, struct iovec arg, struct trim *
 /* LIMIT goes with MAXLEN ~ and MINID ~ only. */
 bool trim_check(struct store_call *call, const struct trim *trim)
 {
-    const bool has_limit = call->level >= STORE_LEVEL_STREAMS ? trim->limit > 0 : trim->limited;
+    const bool has_limit = call->level >= LEVEL_STREAMS ? trim->limit > 0 : trim->limited;
     if (has_limit && trim->by == TRIM_NONE) {
         reply_error(call, "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy");
     } else if (trim->limited && !trim->about) {
@@ -161,7 +158,7 @@ static uint64_t trim_singly(struct value_change *stream, enum stream_references 
             break;
         }
         const uint64_t kept = references == REFERENCES_ACKED
-                                  ? stream_pending_run(stream, &cursor, stream->store->level >= LEVEL_SEARCHES_RUNS)
+                                  ? stream_pending_run(stream, &cursor, stream->store->level >= LEVEL_SEARCHED_RUNS)
                                   : 0;
         if (kept == 0) {
             if (references == REFERENCES_DELETE) {
@@ -240,7 +237,7 @@ void cmd_xtrim(struct store_call *call)
             return;
         }
     }
-    if (trim.by == TRIM_NONE && trim.limit == 0 && call->level >= STORE_LEVEL_STREAMS) {
+    if (trim.by == TRIM_NONE && trim.limit == 0 && call->level >= LEVEL_STREAMS) {
         reply_error(call, "ERR syntax error, XTRIM must be called with a trimming strategy");
         return;
     }

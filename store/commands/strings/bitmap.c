@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "store/commands/repeats.h"
 #include "store/commands/strings/bits.h"
 #include "store/entry/allocate.h"
@@ -166,7 +167,7 @@ void cmd_bitcount(struct store_call *call)
         reply_integer(call, 0);
         return;
     }
-    if ((call->argc == 3 && call->level < STORE_LEVEL_OPTIONS) || call->argc > 5) {
+    if ((call->argc == 3 && call->level < LEVEL_OPTIONS) || call->argc > 5) {
         reply_syntax_error(call);
         return;
     }
@@ -264,7 +265,7 @@ static enum bit_operation parse_operation(const struct store_call *call)
     while (i < BIT_OPERATIONS && !arg_is(call->argv[1], operation_names[i])) {
         i++;
     }
-    return i > BIT_NOT && call->level < STORE_LEVEL_OPTIONS ? BIT_OPERATIONS : (enum bit_operation)i;
+    return i > BIT_NOT && call->level < LEVEL_OPTIONS ? BIT_OPERATIONS : (enum bit_operation)i;
 }
 
 /* The result so far. */

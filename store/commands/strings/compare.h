@@ -4,9 +4,6 @@
 
 #include "store/commands/strings/string.h"
 
-/* The feature level that introduced these conditions. Only IFEQ is older. */
-#define COMPARE_LEVEL 3u
-
 /* What DIGEST replies: XXH3-64 of the value in hexadecimal digits. */
 #define STRING_DIGEST_BYTES 16u
 

@@ -1,6 +1,7 @@
 /* INCREX: a counter with bounds, whose deadline is set in the same step. */
 #include <math.h>
 
+#include "base/levels.h"
 #include "store/commands/keys/expiry.h"
 #include "store/commands/number.h"
 #include "store/commands/real.h"
@@ -46,7 +47,7 @@ static bool parse_increment(struct store_call *call, struct iovec arg, bool real
 
 static bool parse_flag(const struct store_call *call, struct iovec word, struct increx *options)
 {
-    const bool has_conditions = call->level >= STORE_LEVEL_REFUSALS;
+    const bool has_conditions = call->level >= LEVEL_REFUSALS;
     const struct {
         const char *word;
         bool *flag;

@@ -1,4 +1,5 @@
 /* The commands on Memcached's items (store/item.h). */
+#include "base/levels.h"
 #include "store/entry/allocate.h"
 #include "store/item.h"
 
@@ -308,7 +309,7 @@ bool item_removal_init(struct item_removal *removal, const struct store_request 
                        unsigned feature_level)
 {
     static const char *const conditions[] = {"CAS", "NX", "XX"};
-    bool removes = feature_level >= STORE_LEVEL_ITEM_REMOVAL && refused->command != NULL &&
+    bool removes = feature_level >= LEVEL_ITEM_REMOVAL && refused->command != NULL &&
                    strcmp(refused->command->name, "memcached.set") == 0 && is_oom(arg_of(error));
     for (unsigned i = 3; removes && i < refused->argc; i++) {
         removes = !arg_is_one_of(refused->argv[i], conditions, sizeof conditions / sizeof *conditions);
@@ -326,7 +327,7 @@ bool item_removal_init(struct item_removal *removal, const struct store_request 
 void cmd_item_delete(struct store_call *call)
 {
     const bool is_removal = call->argc == 4 && arg_is(call->argv[2], "REFUSED") && is_oom(call->argv[3]) &&
-                            call->level >= STORE_LEVEL_ITEM_REMOVAL;
+                            call->level >= LEVEL_ITEM_REMOVAL;
     struct options options = {0};
     if (!is_removal && !parse_options(call, 2, BIT(CAS), &options)) {
         return;

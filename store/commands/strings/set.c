@@ -1,4 +1,5 @@
 /* SET and its relatives: one value, written under conditions, with a deadline. */
+#include "base/levels.h"
 #include "store/commands/keys/expiry.h"
 #include "store/commands/strings/compare.h"
 
@@ -36,10 +37,10 @@ static bool parse_time_option(const struct store_call *call, unsigned *at, struc
     return false;
 }
 
-/* IFEQ needs feature level 2; the newer IFNE, IFDEQ and IFDNE need COMPARE_LEVEL. */
+/* IFEQ needs feature level 2; the newer IFNE, IFDEQ and IFDNE need LEVEL_CONDITIONS. */
 static bool may_compare(const struct store_call *call, struct iovec word)
 {
-    return call->level >= (arg_is(word, "IFEQ") ? 2u : COMPARE_LEVEL);
+    return call->level >= (arg_is(word, "IFEQ") ? 2u : LEVEL_CONDITIONS);
 }
 
 static bool parse_set_option(const struct store_call *call, unsigned *at, struct options *options)
@@ -53,7 +54,7 @@ static bool parse_set_option(const struct store_call *call, unsigned *at, struct
     } else if (!condition && *at + 1 < call->argc && may_compare(call, word) &&
                comparison_parse(word, &options->comparison)) {
         options->comparison.with = call->argv[++*at];
-    } else if (!condition && *at + 1 < call->argc && call->level >= COMPARE_LEVEL && arg_is(word, "IFFILL")) {
+    } else if (!condition && *at + 1 < call->argc && call->level >= LEVEL_CONDITIONS && arg_is(word, "IFFILL")) {
         return arg_integer(call->argv[++*at], &options->token) && options->token > 0;
     } else if (arg_is(word, "GET")) {
         options->get = true;

@@ -1,3 +1,4 @@
+#include "base/levels.h"
 #include "store/database_rules.h"
 
 #include <assert.h>
@@ -27,7 +28,7 @@ unsigned store_protected_databases(const struct store *store, unsigned level)
     struct store_setting setting;
     unsigned evictable;
 
-    return level >= STORE_LEVEL_DATABASE_RULES && store_setting_find(store, STORE_EVICT_DATABASES, &setting) &&
+    return level >= LEVEL_DATABASE_RULES && store_setting_find(store, STORE_EVICT_DATABASES, &setting) &&
                    store_parse_databases(setting.value, &evictable)
                ? STORE_ALL_DATABASES & ~evictable
                : 0;

@@ -1,7 +1,7 @@
 #include "store/keyspace/digest/chunks.h"
 
+#include "base/levels.h"
 #include "store/keyspace/pause.h"
-#include "store/levels.h"
 
 #include <xxhash.h>
 #if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
@@ -13,7 +13,7 @@
 
 unsigned chunks_type(const struct store *store, size_t value_len)
 {
-    return KEYSPACE_STRING | (store->level >= STORE_LEVEL_CHUNKS && value_len > DIGEST_CHUNKS_ABOVE ? KEY_CHUNKED : 0u);
+    return KEYSPACE_STRING | (store->level >= LEVEL_CHUNKS && value_len > DIGEST_CHUNKS_ABOVE ? KEY_CHUNKED : 0u);
 }
 
 uint64_t chunks_hash(const void *bytes, size_t len)

@@ -1,6 +1,6 @@
 /* Inside store/: long strings have a digest that is a sum over numbered chunks (docs/internals/FORMATS.md, section
  * Digest of the dataset). So a change costs as much as the chunks in which it lies, and not as the whole string.
- * Strings that were written last below feature level STORE_LEVEL_CHUNKS have the digest of short ones. */
+ * Strings that were written last below feature level LEVEL_CHUNKS have the digest of short ones. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_DIGEST_CHUNKS_H
 #define LOCKSTEP_STORE_KEYSPACE_DIGEST_CHUNKS_H
 

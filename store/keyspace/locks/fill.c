@@ -1,10 +1,10 @@
 /* Tokens and fills, as commands use them. */
+#include "base/levels.h"
 #include "store/command.h"
 #include "store/keyspace/key.h"
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/put.h"
 #include "store/keyspace/state.h"
-#include "store/levels.h"
 
 uint64_t keyspace_new_token(struct store *store)
 {
@@ -63,7 +63,7 @@ void keyspace_remove(struct store *store, struct iovec name, struct key *key)
 bool keyspace_store_nothing(struct store *store, struct iovec name)
 {
     struct key *old = keyspace_find(store, name);
-    if (old != NULL || store->level >= STORE_LEVEL_REFUSALS) {
+    if (old != NULL || store->level >= LEVEL_REFUSALS) {
         keyspace_remove(store, name, old);
     }
     return old != NULL;

@@ -1,7 +1,7 @@
 #include "store/keyspace/watch/watch.h"
 
+#include "base/levels.h"
 #include "store/keyspace/state.h"
-#include "store/levels.h"
 
 static bool has_revision(const struct store *store, struct iovec name, uint64_t revision)
 {
@@ -38,14 +38,14 @@ bool watch_is_unchanged(const struct store *store, const struct store_watch *wat
     const struct iovec name = watch->key;
     const uint64_t revision = watch->revision;
     const struct key *live = keyspace_find_header(store, watch->database, name);
-    if (live != NULL || level < WATCH_LEVEL_REMOVALS) {
+    if (live != NULL || level < LEVEL_WATCHED_REMOVALS) {
         return (live != NULL ? key_revision(live) : 0) == revision;
     }
     const struct table *table = database_table(store, watch->database);
     const uint64_t hash = table_hash(&store->table, name.iov_base, name.iov_len);
     const struct key *dead = table->n_keys > 0 ? table_find(table, hash, name.iov_base, name.iov_len) : NULL;
     if (dead != NULL) { /* it expired, and will be removed later: was it dead already? */
-        return key_revision(dead) < revision && (level < STORE_LEVEL_DATABASES || revision >= store->removals.since);
+        return key_revision(dead) < revision && (level < LEVEL_DATABASES || revision >= store->removals.since);
     }
     return !removals_after(&store->removals, watch->database, name, revision);
 }

@@ -1,5 +1,6 @@
 #include "store/merge/bounded/lots.h"
 
+#include "base/levels.h"
 #include "store/plant.h"
 
 /* A group with more shares and transfers keeps only the newest lot of each origin. */
@@ -62,8 +63,8 @@ void lots_begin(struct cell *head, struct dot dot, int128 units, unsigned level)
         }
     }
     drop_unused_anchors(head);
-    add(head, dot, 0, level >= LOTS_LEVEL ? lots_name(dot) : 0, units);
-    if (level >= LOTS_LEVEL) {
+    add(head, dot, 0, level >= LEVEL_LOTS ? lots_name(dot) : 0, units);
+    if (level >= LEVEL_LOTS) {
         (void)cell_put(head, dot, VERSION_TRANSFER, dot.origin);
     }
 }

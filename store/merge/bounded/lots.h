@@ -5,7 +5,7 @@
  * itself. Rebalancing gives units new dots, but keeps their lot, and writes no anchor. So a delete that has seen the
  * client's write removes the anchor, and with it the units, wherever they have moved meanwhile.
  *
- * Writes below LOTS_LEVEL make lot 0, for which any life with an `amount` of 0 is the anchor. On a head without other
+ * Writes below LEVEL_LOTS make lot 0, for which any life with an `amount` of 0 is the anchor. On a head without other
  * lots, these functions must yield the same bytes as version 0.3.0.
  *
  * `dot` is always that of the running delta, and its origin is the group that acts. */
@@ -13,8 +13,6 @@
 #define LOCKSTEP_STORE_MERGE_BOUNDED_LOTS_H
 
 #include "store/merge/cells/cell.h"
-
-#define LOTS_LEVEL 9u
 
 static inline bool lots_is_anchor(const struct version *v)
 {

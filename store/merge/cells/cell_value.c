@@ -3,10 +3,11 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "base/levels.h"
 #include "store/arg.h"
 #include "store/commands/real.h"
 
-#define LEVEL STORE_LEVEL_MERGE
+#define LEVEL LEVEL_MERGE
 /* The most bytes of a cell's losing assignments. A head is stored as a string, whose size is limited. */
 #define LOSERS_BYTES_MAX ((size_t)STORE_VALUE_BYTES_MAX / 2)
 

@@ -6,8 +6,6 @@
 
 #include "store/merge/cells/cell.h"
 
-#define INCARNATION_LEVEL 9u
-
 struct incarnation {
     uint64_t birth;   /* the timestamp of the key's creation; 0: the current delta creates it */
     uint64_t expired; /* the birth of the hidden key that it replaced; 0: none */

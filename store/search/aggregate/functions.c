@@ -2,7 +2,7 @@
 
 #include <math.h>
 
-#include "store/levels.h"
+#include "base/levels.h"
 #include "store/search/aggregate/calendar.h"
 
 #define NOT_NUMERIC "Could not convert value to a number"
@@ -140,7 +140,7 @@ static struct cell run_geodistance(const struct agg_call *c)
         ok = n == 4 && fabs(degrees[i]) <= (i % 2 == 0 ? 180 : 90);
     }
     const struct geo_point a = {degrees[0], degrees[1]}, b = {degrees[2], degrees[3]};
-    return cell_of_number(ok ? round(100 * earth_distance(STORE_LEVEL_DOCUMENTS, a, b)) / 100 : (double)NAN);
+    return cell_of_number(ok ? round(100 * earth_distance(LEVEL_DOCUMENTS, a, b)) / 100 : (double)NAN);
 }
 
 /* --- Texts -------------------------------------------------------------------------------------------------------- */

@@ -2,7 +2,7 @@
 
 #include <math.h>
 
-#include "store/levels.h"
+#include "base/levels.h"
 #include "store/search/query/phrase.h"
 #include "store/search/query/wildcard.h"
 
@@ -19,7 +19,7 @@ static bool is_in_circle(struct query *q, const struct clause *clause, const uin
     if (fabs(half_chord - border) > 1e-12) {
         return half_chord < border;
     }
-    return query_spend(q, 2000) && earth_distance(STORE_LEVEL_DOCUMENTS, a, b) <= clause->radius;
+    return query_spend(q, 2000) && earth_distance(LEVEL_DOCUMENTS, a, b) <= clause->radius;
 }
 
 static bool contains(struct iovec text, struct iovec part)

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "store/levels.h"
+#include "base/levels.h"
 #include "store/search/query/clause.h"
 #include "store/search/query/operand.h"
 #include "store/search/query/parse.h"

@@ -5,8 +5,6 @@
 
 #include "store/value/json/document.h"
 
-/* The feature level that introduced `=~`. */
-#define STORE_LEVEL_REGEX 10u
 #define JSON_PATH_BYTES_MAX 65536u
 /* The most values that a path may select, or pass through in one step. */
 #define JSON_MATCHES_MAX (1u << 21)

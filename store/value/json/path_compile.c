@@ -1,5 +1,6 @@
 /* Compiles a path. Each state of the parser is a function that reads a little and returns the next state. Operators
  * wait on a stack for their right operands, together with open brackets and parentheses. */
+#include "base/levels.h"
 #include "store/value/json/path_program.h"
 #include "store/value/json/text.h"
 
@@ -445,7 +446,7 @@ bool json_path_init(struct json_path *path, struct iovec text, unsigned level, s
                          .at = begin,
                          .end = begin + text.iov_len,
                          .error = error,
-                         .has_regex = level >= STORE_LEVEL_REGEX};
+                         .has_regex = level >= LEVEL_REGEX};
     enum state state = text.iov_len <= JSON_PATH_BYTES_MAX ? at_start(&c) : fail(&c, "longer than 64 KiB");
     while (state != DONE && error->status == JSON_OK) {
         state = states[state](&c);

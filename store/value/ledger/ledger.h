@@ -33,7 +33,7 @@ enum ledger_flags {
     LEDGER_TIMED_IDS = 1u << 3,
     LEDGER_WIDE = 1u << 4,
     LEDGER_IMPORTING = 1u << 5,
-    LEDGER_EXTENDED = 1u << 6, /* the ledger was written at STORE_LEVEL_CHAIN; the head has the fields after `stage` */
+    LEDGER_EXTENDED = 1u << 6, /* the ledger was written at LEVEL_CHAIN; the head has the fields after `stage` */
     LEDGER_CHAINED = 1u << 7,
     LEDGER_SUSPENDED = 1u << 8 /* the ledger awaits a replay: clients can change nothing, and no hold times out */
 };

@@ -6,6 +6,7 @@
 #ifndef LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_ID_H
 #define LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_ID_H
 
+#include "base/levels.h"
 #include "store/value/ledger/ledger_record.h"
 
 struct ledger_id {
@@ -20,7 +21,7 @@ struct ledger_id {
 /* Returns the ledger's flags plus the one that a write at this feature level would set, since reads don't set it. */
 static inline unsigned ledger_flags_at(const struct value *ledger, unsigned level)
 {
-    return ledger_flags(ledger) | (level >= STORE_LEVEL_CHAIN ? LEDGER_EXTENDED : 0u);
+    return ledger_flags(ledger) | (level >= LEVEL_CHAIN ? LEDGER_EXTENDED : 0u);
 }
 
 /* Looks up an id. Returns LEDGER_DONE with the record, whose id is id->text; or else LEDGER_ID_NEW, LEDGER_ID_EXPIRED

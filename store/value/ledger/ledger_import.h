@@ -18,7 +18,7 @@
 struct ledger_import {
     /* public */
     struct ledger_head head;
-    bool has_terms; /* entries get terms (ledger_journal.h); true from STORE_LEVEL_TERMS on */
+    bool has_terms; /* entries get terms (ledger_journal.h); true from LEVEL_TERMS on */
     /* private */
     struct value_change *ledger;
     struct tombstone_writer tombstones;

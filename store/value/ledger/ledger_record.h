@@ -1,7 +1,7 @@
 /* Inside store/: what a ledger knows of transfers by the ids that clients gave them.
  *
  * Refusals and holds have a record: an element of its own. A transfer that was made at once is remembered by its
- * entries in the journal alone, except below STORE_LEVEL_JOURNAL. With KEEP, trimming leaves a tombstone of both
+ * entries in the journal alone, except below LEVEL_JOURNAL. With KEEP, trimming leaves a tombstone of both
  * (ledger_tombstone.h). Large ledgers have a map of all ids (struct value_type), by which all three are found. */
 #ifndef LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_RECORD_H
 #define LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_RECORD_H

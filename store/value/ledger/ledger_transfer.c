@@ -368,7 +368,7 @@ static bool lacks_reserved(struct plan *plan, const struct ledger_leg *leg)
     return false;
 }
 
-/* Makes the record of a refusal or a hold, or of any transfer below STORE_LEVEL_JOURNAL. */
+/* Makes the record of a refusal or a hold, or of any transfer below LEVEL_JOURNAL. */
 static void remember(struct value_change *ledger, struct iovec id, const struct ledger_transfer *transfer,
                      const struct ledger_result *result)
 {

@@ -29,8 +29,8 @@ struct ledger_transfer {
     struct iovec id;
     uint64_t pending_ms;     /* how long a hold reserves the amounts, or 0 to move them at once */
     uint64_t deadline_ms;    /* the deadline of a replayed hold, or 0 if the archive lacks it */
-    bool has_terms;          /* entries get terms (ledger_journal.h); true from STORE_LEVEL_TERMS on */
-    bool recorded;           /* even an immediate transfer gets a record; true below STORE_LEVEL_JOURNAL */
+    bool has_terms;          /* entries get terms (ledger_journal.h); true from LEVEL_TERMS on */
+    bool recorded;           /* even an immediate transfer gets a record; true below LEVEL_JOURNAL */
     struct ledger_legs legs; /* amounts above 0; each leg works on the balances that the one before left */
 };
 /* Executes all legs or none. A retry of a remembered id gets the original result. `flags` are the ledger's. */

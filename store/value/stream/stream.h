@@ -29,7 +29,7 @@ enum stream_kind {
     STREAM_PENDING,  /* delivered, and not acknowledged: in a section for each group, by id */
     STREAM_TAKEN,    /* pending entries again, in a section for each consumer */
     STREAM_ENTRY,    /* by id */
-    /* From STORE_LEVEL_STREAMS on: */
+    /* From LEVEL_STREAMS on: */
     STREAM_ACTIVE, /* when a consumer last got an entry, if that is not when it was last seen: alone in its section */
     STREAM_PRODUCERS, /* settings and counters of all producers: at most one */
     STREAM_PRODUCER,  /* by name */

@@ -1,7 +1,7 @@
 #include "store/value/stream/stream_group.h"
 
+#include "base/levels.h"
 #include "store/command.h"
-#include "store/levels.h"
 #include "store/value/stream/stream_element.h"
 
 #define GROUP_HEAD_BYTES (1 + STREAM_NUMBER_BYTES + STREAM_ID_BYTES + 8u)
@@ -346,7 +346,7 @@ void stream_extent_read(const struct value *stream, unsigned level, struct strea
     const uint8_t *end;
     stream_head_read(stream, &extent->head);
     extent->length = stream_length(stream);
-    extent->is_strict = level >= STORE_LEVEL_STREAMS;
+    extent->is_strict = level >= LEVEL_STREAMS;
     extent->first = (struct stream_id){0, 0};
     if (extent->length > 0 && stream_first(stream, STREAM_ENTRY, 0, &cursor)) {
         (void)stream_entry_read(cursor.element, &extent->first, &end);

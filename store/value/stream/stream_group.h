@@ -105,7 +105,7 @@ struct stream_extent {
     struct stream_head head;
     struct stream_id first; /* the id of the oldest entry that is still in the stream */
     uint64_t length;
-    bool is_strict; /* from STORE_LEVEL_STREAMS on, more cases count as unknown, in which Redis 7.0 guesses wrong */
+    bool is_strict; /* from LEVEL_STREAMS on, more cases count as unknown, in which Redis 7.0 guesses wrong */
 };
 void stream_extent_read(const struct value *stream, unsigned level, struct stream_extent *extent);
 /* How many entries were ever added up to `id`, or STREAM_READ_UNKNOWN if that does not follow from the stream alone. */

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "store/levels.h"
+#include "base/levels.h"
 #include "store/overdue.h"
 #include "tests/sim/shards/sharded.h"
 #include "tests/sim/sim_knobs.h"
@@ -24,7 +24,7 @@
 enum {
     ACTS_ALIVE = 1u << 0, /* `use` has its effect if the thing is alive; otherwise if it is gone */
     IN_SECONDS = 1u << 1, /* the lifetime is one second */
-    RETAINS = 1u << 2,    /* needs STORE_LEVEL_RETENTION */
+    RETAINS = 1u << 2,    /* needs LEVEL_RETENTION */
     IS_LOCK = 1u << 3,
     IS_RECORD = 1u << 4, /* of IDMP. A first `use` creates it, so it is due before the sentinel */
 };
@@ -75,7 +75,7 @@ static bool has_shards(const struct apps *apps)
 static void begin_episode(struct user *u)
 {
     struct app_client *c = &u->client;
-    const unsigned unfit = (level_of(u) < STORE_LEVEL_RETENTION ? RETAINS : 0u) | (may_be_evicted(u) ? IS_LOCK : 0u);
+    const unsigned unfit = (level_of(u) < LEVEL_RETENTION ? RETAINS : 0u) | (may_be_evicted(u) ? IS_LOCK : 0u);
     const char *tag = has_shards(c->apps) ? mix_draw_tag(c->apps) : apps_prefix(app_draw(c, c->apps->n_groups));
 
     do {
@@ -160,7 +160,7 @@ static void round_cb(struct app_client *c)
     } else if (u->stage == VERIFY) {
         send_command(u, VERIFY, "", u->thing->verify);
     } else if (u->stage == REMOVE) {
-        const bool drops = strstr(u->thing->create, "LEDGER") != NULL && level_of(u) >= STORE_LEVEL_RETENTION;
+        const bool drops = strstr(u->thing->create, "LEDGER") != NULL && level_of(u) >= LEVEL_RETENTION;
         send_command(u, REMOVE, "", drops ? "LEDGER.DROP @ FORCE" : "DEL @");
     } else {
         send_command(u, u->stage, "", "EXISTS @s");
@@ -215,14 +215,14 @@ static void take_use(struct user *u, const struct app_request *request, const st
         u->finding = FOUND_GONE;
     } else if (matches(text, u->thing->alive)) {
         u->finding = FOUND_ALIVE;
-    } else if (u->thing->verify == NULL && level_of(u) < STORE_LEVEL_OVERDUE && !sim_reply_is_error(reply, "")) {
+    } else if (u->thing->verify == NULL && level_of(u) < LEVEL_OVERDUE && !sim_reply_is_error(reply, "")) {
         u->finding = FOUND_ALIVE; /* some of the holds are released */
     } else {
         sim_world_violation(u->client.apps->world, "overdue is gone", "%s: \"%s\" of %.6f s gets \"%s\" (%.100s)",
                             u->key, u->thing->use, (double)request->sent_us / 1e6, text,
                             sim_reply_bytes(reply, reply->n - 1));
     }
-    if (u->is_overdue && !may_be_evicted(u) && (u->in_script || level_of(u) >= STORE_LEVEL_OVERDUE)) {
+    if (u->is_overdue && !may_be_evicted(u) && (u->in_script || level_of(u) >= LEVEL_OVERDUE)) {
         require(u, u->finding != FOUND_ALIVE, "overdue is gone", "a key with the same deadline had expired before");
     }
 }

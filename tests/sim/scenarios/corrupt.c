@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "store/levels.h"
+#include "base/levels.h"
 
 void corrupt_digest(struct sim_cluster *cluster, unsigned node)
 {

@@ -1,4 +1,5 @@
 /* The election timeout of a group is changed under load. consensus/election/timeouts.h says in which steps. */
+#include "base/levels.h"
 #include "consensus/members/configuration.h"
 #include "tests/sim/scenarios/steps.h"
 
@@ -223,7 +224,7 @@ static void timeout_unlike(struct sim_cluster *cluster)
 static void set_unlike_options_old(struct sim_cluster *cluster)
 {
     for (unsigned i = 0; i < cluster->n_nodes; i++) {
-        cluster->nodes[i].config.replica.feature_level_max = TIMEOUT_FEATURE_LEVEL - 1;
+        cluster->nodes[i].config.replica.feature_level_max = LEVEL_TIMEOUT_CHANGES - 1;
     }
     set_unlike_options(cluster);
 }

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/levels.h"
+#include "base/levels.h"
 #include "store/snapshot.h"
 #include "tests/sim/scenarios/steps.h"
 #include "tests/sim/sim_command.h"

@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "store/arg.h"
 #include "store/command.h"
-#include "store/levels.h"
 #include "store/snapshot.h"
 
 #define HASH_SEED 42u

@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "store/arg.h"
-#include "store/levels.h"
 #include "tests/sim/sites/moves.h"
 #include "tests/sim/sites/workload.h"
 
@@ -352,7 +352,7 @@ static void reset_revives(const struct cast *s)
 {
     static const char *const removals[] = {"DEL b:stock", "FLUSHDB", "PEXPIRE b:stock 0", NULL /* it expires */};
     for (unsigned i = 0; i < 16; i++) {
-        sell_with_gifts_in_flight(s, (i & 4) != 0 ? STORE_LEVEL_MERGE : STORE_LEVEL_MAX);
+        sell_with_gifts_in_flight(s, (i & 4) != 0 ? LEVEL_MERGE : STORE_LEVEL_MAX);
         if ((i & 8) != 0) {
             site_install(s->a, s->b);
             site_install(s->a, s->c);

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "store/levels.h"
+#include "base/levels.h"
 #include "tests/sim/merge/restock.h"
 #include "tests/sim/sites/oracle.h"
 
@@ -203,7 +203,7 @@ static void ask_both(struct run *run, struct site *site)
 static void restock_step(struct run *run)
 {
     struct site *site = run->sites.at;
-    run->restock.resets = site->dataset.level > STORE_LEVEL_MERGE;
+    run->restock.resets = site->dataset.level > LEVEL_MERGE;
     restock_choose(&run->restock, &run->random, run->line);
     const char *reply = site_ask(site, "%s", run->line), *last = strrchr(reply, ' ');
     if (strcmp(reply, "-" STORE_SHARE_SHORT) != 0) {
@@ -405,7 +405,7 @@ static void draw_settings(struct run *run, struct sim_world *world)
     sites_init(&run->sites, world, &config);
     for (unsigned i = 0; i < config.n; i++) {
         run->sites.at[i].skew_ms = PICK(run, skews_ms);
-        run->sites.at[i].dataset.level = below(run, 3) == 0 ? STORE_LEVEL_MERGE : STORE_LEVEL_MAX;
+        run->sites.at[i].dataset.level = below(run, 3) == 0 ? LEVEL_MERGE : STORE_LEVEL_MAX;
         dataset_init(&run->plain[i], NULL, 0);
     }
     for (unsigned n = 1 + below(run, KEYS_MAX), first = below(run, COUNT(keys)); run->n_keys < n; run->n_keys++) {

@@ -2,6 +2,7 @@
 #include <limits.h>
 #include <stdio.h>
 
+#include "base/levels.h"
 #include "tests/sim/groups/knob_taps.h"
 #include "tests/sim/sim_knobs.h"
 #include "tests/sim/sim_mismatch.h"
@@ -30,7 +31,7 @@ static void with_level_9(struct sim_cluster *cluster)
 static void with_level_11(struct sim_cluster *cluster)
 {
     for (unsigned i = 0; i < cluster->n_nodes; i++) {
-        cluster->nodes[i].config.replica.feature_level_max = STORE_LEVEL_ONE_SHOT - 1;
+        cluster->nodes[i].config.replica.feature_level_max = LEVEL_ONE_SHOT - 1;
     }
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/levels.h"
 #include "cmd/files/shard_succession.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
@@ -112,7 +113,7 @@ static bool ask_all(struct lost_shard *lost, const char *name)
             const uint64_t said = ask_list(lost, &members.nodes[i].client);
             level = said > level ? said : level;
         }
-        if (level != 0 && level < STORE_LEVEL_RECOVERY) {
+        if (level != 0 && level < LEVEL_RECOVERY) {
             return FAIL(lost->error, "shard %s is not at feature level 9: first send LOCKSTEP UPGRADE to its leader",
                         shard.name);
         }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/error.h"
+#include "base/levels.h"
 #include "base/text.h"
 #include "cmd/files/merge_uuid.h"
 #include "cmd/files/shard_succession.h"
@@ -95,9 +96,9 @@ static void choose_settings(struct recovery *r, unsigned i)
     const struct node_status *model = &r->lost.status;
     struct new_cluster_group *group = &r->groups[i];
     const uint64_t timeout_ms = i == 0 ? model->election_timeout_ms : model->groups[i].election_timeout_ms;
-    const uint32_t level = model->feature_level <= STORE_LEVEL_RECOVERY ? STORE_LEVEL_RECOVERY
-                           : model->feature_level < feature_level_max   ? (uint32_t)model->feature_level
-                                                                        : feature_level_max;
+    const uint32_t level = model->feature_level <= LEVEL_RECOVERY     ? LEVEL_RECOVERY
+                           : model->feature_level < feature_level_max ? (uint32_t)model->feature_level
+                                                                      : feature_level_max;
 
     r->nodes.election_timeout_ms = group->dataset.meta.configuration_len == 0 ? (uint32_t)timeout_ms : 0;
     new_cluster_settings(&r->nodes, &group->dataset);

@@ -2,11 +2,10 @@
 #include <stdio.h>
 
 #include "cmd/lockstep/cluster/regions/region_name.h"
+#include "base/levels.h"
 #include "cmd/lockstep/cluster/regions/steps.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/command.h"
-
-#define NAMING_LEVEL 9u
 
 struct naming {
     struct naming_options options; /* with the seeds of one shard */
@@ -30,7 +29,7 @@ static enum plan_result check_node(struct naming *n, const struct cluster_node *
         snprintf(n->text, sizeof n->text, "the first region is %s, and keeps that name", status->groups[0].name);
         return REFUSED;
     }
-    if (node == n->view.leader && status->n_groups == 0 && status->feature_level < NAMING_LEVEL) {
+    if (node == n->view.leader && status->n_groups == 0 && status->feature_level < LEVEL_REGION_NAMES) {
         snprintf(n->text, sizeof n->text, "this needs feature level 9: upgrade all nodes, then run `lockstep upgrade`");
         return REFUSED;
     }

@@ -5,14 +5,13 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/levels.h"
 #include "cmd/lockstep/client/query.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/status/redact.h"
 #include "cmd/lockstep/cluster/status/report.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
-
-#define OVERVIEW_LEVEL 9u /* nodes that understand it have LOCKSTEP OVERVIEW */
 
 static const char usage_text[] =
     "Usage: lockstep support FILE [OPTION]...\n"
@@ -72,7 +71,7 @@ static json_t *node_cb(const struct cluster_cursor *at, unsigned timeout_ms)
     json_t *slowlog = ask(&node, "SLOWLOG GET 128"), *part = json_object();
     json_t *info = redact_info(noted(&node, query_info(node.address, timeout_ms, error), "INFO", error));
     json_t *overview =
-        at->node->status.feature_level_max >= OVERVIEW_LEVEL ? ask_document(&node, "LOCKSTEP OVERVIEW") : NULL;
+        at->node->status.feature_level_max >= LEVEL_OVERVIEW ? ask_document(&node, "LOCKSTEP OVERVIEW") : NULL;
 
     (void)json_object_set_new(part, "status", ask_document(&node, "LOCKSTEP STATUS"));
     (void)json_object_set(part, "events", json_object_get(overview, "events"));

@@ -5,11 +5,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "cmd/lockstep/redis/files/temporary.h"
 #include "store/arg.h"
 #include "store/command.h"
 #include "store/export.h"
-#include "store/levels.h"
 #include "store/script.h"
 
 #define STOPPED_MS 1u

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/config/log.h"
 #include "cmd/lockstepd/config/password.h"
 #include "cmd/lockstepd/errors/errors.h"
@@ -186,7 +187,7 @@ static bool check_order(struct call *call, const struct config *trial)
     const struct sessions *owner = call->session->owner;
 
     return trial->pipeline_order != PIPELINE_ORDER_BATCH || owner->config->pipeline_order == PIPELINE_ORDER_BATCH ||
-           (replica_feature_level(group_replica(owner->first_group)) >= STORE_LEVEL_PREPARED &&
+           (replica_feature_level(group_replica(owner->first_group)) >= LEVEL_PREPARED &&
             shards_have_transactions(owner->shards)) ||
            set_failed(call, "pipeline-order",
                       "batch needs feature level 9: upgrade all nodes, then run lockstep upgrade");
@@ -201,8 +202,8 @@ static bool check_balance(struct call *call, const struct config *trial)
         is_set = is_set || arg_is(call->argv[i], "shard-balance");
     }
     return !is_set || trial->shard_balance != SHARD_BALANCE_ELASTIC ||
-           (replica_feature_level(group_replica(owner->first_group)) >= SHARD_BALANCE_ELASTIC_LEVEL &&
-            shards_secondaries_have_level(owner->shards, SHARD_BALANCE_ELASTIC_LEVEL)) ||
+           (replica_feature_level(group_replica(owner->first_group)) >= LEVEL_ELASTIC &&
+            shards_secondaries_have_level(owner->shards, LEVEL_ELASTIC)) ||
            set_failed(call, "shard-balance",
                       "elastic needs feature level 12: upgrade all nodes, then run lockstep upgrade");
 }
@@ -214,8 +215,8 @@ static bool check_level(struct call *call, const struct config_set *set)
 
     for (const struct pair *pair = set->pairs; pair < set->pairs + set->n; pair++) {
         if (config_needs_level_11(pair->option) && strcmp(pair->value, pair->option->fallback) != 0 &&
-            (replica_feature_level(group_replica(owner->first_group)) < STORE_LEVEL_DATABASE_RULES ||
-             !shards_secondaries_have_level(owner->shards, STORE_LEVEL_DATABASE_RULES))) {
+            (replica_feature_level(group_replica(owner->first_group)) < LEVEL_DATABASE_RULES ||
+             !shards_secondaries_have_level(owner->shards, LEVEL_DATABASE_RULES))) {
             return set_failed(call, pair->option->name,
                               "it needs feature level 11: upgrade all nodes, then run lockstep upgrade");
         }

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/commands/lockstep/change.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/groups/additions.h"
@@ -110,7 +111,7 @@ static const char *why_unnamed(struct replica *replica, const char *region)
     struct replica_info info;
 
     replica_info(replica, &info);
-    if (info.feature_level < NAMING_LEVEL) {
+    if (info.feature_level < LEVEL_REGION_NAMES) {
         return "this needs feature level 9: upgrade all nodes, then run `lockstep upgrade`";
     }
     for (unsigned i = 0; i < info.n_servers; i++) {

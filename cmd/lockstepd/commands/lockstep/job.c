@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/commands/lockstep/change.h"
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/errors/errors.h"
@@ -198,8 +199,8 @@ static void submit(struct call *call)
         call_error(call, "ERR the first group runs this job, and the first shard if it concerns all shards");
     } else if (!has_level(call, &c.job)) {
         call_error(call, ERROR_CHANGE_LATER,
-                   job_level(&c.job) == JOB_LEVEL ? "jobs need feature level 10 in all shards"
-                                                  : "this job needs feature level 11 in all shards");
+                   job_level(&c.job) == LEVEL_JOBS ? "jobs need feature level 10 in all shards"
+                                                   : "this job needs feature level 11 in all shards");
     } else {
         await_change(call, &c);
     }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/files/shard_uuid.h"
 #include "cmd/lockstepd/commands/lockstep/change.h"
 #include "cmd/lockstepd/commands/lockstep/groups.h"
@@ -461,7 +462,7 @@ static void merge_new(struct call *call, struct give_wait *what)
     const bool has_row = store_prefix_of_key(group_store(what->from), prefix, &row);
     if (!replica_is_leader(group_replica(what->from))) {
         reply_change(call, what->from, REPLICA_NOT_LEADER, "");
-    } else if (replica_feature_level(group_replica(what->from)) < STORE_LEVEL_MERGE) {
+    } else if (replica_feature_level(group_replica(what->from)) < LEVEL_MERGE) {
         call_error(call, ERROR_MERGE_LEVEL);
     } else if (has_row && routing_find_missing(node, what->from, prefix, &row)) {
         call_error(call, ERROR_GIVE_PART, (int)row.prefix.iov_len, (const char *)row.prefix.iov_base);
@@ -484,14 +485,14 @@ static void merge_new(struct call *call, struct give_wait *what)
     }
 }
 
-/* False if a shard is known to be below SHARD_LEVEL_MERGE. A shard of unknown level checks that itself. */
+/* False if a shard is known to be below LEVEL_SHARDED_MERGE. A shard of unknown level checks that itself. */
 static bool have_level(const struct sessions *owner)
 {
-    bool have = replica_feature_level_may_be(group_replica(owner->first_group), SHARD_LEVEL_MERGE);
+    bool have = replica_feature_level_may_be(group_replica(owner->first_group), LEVEL_SHARDED_MERGE);
 
     for (unsigned i = 1; i < STORE_SHARDS_MAX && have; i++) {
         const struct shard *shard = shards_get(owner->shards, i);
-        have = shard == NULL || shard->level == 0 || shard->level >= SHARD_LEVEL_MERGE;
+        have = shard == NULL || shard->level == 0 || shard->level >= LEVEL_SHARDED_MERGE;
     }
     return have;
 }

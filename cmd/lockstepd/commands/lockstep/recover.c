@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/files/merge_uuid.h"
 #include "cmd/lockstepd/commands/lockstep/change.h"
 #include "cmd/lockstepd/commands/lockstep/groups.h"
@@ -183,7 +184,7 @@ static const char *fit_to_shards(const struct sessions *owner, struct addition *
     if (shards_get(owner->shards, 0) == NULL) {
         return NULL;
     }
-    if (replica_feature_level(group_replica(owner->first_group)) < SHARD_LEVEL_NEW_GROUPS) {
+    if (replica_feature_level(group_replica(owner->first_group)) < LEVEL_SHARDED_GROUPS) {
         return "ERR with several shards, new groups need feature level 9: upgrade all nodes, then run lockstep upgrade";
     }
     if (!store_is_merge_group(a->name)) {
@@ -220,7 +221,7 @@ static void run_add(struct call *call)
         call_error(call, "%s", refusal);
     } else if (merges && !region_has_merge_group(a.home, a.name)) {
         call_error(call, "ERR a merge group is named after its home region: `lockstep prefix merge` adds it");
-    } else if (merges && replica_feature_level(group_replica(node_first_group(node))) < STORE_LEVEL_MERGE) {
+    } else if (merges && replica_feature_level(group_replica(node_first_group(node))) < LEVEL_MERGE) {
         call_error(call, ERROR_MERGE_LEVEL);
     } else if (merges && !ending_origin_fits(node, a.name, a.uuid)) {
         call_error(call, ERROR_MERGE_ORIGINS);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/join/gate.h"
 #include "cmd/lockstepd/commands/lockstep/change.h"
 #include "cmd/lockstepd/control/services.h"
@@ -59,7 +60,7 @@ static void self(struct call *call)
         call_error(call, ERROR_CHANGE_LATER, "the nodes of this shard have no leader yet");
         return;
     }
-    if (replica_feature_level(group_replica(owner->first_group)) < STORE_LEVEL_SHARDS) {
+    if (replica_feature_level(group_replica(owner->first_group)) < LEVEL_SHARDS) {
         call_error(call, ERROR_CHANGE_LATER, "the nodes of this shard are not at feature level 8 yet");
         return;
     }
@@ -372,7 +373,7 @@ static const char *merge_refusal(struct node *node)
         if (group_is_retired(group) || !merge_group_has_region(node, group)) {
             return "ERR a merge group is ending: first run `lockstep region remove` or `region recover` again";
         }
-        if (!replica_feature_level_may_be(group_replica(group), SHARD_LEVEL_MERGE)) {
+        if (!replica_feature_level_may_be(group_replica(group), LEVEL_SHARDED_MERGE)) {
             return ERROR_MERGE_SHARDS;
         }
     }

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/commands/users/acl.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/feature_level.h"
@@ -242,9 +243,9 @@ static bool check_level(struct call *call, const struct acl_user *user)
     if (!user->has_database_rules || replica_is_loading(group_replica(owner->first_group))) {
         return true; /* a node that is loading refuses every change */
     }
-    if (!feature_level_may_be(owner, ACL_LEVEL_DATABASES)) {
+    if (!feature_level_may_be(owner, LEVEL_USER_DATABASES)) {
         call_error(call, "ERR database permissions need feature level %u: upgrade all nodes, then run lockstep upgrade",
-                   ACL_LEVEL_DATABASES);
+                   LEVEL_USER_DATABASES);
         return false;
     }
     if (!feature_level_is_known(owner)) {

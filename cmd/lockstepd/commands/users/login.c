@@ -1,5 +1,6 @@
 #include "cmd/lockstepd/commands/users/login.h"
 
+#include "base/levels.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/groups/group.h"
 #include "cmd/lockstepd/node/merge/autonomy.h"
@@ -41,7 +42,7 @@ static void leader_answered(struct wait *wait, struct reply_view *reply)
     }
     wait_run_again(wait);
     if (s->login.changes != logins && reply->first.kind != REPLY_ERROR &&
-        replica_feature_level(group_replica(s->first.group)) >= STORE_LEVEL_REQUEST_IDS) {
+        replica_feature_level(group_replica(s->first.group)) >= LEVEL_REQUEST_IDS) {
         permissions_confirm(s);
     }
     wait_end(wait);

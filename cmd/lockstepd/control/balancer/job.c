@@ -2,12 +2,12 @@
 
 #include <stdio.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/node/shards/calls.h"
 #include "cmd/lockstepd/node/shards/list_check.h"
 #include "cmd/lockstepd/util/wall_clock.h"
 #include "cmd/topology/answer.h"
 #include "consensus/plant.h"
-#include "store/levels.h"
 
 /* An empty shard stays for this many election timeouts, so that the requests that it has taken can end. */
 #define RETIRE_TIMEOUTS 4u
@@ -373,7 +373,7 @@ static const char *check_batches(const struct job *first, uint64_t leaving, uint
         for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
             const struct shard *shard = shards_get(job->shards, number);
             const struct polled_shard *polled = shard_poll_of(job->shard_poll, number);
-            if (shard == NULL || (leaving & bit(number)) != 0 || shard->level < STORE_LEVEL_ONE_SHOT) {
+            if (shard == NULL || (leaving & bit(number)) != 0 || shard->level < LEVEL_ONE_SHOT) {
                 continue;
             }
             if (polled == NULL || polled->report.numbers[REPORT_OLDEST_BATCH_MS] >= age_ms) {

@@ -1,5 +1,6 @@
 #include "cmd/lockstepd/control/balancer/watch.h"
 
+#include "base/levels.h"
 #include "base/number.h"
 #include "cmd/lockstepd/control/balancer/elastic.h"
 #include "cmd/lockstepd/util/wall_clock.h"
@@ -21,7 +22,7 @@ static struct replica *replica_of(const struct job *first)
 static bool is_elastic(const struct job *first)
 {
     return node_config(shards_node(first->shards))->shard_balance == SHARD_BALANCE_ELASTIC &&
-           replica_feature_level(replica_of(first)) >= SHARD_BALANCE_ELASTIC_LEVEL;
+           replica_feature_level(replica_of(first)) >= LEVEL_ELASTIC;
 }
 
 static uint64_t scaled_ms(const struct job *first, uint64_t timeouts, uint64_t auto_ms)

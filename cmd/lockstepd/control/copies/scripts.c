@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/control/fanout.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/shards/list_check.h"
@@ -187,7 +188,7 @@ static void call_all(struct script_round *round, const struct iovec *argv, unsig
 
     memcpy(as_user + 2, argv, (names_user ? argc : 0) * sizeof *argv);
     for (struct shards *at = s->owner->shards; at != NULL; at = shards_next(at)) {
-        const uint64_t led = fanout_led(at), upgraded = names_user ? led & fanout_at_level(at, STORE_LEVEL_TENANTS) : 0;
+        const uint64_t led = fanout_led(at), upgraded = names_user ? led & fanout_at_level(at, LEVEL_TENANTS) : 0;
         const uint64_t called = fanout_send(&round->calls, at, upgraded, as_user, argc + 2);
         round->missing |= fanout_listed(at) & ~called & ~fanout_send(&round->calls, at, led & ~upgraded, argv, argc);
     }

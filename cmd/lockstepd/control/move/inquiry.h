@@ -7,9 +7,6 @@
 
 #include "cmd/lockstepd/node/shards/calls.h"
 
-/* From this feature level on, every target of a move polls its source. */
-#define MOVE_INQUIRY_LEVEL 9u
-
 /* The mover embeds this struct. All members are private. */
 struct move_inquiry {
     struct shards *shards;

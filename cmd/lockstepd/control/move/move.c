@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/control/move/call.h"
 #include "cmd/lockstepd/control/move/inquiry.h"
@@ -272,7 +273,7 @@ static bool is_sending(const struct mover *mover)
 static bool may_forget(const struct mover *mover, const struct store_move *move)
 {
     const struct shard *target = shards_get(mover->shards, move->target);
-    const bool asks = replica_feature_level(group_replica(group_of(mover))) >= MOVE_INQUIRY_LEVEL;
+    const bool asks = replica_feature_level(group_replica(group_of(mover))) >= LEVEL_MOVE_INQUIRY;
 
     return move->stage == STORE_MOVE_ABORTED &&
            (target == NULL ? asks : !target->is_led && (asks || target->is_draining));

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/control/fanout.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/control/prefixes/assignment.h"
@@ -356,7 +357,7 @@ const char *conversion_start(struct conversion *c, const struct conversion_reque
     if (conversion_knows(c, request)) {
         return NULL;
     }
-    if (replica_feature_level(group_replica(giver_of(c))) < STORE_LEVEL_CONVERSION) {
+    if (replica_feature_level(group_replica(giver_of(c))) < LEVEL_CONVERSION) {
         return "ERR there are keys with this prefix, and copying them needs feature level 9: upgrade all nodes, then "
                "run `lockstep upgrade`";
     }

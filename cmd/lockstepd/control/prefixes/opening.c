@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/control/regions/endings.h"
 #include "cmd/lockstepd/node/cluster_options.h"
 #include "cmd/lockstepd/node/groups/additions.h"
@@ -194,7 +195,7 @@ static void advance_opening(struct opening *p)
     } else if (store_prefixes_digest(store) == 0 && store_keys(store) == 0 && !store_is_sharded(store)) {
         argc = first_args(p, argv, names);
     } else if (store_prefixes_digest(store) == 0 && p->group == 0 &&
-               replica_feature_level(group_replica(group)) >= NAMING_LEVEL) {
+               replica_feature_level(group_replica(group)) >= LEVEL_REGION_NAMES) {
         argv[argc++] = arg_of(STORE_PREFIX_COMMAND); /* other shards can follow only a table with a row */
         argv[argc++] = arg_of("all");
     }

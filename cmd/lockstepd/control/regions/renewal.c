@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/files/new_group.h"
 #include "cmd/files/point.h"
 #include "cmd/files/shard_succession.h"
@@ -493,7 +494,7 @@ static bool reconciles(const struct dataset *content)
     return store_is_sharded(content->store) && meta->configuration_len > 0 &&
            configuration_check(meta->configuration, meta->configuration_len, REPLICA_SERVERS_MAX, REPLICA_ADDRESS_MAX,
                                &settings) &&
-           settings.feature_level >= STORE_LEVEL_RECOVERY;
+           settings.feature_level >= LEVEL_RECOVERY;
 }
 
 static bool begin_with_copy(struct renewal *r, struct dataset *content, char *error)

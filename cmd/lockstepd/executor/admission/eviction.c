@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "store/arg.h"
@@ -18,7 +19,6 @@
 /* Factor on the work per call while eviction lags far behind the writes. */
 #define CATCH_UP_FACTOR 8u
 
-#define REPORT_LEVEL 8u /* all nodes know WIRE_USES from this feature level on */
 #define REPORT_INTERVAL_US 100000u
 
 void eviction_set_policy(struct executor *ex, enum store_policy policy)
@@ -204,7 +204,7 @@ void eviction_report_uses(struct executor *ex)
 
     store_merge_share_uses(ex->config.store, uses);
     ex->eviction.report_us = exec_now_us(ex) + REPORT_INTERVAL_US;
-    if (uses.iov_len > 0 && replica_feature_level(ex->replica) >= REPORT_LEVEL) {
+    if (uses.iov_len > 0 && replica_feature_level(ex->replica) >= LEVEL_REPORTED_USES) {
         send_uses(ex, uses);
     }
 }

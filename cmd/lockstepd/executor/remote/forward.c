@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/remote/level1.h"
 #include "store/prepared.h"
@@ -102,7 +103,7 @@ static void append(struct executor *ex, const struct exec_request *request)
 {
     struct forward *f = &ex->forward;
     const bool names_user = request->user.is_restricted || (f->route.node_session != 0 && request->user.mark != 0);
-    const bool names_reach = replica_feature_level_newest(ex->replica) >= STORE_LEVEL_PREPARED;
+    const bool names_reach = replica_feature_level_newest(ex->replica) >= LEVEL_PREPARED;
     struct wire_request wire = {.number = request->number,
                                 .session = request->session->id,
                                 .proto = request->proto,
@@ -115,11 +116,11 @@ static void append(struct executor *ex, const struct exec_request *request)
                                 .bytes = request->record->bytes,
                                 .len = request->record->len};
 
-    if (request->trace != NULL && replica_feature_level(ex->replica) >= WIRE_TIMED_LEVEL) {
+    if (request->trace != NULL && replica_feature_level(ex->replica) >= LEVEL_TIMED_REQUESTS) {
         wire.is_timed = true;
         trace_await(request->trace, &ex->timing.forwarded, request->number);
     }
-    if (f->route.node_session == 0 && replica_feature_level(ex->replica) < LEVEL1_RECORDS_FROM) {
+    if (f->route.node_session == 0 && replica_feature_level(ex->replica) < LEVEL_FORWARDED_RECORDS) {
         level1_request_append(&f->frame, &wire, request->record, request->command == NULL);
     } else {
         wire_request_append(&f->frame, &wire);
@@ -175,7 +176,7 @@ static bool has_forwarded_write(const struct exec_session *s)
 void forward_hang_up(struct executor *ex, struct exec_session *s)
 {
     if (has_forwarded_write(s) && s->route.node != ex->config.id && !ex->stopping &&
-        replica_feature_level(ex->replica) >= WIRE_HUNG_UP_LEVEL) {
+        replica_feature_level(ex->replica) >= LEVEL_HUNG_UP) {
         if (s->parked == 0) { /* not during a failover */
             queue_keep_requests(s);
         }

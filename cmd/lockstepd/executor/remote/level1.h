@@ -9,8 +9,6 @@
 #include "store/reply_record.h"
 #include "store/store.h"
 
-#define LEVEL1_RECORDS_FROM 2u /* the feature level from which on requests travel as records */
-
 /* Appends the arguments of a record. Returns false if memory runs out. */
 bool level1_write(struct resp_buffer *to, const struct store_record *record);
 /* Parses the output of level1_write into a malloc'd record, checking every length. Returns NULL if the bytes are

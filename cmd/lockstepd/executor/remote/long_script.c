@@ -1,8 +1,8 @@
 #include "cmd/lockstepd/executor/remote/long_script.h"
 
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/internal.h"
 
-#define NOTICE_LEVEL 8u /* all nodes know WIRE_SCRIPT from this feature level on */
 #define NOTICES_PER_TIMEOUT 4u
 #define KIND_BITS 2u /* the frame's subject holds the script's kind in these bits, the rest is milliseconds */
 
@@ -29,7 +29,8 @@ void long_script_notify(struct executor *ex)
     uint64_t since_us;
     const enum exec_script kind = scripts_running(ex, &since_us);
 
-    if ((kind == EXEC_NO_SCRIPT && l->notified_since_us == 0) || replica_feature_level(ex->replica) < NOTICE_LEVEL) {
+    if ((kind == EXEC_NO_SCRIPT && l->notified_since_us == 0) ||
+        replica_feature_level(ex->replica) < LEVEL_SCRIPT_NOTICES) {
         return;
     }
     const uint64_t now_us = exec_now_us(ex);

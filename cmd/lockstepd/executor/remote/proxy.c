@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/remote/level1.h"
 #include "cmd/lockstepd/executor/remote/wire.h"
@@ -16,9 +17,8 @@
 /* A paused reply is cut off when it grows beyond this, since it is too large to be sent. */
 #define APART_BYTES_MAX (WIRE_REPLY_BYTES_MAX + 1024u)
 
-/* A busy leader sends WIRE_BUSY every 1/BUSY_PART of forward_timeout_ms, from feature level BUSY_LEVEL on. */
+/* A busy leader sends WIRE_BUSY every 1/BUSY_PART of forward_timeout_ms, from feature level LEVEL_BUSY_NOTICES on. */
 #define BUSY_PART 4u
-#define BUSY_LEVEL 3u
 
 struct proxy {
     struct exec_session session; /* must be the first member */
@@ -274,7 +274,7 @@ static void reply_end(struct executor *ex, struct proxy *p, struct proxy_request
                                             .phases = phases,
                                             .has_scratch = phases != NULL && phases->us[PHASE_SCRATCH] != 0 &&
                                                            !ex->stopping &&
-                                                           replica_feature_level(ex->replica) >= WIRE_SCRATCH_LEVEL});
+                                                           replica_feature_level(ex->replica) >= LEVEL_SCRATCH_PHASES});
     }
     if (q->request.reads_reply) {
         reply_record_fini(&p->record);
@@ -558,7 +558,7 @@ void proxies_peer_state(struct executor *ex, uint64_t peer)
 
 void proxies_frame_arriving(struct executor *ex, uint64_t peer)
 {
-    if (replica_is_leader(ex->replica) && replica_feature_level(ex->replica) >= BUSY_LEVEL) {
+    if (replica_is_leader(ex->replica) && replica_feature_level(ex->replica) >= LEVEL_BUSY_NOTICES) {
         (void)wire_send(ex->config.env, peer, WIRE_BUSY, 0, 0, NULL);
     }
 }
@@ -573,7 +573,7 @@ static void notify_busy(struct executor *ex)
                          (scheduler_has_backlog(&ex->scheduler) &&
                           scheduler_is_advancing(ex, ex->config.forward_timeout_ms * UINT64_C(500)));
 
-    if (!is_busy || replica_feature_level(ex->replica) < BUSY_LEVEL) {
+    if (!is_busy || replica_feature_level(ex->replica) < LEVEL_BUSY_NOTICES) {
         proxies->busy_us = 0;
         return;
     }

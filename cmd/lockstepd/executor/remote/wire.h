@@ -16,11 +16,6 @@
 /* This is the largest reply that fits into a frame. */
 #define WIRE_REPLY_BYTES_MAX (72u * 1024 * 1024)
 
-/* From this feature level on, all nodes know wire_request.is_timed. */
-#define WIRE_TIMED_LEVEL 10u
-/* From this feature level on, all nodes know WIRE_HUNG_UP. */
-#define WIRE_HUNG_UP_LEVEL 11u
-
 enum wire_type {
     WIRE_REQUEST = 1, /* commands for the leader of the term in the head */
     WIRE_REPLY,
@@ -86,9 +81,8 @@ struct wire_reply {
     const uint8_t *bytes;
     uint32_t len;
     const void *phases; /* the bytes of a struct trace_report; NULL: none */
-    bool has_scratch;   /* `phases` has the long form. Since WIRE_SCRATCH_LEVEL */
+    bool has_scratch;   /* `phases` has the long form. Since LEVEL_SCRATCH_PHASES */
 };
-#define WIRE_SCRATCH_LEVEL 11u
 size_t wire_phases_bytes(const struct wire_reply *reply);
 
 struct wire_call {

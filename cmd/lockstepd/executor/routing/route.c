@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/reads/indexes.h"
 #include "consensus/integrity/stall.h"
@@ -132,7 +133,7 @@ static uint32_t level_with(uint32_t level, const struct store_command *command, 
     const uint32_t needed = command != NULL ? store_command_level(command, argc) : 0;
 
     level = needed > level ? needed : level;
-    return database != 0 && STORE_LEVEL_DATABASES > level ? STORE_LEVEL_DATABASES : level;
+    return database != 0 && LEVEL_DATABASES > level ? LEVEL_DATABASES : level;
 }
 
 /* The feature level that these commands need, or that a database other than 0 needs. */

@@ -1,5 +1,6 @@
 #include <assert.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "consensus/plant.h"
 
@@ -102,7 +103,7 @@ enum exec_outcome blocked_writes_check(struct executor *ex, const struct exec_re
         return v.outcome;
     }
     if (request->reach == EXEC_REACH_CLUSTER &&
-        (store_shard(ex->config.store) != 0 || replica_feature_level(ex->replica) < STORE_LEVEL_PREPARED)) {
+        (store_shard(ex->config.store) != 0 || replica_feature_level(ex->replica) < LEVEL_PREPARED)) {
         return EXEC_SEVERAL_SLOTS;
     }
     if (blocked_writes_is_throttled(ex) && !is_of_node && store_request_has_script(in)) {

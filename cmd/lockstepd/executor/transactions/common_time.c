@@ -1,5 +1,6 @@
 #include "cmd/lockstepd/executor/transactions/common_time.h"
 
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "consensus/plant.h"
 
@@ -87,7 +88,7 @@ uint64_t common_time_origin_ms(struct executor *ex, struct txn_clock clock)
     const uint64_t skew_ms = now_ms > clock.now_ms ? now_ms - clock.now_ms : clock.now_ms - now_ms;
 
     return skew_ms <= ex->config.election_timeout_ms && clock.trial_ms <= clock.now_ms &&
-                   replica_feature_level(ex->replica) >= STORE_LEVEL_LIFESPANS
+                   replica_feature_level(ex->replica) >= LEVEL_LIFESPANS
                ? clock.trial_ms
                : 0;
 }

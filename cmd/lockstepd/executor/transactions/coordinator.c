@@ -1,5 +1,6 @@
 #include <assert.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "consensus/plant.h"
 #include "store/cross.h"
@@ -156,7 +157,7 @@ static void send_frame(struct executor *ex, const struct store_frame *frame, boo
         c->participants |= bit;
     }
     const struct transaction_links *links = &ex->transactions->links;
-    const bool has_times = part->frames <= 1 && links->level(links->ctx, frame->shard) >= STORE_LEVEL_LIFESPANS;
+    const bool has_times = part->frames <= 1 && links->level(links->ctx, frame->shard) >= LEVEL_LIFESPANS;
     const struct txn_body body = {
         .times.clock = {ex->scripts.time_ms, has_times ? replica_cluster_time(ex->replica) : 0},
         .bytes = frame->request};
@@ -245,7 +246,7 @@ struct store_cross_host coordinator_host(struct executor *ex)
 
 bool coordinator_begin(struct executor *ex)
 {
-    if (!transactions_are_on(ex) || store_shard(ex->config.store) != 0 || ex->scripts.level < STORE_LEVEL_PREPARED) {
+    if (!transactions_are_on(ex) || store_shard(ex->config.store) != 0 || ex->scripts.level < LEVEL_PREPARED) {
         return false;
     }
     struct coordinator *c = &ex->transactions->coordinator;

@@ -61,7 +61,7 @@ struct txn_clock {
     uint64_t trial_ms, now_ms;
 };
 
-/* Frames carry these times from STORE_LEVEL_LIFESPANS on (common_time.h). */
+/* Frames carry these times from LEVEL_LIFESPANS on (common_time.h). */
 union txn_times {
     struct txn_clock clock;   /* in frames 0 and 1 */
     struct lifespan lifespan; /* in a reply or vote */

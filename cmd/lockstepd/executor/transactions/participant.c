@@ -1,5 +1,6 @@
 #include <assert.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "consensus/plant.h"
 #include "store/conversion.h"
@@ -44,7 +45,7 @@ static void answer(struct executor *ex, enum txn_kind kind)
 static bool may_take_part(const struct executor *ex)
 {
     return !ex->draining && !ex->stopping && replica_is_leader(ex->replica) && store_shard(ex->config.store) != 0 &&
-           !store_is_recovering(ex->config.store) && replica_feature_level(ex->replica) >= STORE_LEVEL_PREPARED;
+           !store_is_recovering(ex->config.store) && replica_feature_level(ex->replica) >= LEVEL_PREPARED;
 }
 
 /* --- On the scripts' stack ---------------------------------------------------------------------------------------- */
@@ -393,7 +394,7 @@ static void log_finish(struct executor *ex, struct store_batch_id horizon)
     struct store_batch_op step;
 
     store_batch_op_finish(&step, horizon, p->committed);
-    if (p->is_doubted && replica_feature_level(ex->replica) >= STORE_LEVEL_CHECKSUMS) {
+    if (p->is_doubted && replica_feature_level(ex->replica) >= LEVEL_CHECKSUMS) {
         store_batch_op_doubt(&step);
     }
     (void)executor_command(ex, step.request.argv, step.request.argc, EXECUTOR_DROP);

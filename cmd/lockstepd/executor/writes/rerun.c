@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "cmd/lockstepd/executor/writes/substitute.h"
 #include "consensus/plant.h"

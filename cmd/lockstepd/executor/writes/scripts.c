@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "base/number.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
@@ -482,7 +483,7 @@ static void run_main(void *ctx)
     struct store_batch effects;
     const bool is_round = batch->is_shared && batch == ex->transactions->rounds.next;
 
-    store_batch_init(&effects, s->level >= STORE_LEVEL_PARTS ? STORE_WHOLE_BYTES_MAX : ex->config.entry_bytes_max);
+    store_batch_init(&effects, s->level >= LEVEL_PARTS ? STORE_WHOLE_BYTES_MAX : ex->config.entry_bytes_max);
     const bool has_run = is_round || speculate(ex, batch, &effects);
     if (has_run && (is_round || batch->lane != NULL)) {
         rounds_fill(ex, &effects);

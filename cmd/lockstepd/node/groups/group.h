@@ -140,7 +140,7 @@ struct feed *group_feed(struct group *group);
 const char *group_dir(const struct group *group);     /* the group's folder */
 const char *group_name(const struct group *group);    /* "" if the cluster has no regions */
 const uint8_t *group_uuid(const struct group *group); /* 16 bytes */
-/* Returns the history. Its id is 0 until this node knows it to be committed, and below HISTORY_FEATURE_LEVEL. */
+/* Returns the history. Its id is 0 until this node knows it to be committed, and below LEVEL_HISTORY. */
 const struct history_id *group_history_id(const struct group *group);
 /* True if this node did not bootstrap the group, but learns from a leader who the members are. */
 bool group_is_joined(const struct group *group);

@@ -5,8 +5,6 @@
 
 #include "cmd/lockstepd/node/node.h"
 
-#define NAMING_LEVEL 9u
-
 /* Records the region's name, unless it has one. This node must lead. Returns false if stopping or out of memory. */
 bool naming_record(struct group *first, const char *region);
 /* Finds the recorded name. Returns false if the cluster has no regions, or began with them. */

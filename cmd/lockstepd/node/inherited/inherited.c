@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/files/shard_uuid.h"
 #include "cmd/lockstepd/node/inherited/cache.h"
 #include "cmd/lockstepd/node/join/records.h"
@@ -384,7 +385,7 @@ bool inherited_tick(struct inherited *h, struct group *first, uint64_t now_ms)
 
     /* A node that catches up passes through the levels of the past, which don't count. */
     if (!h->keeps_defaults && (is_current || !h->has_ticked) &&
-        !replica_feature_level_may_be(replica, INHERITED_LEVEL)) {
+        !replica_feature_level_may_be(replica, LEVEL_INHERITED)) {
         char text[LINES_BYTES];
         h->keeps_defaults = true;
         memcpy(text, h->cached, sizeof text);
@@ -392,7 +393,7 @@ bool inherited_tick(struct inherited *h, struct group *first, uint64_t now_ms)
         write_cache(h, text);
     }
     h->has_ticked = true;
-    if (!is_current || replica_is_removed(replica) || replica_feature_level(replica) < INHERITED_LEVEL) {
+    if (!is_current || replica_is_removed(replica) || replica_feature_level(replica) < LEVEL_INHERITED) {
         return false;
     }
     if (shard_uuid_is_further(group_uuid(first)) &&

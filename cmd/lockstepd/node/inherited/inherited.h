@@ -7,7 +7,7 @@
  * - If no member names it, and a majority has dropped its line since the members last changed, the default returns.
  * - Otherwise the value stays. So it outlives the nodes that have named it.
  *
- * The first shard decides for all shards, except about ports. A node that has run below INHERITED_LEVEL keeps the
+ * The first shard decides for all shards, except about ports. A node that has run below LEVEL_INHERITED keeps the
  * defaults that it had, so that no upgrade changes it. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_INHERITED_INHERITED_H
 #define LOCKSTEP_LOCKSTEPD_NODE_INHERITED_INHERITED_H
@@ -15,7 +15,6 @@
 #include "cmd/lockstepd/node/groups/group.h"
 #include "cmd/lockstepd/node/inherited/lines.h"
 
-#define INHERITED_LEVEL 12u
 #define INHERITED_RECORD_PREFIX "options-of-node-"
 
 /* The node embeds this struct. */

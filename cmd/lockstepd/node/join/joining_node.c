@@ -1,5 +1,6 @@
 #include "cmd/lockstepd/node/join/joining_node.h"
 
+#include "base/levels.h"
 #include "cmd/lockstepd/node/join/profile.h"
 #include "cmd/lockstepd/node/links/known_nodes.h"
 #include "consensus/members/founding.h"
@@ -21,5 +22,5 @@ bool joining_node_waits(struct group *first)
 
 bool joining_node_refuses(struct group *first, const struct hello *hello)
 {
-    return hello->peer_copy == 0 && hello->feature_level > PROFILE_LEVEL_WITHOUT && joining_node_waits(first);
+    return hello->peer_copy == 0 && hello->feature_level > LEVEL_WITHOUT_PROFILE && joining_node_waits(first);
 }

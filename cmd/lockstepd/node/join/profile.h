@@ -13,8 +13,6 @@
 #define CHALLENGE_MAGIC "LSADMIT1"
 #define PROFILE_MAGIC "LSPROFL1"
 #define PROFILE_REFUSAL_BYTES 168u /* size of a refusal's reason and remedy, with the NUL */
-/* The feature level of version 0.4.0, which neither sends nor answers a challenge. */
-#define PROFILE_LEVEL_WITHOUT 9u
 /* The prefix of a command's error reply if the cluster refuses to admit the node. */
 #define PROFILE_NOT_ADMITTED "ERR not admitted: "
 

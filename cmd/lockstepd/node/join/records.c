@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/node/cluster_options.h"
 #include "store/arg.h"
 #include "store/settings.h"
@@ -41,7 +42,7 @@ void records_remove(struct group *first, const char *name, const char *text)
     const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("remove"), arg_of(name), arg_of("text"),
                                  arg_of(text)};
 
-    if (replica_feature_level(group_replica(first)) >= STORE_LEVEL_SETTINGS_WHEN) {
+    if (replica_feature_level(group_replica(first)) >= LEVEL_SETTINGS_WHEN) {
         (void)executor_command(group_executor(first), argv, sizeof argv / sizeof argv[0], EXECUTOR_FOLLOW);
     }
 }

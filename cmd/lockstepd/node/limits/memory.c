@@ -1,5 +1,6 @@
 #include "cmd/lockstepd/node/limits/memory.h"
 
+#include "base/levels.h"
 #include "base/number.h"
 #include "cmd/lockstepd/node/limits/capacity.h"
 #include "cmd/lockstepd/node/limits/machine_memory.h"
@@ -11,8 +12,6 @@
 #include "store/search.h"
 #include "store/settings.h"
 
-/* The feature level from which all groups share one memory budget (version 0.3.0). */
-#define LEVEL_SHARED 8u
 #define REFRESH_MS 1000u
 #define CREDIT_TOLERANCE_PART 64u
 /* While clients hold less than 1/IDLE_CLIENTS_PART of the memory, the node counts as having no large work. */
@@ -353,7 +352,7 @@ static bool credit_is_stale(struct node_memory *m)
 
 void node_memory_iteration_end(struct node_memory *m)
 {
-    if (m->is_shared != replica_feature_level_may_be(group_replica(node_first_group(m->node)), LEVEL_SHARED)) {
+    if (m->is_shared != replica_feature_level_may_be(group_replica(node_first_group(m->node)), LEVEL_SHARED_MEMORY)) {
         m->is_shared = !m->is_shared;
         renew_bounds(m);
     } else if (credit_is_stale(m)) {

@@ -243,7 +243,7 @@ static bool has_same_name(const struct link_handshake *g, const struct hello *he
 }
 
 /* If one node bootstrapped the cluster, the uuid's second half is random, so the sender's history must name that node.
- * A history that began below HISTORY_FEATURE_LEVEL doesn't: then the sender must expect that node's id here. */
+ * A history that began below LEVEL_HISTORY doesn't: then the sender must expect that node's id here. */
 static bool has_same_initial_members(const struct link_handshake *g, const struct hello *hello)
 {
     const uint32_t own = group_history_id(g->group)->founders;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "base/text.h"
 #include "cmd/lockstepd/node/backups/repositories.h"
 #include "cmd/lockstepd/node/subscriber_counts.h"
@@ -749,7 +750,7 @@ static bool may_be_twin(const struct node_links *l, const struct replica_info *i
 {
     const struct replica *replica = group_replica(l->config.group);
 
-    return info->n_servers == 1 && replica_feature_level(replica) >= HISTORY_FEATURE_LEVEL &&
+    return info->n_servers == 1 && replica_feature_level(replica) >= LEVEL_HISTORY &&
            replica_was_always_alone(replica, info->servers[0].address);
 }
 

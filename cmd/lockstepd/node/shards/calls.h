@@ -17,7 +17,7 @@ typedef void shard_call_cb(void *ctx, struct reply_reader *reply);
 bool shard_call(struct shards *shards, unsigned shard, const struct iovec *argv, unsigned argc, shard_call_cb *done,
                 void *ctx);
 
-/* From STORE_LEVEL_TENANTS on, a leader executes a command of the store as a user's if these two arguments stand before
+/* From LEVEL_TENANTS on, a leader executes a command of the store as a user's if these two arguments stand before
  * it: this word, and the user's id in 8 bytes. */
 #define SHARD_CALL_AS "shard.as"
 

@@ -1,6 +1,7 @@
 /* Each fact has one source. The list is that of the first shard's log, and the highest version wins. A shard's members
  * are what its leader says, or what the list says while no leader is linked. A slot's owner is the one with the highest
  * epoch. */
+#include "base/levels.h"
 #include "cmd/lockstepd/node/shards/shards_private.h"
 
 #include <assert.h>
@@ -73,7 +74,7 @@ void directory_take_level(struct shards *shards, unsigned number, unsigned level
 
     if (level > d->list.rows[number].shard.level) {
         d->list.rows[number].shard.level = level;
-        d->old_shards = level < STORE_LEVEL_PREPARED ? d->old_shards | bit : d->old_shards & ~bit;
+        d->old_shards = level < LEVEL_PREPARED ? d->old_shards | bit : d->old_shards & ~bit;
         shards->has_changed = true;
     }
 }
@@ -83,7 +84,7 @@ void directory_take_level(struct shards *shards, unsigned number, unsigned level
 bool shards_have_transactions(const struct shards *shards)
 {
     return (shards->directory == NULL || shards->directory->old_shards == 0) &&
-           replica_feature_level_may_be(group_replica(shards_group(shards)), STORE_LEVEL_PREPARED);
+           replica_feature_level_may_be(group_replica(shards_group(shards)), LEVEL_PREPARED);
 }
 
 bool shards_secondaries_have_level(const struct shards *shards, unsigned level)

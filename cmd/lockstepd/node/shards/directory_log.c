@@ -4,6 +4,7 @@
  *
  * The first shard's leader is the only author of the list. It changes a copy, the plan, and only once it has applied
  * the entries of earlier terms. Its commands are dropped when its term ends. So no change overwrites a newer one. */
+#include "base/levels.h"
 #include "cmd/lockstepd/node/shards/shards_private.h"
 
 #include <assert.h>
@@ -50,7 +51,7 @@ static bool is_ready(struct shards *shards)
         free(log->plan);
         *log = (struct directory_log){0};
     }
-    if (!replica_is_leader(replica) || replica_feature_level(replica) < STORE_LEVEL_SHARDS) {
+    if (!replica_is_leader(replica) || replica_feature_level(replica) < LEVEL_SHARDS) {
         return false;
     }
     if (log->term == 0) {
@@ -332,7 +333,7 @@ static const char *check_author(struct shards *shards)
         return "ERR only the first shard changes the list of shards";
     }
     assert(shards_has_list(shards));
-    if (replica_is_leader(group_replica(group)) && replica_feature_level(group_replica(group)) < STORE_LEVEL_SHARDS) {
+    if (replica_is_leader(group_replica(group)) && replica_feature_level(group_replica(group)) < LEVEL_SHARDS) {
         return "ERR shards need feature level 8: upgrade all nodes, then run lockstep upgrade";
     }
     if (shards->is_stopped || !is_ready(shards)) {
@@ -396,7 +397,7 @@ const char *shards_allow_group(struct shards *shards, const char *name)
     char setting[sizeof log->addition];
     static_assert(sizeof ADDITION_SETTING_PREFIX + CONFIG_REGION_MAX <= sizeof setting, "the name is not cut");
 
-    if (replica_feature_level(group_replica(shards_group(shards))) < STORE_LEVEL_SHARDS) {
+    if (replica_feature_level(group_replica(shards_group(shards))) < LEVEL_SHARDS) {
         return NULL;
     }
     if (shards->is_stopped || !is_ready(shards)) {
@@ -427,7 +428,7 @@ static const char *check_together(const struct shards *shards, const struct toge
     const struct shard_list *plan = shards->log.plan;
 
     for (const struct shards *at = shards; at != NULL; at = at->next) {
-        if (replica_feature_level(group_replica(shards_group(at))) < STORE_LEVEL_TOGETHER) {
+        if (replica_feature_level(group_replica(shards_group(at))) < LEVEL_TOGETHER) {
             return TOGETHER_NEEDS_LEVEL;
         }
     }
@@ -489,7 +490,7 @@ const char *shards_replace(struct shards *shards, const uint8_t lost[16], const 
         return error;
     }
     const unsigned number = shard_list_find(plan, lost);
-    if (replica_feature_level(group_replica(shards_group(shards))) < STORE_LEVEL_RECOVERY) {
+    if (replica_feature_level(group_replica(shards_group(shards))) < LEVEL_RECOVERY) {
         return "ERR a recovery needs feature level 9: run lockstep upgrade";
     }
     if (number == 0 || number == SHARD_UNLISTED) {

@@ -7,6 +7,7 @@
  *
  * The first shard's leader sends a new list at once. Other nodes send theirs only to a node that lags for a second, so
  * that not everybody sends it to everybody. Format: docs/internals/FORMATS.md, section Shards. */
+#include "base/levels.h"
 #include "cmd/lockstepd/node/shards/shards_private.h"
 
 #include <assert.h>
@@ -382,7 +383,7 @@ static void take_state(struct shards *shards, struct shard_peer peer, struct con
         confirmation_give(shards);
     }
     if (c->leads || state->level == 0) { /* a follower may still replay its log */
-        directory_take_level(shards, peer.shard, state->level != 0 ? state->level : STORE_LEVEL_SHARDS);
+        directory_take_level(shards, peer.shard, state->level != 0 ? state->level : LEVEL_SHARDS);
     }
     c->redirect_port = state->redirect_port;
     if (state->list_version > c->list_version || (state->flags & STATE_ASKS) != 0) {

@@ -14,6 +14,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/node/shards/shards_private.h"
 #include "store/recovery.h"
 
@@ -36,7 +37,7 @@ uint64_t idle_links_timeout_ms(const struct shards *shards)
     const struct shards *first = shards->first;
     const struct shard *shard = shards_get(first, 0);
 
-    if (shard == NULL || shard->level < IDLE_LINKS_LEVEL || !shards_secondaries_have_level(first, IDLE_LINKS_LEVEL)) {
+    if (shard == NULL || shard->level < LEVEL_IDLE_LINKS || !shards_secondaries_have_level(first, LEVEL_IDLE_LINKS)) {
         return UINT64_MAX;
     }
     const uint64_t ms = (uint64_t)IDLE_TIMEOUTS * replica_election_timeout_ms(group_replica(shards_group(first)));
@@ -46,7 +47,7 @@ uint64_t idle_links_timeout_ms(const struct shards *shards)
 /* Views are about one group. With several, each has its own leaders, so all links stay open. */
 static bool uses_views(const struct shards *shards)
 {
-    return shards->first->next == NULL && shards_own(shards) != 0 && shards->seen.level >= IDLE_LINKS_LEVEL;
+    return shards->first->next == NULL && shards_own(shards) != 0 && shards->seen.level >= LEVEL_IDLE_LINKS;
 }
 
 bool idle_links_informs_followers(const struct shards *shards)

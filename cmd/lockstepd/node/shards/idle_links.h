@@ -7,10 +7,7 @@
 
 #include "cmd/lockstepd/node/shards/shards.h"
 
-/* From this feature level of all shards on, idle links and tunnels close, and gossip has only changed owners. */
-#define IDLE_LINKS_LEVEL 12u
-
-/* Returns how long an unused link or tunnel stays open, or UINT64_MAX if a shard is below IDLE_LINKS_LEVEL. */
+/* Returns how long an unused link or tunnel stays open, or UINT64_MAX if a shard is below LEVEL_IDLE_LINKS. */
 uint64_t idle_links_timeout_ms(const struct shards *shards);
 /* Opens the link, and counts as a use of it, like a frame. A node may restart unnoticed while its link is closed. So a
  * module calls this at each tick for as long as it relies on state at that node. */

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/transactions/transactions.h"
 #include "store/prepared.h"
 
@@ -34,7 +35,7 @@ static uint64_t leader_cb(void *shards, unsigned number)
 {
     const struct shard *shard = shards_get(shards, number);
 
-    return shard != NULL && shard->is_led && shard->level >= STORE_LEVEL_PREPARED ? shard->leader : 0;
+    return shard != NULL && shard->is_led && shard->level >= LEVEL_PREPARED ? shard->leader : 0;
 }
 
 static unsigned level_cb(void *shards, unsigned number)

@@ -1,5 +1,6 @@
 #include "cmd/lockstepd/session/scatter_gather/prefix_moves.h"
 
+#include "base/levels.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/router/destination.h"
 #include "store/conversion.h"
@@ -46,7 +47,7 @@ unsigned prefix_moves_count_backward(struct node *node)
 
     for (unsigned i = 1; i < node_groups(node); i++) {
         struct group *from = node_group(node, i);
-        if (group_merges(from) || replica_feature_level(group_replica(from)) < STORE_LEVEL_CONVERSION) {
+        if (group_merges(from) || replica_feature_level(group_replica(from)) < LEVEL_CONVERSION) {
             continue;
         }
         const unsigned position = destination_position_of(node, from);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/merge/autonomy.h"
@@ -152,7 +153,7 @@ static void take_error(struct scatter_gather *g, enum exec_outcome outcome, stru
     }
 }
 
-/* A shard below STORE_LEVEL_OWNED_DIGEST replies the set itself. */
+/* A shard below LEVEL_OWNED_DIGEST replies the set itself. */
 static bool read_slots(struct iovec text, struct owned_digest *digest)
 {
     struct slot_set set;
@@ -334,7 +335,7 @@ static bool knows_digests(const struct scatter_gather *g, unsigned number)
 {
     const struct shard *shard = shards_get(shards_of(g->wait.session->owner->shards, group_of(g)), number);
 
-    return shard != NULL && shard->level >= STORE_LEVEL_OWNED_DIGEST;
+    return shard != NULL && shard->level >= LEVEL_OWNED_DIGEST;
 }
 
 /* False: out of memory. */

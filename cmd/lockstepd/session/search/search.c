@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/feature_level.h"
@@ -12,7 +13,6 @@
 #include "cmd/lockstepd/session/search/round.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
-#include "store/levels.h"
 #include "store/merge.h"
 #include "store/prefixes.h"
 #include "store/search_shared.h"
@@ -71,8 +71,8 @@ static bool is_command(const struct search *x, const char *name)
 /* Nodes of earlier versions don't know the commands for packed parts. */
 static bool may_pack(const struct sessions *owner)
 {
-    return feature_level_may_be(owner, STORE_LEVEL_CURSORS) && feature_level_is_known(owner) &&
-           replica_feature_level_newest(group_replica(owner->first_group)) >= STORE_LEVEL_CURSORS;
+    return feature_level_may_be(owner, LEVEL_CURSORS) && feature_level_is_known(owner) &&
+           replica_feature_level_newest(group_replica(owner->first_group)) >= LEVEL_CURSORS;
 }
 
 /* The command that asks one group for its part. NULL: this is no query. */
@@ -231,7 +231,7 @@ static unsigned needed_level(const struct search *x, const struct store_index *i
     struct store_index *altered =
         index != NULL && is_command(x, "ft.alter") ? store_index_alter(index, x->wait.argv, x->wait.argc) : NULL;
     const struct store_index *changed = is_command(x, "ft.create") ? index : altered;
-    unsigned level = x->stage == CHECKING ? STORE_LEVEL_ALIASES : STORE_LEVEL_DOCUMENTS;
+    unsigned level = x->stage == CHECKING ? LEVEL_ALIASES : LEVEL_DOCUMENTS;
 
     while (changed != NULL && level < STORE_LEVEL_MAX && !store_index_fits_level(changed, level)) {
         level++;
@@ -247,7 +247,7 @@ static bool admit(struct search *x, struct store_index *index)
     struct wait *wait = &x->wait;
     const bool uses_keys = !is_command(x, "ft.dropindex") || deletes_documents(x);
     const unsigned level = needed_level(x, index);
-    const bool needs_new_level = level > STORE_LEVEL_DOCUMENTS;
+    const bool needs_new_level = level > LEVEL_DOCUMENTS;
     const char *error = needs_new_level && !feature_level_may_be(owner_of(x), level) ? ERROR_NOT_YET : NULL;
 
     for (unsigned i = 0; index != NULL && i < index->n_prefixes && error == NULL; i++) {
@@ -587,7 +587,7 @@ static bool needs_estimate(const struct sessions *owner, const struct command_en
     const bool evicts = owner->config->maxmemory_policy != STORE_NOEVICTION;
 
     return strcmp(entry->name, "ft.alter") == 0 &&
-           feature_level_may_be(owner, evicts ? STORE_LEVEL_ALTER_EVICTS : STORE_LEVEL_VECTOR_TYPES);
+           feature_level_may_be(owner, evicts ? LEVEL_ALTER_EVICTS : LEVEL_VECTOR_TYPES);
 }
 
 static void alter(struct search *x)
@@ -716,13 +716,13 @@ static const char *begin(struct session *s, const struct client_request *r)
 {
     struct sessions *owner = s->owner;
 
-    if (!replica_feature_level_may_be(group_replica(owner->first_group), STORE_LEVEL_DOCUMENTS) ||
+    if (!replica_feature_level_may_be(group_replica(owner->first_group), LEVEL_DOCUMENTS) ||
         (owner->is_sharded && !shards_have_transactions(owner->shards))) { /* the same feature level */
         return ERROR_NOT_YET;
     }
     const struct store_search_paging paging = paging_of(r->entry, r->argv, r->argc);
-    const unsigned level = paging.count > 0 ? STORE_LEVEL_CURSORS : r->entry->row->level;
-    if (level > STORE_LEVEL_DOCUMENTS && !feature_level_may_be(owner, level)) {
+    const unsigned level = paging.count > 0 ? LEVEL_CURSORS : r->entry->row->level;
+    if (level > LEVEL_DOCUMENTS && !feature_level_may_be(owner, level)) {
         return ERROR_NOT_YET;
     }
     if (strcmp(r->entry->name, "ft.dropindex") == 0 && r->argc > 2 &&

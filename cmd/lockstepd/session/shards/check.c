@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/session/sessions.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 #include "store/libraries.h"
@@ -12,7 +13,7 @@
 
 struct reason {
     const char *text, *advice;
-    bool stays_refused; /* else the request is slow, and refused only below STORE_LEVEL_PREPARED */
+    bool stays_refused; /* else the request is slow, and refused only below LEVEL_PREPARED */
 };
 
 static const struct reason swaps = {"exchanges databases", "Switch between key prefixes instead.", true};
@@ -216,8 +217,7 @@ static void write_example(char example[SHARD_CHECK_EXAMPLE_BYTES], const struct 
 static bool is_refused(const struct shard_check *check, const struct finding *f)
 {
     return stays_refused(f) ||
-           (f->reason != NULL &&
-            replica_feature_level(group_replica(check->sessions->first_group)) < STORE_LEVEL_PREPARED);
+           (f->reason != NULL && replica_feature_level(group_replica(check->sessions->first_group)) < LEVEL_PREPARED);
 }
 
 static const char *advice_for(const struct shard_check *check, const struct finding *f)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/files/file_env.h"
 #include "cmd/files/new_group.h"
 #include "store/recovery.h"
@@ -66,7 +67,7 @@ static void write_founder(struct sim_cluster *cluster, struct sim_node *node, st
     struct configuration_settings settings = {.election_timeout_ms = config->election_timeout_ms,
                                               .heartbeat_ms = config->heartbeat_ms,
                                               .rho_ppm = RHO_PPM,
-                                              .feature_level = STORE_LEVEL_RECOVERY,
+                                              .feature_level = LEVEL_RECOVERY,
                                               .next_id = cluster->n_nodes + 1};
     struct configuration_server servers[SIM_NODES_MAX];
     struct new_group group = {.id = node->id, .servers = servers, .n_servers = cluster->n_nodes, .settings = &settings};

@@ -1,5 +1,6 @@
 #include <assert.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "cmd/lockstepd/executor/writes/rerun.h"
 #include "consensus/plant.h"
@@ -167,7 +168,7 @@ static void ask(struct executor *ex, struct txn_lane *lane, unsigned shard, stru
         lose_shard(ex, a, shard);
         return;
     }
-    if (links->level(links->ctx, shard) < STORE_LEVEL_ONE_SHOT) {
+    if (links->level(links->ctx, shard) < LEVEL_ONE_SHOT) {
         lanes_decline_for_a_while(ex);
         give_up(a, ATTEMPT_REROUTES);
         return;

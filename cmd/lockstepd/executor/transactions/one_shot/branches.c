@@ -1,6 +1,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "base/number.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "consensus/plant.h"
@@ -426,7 +427,7 @@ bool branches_receive(struct executor *ex, uint64_t node, const struct txn_head 
 {
     struct branch *b = NULL;
     const bool is_newest = pass_horizon(ex, head->id, &b);
-    const bool is_too_old = replica_feature_level(ex->replica) < STORE_LEVEL_ONE_SHOT;
+    const bool is_too_old = replica_feature_level(ex->replica) < LEVEL_ONE_SHOT;
 
     if (is_newest) {
         take_outcome(ex, head);

@@ -2,6 +2,7 @@
 #include <limits.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "cmd/lockstepd/executor/writes/rerun.h"
 #include "consensus/plant.h"
@@ -158,7 +159,7 @@ enum exec_outcome lanes_check(struct executor *ex, struct exec_request *request,
         return EXEC_LANE_BUSY;
     }
     if (exec_now_us(ex) < ex->transactions->lanes.declines_until_us || ex->origin != 0 ||
-        replica_feature_level(ex->replica) < STORE_LEVEL_ONE_SHOT) {
+        replica_feature_level(ex->replica) < LEVEL_ONE_SHOT) {
         if (s->is_proxy) {
             proxy_decline_later(s);
         } else {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/node/subscriber_counts.h"
 #include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
@@ -187,7 +188,7 @@ static bool has_standbys(const struct relay *r, unsigned number)
 {
     const struct shard *shard = shards_get(r->own, number);
 
-    return shard != NULL && shard->level >= RELAY_STANDBY_LEVEL;
+    return shard != NULL && shard->level >= LEVEL_RELAY_STANDBY;
 }
 
 /* The head of a frame that gives a node its role, and this node's position. */
@@ -258,7 +259,7 @@ static void ask_peer(struct relay *r, struct peer *peer, uint64_t counts_frame)
     peer->is_asked = r->is_asking;
 }
 
-/* The interval of RELAY_ASKs to a node, in ticks. Below RELAY_STANDBY_LEVEL, a node sends marks only when asked. */
+/* The interval of RELAY_ASKs to a node, in ticks. Below LEVEL_RELAY_STANDBY, a node sends marks only when asked. */
 static unsigned ask_ticks(const struct relay *r, const struct far_shard *far, const struct peer *peer)
 {
     if (peer->answered != r->question && peer->silent_ticks < SHARD_TICKS) {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/executor/routing/seal.h"
 #include "cmd/lockstepd/node/subscriber_counts.h"
 #include "cmd/lockstepd/node/shards/shard_list.h"
@@ -19,7 +20,6 @@
 #define HOLD_TICKS 5u
 /* While the log grows, the replica that a node listens to sends it a mark at this interval. */
 #define MARK_TICKS 5u
-#define SEALED_LEVEL 9u /* below it, a leader may log messages until its shard is retired */
 /* Messages are dropped while the link has more than this to send. The receiver sees the gap. */
 #define LINK_BYTES_MAX ((uint64_t)32 * 1024 * 1024)
 
@@ -285,7 +285,7 @@ static bool is_sealed(const struct relay_source *s)
     struct store_setting setting;
     struct shard_row row;
 
-    if (!seal_is_on(group_executor(group)) || replica_feature_level(group_replica(group)) < SEALED_LEVEL) {
+    if (!seal_is_on(group_executor(group)) || replica_feature_level(group_replica(group)) < LEVEL_SEALED_SHARDS) {
         return false;
     }
     shard_setting_name(shards_own(s->shards), name);

@@ -22,8 +22,6 @@ struct sessions;
 #define RELAY_SEALED 1u
 /* Flag of a RELAY_ASK or RELAY_CONFIRM: the sender listens to another replica. */
 #define RELAY_STANDBY 1u
-/* The feature level that brought that flag, and RELAY_CONFIRM. */
-#define RELAY_STANDBY_LEVEL 12u
 /* A standby holds at most so many bytes for one receiver. */
 #define RELAY_HELD_BYTES_MAX ((size_t)4 * 1024 * 1024)
 

@@ -5,6 +5,7 @@
  *
  * Stale reads promise no such instant, and are not validated. */
 #include "base/array.h"
+#include "base/levels.h"
 #include "cmd/lockstepd/session/shards/staging/internal.h"
 
 #include <stdlib.h>
@@ -260,7 +261,7 @@ static bool take_reply(struct staging *st, struct iovec reply)
     }
     const struct shard *listed =
         shards_get(shards_of(st->session->owner->shards, v->reads[0].request->input.to.group), shard);
-    return take_revisions(&v->validations[shard], reply, listed != NULL && listed->level >= STORE_LEVEL_LIFESPANS);
+    return take_revisions(&v->validations[shard], reply, listed != NULL && listed->level >= LEVEL_LIFESPANS);
 }
 
 static void answer_all(struct staging *st)
