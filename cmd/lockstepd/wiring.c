@@ -17,6 +17,7 @@
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 #include "cmd/lockstepd/session/shards/relay/relay.h"
+#include "cmd/lockstepd/util/channels.h"
 
 static bool attach_cb(struct sessions *sessions)
 {
@@ -58,20 +59,24 @@ static void tick_cb(struct sessions *sessions)
     overview_tick(sessions);
 }
 
-static bool metrics_cb(struct sessions *sessions, uint64_t id, const void *frame, size_t len)
+static bool frame_cb(struct sessions *sessions, struct group *group, uint64_t peer, struct iovec frame)
 {
-    if (*(const uint8_t *)frame == READERS_CHANNEL) {
-        return readers_receive(&sessions->services->readers, frame, len, uv_now(sessions->loop));
+    struct services *s = sessions->services;
+
+    switch (*(const uint8_t *)frame.iov_base) {
+    case NODE_METRICS_CHANNEL:
+        return overview_receive(sessions, peer, frame.iov_base, frame.iov_len);
+    case REPOSITORIES_CHANNEL:
+    case REHEARSALS_CHANNEL:
+        return notices_receive(s->notices, frame.iov_base, frame.iov_len);
+    case READERS_CHANNEL:
+        return readers_receive(&s->readers, frame.iov_base, frame.iov_len, uv_now(sessions->loop));
+    case JOBS_CHANNEL:
+        return s->control == NULL ||
+               job_calls_receive(&s->control->jobs->calls, group, (struct shard_peer){.id = peer}, frame);
+    default:
+        return false;
     }
-    return *(const uint8_t *)frame == NODE_METRICS_CHANNEL ? overview_receive(sessions, id, frame, len)
-                                                           : notices_receive(sessions->services->notices, frame, len);
-}
-
-static bool job_frame_cb(struct sessions *sessions, struct group *group, uint64_t peer, struct iovec frame)
-{
-    struct control *control = sessions->services->control;
-
-    return control == NULL || job_calls_receive(&control->jobs->calls, group, (struct shard_peer){.id = peer}, frame);
 }
 
 struct sessions *wiring_new(void (*stop)(void *ctx), void *ctx)
@@ -80,8 +85,7 @@ struct sessions *wiring_new(void (*stop)(void *ctx), void *ctx)
                                                                       .attach = attach_cb,
                                                                       .tick = tick_cb,
                                                                       .iteration_end = iteration_end_cb,
-                                                                      .figures = metrics_cb,
-                                                                      .job_frame = job_frame_cb,
+                                                                      .frame = frame_cb,
                                                                       .close_when_answered = acl_close_when_answered,
                                                                       .stop = stop,
                                                                       .stop_ctx = ctx});

@@ -14,6 +14,7 @@
 #include "cmd/lockstepd/executor/remote/level1.h"
 #include "cmd/lockstepd/executor/remote/wire.h"
 #include "cmd/lockstepd/executor/render.h"
+#include "cmd/lockstepd/util/channels.h"
 #include "tests/unit/executor_replica.h"
 #include "tests/unit/mem_env.h"
 

@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_TESTS_UNIT_EXECUTOR_REMOTE_H
 #define LOCKSTEP_TESTS_UNIT_EXECUTOR_REMOTE_H
 
+#include "cmd/lockstepd/util/channels.h"
 #include "tests/unit/executor_fixture.h"
 
 static bool ask_for_record; /* in forwarded requests */

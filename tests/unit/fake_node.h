@@ -316,7 +316,7 @@ void node_log(struct node *node, int level, const char *format, ...)
 }
 /* NULL: no other node is connected. */
 static bool (*fake_send_waiter)(uint64_t peer, struct iovec frame);
-bool node_send_waiter(struct node *node, const struct group *group, uint64_t peer, struct iovec frame)
+bool node_send_optional(struct node *node, const struct group *group, uint64_t peer, struct iovec frame)
 {
     (void)node, (void)group;
     return fake_send_waiter != NULL && fake_send_waiter(peer, frame);

@@ -2,6 +2,7 @@
 #include <malloc.h>
 
 #include "base/levels.h"
+#include "cmd/lockstepd/util/channels.h"
 #include "store/reply_record.h"
 #include "tests/unit/executor_log.h"
 #include "tests/unit/executor_remote.h"

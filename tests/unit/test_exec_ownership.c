@@ -1,4 +1,5 @@
 /* Requests on keys that belong to another group, or are just being given to one. */
+#include "cmd/lockstepd/util/channels.h"
 #include "store/prefixes.h"
 #include "store/reply_record.h"
 #include "tests/unit/executor_log.h"

@@ -1,4 +1,5 @@
 /* Clients and links that take no more: what waits, at which node, and until when. */
+#include "cmd/lockstepd/util/channels.h"
 #include "tests/unit/executor_remote.h"
 #include "tests/unit/suite.h"
 

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "base/levels.h"
+#include "cmd/lockstepd/util/channels.h"
 #include "store/command.h"
 #include "store/prepared.h"
 #include "store/reply_record.h"

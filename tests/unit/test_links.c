@@ -19,6 +19,7 @@
 #include "cmd/lockstepd/node/links/hello.h"
 #include "cmd/lockstepd/node/links/waiter_message.h"
 #include "cmd/lockstepd/observe/node_metrics.h"
+#include "cmd/lockstepd/util/channels.h"
 #include "consensus/messages/message.h"
 #include "net/scan/frame.h"
 #include "tests/unit/fake_links_group.h"
@@ -40,9 +41,9 @@ static void linked_cb(void *ctx, uint64_t peer, bool connected)
     (void)ctx, (void)peer, (void)connected;
 }
 
-static bool figures_cb(void *ctx, uint64_t peer, const void *frame, size_t len)
+static bool frame_cb(void *ctx, uint64_t peer, struct iovec frame)
 {
-    (void)ctx, (void)frame, (void)len;
+    (void)ctx, (void)frame;
     told_by = peer;
     return true;
 }
@@ -115,7 +116,7 @@ static void setup_node(unsigned servers, bool several_groups, unsigned members)
                                          .has_met = has_met_cb,
                                          .would_know = would_know_cb,
                                          .log = log_cb,
-                                         .figures = figures_cb,
+                                         .frame = frame_cb,
                                          .linked = linked_cb};
     char text[KNOWN_NODES_ERROR_MAX];
     const char *error;
@@ -644,9 +645,9 @@ START_TEST(frames_go_to_members_that_take_them)
         for (unsigned turn = 0; turn < 10; turn++) { /* the link is up after a turn */
             node_links_broadcast(links, list, sizeof list);
             node_links_broadcast(links, figures, sizeof figures);
-            (void)node_links_send_waiter(links, 3, (struct iovec){waiter, sizeof waiter});
-            (void)node_links_send_waiter(links, 3, (struct iovec){census, sizeof census});
-            (void)node_links_send_waiter(links, 3, (struct iovec){handover, sizeof handover});
+            (void)node_links_send_optional(links, 3, (struct iovec){waiter, sizeof waiter});
+            (void)node_links_send_optional(links, 3, (struct iovec){census, sizeof census});
+            (void)node_links_send_optional(links, 3, (struct iovec){handover, sizeof handover});
             (void)uv_run(&loop, UV_RUN_NOWAIT);
         }
         if (takes[i] != 0) {

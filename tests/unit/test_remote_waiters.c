@@ -33,7 +33,7 @@ static void receive(uint64_t peer, const struct waiter_message *m)
 
     resp_buffer_init(&frame);
     waiter_message_encode(m, &frame);
-    ck_assert(fake_callbacks.waiter(fake_callbacks.ctx, &fake_groups[0], peer, frame.data, frame.len));
+    ck_assert(fake_callbacks.frame(fake_callbacks.ctx, &fake_groups[0], peer, (struct iovec){frame.data, frame.len}));
     resp_buffer_fini(&frame);
     (void)uv_run(&fake_loop, UV_RUN_NOWAIT);
 }

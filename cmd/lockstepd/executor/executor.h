@@ -244,7 +244,4 @@ void executor_stats(const struct executor *executor, struct executor_stats *stat
 bool executor_usage(const struct executor *executor, unsigned i, struct executor_usage *usage);
 void executor_stats_reset(struct executor *executor);
 
-/* The first byte of frames between executors. */
-#define EXECUTOR_CHANNEL 2u
-
 #endif

@@ -123,18 +123,11 @@ static enum executor_rules compare_user_cb(void *ctx, uint64_t user, uint16_t ma
     return node->sessions.compare_user(node->sessions.ctx, user, mark, since_us);
 }
 
-static bool metrics_cb(void *ctx, uint64_t peer, const void *frame, size_t len)
+static bool frame_cb(void *ctx, struct group *group, uint64_t peer, struct iovec frame)
 {
     const struct node *node = ctx;
 
-    return node->sessions.figures(node->sessions.ctx, peer, frame, len);
-}
-
-static bool waiter_cb(void *ctx, struct group *group, uint64_t peer, const void *frame, size_t len)
-{
-    const struct node *node = ctx;
-
-    return node->sessions.waiter(node->sessions.ctx, group, peer, frame, len);
+    return node->sessions.frame(node->sessions.ctx, group, peer, frame);
 }
 
 static void linked_cb(void *ctx, struct group *group, uint64_t peer, bool connected)
@@ -356,8 +349,7 @@ static enum start_error open_groups(struct node *node, const struct node_dir *di
                                      .settings_changed = settings_changed_cb,
                                      .check_user = check_user_cb,
                                      .compare_user = compare_user_cb,
-                                     .figures = metrics_cb,
-                                     .waiter = waiter_cb,
+                                     .frame = frame_cb,
                                      .linked = linked_cb,
                                      .query = query_cb,
                                      .find_key = find_key_cb,
@@ -747,9 +739,9 @@ void node_broadcast(struct node *node, const void *frame, size_t len)
     node_links_broadcast(groups_links(node->groups, 0), frame, len);
 }
 
-bool node_send_waiter(struct node *node, const struct group *group, uint64_t peer, struct iovec frame)
+bool node_send_optional(struct node *node, const struct group *group, uint64_t peer, struct iovec frame)
 {
-    return node_links_send_waiter(groups_links(node->groups, node_number_of(node, group)), peer, frame);
+    return node_links_send_optional(groups_links(node->groups, node_number_of(node, group)), peer, frame);
 }
 
 struct merging *node_merging(struct node *node)

@@ -43,12 +43,9 @@ struct node_sessions {
     const char *(*check_user)(void *ctx, uint64_t user, const struct store_queued *call);
     /* Implements executor_config.compare_user. */
     enum executor_rules (*compare_user)(void *ctx, uint64_t user, uint16_t mark, uint64_t since_us);
-    /* Receives a member's metrics (observe/node_metrics.h) or repositories (backups/notices.h). Returns false if the
-     * frame is malformed. */
-    bool (*figures)(void *ctx, uint64_t peer, const void *frame, size_t len);
-    /* Receives a member's frame about blocked clients (links/waiter_message.h) or subscribers (subscriber_counts.h).
-     * Returns false if the frame is malformed. */
-    bool (*waiter)(void *ctx, struct group *group, uint64_t peer, const void *frame, size_t len);
+    /* Receives a member's frame of a channel that the node does not handle itself (util/channels.h). Returns false if
+     * the frame is malformed, or the channel is unknown. */
+    bool (*frame)(void *ctx, struct group *group, uint64_t peer, struct iovec frame);
     /* The group's link to a node came up or went down. */
     void (*linked)(void *ctx, struct group *group, uint64_t peer, bool connected);
     /* Answers a query on the peer port, as peers_config.query does. Optional. */
@@ -114,10 +111,10 @@ uint64_t node_last_leader(struct node *node, const struct group *group);
 /* Returns the Sentinel port of this node or another one, or 0 if it has none or the port is unknown. */
 unsigned node_sentinel_port(struct node *node, uint64_t id);
 
-/* Send node metrics or the known repositories to all members whose version understands them. */
+/* As node_links_broadcast, on the links of the first group. */
 void node_broadcast(struct node *node, const void *frame, size_t len);
-/* As node_links_send_waiter, on the links of this group. */
-bool node_send_waiter(struct node *node, const struct group *group, uint64_t peer, struct iovec frame);
+/* As node_links_send_optional, on the links of this group. */
+bool node_send_optional(struct node *node, const struct group *group, uint64_t peer, struct iovec frame);
 
 const struct memory_budget *node_budget(const struct node *node);
 /* Returns the state of tiering (tier/tiering.h), which is all zeros without `tier-dir`. */

@@ -3,6 +3,8 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "cmd/lockstepd/util/channels.h"
+
 /* A client that connects later gets an unexpected role, and asks Sentinel again. */
 #define KEPT_S 60u
 

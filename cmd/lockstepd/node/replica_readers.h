@@ -9,8 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* A frame is this byte and a host's hash, u32. */
-#define READERS_CHANNEL 13u
+/* A frame is the byte READERS_CHANNEL and a host's hash, u32. */
 #define READERS_FRAME_BYTES 5u
 #define READERS_SLOTS 4096u
 

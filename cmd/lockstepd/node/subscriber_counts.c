@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "cmd/lockstepd/util/channels.h"
 #include "net/resp.h"
 
 #define VERSION 1u

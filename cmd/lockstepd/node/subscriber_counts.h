@@ -11,7 +11,6 @@
 
 #include "cmd/lockstepd/util/interests.h"
 
-#define SUBSCRIBERS_CHANNEL 5u
 #define SUBSCRIBERS_PEERS_MAX 2048u
 /* Subscribers of longer names count only at their own node. */
 #define SUBSCRIBERS_NAME_BYTES_MAX 65536u

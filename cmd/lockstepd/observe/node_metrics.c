@@ -3,6 +3,8 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "cmd/lockstepd/util/channels.h"
+
 #define VERSION 1u
 
 const char *const node_metric_names[NODE_METRICS_N] = {

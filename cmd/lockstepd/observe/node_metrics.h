@@ -109,7 +109,6 @@ enum trouble {
 uint64_t node_metrics_group_code(const char *name);
 
 /* Frames between nodes. */
-#define NODE_METRICS_CHANNEL 3u
 #define NODE_METRICS_FRAME_BYTES (8u + 8u * NODE_METRICS_N)
 
 void node_metrics_encode(const uint64_t figures[NODE_METRICS_N], uint8_t frame[NODE_METRICS_FRAME_BYTES]);

@@ -278,7 +278,7 @@ static const char *begin_transfer(const struct sentinel *s)
     if (replica_leader(replica) == s->config->id) {
         return replica_transfer_by_operator(replica, 0) == REPLICA_OK ? NULL : "INPROG Failover already in progress";
     }
-    return node_send_waiter(s->node, s->view.group, replica_leader(replica), (struct iovec){&request, sizeof request})
+    return node_send_optional(s->node, s->view.group, replica_leader(replica), (struct iovec){&request, sizeof request})
                ? NULL
                : "ERR The leader runs an older version: use lockstep transfer";
 }

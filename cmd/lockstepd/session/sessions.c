@@ -24,6 +24,7 @@
 #include "cmd/lockstepd/session/users/accounting.h"
 #include "cmd/lockstepd/session/messages/missed_changes.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
+#include "cmd/lockstepd/util/channels.h"
 
 #define CRON_MS 1000u
 
@@ -125,23 +126,18 @@ static void cron_cb(uv_timer_t *timer)
     owner->hooks.tick(owner);
 }
 
-static bool metrics_cb(void *ctx, uint64_t peer, const void *frame, size_t len)
+static bool frame_cb(void *ctx, struct group *group, uint64_t peer, struct iovec frame)
 {
     struct sessions *owner = ctx;
 
-    return owner->hooks.figures(owner, peer, frame, len);
-}
-
-static bool waiter_cb(void *ctx, struct group *group, uint64_t peer, const void *frame, size_t len)
-{
-    struct sessions *owner = ctx;
-
-    if (*(const uint8_t *)frame == JOBS_CHANNEL) {
-        return owner->hooks.job_frame(owner, group, peer, (struct iovec){(void *)(uintptr_t)frame, len});
+    switch (*(const uint8_t *)frame.iov_base) {
+    case SUBSCRIBERS_CHANNEL:
+        return subscriptions_receive(owner->subscriptions, peer, frame.iov_base, frame.iov_len);
+    case WAITERS_CHANNEL:
+        return remote_waiters_receive(owner->blocks, group, peer, frame.iov_base, frame.iov_len);
+    default:
+        return owner->hooks.frame(owner, group, peer, frame);
     }
-    return *(const uint8_t *)frame == SUBSCRIBERS_CHANNEL
-               ? subscriptions_receive(owner->subscriptions, peer, frame, len)
-               : remote_waiters_receive(owner->blocks, group, peer, frame, len);
 }
 
 static void note_change(const struct sessions *owner)
@@ -228,8 +224,7 @@ void sessions_callbacks(struct sessions *sessions, struct node_sessions *callbac
         .observer = &sessions->observer,
         .check_user = permissions_check_script,
         .compare_user = permissions_compare_user,
-        .figures = metrics_cb,
-        .waiter = waiter_cb,
+        .frame = frame_cb,
         .linked = linked_cb,
         .iteration_end = sessions->hooks.iteration_end,
         .leaders_changed = leaders_changed_cb,

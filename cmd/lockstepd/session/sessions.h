@@ -30,9 +30,8 @@ struct sessions_hooks {
     bool (*attach)(struct sessions *sessions); /* called by sessions_attach; false if out of memory */
     void (*tick)(struct sessions *sessions);   /* every second */
     void (*iteration_end)(void *sessions);     /* as in node_sessions */
-    bool (*figures)(struct sessions *sessions, uint64_t peer, const void *frame, size_t len); /* as in node_sessions */
-    /* Handles a frame of JOBS_CHANNEL. Returns false if it is malformed. */
-    bool (*job_frame)(struct sessions *sessions, struct group *group, uint64_t peer, struct iovec frame);
+    /* As in node_sessions, for the channels that don't belong to the sessions. */
+    bool (*frame)(struct sessions *sessions, struct group *group, uint64_t peer, struct iovec frame);
     /* Called when the session's user was removed. True if its own command did that: it then closes after the reply. */
     bool (*close_when_answered)(struct session *session);
     void (*stop)(void *ctx); /* stop the node soon, but not before returning */

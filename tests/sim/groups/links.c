@@ -5,6 +5,7 @@
 #include "cmd/lockstepd/node/links/deliver.h"
 #include "cmd/lockstepd/node/links/known_nodes.h"
 #include "cmd/lockstepd/node/links/shard_links.h"
+#include "cmd/lockstepd/util/channels.h"
 #include "tests/sim/groups/envs.h"
 #include "tests/sim/groups/process.h"
 
@@ -83,7 +84,7 @@ bool node_links_send(struct node_links *links, uint64_t peer, const struct iovec
     return reaches(links, peer) && sim_net_send(links->node->net, links->node->position, (unsigned)peer - 1, pieces, n);
 }
 
-bool node_links_send_waiter(struct node_links *links, uint64_t peer, struct iovec frame)
+bool node_links_send_optional(struct node_links *links, uint64_t peer, struct iovec frame)
 {
     struct env *env = &links->node->env.env;
 

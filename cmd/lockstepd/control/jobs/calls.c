@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/node/links/deliver.h"
 #include "cmd/lockstepd/session/dispatch.h"
 #include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/util/channels.h"
 
 #define SERVED_MAX 64u
 #define SWEEP_MS 1000u
@@ -50,7 +51,7 @@ static bool send_frame(struct job_calls *c, const struct route *route, struct wi
     resp_buffer_append(&frame, body.iov_base, body.iov_len);
     const struct iovec whole = {frame.data, frame.len};
     const bool is_sent =
-        !frame.failed && (route->group != NULL ? node_send_waiter(c->node, route->group, route->peer.id, whole)
+        !frame.failed && (route->group != NULL ? node_send_optional(c->node, route->group, route->peer.id, whole)
                                                : shards_send(node_shards(c->node), route->peer, &whole, 1));
     resp_buffer_fini(&frame);
     return is_sent;

@@ -6,6 +6,7 @@
 
 #include "cmd/lockstepd/executor/executor.h"
 #include "cmd/lockstepd/observe/trace.h"
+#include "cmd/lockstepd/util/channels.h"
 #include "store/reply_record.h"
 #include "store/request_ids.h"
 

@@ -6,6 +6,7 @@
 
 #include "cmd/lockstepd/config/log.h"
 #include "cmd/lockstepd/node/node.h"
+#include "cmd/lockstepd/util/channels.h"
 #include "cmd/lockstepd/util/disk_work.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "cmd/lockstepd/util/wall_clock.h"

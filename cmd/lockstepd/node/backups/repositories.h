@@ -8,8 +8,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define REPOSITORIES_CHANNEL 10u
-#define REHEARSALS_CHANNEL 12u           /* carries the same list, in version 2 of its format */
 #define REPOSITORIES_REHEARSAL_FAILED 1u /* a value of rehearsal_deadline_ms */
 #define REPOSITORIES_MAX 8u
 #define REPOSITORIES_LOCATION_BYTES 4096u /* with the NUL */

@@ -17,6 +17,7 @@
 #include "cmd/lockstepd/node/groups/fsm_snapshot.h"
 #include "cmd/lockstepd/node/groups/history_file.h"
 #include "cmd/lockstepd/node/small_files/damage.h"
+#include "cmd/lockstepd/util/channels.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "cmd/lockstepd/node/groups/share.h"
 #include "consensus/env/uv.h"

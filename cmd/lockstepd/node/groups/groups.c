@@ -64,19 +64,12 @@ static uint64_t link_bytes_cb(void *ctx, uint64_t peer)
     return place->links != NULL ? node_links_bytes(place->links, peer) : 0;
 }
 
-static bool metrics_cb(void *ctx, uint64_t peer, const void *frame, size_t len)
-{
-    const struct groups_config *c = &((struct group_slot *)ctx)->owner->config;
-
-    return c->figures(c->ctx, peer, frame, len);
-}
-
-static bool waiter_cb(void *ctx, uint64_t peer, const void *frame, size_t len)
+static bool frame_cb(void *ctx, uint64_t peer, struct iovec frame)
 {
     const struct group_slot *place = ctx;
     const struct groups_config *c = &place->owner->config;
 
-    return c->waiter(c->ctx, place->group, peer, frame, len);
+    return c->frame(c->ctx, place->group, peer, frame);
 }
 
 static void linked_cb(void *ctx, uint64_t peer, bool connected)
@@ -410,8 +403,7 @@ static enum start_error open_links(struct groups *groups, unsigned i)
                                          .twin = twin_cb,
                                          .groups_ctx = groups,
                                          .ctx = place,
-                                         .figures = metrics_cb,
-                                         .waiter = waiter_cb,
+                                         .frame = frame_cb,
                                          .query = i == 0 ? query_cb : NULL,
                                          .first = groups->places[0].group,
                                          .linked = linked_cb,

@@ -29,9 +29,8 @@ struct groups_config {
     const char *(*check_user)(void *ctx, uint64_t user, const struct store_queued *call);
     /* Implements executor_config.compare_user. */
     enum executor_rules (*compare_user)(void *ctx, uint64_t user, uint16_t mark, uint64_t since_us);
-    /* The next four are as in struct node_sessions. Node metrics travel on the links of the first group. */
-    bool (*figures)(void *ctx, uint64_t peer, const void *frame, size_t len);
-    bool (*waiter)(void *ctx, struct group *group, uint64_t peer, const void *frame, size_t len);
+    /* The next three are as in struct node_sessions. Node metrics travel on the links of the first group. */
+    bool (*frame)(void *ctx, struct group *group, uint64_t peer, struct iovec frame);
     void (*linked)(void *ctx, struct group *group, uint64_t peer, bool connected);
     size_t (*query)(void *ctx, const void *frame, size_t len, const struct tls *tls, void *answer);
 };

@@ -2,30 +2,21 @@
 
 #include <assert.h>
 
-#include "cmd/lockstepd/node/backups/repositories.h"
-#include "cmd/lockstepd/node/subscriber_counts.h"
 #include "cmd/lockstepd/node/links/handover.h"
-#include "cmd/lockstepd/node/links/waiter_message.h"
-#include "cmd/lockstepd/observe/node_metrics.h"
-#include "cmd/lockstepd/node/replica_readers.h"
+#include "cmd/lockstepd/util/channels.h"
+#include "consensus/messages/message.h"
 
 bool deliver_frame(const struct node_links_config *to, uint64_t peer, uint64_t connection, struct iovec frame)
 {
     assert(frame.iov_len > 0);
     switch (*(const uint8_t *)frame.iov_base) {
-    case NODE_METRICS_CHANNEL:
-    case REPOSITORIES_CHANNEL:
-    case REHEARSALS_CHANNEL:
-    case READERS_CHANNEL:
-        return to->figures(to->ctx, peer, frame.iov_base, frame.iov_len);
-    case WAITERS_CHANNEL:
-    case SUBSCRIBERS_CHANNEL:
-    case JOBS_CHANNEL:
-        return to->waiter(to->ctx, peer, frame.iov_base, frame.iov_len);
+    case MESSAGE_CHANNEL:
+    case EXECUTOR_CHANNEL:
+        return group_receive(to->group, peer, connection, frame.iov_base, frame.iov_len);
     case HANDOVER_CHANNEL:
         return handover_receive(group_replica(to->group), frame.iov_base, frame.iov_len);
     default:
-        return group_receive(to->group, peer, connection, frame.iov_base, frame.iov_len);
+        return to->frame(to->ctx, peer, frame);
     }
 }
 

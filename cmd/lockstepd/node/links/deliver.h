@@ -5,9 +5,6 @@
 
 #include "cmd/lockstepd/node/links/links.h"
 
-/* The channel for job commands (control/jobs/calls.h). They concern the node, so a retired group carries them, too. */
-#define JOBS_CHANNEL 11u
-
 /* Dispatches a frame, which must not be empty, by the channel in its first byte. Returns false if it is malformed. */
 bool deliver_frame(const struct node_links_config *to, uint64_t peer, uint64_t connection, struct iovec frame);
 /* Call when a part of a large frame has arrived. */

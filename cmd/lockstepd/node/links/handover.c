@@ -3,6 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "cmd/lockstepd/util/channels.h"
+
 #define VERSION 1u
 
 static_assert(sizeof(struct handover_frame) == 16, "wire format");

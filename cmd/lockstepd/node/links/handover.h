@@ -5,8 +5,6 @@
 
 #include "consensus/replica.h"
 
-#define HANDOVER_CHANNEL 6u
-
 struct handover_frame {
     uint8_t channel, version, reserved[6];
     uint64_t term; /* a request that arrives in a later term is void */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "cmd/lockstepd/util/channels.h"
 
 #define HELLO_VERSION 2u
 /* The redirect port is stored in the last bytes of the host field, unless the host needs them. */
@@ -130,4 +131,20 @@ bool hello_fits(const struct hello *own, const struct hello *other, uint64_t exp
                       other->peer_copy, id, own->copy, id, other->peer_copy);
     }
     return true;
+}
+
+uint32_t hello_bit_of(unsigned channel)
+{
+    static const uint32_t bits[LINK_CHANNELS] = {[NODE_METRICS_CHANNEL] = HELLO_METRICS,
+                                                 [WAITERS_CHANNEL] = HELLO_WAITERS,
+                                                 [SUBSCRIBERS_CHANNEL] = HELLO_SUBSCRIBERS,
+                                                 [HANDOVER_CHANNEL] = HELLO_HANDOVER,
+                                                 [RESTART_CHANNEL] = HELLO_RESTART,
+                                                 [REPOSITORIES_CHANNEL] = HELLO_REPOSITORIES,
+                                                 [JOBS_CHANNEL] = HELLO_JOBS,
+                                                 [REHEARSALS_CHANNEL] = HELLO_REHEARSALS,
+                                                 [READERS_CHANNEL] = HELLO_READERS};
+
+    assert(channel < LINK_CHANNELS && bits[channel] != 0);
+    return bits[channel];
 }

@@ -16,17 +16,20 @@
 #define HELLO_OTHER_CLUSTER "it belongs to another cluster"
 #define HELLO_OTHER_NODE "it looks for another node at this address"
 
+/* A hello has a bit for each channel that the node knows, apart from those that all versions know. */
 enum hello_channels {
-    HELLO_METRICS = 1,       /* NODE_METRICS_CHANNEL (observe/node_metrics.h) */
-    HELLO_WAITERS = 2,       /* WAITERS_CHANNEL (waiter_message.h) */
-    HELLO_SUBSCRIBERS = 4,   /* SUBSCRIBERS_CHANNEL (node/subscriber_counts.h) */
-    HELLO_HANDOVER = 8,      /* HANDOVER_CHANNEL (handover.h) */
-    HELLO_RESTART = 16,      /* RESTART_CHANNEL (restarts.h) */
-    HELLO_REPOSITORIES = 32, /* REPOSITORIES_CHANNEL (node/backups/repositories.h) */
-    HELLO_JOBS = 64,         /* JOBS_CHANNEL (deliver.h) */
-    HELLO_REHEARSALS = 128,  /* REHEARSALS_CHANNEL (node/backups/repositories.h) */
-    HELLO_READERS = 256      /* READERS_CHANNEL (node/replica_readers.h) */
+    HELLO_METRICS = 1,
+    HELLO_WAITERS = 2,
+    HELLO_SUBSCRIBERS = 4,
+    HELLO_HANDOVER = 8,
+    HELLO_RESTART = 16,
+    HELLO_REPOSITORIES = 32,
+    HELLO_JOBS = 64,
+    HELLO_REHEARSALS = 128,
+    HELLO_READERS = 256
 };
+/* Returns the bit of an enum link_channel, which must have one. */
+uint32_t hello_bit_of(unsigned channel);
 
 struct hello {
     uint8_t group[16];        /* the group's uuid */

@@ -16,6 +16,7 @@
 #include "cmd/lockstepd/node/links/handover.h"
 #include "cmd/lockstepd/node/links/linked.h"
 #include "cmd/lockstepd/node/links/waiter_message.h"
+#include "cmd/lockstepd/util/channels.h"
 #include "consensus/members/founding.h"
 #include "consensus/messages/message.h"
 #include "consensus/repair/damage.h"
@@ -428,6 +429,7 @@ static bool frame_cb(void *ctx, uint64_t peer_id, uint64_t connection, const voi
     if (*(const uint8_t *)frame == RESTART_CHANNEL) { /* concerns the node, so accept it even in a retired group */
         return !counts(l, peer_id) || restarts_receive(l->config.restarts, peer_id, frame, len);
     }
+    /* Jobs concern the node, too. */
     return (group_is_retired(l->config.group) && *(const uint8_t *)frame != JOBS_CHANNEL) || !counts(l, peer_id) ||
            deliver_frame(&l->config, peer_id, connection, (struct iovec){(void *)(uintptr_t)frame, len});
 }
@@ -798,11 +800,7 @@ bool node_links_send(struct node_links *l, uint64_t peer, const struct iovec *pi
 void node_links_broadcast(struct node_links *l, const void *frame, size_t len)
 {
     const struct iovec piece = {(void *)(uintptr_t)frame, len};
-    const uint8_t channel = *(const uint8_t *)frame;
-    const uint32_t needs = channel == REPOSITORIES_CHANNEL ? HELLO_REPOSITORIES
-                           : channel == REHEARSALS_CHANNEL ? HELLO_REHEARSALS
-                           : channel == READERS_CHANNEL    ? HELLO_READERS
-                                                           : HELLO_METRICS;
+    const uint32_t needs = hello_bit_of(*(const uint8_t *)frame);
 
     for (unsigned i = 0; i < l->nodes.n && l->peers != NULL; i++) {
         if ((l->nodes.list[i].takes & needs) != 0 && handshake_is_member(&l->handshake, l->nodes.list[i].id)) {
@@ -811,17 +809,12 @@ void node_links_broadcast(struct node_links *l, const void *frame, size_t len)
     }
 }
 
-bool node_links_send_waiter(struct node_links *l, uint64_t peer, struct iovec frame)
+bool node_links_send_optional(struct node_links *l, uint64_t peer, struct iovec frame)
 {
     const struct linked *linked = linked_find(&l->nodes, peer);
-    static const uint32_t needs[] = {[WAITERS_CHANNEL] = HELLO_WAITERS,
-                                     [SUBSCRIBERS_CHANNEL] = HELLO_SUBSCRIBERS,
-                                     [HANDOVER_CHANNEL] = HELLO_HANDOVER,
-                                     [JOBS_CHANNEL] = HELLO_JOBS};
-    const uint8_t channel = *(const uint8_t *)frame.iov_base;
+    const uint32_t needs = hello_bit_of(*(const uint8_t *)frame.iov_base);
 
-    assert(channel < sizeof needs / sizeof needs[0] && needs[channel] != 0);
-    return linked != NULL && (linked->takes & needs[channel]) != 0 && node_links_send(l, peer, &frame, 1);
+    return linked != NULL && (linked->takes & needs) != 0 && node_links_send(l, peer, &frame, 1);
 }
 
 void node_links_announce_restart(struct node_links *l)

@@ -40,11 +40,8 @@ struct node_links_config {
     void *groups_ctx; /* passed to the five callbacks above */
     void *ctx;
     void (*log)(void *ctx, int level, const char *text);
-    /* Called with a member's node metrics (observe/node_metrics.h). Returns false if the frame is malformed. */
-    bool (*figures)(void *ctx, uint64_t peer, const void *frame, size_t len);
-    /* Called with a frame about blocked clients (waiter_message.h) or subscribers (node/subscriber_counts.h). Returns
-     * false if the frame is malformed. */
-    bool (*waiter)(void *ctx, uint64_t peer, const void *frame, size_t len);
+    /* Called with a frame whose channel is not the group's own (deliver.h). Returns false if it is malformed. */
+    bool (*frame)(void *ctx, uint64_t peer, struct iovec frame);
     /* As peers_config.query. Optional. */
     size_t (*query)(void *ctx, const void *frame, size_t len, const struct tls *tls, void *answer);
     /* Called when the link to a node has come up or gone down. */
@@ -64,11 +61,10 @@ void node_links_share_port(struct node_links *links, struct peers *(*owner)(void
 void node_links_update(struct node_links *links, bool changed);
 /* Sends a frame to `peer`. Returns false if the frame was dropped. */
 bool node_links_send(struct node_links *links, uint64_t peer, const struct iovec *pieces, unsigned n);
-/* Send a frame of node metrics to all members whose version understands it. */
+/* Sends a frame to all members whose version knows its channel. */
 void node_links_broadcast(struct node_links *links, const void *frame, size_t len);
-/* Sends a frame about blocked clients, subscribers, a job or a handover. Returns false if the member is not connected,
- * or its version takes no such frames. */
-bool node_links_send_waiter(struct node_links *links, uint64_t peer, struct iovec frame);
+/* As node_links_send, for a channel that older versions lack: drops the frame unless the member knows the channel. */
+bool node_links_send_optional(struct node_links *links, uint64_t peer, struct iovec frame);
 /* Notify the members at once that this node restarts, and also those that are linked later. */
 void node_links_announce_restart(struct node_links *links);
 /* These return the port in the member's last hello, or 0 if it has none or was not linked since this node started. */

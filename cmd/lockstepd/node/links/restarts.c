@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "cmd/lockstepd/util/channels.h"
+
 #define VERSION 1u
 
 static const uint8_t announcement[8] = {RESTART_CHANNEL, VERSION};

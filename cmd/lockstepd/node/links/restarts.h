@@ -7,8 +7,6 @@
 
 #include "cmd/lockstepd/node/links/linked.h"
 
-#define RESTART_CHANNEL 7u
-
 /* The set of restarting members. It is empty if it is all zero. */
 struct restarts {
     uint64_t ids[LINKED_MAX]; /* the oldest announcement first; it is dropped if the list is full */

@@ -3,6 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "cmd/lockstepd/util/channels.h"
+
 #define VERSION 1u
 #define NO_NAME UINT32_MAX /* in place of a length */
 

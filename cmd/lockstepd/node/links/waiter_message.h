@@ -10,7 +10,6 @@
 
 #include "net/resp.h"
 
-#define WAITERS_CHANNEL 4u
 /* A client that blocks on more keys or bytes is not registered with the leader, and competes for elements unqueued. */
 #define WAITER_KEYS_MAX 64u
 #define WAITER_BYTES_MAX 65536u /* the total length of a client's names */

@@ -59,7 +59,7 @@ static bool send_cb(void *ctx, uint64_t peer, struct iovec frame)
         return relay != NULL && relay->send(relay->ctx, peer, frame);
     }
     return !uv_is_closing((uv_handle_t *)&owner->cron) &&
-           node_send_waiter(owner->node, owner->first_group, peer, frame);
+           node_send_optional(owner->node, owner->first_group, peer, frame);
 }
 
 /* A node sends frames before replies, so other nodes learn of a subscription before its client gets the reply. */

@@ -61,7 +61,7 @@ static bool send_to(const struct blocks *blocks, struct group *group, uint64_t n
     resp_buffer_init(&frame);
     waiter_message_encode(m, &frame);
     const bool sent =
-        !frame.failed && node_send_waiter(blocks->sessions->node, group, node, (struct iovec){frame.data, frame.len});
+        !frame.failed && node_send_optional(blocks->sessions->node, group, node, (struct iovec){frame.data, frame.len});
     resp_buffer_fini(&frame);
     return sent;
 }
