@@ -128,11 +128,11 @@ static void readable_cb(uv_poll_t *poll, int status, int events)
     }
 }
 
-void listener_hold(struct listener *l, bool is_held)
+void listener_suspend(struct listener *l, bool is_suspended)
 {
     for (unsigned i = 0; i < l->n_open; i++) {
-        (void)(is_held ? uv_poll_stop(&l->sockets[i].poll)
-                       : uv_poll_start(&l->sockets[i].poll, UV_READABLE, readable_cb));
+        (void)(is_suspended ? uv_poll_stop(&l->sockets[i].poll)
+                            : uv_poll_start(&l->sockets[i].poll, UV_READABLE, readable_cb));
     }
 }
 

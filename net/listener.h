@@ -45,8 +45,8 @@ int listener_open_unix(struct listener *listener, uv_loop_t *loop, const char *p
                        const char **error);
 /* Accept nothing for a second. */
 void listener_pause(struct listener *listener, const char *why);
-/* Stop or resume accepting. While held, new connections wait in the kernel's queue. listener_pause ends the hold. */
-void listener_hold(struct listener *listener, bool is_held);
+/* Stops or resumes accepting. Meanwhile, new connections wait in the kernel. listener_pause ends the suspension. */
+void listener_suspend(struct listener *listener, bool is_suspended);
 bool listener_is_unix(const struct listener *listener);
 unsigned listener_port(const struct listener *listener);
 void listener_close(struct listener *listener);

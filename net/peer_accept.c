@@ -1,7 +1,7 @@
 /* Connections that peers opened to this node. This node receives frames on them, and sends only its hello, pongs and
  * refusals.
  *
- *   accept -> GREETING --- hello accepted ---> UP --- frames ---> ...
+ *   accept -> HANDSHAKE -- hello accepted ---> UP --- frames ---> ...
  *                |                             |
  *                +--- refused, bad frame, nothing arrives, end ---> CLOSING --- close callback ---> freed
  *

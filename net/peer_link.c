@@ -1,7 +1,7 @@
 /* Links: the connections that this node opens, and on which it sends frames.
  *
  *                  timer            address            connected            hello accepted
- *      WAITING ----------> RESOLVING ------> CONNECTING ---------> GREETING -----------------> UP
+ *      WAITING ----------> RESOLVING ------> CONNECTING ---------> HANDSHAKE ----------------> UP
  *         ^                    |                 |                    |                         |
  *         |                    |                 +--- failure, time-out, refusal, no answer ----+
  *         |                    v                                      v

@@ -241,10 +241,10 @@ unsigned server_port(const struct server *server)
     return server->port;
 }
 
-void server_hold_ports(struct server *server, bool is_held)
+void server_suspend_ports(struct server *server, bool is_suspended)
 {
     for (struct server_port *port = server->ports; port != NULL; port = port->next) {
-        listener_hold(&port->listener, is_held);
+        listener_suspend(&port->listener, is_suspended);
     }
 }
 

@@ -130,8 +130,8 @@ void server_close_port(struct server *server, const struct server_codec *codec);
 /* Listen on one Unix socket (socket_listen_unix). Both ends of its connections are named "PATH:0", as in Redis. */
 int server_listen_unix(struct server *server, const char *path, unsigned mode, const char **error);
 unsigned server_port(const struct server *server);
-/* While the ports are held, new connections wait in the kernel's queue. Ports that open later are not held. */
-void server_hold_ports(struct server *server, bool is_held);
+/* As listener_suspend, for all ports that are open. */
+void server_suspend_ports(struct server *server, bool is_suspended);
 void server_stop_listening(struct server *server);
 void server_set_memory_max(struct server *server, uint64_t bytes);
 void server_set_threads_always(struct server *server, bool always);

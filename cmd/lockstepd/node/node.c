@@ -39,7 +39,7 @@
 #define LEADERLESS_MS 5000u
 /* LATENCY counts in milliseconds. */
 #define LOOP_NOTED_US 1000u
-#define HOLD_CLIENTS_MS 1000u
+#define CLIENT_DELAY_MS 1000u
 
 struct node {
     uv_loop_t *loop;
@@ -64,7 +64,7 @@ struct node {
     char region[CONFIG_REGION_MAX + 1];
     struct node_memory memory;
     uint64_t start_ms;
-    uint64_t hold_until_ms; /* 0: the loop has not run yet */
+    uint64_t delay_until_ms; /* 0: the loop has not run yet */
     bool accepts_clients;
     struct cluster_options cluster_options;
     struct inherited inherited;
@@ -222,18 +222,18 @@ static void note_region(struct node *node)
 
 /* A small snapshot loads in milliseconds, so new clients wait for it instead of getting -LOADING. The limit is for a
  * slow disk. The first call comes after all ports have opened, and before the loop polls them. */
-static void hold_clients(struct node *node)
+static void delay_clients(struct node *node)
 {
-    bool is_held = false;
+    bool is_suspended = false;
 
-    if (node->hold_until_ms == 0) {
-        node->hold_until_ms = uv_now(node->loop) + HOLD_CLIENTS_MS;
+    if (node->delay_until_ms == 0) {
+        node->delay_until_ms = uv_now(node->loop) + CLIENT_DELAY_MS;
     }
-    for (unsigned i = 0; i < node_groups(node) && uv_now(node->loop) < node->hold_until_ms; i++) {
-        is_held = is_held || replica_loads_small_snapshot(group_replica(node_group(node, i)));
+    for (unsigned i = 0; i < node_groups(node) && uv_now(node->loop) < node->delay_until_ms; i++) {
+        is_suspended = is_suspended || replica_loads_small_snapshot(group_replica(node_group(node, i)));
     }
-    server_hold_ports(node->server, is_held);
-    node->accepts_clients = !is_held;
+    server_suspend_ports(node->server, is_suspended);
+    node->accepts_clients = !is_suspended;
 }
 
 static void iteration_end_cb(uv_prepare_t *handle)
@@ -268,7 +268,7 @@ static void iteration_end_cb(uv_prepare_t *handle)
         node->sessions.leaders_changed(node->sessions.ctx);
     }
     if (!node->accepts_clients) {
-        hold_clients(node);
+        delay_clients(node);
     }
 }
 

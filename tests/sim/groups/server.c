@@ -52,9 +52,9 @@ int server_listen_unix(struct server *server, const char *path, unsigned mode, c
     return server_listen_mixed(server, path, mode, NULL, error);
 }
 
-void server_hold_ports(struct server *server, bool is_held)
+void server_suspend_ports(struct server *server, bool is_suspended)
 {
-    (void)server, (void)is_held;
+    (void)server, (void)is_suspended;
 }
 
 void server_stop_listening(struct server *server)

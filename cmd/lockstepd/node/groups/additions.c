@@ -327,13 +327,13 @@ static enum prefixes_given prefixes_given(struct node *node, const struct additi
 static uint64_t find_suspect(struct group *first, const struct addition *known)
 {
     /* The timeout is shorter than in is_silent, so that several partitioned nodes don't look like one lost node. */
-    const uint64_t patience_us = 1000 * (uint64_t)replica_election_timeout_ms(group_replica(first));
+    const uint64_t timeout_us = 1000 * (uint64_t)replica_election_timeout_ms(group_replica(first));
     struct replica_info info;
 
     replica_info(group_replica(first), &info);
     for (unsigned i = 0; i < info.n_servers; i++) {
         const uint64_t id = info.servers[i].id;
-        if (id != info.id && id != known->source && info.peers[i].ack_age_us > patience_us) {
+        if (id != info.id && id != known->source && info.peers[i].ack_age_us > timeout_us) {
             return id;
         }
     }

@@ -208,22 +208,21 @@ static bool store(const struct config *config, struct node_dir *dir, const char 
 }
 
 /* Ask a member, retrying until the timeout, and copy its answer into `config`. */
-static bool ask_patiently(struct config *config, struct sync_request q, unsigned patience_s, char text[JOIN_TEXT_MAX],
-                          char *error)
+static bool ask_with_retries(struct config *config, struct sync_request q, unsigned retry_s, char text[JOIN_TEXT_MAX],
+                             char *error)
 {
-    const time_t until = time(NULL) + (time_t)patience_s;
+    const time_t until = time(NULL) + (time_t)retry_s;
     const struct timespec nap = {0, 300000000};
 
     for (bool told = false; !ask_member(config, q, text, error); told = true) {
         if (time(NULL) >= until) {
             const size_t len = strlen(error);
             (void)snprintf(error + len, CONFIG_ERROR_MAX - len,
-                           ": gave up after %u s; it has to be a member that runs, and its port for clients",
-                           patience_s);
+                           ": gave up after %u s; it has to be a member that runs, and its port for clients", retry_s);
             return false;
         }
         if (!told) {
-            fprintf(stderr, "lockstepd: %s: trying again for %u s\n", error, patience_s);
+            fprintf(stderr, "lockstepd: %s: trying again for %u s\n", error, retry_s);
             systemd_waiting("waiting for an answer from the cluster");
         }
         (void)nanosleep(&nap, NULL);
@@ -253,14 +252,14 @@ static bool has_first_region(const struct config *config, const char *first, cha
 }
 
 /* A shard takes only the names and uuids of the cluster's groups, and keeps its own timing. */
-static bool prepare_shard(struct config *config, struct node_dir *dir, unsigned patience_s, char *error)
+static bool prepare_shard(struct config *config, struct node_dir *dir, unsigned retry_s, char *error)
 {
     const char *names[CONFIG_GROUPS_MAX];
     struct config asked = *config;
     char text[JOIN_TEXT_MAX];
 
-    if (!ask_patiently(&asked, (struct sync_request){.option = "shard-of", .address = config->shard_of}, patience_s,
-                       text, error)) {
+    if (!ask_with_retries(&asked, (struct sync_request){.option = "shard-of", .address = config->shard_of}, retry_s,
+                          text, error)) {
         return false;
     }
     if (!has_first_region(config, asked.joined[0].name, error)) {
@@ -288,11 +287,11 @@ bool join_at(struct config *config, struct node_dir *dir, const char *address, c
 {
     char text[JOIN_TEXT_MAX];
 
-    return ask_patiently(config, (struct sync_request){.option = "join", .address = address}, 0, text, error) &&
+    return ask_with_retries(config, (struct sync_request){.option = "join", .address = address}, 0, text, error) &&
            store(config, dir, text, error);
 }
 
-bool join_prepare(struct config *config, struct node_dir *node_dir, unsigned patience_s, char *error)
+bool join_prepare(struct config *config, struct node_dir *node_dir, unsigned retry_s, char *error)
 {
     const char *dir = node_dir_group(node_dir, 0);
     char text[JOIN_TEXT_MAX];
@@ -317,9 +316,9 @@ bool join_prepare(struct config *config, struct node_dir *node_dir, unsigned pat
         return true;
     }
     if (config->shard_of != NULL) {
-        return prepare_shard(config, node_dir, patience_s, error);
+        return prepare_shard(config, node_dir, retry_s, error);
     }
-    return ask_patiently(config, (struct sync_request){.option = "join", .address = config->join}, patience_s, text,
-                         error) &&
+    return ask_with_retries(config, (struct sync_request){.option = "join", .address = config->join}, retry_s, text,
+                            error) &&
            store(config, node_dir, text, error);
 }

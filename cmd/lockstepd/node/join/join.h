@@ -21,9 +21,9 @@ size_t join_format(const struct config *config, const struct config_group *group
 /* Copies the values of a member's answer into `config`. Returns false if the answer is malformed. */
 bool join_parse(const char *text, struct config *config);
 /* Fills in the cluster's groups and settings if this node has joined before or is told to join now, or the cluster's id
- * if it begins a secondary shard. Asks for up to `patience_s` seconds. On failure it returns false, and `error`
+ * if it begins a secondary shard. Asks for up to `retry_s` seconds. On failure it returns false, and `error`
  * (CONFIG_ERROR_MAX bytes) says what to do. */
-bool join_prepare(struct config *config, struct node_dir *dir, unsigned patience_s, char *error);
+bool join_prepare(struct config *config, struct node_dir *dir, unsigned retry_s, char *error);
 /* Joins a spare through the member at HOST:PORT. This and join_ask_settings ask once, and fail like join_prepare. */
 bool join_at(struct config *config, struct node_dir *dir, const char *address, char *error);
 /* Asks the node that `join` or `shard-of` names for the settings that this one inherits (node/inherited/lines.h). One
