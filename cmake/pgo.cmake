@@ -1,9 +1,15 @@
-# Profile-guided and link-time optimisation with gcc. `./dev build pgo` runs both stages, and the training between them.
+# Profile-guided and link-time optimisation. `./dev build pgo` runs both stages with gcc, and the training between them.
+# `./dev package tarball` does the same with clang.
 set(LOCKSTEP_PGO "" CACHE STRING "generate: programs write a profile; use: optimise with it")
 
 if(LOCKSTEP_PGO STREQUAL generate)
     add_compile_options(-fprofile-generate)
     add_link_options(-fprofile-generate)
+elseif(LOCKSTEP_PGO STREQUAL use AND CMAKE_C_COMPILER_ID STREQUAL Clang)
+    # The profile is the server's, so clang would warn about functions of the same name in other programs, such as main.
+    # The linker needs no options for aliasing and floating point: clang records them in each object's bitcode.
+    add_compile_options(-fprofile-use=${CMAKE_BINARY_DIR}/lockstepd.profdata -Wno-backend-plugin -flto=thin)
+    add_link_options(-flto=thin)
 elseif(LOCKSTEP_PGO STREQUAL use)
     # Code that the training does not reach is optimised as without a profile, not for size. Threads update the
     # counters without locks, which -fprofile-correction allows for.

@@ -10,6 +10,7 @@ else()
 endif()
 set(LOCKSTEP_SOURCES "${default_sources}" CACHE PATH "Directory with source archives, each named NAME-VERSION.tar.gz")
 set(LOCKSTEP_MIRROR "" CACHE STRING "URL of a directory with such archives, in place of the upstream sites")
+set(LOCKSTEP_UNPACKED "${CMAKE_BINARY_DIR}/sources" CACHE PATH "Directory into which the archives are unpacked")
 
 function(lockstep_sources_download name archive)
     cmake_path(GET archive FILENAME file)
@@ -59,10 +60,10 @@ function(lockstep_sources_unpack name archive origin work)
     endif()
 endfunction()
 
-# Sets RESULT to a directory in the build tree that has the verified sources of the library NAME.
+# Sets RESULT to a directory in LOCKSTEP_UNPACKED that has the verified sources of the library NAME.
 function(lockstep_sources name result)
     string(SUBSTRING "${PIN_${name}_SHA256}" 0 8 short_sum)
-    set(directory ${CMAKE_BINARY_DIR}/sources/${name}-${short_sum})
+    set(directory ${LOCKSTEP_UNPACKED}/${name}-${short_sum})
     set(${result} ${directory} PARENT_SCOPE)
     if(EXISTS ${directory})
         return()

@@ -7,6 +7,7 @@
 #         libraries. They are kept in build/tarball/ for a week; delete it to get newer ones.
 #         It needs root or sudo to install missing build tools. --processor makes only that tarball.
 #         The programs of this machine's processor are always built, since they write the manual pages.
+#         Only that processor's tarball gets profile-guided and link-time optimisation.
 # test-tarball
 #         makes them, runs clusters from them in an empty root, and mixes both processors. It needs root.
 # deb     build/package/lockstep_VERSION_ARCHITECTURE.deb, and lockstep-sync_... with the connector,
@@ -19,8 +20,9 @@
 #         and checks the alerts and the dashboard in deploy/. It takes many minutes. ./dev test --preset
 #         pgo runs the process tests on their build, and ./dev check runs both.
 #
-# The packages and the image have the programs of ./dev build pgo, which trains the server on loopback.
-# Without an argument, makes the packages and the image. Equal programs give equal files: their times
+# Without an argument, makes the packages and the image. They have the programs of ./dev build pgo.
+# That build and the tarball's train the server on loopback whenever it has changed. Each training gives
+# a slightly different profile, and so different programs. Equal programs give equal files: their times
 # are those of the last commit, or SOURCE_DATE_EPOCH. The image's base is kept in build/package/image/
 # for a week; delete base.tar to get newer packages of Debian.
 

@@ -5,9 +5,10 @@
 # shellcheck source=scripts/tarball/sysroot.sh
 . "$ROOT/scripts/tarball/sysroot.sh"
 
-TARBALLS=$BUILD/tarball # has a directory for each processor, with sysroot/ and build/
+TARBALLS=$BUILD/tarball # has a directory for each processor, with sysroot/, build/ and, for this machine's, training/
 
 # The linker reports only some such names. For the others, a library silently calls Lockstep's function instead of its own.
+# With link-time optimisation our archives hold bitcode, which nm reads through the plug-in that comes with clang.
 tarball_check_symbols() { # BUILD-DIRECTORY
     local ours theirs shared
     mapfile -t ours < <(find "$1" -name '*.a')
@@ -16,17 +17,41 @@ tarball_check_symbols() { # BUILD-DIRECTORY
     [ -z "$shared" ] || die "Lockstep and a library both define: ${shared//$'\n'/ }. Rename them in CMakeLists.txt."
 }
 
-tarball_build() { # PROCESSOR
-    local dir=$TARBALLS/$1/build log=$TARBALLS/$1/configure.log targets=(lockstepd lockstep)
+tarball_compile() { # BUILD-DIRECTORY PGO-STAGE TARGET...
+    local dir=$1 stage=$2 log=$1.log
+    shift 2
+    say "building for $LOCKSTEP_PROCESSOR in ${dir#"$ROOT"/}/"
+    # ccache can make the sysroot's path relative, and CMake would then mistake the compiler's own directories.
+    # A profile names a static function by the path of its source, so both stages share the unpacked libraries.
+    CCACHE_DISABLE=1 cmake -S "$ROOT" -B "$dir" -G Ninja --toolchain "$ROOT/cmake/tarball-toolchain.cmake" \
+        -DCMAKE_BUILD_TYPE=Release -DLOCKSTEP_STATIC=ON -DLOCKSTEP_SYNC=OFF -DBUILD_TESTING=OFF \
+        "-DLOCKSTEP_PGO=$stage" "-DLOCKSTEP_UNPACKED=${dir%/*}/build/sources" >"$log" 2>&1 ||
+        { cat "$log" >&2 && die "configuring failed"; }
+    cmake --build "$dir" --target "$@" >&2 || die "building failed"
+}
+
+# Gives BUILD-DIRECTORY a profile of today's server, as `train` in scripts/dev_build.sh does for gcc.
+tarball_train() { # BUILD-DIRECTORY
+    local training=${1%/*}/training profile=$1/lockstepd.profdata
+    tarball_compile "$training" generate lockstepd
+    [ "$training/lockstepd" -nt "$profile" ] || return 0
+    say "training"
+    rm -rf "$training/profiles"
+    LLVM_PROFILE_FILE=$training/profiles/%p.profraw LOCKSTEPD=$training/lockstepd \
+        python3 "$ROOT/tests/bench/training.py" >&2 || die "the training failed"
+    # --sparse leaves out the functions that never ran, so clang optimises them as without a profile, not for size.
+    llvm-profdata merge --sparse --output="$profile.new" "$training"/profiles/*.profraw || die "merging the profiles failed"
+    find "$1" -name '*.o' -delete # they don't depend on the profile
+    mv "$profile.new" "$profile"
+}
+
+tarball_build() { # PROCESSOR [PGO-STAGE]
+    local dir=$TARBALLS/$1/build stage=${2:-} targets=(lockstepd lockstep)
     local -x LOCKSTEP_PROCESSOR=$1 LOCKSTEP_SYSROOT=$TARBALLS/$1/sysroot
     [ "$1" != "$(uname -m)" ] || targets+=(manual)
     if [ "$1" = x86_64 ]; then sysroot_make amd64; else sysroot_make arm64; fi
-    say "building for $1 in ${dir#"$ROOT"/}/"
-    # ccache can make the sysroot's path relative, and CMake would then mistake the compiler's own directories.
-    CCACHE_DISABLE=1 cmake -S "$ROOT" -B "$dir" -G Ninja --toolchain "$ROOT/cmake/tarball-toolchain.cmake" \
-        -DCMAKE_BUILD_TYPE=Release -DLOCKSTEP_STATIC=ON -DLOCKSTEP_SYNC=OFF -DBUILD_TESTING=OFF >"$log" 2>&1 ||
-        { cat "$log" >&2 && die "configuring failed"; }
-    cmake --build "$dir" --target "${targets[@]}" >&2 || die "building failed"
+    [ "$stage" != use ] || tarball_train "$dir"
+    tarball_compile "$dir" "$stage" "${targets[@]}"
     tarball_check_symbols "$dir"
 }
 
@@ -63,11 +88,13 @@ tarball_pack() ( # PROCESSOR OUTPUT-DIRECTORY
 )
 
 tarball_make() { # OUTPUT-DIRECTORY PROCESSOR...
-    local out=$1 processor
+    local out=$1 native processor
     shift
-    case $(uname -m) in x86_64 | aarch64) ;; *) die "the tarballs can be made only on x86-64 or arm64" ;; esac
+    native=$(uname -m)
+    case $native in x86_64 | aarch64) ;; *) die "the tarballs can be made only on x86-64 or arm64" ;; esac
     run_command deps raft tarball
-    # This machine's own programs write the manual pages of each tarball.
-    for processor in $(printf '%s\n' "$(uname -m)" "$@" | sort -u); do tarball_build "$processor"; done
+    # Only this machine's own programs can be trained. They also write the manual pages of each tarball.
+    if [[ " $* " == *" $native "* ]]; then tarball_build "$native" use; else tarball_build "$native"; fi
+    for processor in "$@"; do [ "$processor" = "$native" ] || tarball_build "$processor"; done
     for processor in "$@"; do tarball_pack "$processor" "$out"; done
 }
