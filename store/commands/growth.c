@@ -5,6 +5,7 @@
 #include "store/commands/streams/add.h"
 #include "store/commands/streams/read.h"
 #include "store/commands/strings/bits.h"
+#include "store/database_rules.h"
 #include "store/guards/idmp_record.h"
 #include "store/keyspace/state.h"
 #include "store/merge/hooks.h"
@@ -155,7 +156,9 @@ uint64_t growth_move(struct store_growth *g, const struct iovec *argv, unsigned 
 uint64_t growth_rename(struct store_growth *g, const struct iovec *argv, unsigned argc)
 {
     g->resident_bytes += g->is_tiered && argv[2].iov_len > STUB_NAME_BYTES_MAX ? value_bytes_max(g->store) : 0;
-    return growth_move(g, argv, argc) + argv[2].iov_len;
+    const uint64_t bytes = growth_move(g, argv, argc) + argv[2].iov_len;
+    growth_may_pin(g, argv[1]); /* for later writes, which don't find the value under its new name yet */
+    return bytes;
 }
 
 /* A payload may be compressed, and a malformed one takes memory up to the damage. */
@@ -179,9 +182,13 @@ void growth_may_pin(struct store_growth *g, struct iovec name)
     if (!g->is_tiered) {
         return;
     }
-    const bool is_worth_a_look = g->is_next || g->store->wide_bytes > 0;
-    const struct key *key = is_worth_a_look ? keyspace_find_header(g->store, g->database, name) : NULL;
-    const uint64_t saving = key != NULL ? stub_saving(key) : 0;
+    /* An earlier write may bring the key from another database. */
+    const unsigned databases = g->is_next ? 1u << g->database : g->store->wide_bytes > 0 ? STORE_ALL_DATABASES : 0;
+    uint64_t saving = 0;
+    for (unsigned left = databases; left != 0; left &= left - 1) {
+        const struct key *key = keyspace_find_header(g->store, (unsigned)__builtin_ctz(left), name);
+        saving = max_u64(saving, key != NULL ? stub_saving(key) : 0);
+    }
     /* After other writes, the present size is only a hint. Values that it misses become oversized (tier/stub.h). */
     g->resident_bytes += g->is_next || saving + g->bytes > STUB_COLLECTION_BYTES_MAX / 8 * 7 ? saving : 0;
     g->resident_bytes += g->is_next ? 0 : VALUE_SMALL_BYTES;

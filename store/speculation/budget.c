@@ -2,6 +2,7 @@
  * while a command runs, and what this node has free for the overlay (docs/internals/MEMORY.md). */
 #include "base/number.h"
 #include "store/commands/call.h"
+#include "store/commands/growth.h"
 #include "store/commands/ledger/idmp_lookup.h"
 #include "store/growth.h"
 #include "store/keyspace/state.h"
@@ -124,7 +125,8 @@ static void check_growth(struct store_scripts *s, const struct store_command *ro
     const struct store_added after = store_speculation_growth(s);
     const uint64_t evicted = note_need(s, after.bytes);
     const bool adds = (row->flags & (COMMAND_DENYOOM | COMMAND_INTERNAL)) == COMMAND_DENYOOM;
-    const bool may_pin = (row->flags & COMMAND_DENYOOM) != 0 || after.bytes > s->budget.now.bytes;
+    const bool may_pin =
+        (row->flags & COMMAND_DENYOOM) != 0 || row->growth == growth_element || after.bytes > s->budget.now.bytes;
     if ((after.bytes > s->budget.now.bytes &&
          saturating_sub(after.bytes, adds || s->measure != NULL ? 0 : MEMORY_SLACK) > s->speculation.memory_max) ||
         (may_pin && after.resident_bytes > s->budget.now.resident_bytes &&
