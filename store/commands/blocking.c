@@ -65,7 +65,7 @@ const char *store_block_time(const struct store_command *command, const struct i
 
 uint64_t store_elements_of(const struct store *store, unsigned database, struct iovec name, const char *type)
 {
-    const struct key *key = keyspace_find_in(store, database, name);
+    const struct key *key = keyspace_find_header(store, database, name);
     struct value value;
 
     if (strcmp(key != NULL ? keyspace_type_name(key_type(key)) : "none", type) != 0) {
@@ -74,7 +74,9 @@ uint64_t store_elements_of(const struct store *store, unsigned database, struct 
     if (key == NULL) {
         return 1;
     }
-    value_open(&value, key, key_type(key));
+    struct keyspace_loan loan = keyspace_loan_begin(store);
+    value_open(&value, keyspace_find_in(store, database, name), key_type(key));
+    keyspace_return(store, &loan);
     return value.count;
 }
 

@@ -117,6 +117,7 @@ bool guard_conditions_met(const struct store *store, const struct guard *guard, 
 {
     for (unsigned i = 0; i < guard->n_conditions; i++) {
         const struct guard_condition *c = &guard->conditions[i];
+        struct keyspace_loan loan = keyspace_loan_begin(store);
         const struct key *key = keyspace_find_in(store, c->database, c->key);
         if (key != NULL && !store->applying && keyspace_is_emptied(store, key)) {
             key = NULL;
@@ -126,6 +127,7 @@ bool guard_conditions_met(const struct store *store, const struct guard *guard, 
             return false;
         }
         if (condition_is_met(c, key)) {
+            keyspace_return(store, &loan);
             continue;
         }
         if (c->kind == GUARD_FENCE) {

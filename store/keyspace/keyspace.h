@@ -55,6 +55,8 @@ struct keyspace_loan {
 const struct key *keyspace_find_source(const struct store *store, struct iovec name);
 /* As keyspace_find_source, with the value. Return a loan before it is used again, and several in reverse order. */
 const struct key *keyspace_borrow(const struct store *store, struct iovec name, struct keyspace_loan *loan);
+/* Begins a loan of all cold values that lookups load from now on. A loop over many keys does so for each of them. */
+struct keyspace_loan keyspace_loan_begin(const struct store *store);
 void keyspace_return(const struct store *store, struct keyspace_loan *loan);
 /* As keyspace_find_in, for a caller that needs no value: never waits for a cold one (store/tier/lookup.h). key_value
  * must not be called, unless the type is one that is never cold, such as a stream or a ledger. */

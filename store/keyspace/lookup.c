@@ -148,6 +148,11 @@ const struct key *keyspace_borrow(const struct store *store, struct iovec name, 
     return key;
 }
 
+struct keyspace_loan keyspace_loan_begin(const struct store *store)
+{
+    return store->tier != NULL ? (struct keyspace_loan){true, store->tier->fetches.held} : (struct keyspace_loan){0};
+}
+
 void keyspace_return(const struct store *store, struct keyspace_loan *loan)
 {
     if (loan->is_open && store->tier != NULL) {

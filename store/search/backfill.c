@@ -10,6 +10,7 @@
 #include "store/tier/lookup.h"
 
 #define BACKGROUND_WORK (8 * PAUSE_EVERY)
+#define COLD_WORK (PAUSE_EVERY / 4) /* the work of reading a cold document */
 #define OVERSHOOT_PART 32u
 /* An index may take more real memory while the node has so much left. */
 #define SPARE_BYTES ((uint64_t)4 * 1024 * 1024)
@@ -207,11 +208,13 @@ bool search_backfill_is_due(const struct store *store, const struct search_index
 static uint64_t refresh(const struct store *store, struct search_index *index, const struct search_record *record)
 {
     const struct iovec name = search_record_name(record);
-    const struct key *key = keyspace_find_in(store, 0, name);
+    const struct key *key = keyspace_find_header(store, 0, name), *opened = tier_open(store, key);
 
-    search_index_announce(index, name, key);
-    const uint64_t work = search_index_strip(index, name, key, store->time_ms);
-    return work > 0 ? work : search_index_update(index, name, key, store->time_ms);
+    search_index_announce(index, name, opened);
+    uint64_t work = search_index_strip(index, name, opened, store->time_ms);
+    work = work > 0 ? work : search_index_update(index, name, opened, store->time_ms);
+    tier_close(store, key, opened);
+    return work + (opened != key ? COLD_WORK : 0);
 }
 
 void search_follow_expiry(struct store *store)
@@ -245,7 +248,7 @@ static bool index_key_cb(void *ctx, struct key *key)
     if (key_type(key) == definition->type && search_definition_covers(definition, key_name(key))) {
         const struct key *opened = tier_open(walk->store, key);
         walk->work += search_index_update(walk->index, key_name(key), opened, walk->time_ms);
-        walk->work += opened != key ? PAUSE_EVERY / 4 : 0;
+        walk->work += opened != key ? COLD_WORK : 0;
         tier_close(walk->store, key, opened);
     }
     return walk->work < walk->work_max;

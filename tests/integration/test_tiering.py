@@ -333,8 +333,31 @@ def a_transaction_that_would_make_cold_values_too_large_to_spill_is_refused():
         names = ["list:%d" % n for n in range(200)]
         for name in names:
             client.call("RPUSH", name, value(0, MIB - 500))
-        for writes in ([("LMOVE", name, "all", "LEFT", "RIGHT") for name in names],
-                       [("RPUSH", name, value(1, 1000)) for name in names]):
+        pushes = [("RPUSH", name, value(1, 1000)) for name in names]
+        for writes in ([("LMOVE", name, "all", "LEFT", "RIGHT") for name in names], pushes,
+                       [("SWAPDB", 0, 1), ("SELECT", 1), *pushes, ("SELECT", 0)],
+                       [write for name in names for write in (("RENAME", name, name + "x"), ("RPUSH", name + "x", value(1, 1000)))]):
             reply = client.pipeline([("MULTI",), *writes, ("EXEC",)])[-1]
             expect("OOM" in str(reply), "the reply to EXEC is %.100r", reply)
             expect_equal(client.call("SET", "k", "v"), "OK", "a later write")
+        for n, name in enumerate(names):
+            client.call("DEL", name)
+            client.call("SADD", name, value(0, MIB - 500))
+            client.call("SADD", "source", value(n + 1, 1000))
+        moves = [("SMOVE", "source", name, value(n + 1, 1000)) for n, name in enumerate(names)]
+        expect("OOM" in str(client.pipeline([("MULTI",), *moves, ("EXEC",)])[-1]), "the moves are executed")
+
+
+@test
+def fields_of_more_indexed_cold_hashes_than_fit_expire_at_once():
+    names = ["hash:%d" % n for n in range(600)]
+    fields = [part for i in range(100) for part in ("f%d" % i, value(i, 3000))]
+    with tiered(1, limits=LIMITS) as cluster, cluster.nodes[0].client() as client:
+        client.call("FT.CREATE", "index", "SCHEMA", "tag", "TAG")
+        for name in names:
+            client.call("HSET", name, "tag", "t", *fields)
+        at_ms = (int(client.call("TIME")[0]) + 6) * 1000
+        for name in names:
+            client.call("HPEXPIREAT", name, at_ms, "FIELDS", 1, "f1")
+        wait_for(lambda: client.call("HLEN", names[-1]) == 100, what="the fields to expire", interval=0.2)
+        expect_equal(client.call("FT.SEARCH", "index", "@tag:{t}", "LIMIT", 0, 0), [600], "the matches")

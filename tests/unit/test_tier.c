@@ -1,5 +1,6 @@
 /* Tiering in the store (store/tier.h). A tiered store gets the same commands as a plain one, and must reply alike. */
 #include "base/levels.h"
+#include "base/number.h"
 #include "store/keyspace/state.h"
 #include "tests/unit/migration_probe.h"
 #include "tests/unit/suite.h"
@@ -707,6 +708,33 @@ START_TEST(a_snapshot_keeps_no_tree_that_a_write_has_loaded)
 }
 END_TEST
 
+/* Notes the most memory that was in use when a value was read. */
+static uint64_t held_bytes_max;
+static void (*run_io)(struct store_tier_device *device, struct store_tier_io *io);
+
+static void watch_io(struct store_tier_device *d, struct store_tier_io *io)
+{
+    held_bytes_max = max_u64(held_bytes_max, memory_in_use());
+    run_io(d, io);
+}
+
+START_TEST(a_query_holds_few_cold_documents_at_a_time)
+{
+    static const char *const queries[] = {"FT.SEARCH i * SORTBY tag LIMIT 0 1 NOCONTENT",
+                                          "FT.SEARCH i * RETURN 1 none LIMIT 0 100", "FT.AGGREGATE i * LOAD 1 @none"};
+
+    BOTH("FT.CREATE i PREFIX 1 h SCHEMA tag TAG");
+    spill_large_hashes();
+    run_io = device.device.run;
+    device.device.run = watch_io;
+    held_bytes_max = 0;
+    const uint64_t reads = stats().blocking_reads;
+    BOTH("%s", queries[_i]);
+    ck_assert_uint_ge(stats().blocking_reads, reads + 90);
+    ck_assert_uint_le(held_bytes_max, 16 * MIB);
+}
+END_TEST
+
 START_TEST(a_move_reads_each_large_value_once_and_keeps_none)
 {
     struct probe target;
@@ -871,6 +899,7 @@ int main(void)
     tcase_add_test(tests, a_large_hash_that_is_changed_often_stays);
     tcase_add_test(tests, a_snapshot_keeps_no_tree_that_a_write_has_loaded);
     tcase_add_test(tests, a_move_reads_each_large_value_once_and_keeps_none);
+    tcase_add_loop_test(tests, a_query_holds_few_cold_documents_at_a_time, 0, 3);
     tcase_add_test(tests, two_cold_trees_that_are_read_in_turn_are_loaded_once);
     tcase_add_test(tests, large_values_count_as_spillable_once_all_nodes_spill_them);
     tcase_add_loop_test(tests, random_interleavings_change_no_result, 0, 4);

@@ -167,7 +167,7 @@ void cmd_move(struct store_call *call)
         return;
     }
     struct key *key = keyspace_find(call->store, call->argv[1]);
-    const bool moves = key != NULL && keyspace_find_in(call->store, database, call->argv[1]) == NULL;
+    const bool moves = key != NULL && keyspace_find_header(call->store, database, call->argv[1]) == NULL;
     if (moves) {
         keyspace_move(call->store, key, database);
     }

@@ -187,6 +187,15 @@ static void take_key(struct store_pass *p, unsigned database, const struct key *
     }
 }
 
+static void open_and_take(struct store_pass *p, unsigned database, const struct key *key)
+{
+    const struct key *opened = tier_open(p->config.store, key);
+
+    p->visits += opened != key ? VISITS_MAX / 8 : 0;
+    take_key(p, database, opened);
+    tier_close(p->config.store, key, opened);
+}
+
 /* Continues staging a large collection. True: none is left, and the queue can take further keys. */
 static bool drain_large_collection(struct store_pass *p)
 {
@@ -217,10 +226,7 @@ static void visit_cb(void *ctx, struct key *key)
     }
     p->keys++;
     if (p->config.kind != STORE_PASS_SWEEP) {
-        const struct key *opened = tier_open(store, key);
-        p->visits += opened != key ? VISITS_MAX / 8 : 0;
-        take_key(p, p->database, opened);
-        tier_close(store, key, opened);
+        open_and_take(p, p->database, key);
     } else if (marker_is_away(store, name)) {
         staged_write_delete(&p->queue, p->database, name);
     }
@@ -249,9 +255,9 @@ static void repeat_changed(struct store_pass *p)
     for (; drain_large_collection(p) && p->round_at < p->round.n; p->round_at++) {
         const unsigned database = p->round.at[p->round_at].group;
         const struct iovec name = name_set_at(&p->round, p->round_at);
-        const struct key *key = keyspace_find_in(p->config.store, database, name);
+        const struct key *key = keyspace_find_header(p->config.store, database, name);
         if (key != NULL) {
-            take_key(p, database, key);
+            open_and_take(p, database, key);
         } else {
             staged_write_delete(&p->queue, database, name);
         }

@@ -158,6 +158,7 @@ static bool open_key(struct loader *l, struct iovec name, const struct key *key)
 {
     struct query *q = l->query;
 
+    q->loan = keyspace_loan_begin(q->store);
     key = key != NULL ? key : keyspace_find_any_in(q->store, 0, name);
     if (query_open_key(q, key, l->time_ms) && !q->is_sliced) {
         search_source_allow_pauses(&q->source, q->store);

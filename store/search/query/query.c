@@ -43,6 +43,7 @@ void query_interrupt(struct query *q)
 
 bool query_open(struct query *q, const struct search_record *record)
 {
+    q->loan = keyspace_loan_begin(q->store);
     return query_open_key(q, keyspace_find_in(q->store, 0, search_record_name(record)), q->store->time_ms);
 }
 
@@ -59,6 +60,7 @@ void query_close(struct query *q)
     if (q->source.json.status != JSON_OK) {
         search_fail(&q->error, "%s", json_status_text(q->source.json.status));
     }
+    keyspace_return(q->store, &q->loan);
     (void)query_spend(q, search_source_work(&q->source) / QUERY_WORK_PER_NS);
 }
 

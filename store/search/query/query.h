@@ -4,6 +4,7 @@
 #define LOCKSTEP_STORE_SEARCH_QUERY_QUERY_H
 
 #include "store/commands/sorted/geo_earth.h"
+#include "store/keyspace/keyspace.h"
 #include "store/keyspace/pause.h"
 #include "store/search/distance.h"
 #include "store/search/index/index.h"
@@ -160,6 +161,7 @@ struct query {
     struct arena arena;
     struct buffer word, text;
     struct search_source source;
+    struct keyspace_loan loan; /* covers the value of the open document */
 };
 
 /* Parses the arguments of FT.SEARCH. On failure, sets the query's error and returns false. Always call query_fini. */
@@ -198,7 +200,7 @@ static inline bool query_goes_on(const struct query *q)
 bool query_open(struct query *query, const struct search_record *record);
 /* As query_open, for a key as it was at `time_ms`. Fails if `key` is NULL. */
 bool query_open_key(struct query *query, const struct key *key, uint64_t time_ms);
-/* Charges what was read since query_open to the budget, and fails the query if a JSON path failed. */
+/* Ends the loan of the document, charges what was read to the budget, and fails the query if a JSON path failed. */
 void query_close(struct query *query);
 
 #endif
