@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "cmd/lockstep/cluster/regions/steps.h"
 #include "cmd/lockstep/cluster/view/cluster_status.h"
@@ -24,7 +23,7 @@ static unsigned renewed_at;  /* then node 3 has restarted with the new group */
 static unsigned loaded_at;   /* then node 2 has loaded its copy of the group orders */
 static unsigned elected_at;  /* then node 1 leads the group orders */
 static unsigned returned_at; /* then node 2 has restarted */
-static time_t now_s = 1;
+static uint64_t now_s = 1;
 static char asked[64];    /* the first step that a node was asked for ... */
 static unsigned asked_at; /* ... and after how many looks */
 
@@ -106,18 +105,11 @@ void pause_ms(unsigned ms)
 }
 uint64_t now_ms(void)
 {
-    return (uint64_t)now_s * 1000;
+    return now_s * 1000;
 }
 uint64_t wall_ms(void)
 {
     return now_ms();
-}
-time_t time(time_t *out)
-{
-    if (out != NULL) {
-        *out = now_s;
-    }
-    return now_s;
 }
 
 static void setup(void)

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "cmd/lockstep/clock.h"
@@ -185,10 +184,10 @@ static int change(struct member_options *o)
     char error[CONNECTION_ERROR_MAX] = "";
     struct node_status status;
     struct address address;
-    const time_t until = time(NULL) + (time_t)o->wait_s;
+    const uint64_t until_ms = now_ms() + (o->wait_s + UINT64_C(1)) * 1000; /* --wait 0 has time for an attempt */
     bool proposed = false, refused = false, checked = o->n_words < 5;
 
-    for (; time(NULL) <= until; pause_ms(100)) {
+    for (; now_ms() < until_ms; pause_ms(100)) {
         progress_wait("member", leader_reason(text));
         if (!leader_find_current(&(struct leader_search){&o->seeds, o->name.shard, TIMEOUT_MS}, &status, &address,
                                  error)) {

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/jobs/job_client.h"
@@ -204,13 +203,13 @@ static struct answer ask_one(const struct address *address, const char *const wo
 static struct answer give_empty(const struct prefix_options *o, const char *prefix, const char *group)
 {
     const char *const words[] = {"LOCKSTEP", "PREFIX", "GIVE", prefix, group};
-    const time_t until = time(NULL) + (time_t)o->wait_s;
+    const uint64_t until_ms = now_ms() + (o->wait_s + UINT64_C(1)) * 1000; /* --wait 0 has time for each seed */
 
     for (unsigned i = 0;; i++, pause_ms(100)) {
         const struct answer first = ask_one(&o->seeds.at[i % o->seeds.n], words);
         const struct answer answer = first.kind == ANSWER_ELSEWHERE ? ask_one(&first.address, words) : first;
         if (answer.kind == ANSWER_OK || answer.kind == ANSWER_UNOPENED || answer_is_refusal(&answer) ||
-            time(NULL) > until) {
+            now_ms() >= until_ms) {
             return answer;
         }
     }

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/status/health.h"
@@ -117,8 +116,9 @@ static uint64_t find_lacking(const struct cluster_view *view, const char *group)
     return 0;
 }
 
-/* Looks at the cluster and asks for the change, until it is done or `until`. */
-static int group_run(struct upgrade *u, time_t until)
+/* Looks at the cluster and asks for the change, until it is done. It gives up a second after `until_ms`, so that
+ * --wait 0 has time to see the change committed. */
+static int group_run(struct upgrade *u, uint64_t until_ms)
 {
     char error[CONNECTION_ERROR_MAX] = "";
     int code = EXIT_FAILED;
@@ -141,7 +141,7 @@ static int group_run(struct upgrade *u, time_t until)
                                                                              : leader_reason(u->text));
             pause_ms(100);
         }
-    } while (!done && time(NULL) <= until);
+    } while (!done && now_ms() < until_ms + 1000);
     if (!done || code != EXIT_OK) {
         if (lacking != 0) {
             snprintf(u->text, LEADER_REPLY_MAX,
@@ -156,7 +156,7 @@ static int group_run(struct upgrade *u, time_t until)
 }
 
 /* Each group has a level of its own. */
-static int groups_run(struct upgrade *u, const struct cluster_view *view, time_t until)
+static int groups_run(struct upgrade *u, const struct cluster_view *view, uint64_t until_ms)
 {
     const char *shard = view->shard;
     char names[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX];
@@ -167,7 +167,7 @@ static int groups_run(struct upgrade *u, const struct cluster_view *view, time_t
         snprintf(u->label, sizeof u->label, "%s%.32s%s%.16s%s", shard[0] != '\0' ? "shard " : "", shard,
                  shard[0] != '\0' ? ": " : "", names[i], names[i][0] != '\0' ? ": " : "");
         memcpy(u->group, names[i], sizeof u->group);
-        code = group_run(u, until);
+        code = group_run(u, until_ms);
     }
     return code;
 }
@@ -194,7 +194,7 @@ static bool all_are_ready(const struct cluster_status *cluster_status, uint64_t 
     return ready;
 }
 
-static int shards_run(struct upgrade *u, const struct cluster_status *cluster_status, time_t until)
+static int shards_run(struct upgrade *u, const struct cluster_status *cluster_status, uint64_t until_ms)
 {
     const struct levels levels = health_levels(cluster_status);
     int code = EXIT_OK;
@@ -206,7 +206,7 @@ static int shards_run(struct upgrade *u, const struct cluster_status *cluster_st
     }
     for (unsigned i = 0; i < cluster_status->n && code == EXIT_OK; i++) {
         u->seeds = cluster_status->shards[i].seeds;
-        code = groups_run(u, &cluster_status->shards[i].view, until);
+        code = groups_run(u, &cluster_status->shards[i].view, until_ms);
     }
     return code;
 }
@@ -226,12 +226,12 @@ static bool all_are_led(struct cluster_status *cluster_status)
 
 static int run(struct upgrade *u)
 {
-    const time_t until = time(NULL) + (time_t)u->wait_s;
+    const uint64_t until_ms = now_ms() + (uint64_t)u->wait_s * 1000;
     struct cluster_status cluster_status;
 
     while (!cluster_status_get(&cluster_status, &u->seeds, u->timeout_ms) ||
            !cluster_status_confirm(&cluster_status, u->timeout_ms) || !all_are_led(&cluster_status)) {
-        if (time(NULL) >= until) {
+        if (now_ms() >= until_ms) {
             fprintf(stderr, "lockstep upgrade: %s\n", cluster_status.error);
             cluster_status_free(&cluster_status);
             return EXIT_FAILED;
@@ -240,7 +240,7 @@ static int run(struct upgrade *u)
         cluster_status_free(&cluster_status);
         pause_ms(100);
     }
-    const int code = shards_run(u, &cluster_status, until);
+    const int code = shards_run(u, &cluster_status, until_ms);
     cluster_status_free(&cluster_status);
     return code;
 }

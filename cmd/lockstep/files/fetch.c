@@ -9,7 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/error.h"
 #include "cmd/lockstep/clock.h"
@@ -29,11 +28,11 @@
 /* Waits until the node has applied everything that the leader has committed: that includes every acknowledged write. */
 static bool catch_up(struct fetch *f, uint64_t commit)
 {
-    const time_t until = time(NULL) + CATCH_UP_S;
+    const uint64_t until_ms = now_ms() + CATCH_UP_S * UINT64_C(1000);
     char error[CONNECTION_ERROR_MAX] = "out of memory";
     struct node_status *status = malloc(sizeof *status);
     bool done = false, up = status != NULL;
-    while (!done && up && time(NULL) <= until) {
+    while (!done && up && now_ms() <= until_ms) {
         up = node_status_fetch(&f->address, f->timeout_ms, status, error);
         done = up && node_status_choose(status, f->group) && status->applied >= commit;
         if (!done) {

@@ -98,13 +98,14 @@ static bool refresh_view(const struct job_client *client, struct cluster_view *v
 /* Polls until it is clear which groups are lost. False: it has not become clear. */
 static bool poll_losses(const struct job_client *client, struct cluster_view *view, struct plan *p)
 {
-    const time_t begin = time(NULL);
+    const uint64_t begin_ms = now_ms();
 
-    for (time_t awaited = begin; refresh_view(client, view, p); pause_ms(POLL_MS)) {
-        const time_t waited_s = time(NULL) - awaited; /* a node that has just returned gets time to settle, too */
-        if (losses_await_node(p) && !losses_are_unclear(p) && time(NULL) - begin <= (time_t)client->wait_s) {
+    for (uint64_t awaited_ms = begin_ms; refresh_view(client, view, p); pause_ms(POLL_MS)) {
+        /* A node that has just returned gets time to settle, too. */
+        const uint64_t waited_s = (now_ms() - awaited_ms) / 1000;
+        if (losses_await_node(p) && !losses_are_unclear(p) && (now_ms() - begin_ms) / 1000 <= client->wait_s) {
             progress_wait("region", p->job.text);
-            awaited = time(NULL);
+            awaited_ms = now_ms();
             continue;
         }
         if ((absence_lacks_voters(view, &p->regions) && waited_s <= RESTART_S) ||

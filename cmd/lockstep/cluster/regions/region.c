@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "cmd/lockstep/clock.h"
@@ -339,13 +338,13 @@ static int timeout_step(const struct region_options *o, const struct setting *s,
 
 static int change_shard(const struct region_options *o, const struct setting *s)
 {
-    const time_t began = time(NULL), until = began + (time_t)o->wait_s;
+    const uint64_t began_ms = now_ms();
     char text[LEADER_REPLY_MAX] = "", told[LEADER_REPLY_MAX] = "";
     int result;
 
     while ((result = s->group[0] != '\0' ? change_step(o, s, text) : timeout_step(o, s, text)) == 0 &&
-           time(NULL) <= until) {
-        if (time(NULL) > began + 1 && strcmp(text, told) != 0) {
+           (now_ms() - began_ms) / 1000 <= o->wait_s) {
+        if (now_ms() > began_ms + 1000 && strcmp(text, told) != 0) {
             fprintf(stderr, "waiting: %s\n", text);
             memcpy(told, text, sizeof told);
         }
