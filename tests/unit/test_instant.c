@@ -41,10 +41,9 @@ bool connection_send(struct connection *c, int argc, const char *const *argv, co
     return true;
 }
 
-bool connection_read(struct connection *c, const char **data, size_t *len)
+bool connection_read(struct connection *c, struct reply_cursor *cursor)
 {
-    *data = c->reply;
-    *len = strlen(c->reply);
+    reply_begin(cursor, c->reply, strlen(c->reply));
     return true;
 }
 

@@ -145,14 +145,11 @@ bool cluster_logs_read_status(struct connection *c, const struct log_name *name,
 {
     struct reply_cursor cursor;
     struct reply_item item = {0};
-    const char *data;
-    size_t len;
 
-    if (!connection_read(c, &data, &len)) {
+    if (!connection_read(c, &cursor)) {
         (void)snprintf(error, CONNECTION_ERROR_MAX, "%s", connection_error(c));
         return false;
     }
-    reply_begin(&cursor, data, len);
     if (reply_read(&cursor, &item) && reply_is_error(&item)) {
         (void)snprintf(error, CONNECTION_ERROR_MAX, "%.*s", (int)item.len, item.text);
         return false;

@@ -41,13 +41,10 @@ static bool read_mark(struct cluster_logs *s, const struct cluster_log *log, str
     struct reply_item head = {0}, last, term, shards, digest, formula;
     struct reply_cursor cursor;
     char error[CONNECTION_ERROR_MAX];
-    const char *data;
-    size_t len;
 
-    if (!connection_read(log->connection, &data, &len)) {
+    if (!connection_read(log->connection, &cursor)) {
         return fail(s, log, connection_error(log->connection));
     }
-    reply_begin(&cursor, data, len);
     if (reply_read(&cursor, &head) && reply_is_error(&head)) {
         (void)snprintf(error, sizeof error, "%.*s", (int)head.len, head.text);
         return fail(s, log,

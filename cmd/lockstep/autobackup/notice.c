@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "cmd/lockstep/client/ask.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/view/leader.h"
 #include "cmd/lockstep/format.h"
@@ -24,12 +25,10 @@ struct question {
     char reply[LEADER_REPLY_MAX]; /* an error, as leader_ask gives it */
 };
 
-static enum outcome read_reply(struct question *q, const char *data, size_t len)
+static enum outcome read_reply(struct question *q, struct reply_cursor cursor)
 {
-    struct reply_cursor cursor;
     struct reply_item item;
 
-    reply_begin(&cursor, data, len);
     while (reply_read(&cursor, &item)) {
         if (reply_is_error(&item)) {
             (void)snprintf(q->reply, sizeof q->reply, "-%.*s", (int)item.len, item.text);
@@ -44,21 +43,18 @@ static enum outcome read_reply(struct question *q, const char *data, size_t len)
     return ANSWERED;
 }
 
-static enum outcome ask_node(struct question *q, const struct address *address)
+/* Sets `address` to the leader's if the node refers to that. */
+static enum outcome ask_node(struct question *q, struct address *address)
 {
-    char error[CONNECTION_ERROR_MAX];
-    struct connection *connection = connection_open(address, q->timeout_ms, true, error);
+    struct ask ask = {.argc = q->n_words, .argv = q->words, .timeout_ms = q->timeout_ms};
     enum outcome outcome = FAILED;
-    const char *data;
-    size_t len;
 
-    if (connection != NULL && connection_send(connection, q->n_words, q->words, NULL) &&
-        connection_read(connection, &data, &len)) {
-        outcome = read_reply(q, data, len);
+    if (ask_leader(&ask, address)) {
+        outcome = read_reply(q, ask.reply);
     } else {
-        (void)snprintf(q->reply, sizeof q->reply, "!%.290s", connection != NULL ? connection_error(connection) : error);
+        (void)snprintf(q->reply, sizeof q->reply, "!%.290s", ask.error);
     }
-    connection_close(connection);
+    ask_fini(&ask);
     return outcome;
 }
 
@@ -70,10 +66,7 @@ static enum outcome ask_seeds(struct question *q, const struct seeds *seeds, cha
     (void)snprintf(error, CONNECTION_ERROR_MAX, "no node is known");
     for (unsigned i = 0; i < seeds->n && best != ANSWERED; i++) {
         struct address address = seeds->at[i];
-        enum outcome outcome = ask_node(q, &address);
-        if (outcome == REFUSED && leader_named(q->reply, &address)) {
-            outcome = ask_node(q, &address);
-        }
+        const enum outcome outcome = ask_node(q, &address);
         q->has_met_older = q->has_met_older || outcome == UNSUPPORTED;
         if (outcome >= best) {
             best = outcome;
@@ -84,7 +77,7 @@ static enum outcome ask_seeds(struct question *q, const struct seeds *seeds, cha
     return best;
 }
 
-static enum outcome ask(struct question *q, const struct seeds *seeds, char error[CONNECTION_ERROR_MAX])
+static enum outcome ask_until_ready(struct question *q, const struct seeds *seeds, char error[CONNECTION_ERROR_MAX])
 {
     const uint64_t until_ms = now_ms() + q->timeout_ms;
     enum outcome outcome;
@@ -117,10 +110,10 @@ bool notice_send(const struct seeds *seeds, unsigned timeout_ms, const struct no
     (void)snprintf(age, sizeof age, "%" PRIu64, notice->age_ms_max);
     (void)snprintf(rehearsal, sizeof rehearsal, "%" PRIu64, notice->rehearsal_ms);
     (void)snprintf(deadline, sizeof deadline, "%" PRIu64, notice->rehearsal_deadline_ms);
-    enum outcome outcome = ask(&q, seeds, error);
+    enum outcome outcome = ask_until_ready(&q, seeds, error);
     if (outcome != ANSWERED && has_rehearsals && q.has_met_older) { /* release 0.5.0 takes only the restore point */
         q.n_words = 7;
-        outcome = ask(&q, seeds, error);
+        outcome = ask_until_ready(&q, seeds, error);
     }
     return is_final(outcome);
 }
@@ -131,5 +124,5 @@ enum notice_lookup_result notice_lookup(const struct seeds *seeds, unsigned time
     static const char *const words[] = {"LOCKSTEP", "SNAPSHOT", "REPOSITORIES"};
     struct question q = {.words = words, .n_words = 3, .timeout_ms = timeout_ms, .place = place};
 
-    return !is_final(ask(&q, seeds, error)) ? NOTICE_UNANSWERED : q.is_listed ? NOTICE_KNOWN : NOTICE_NONE;
+    return !is_final(ask_until_ready(&q, seeds, error)) ? NOTICE_UNANSWERED : q.is_listed ? NOTICE_KNOWN : NOTICE_NONE;
 }

@@ -151,15 +151,14 @@ static void cli_note_transaction(struct cli *cli, const char *name, bool error)
 /* Reads and prints the reply. Push messages that come before it are printed too. */
 static bool cli_answer(struct cli *cli, const char *name)
 {
-    const char *data;
-    size_t len;
     struct reply_item item = {0};
     do {
         struct reply_cursor cursor;
-        if (!connection_read(cli->connection, &data, &len)) {
+        if (!connection_read(cli->connection, &cursor)) {
             return false;
         }
-        reply_begin(&cursor, data, len);
+        const char *data = cursor.at;
+        const size_t len = (size_t)(cursor.end - data);
         bool printed = reply_read(&cursor, &item) &&
                        (cli->raw ? reply_print_raw(cli->out, data, len) : reply_print(stdout, data, len));
         if (!printed) {

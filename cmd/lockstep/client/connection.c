@@ -389,7 +389,7 @@ bool connection_read_bytes(struct connection *connection, const char **data, siz
     return true;
 }
 
-bool connection_read(struct connection *connection, const char **data, size_t *len)
+bool connection_read(struct connection *connection, struct reply_cursor *cursor)
 {
     drop_reply(connection);
     const uint64_t since_ms = now_ms();
@@ -403,8 +403,7 @@ bool connection_read(struct connection *connection, const char **data, size_t *l
             }
             if (event == RESP_SCAN_DONE) {
                 connection->reply_end = seen;
-                *data = connection->data;
-                *len = seen;
+                reply_begin(cursor, connection->data, seen);
                 return true;
             }
         }
@@ -416,13 +415,7 @@ bool connection_read(struct connection *connection, const char **data, size_t *l
 
 bool connection_ask(struct connection *connection, int argc, const char *const *argv, struct reply_cursor *cursor)
 {
-    const char *data;
-    size_t len;
-    if (!connection_send(connection, argc, argv, NULL) || !connection_read(connection, &data, &len)) {
-        return false;
-    }
-    reply_begin(cursor, data, len);
-    return true;
+    return connection_send(connection, argc, argv, NULL) && connection_read(connection, cursor);
 }
 
 bool connection_call(struct connection *connection, int argc, const char *const *argv, struct reply_item *item)

@@ -66,8 +66,9 @@ bool connection_has_answer(struct connection *connection, unsigned ms);
 bool connection_send(struct connection *connection, int argc, const char *const *argv, const size_t *lens);
 /* Sends bytes that are complete commands already. */
 bool connection_write(struct connection *connection, const char *data, size_t len);
-/* Reads one reply, whose bytes are borrowed until the next call. False: as for connection_send. */
-bool connection_read(struct connection *connection, const char **data, size_t *len);
+/* Reads one reply, and points the cursor at it. The reply is borrowed until the next call. Fails like connection_send.
+ */
+bool connection_read(struct connection *connection, struct reply_cursor *cursor);
 /* Reads any bytes that have arrived, RESP or not; borrowed until the next call. False: as for connection_send. */
 bool connection_read_bytes(struct connection *connection, const char **data, size_t *len);
 /* Sends one command, and points the cursor at its reply, which is borrowed until the next call. False: as for

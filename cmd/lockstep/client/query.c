@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cmd/lockstep/client/ask.h"
 #include "cmd/lockstep/format.h"
 
 #define QUERY_ARGS_MAX 8
@@ -16,17 +17,15 @@ static json_t *item_json(const struct reply_item *item)
                                       : json_bytes(item->text, item->len, &(bool){false});
 }
 
-static json_t *reply_json(const char *data, size_t len, char error[CONNECTION_ERROR_MAX])
+static json_t *reply_json(struct reply_cursor *cursor, char error[CONNECTION_ERROR_MAX])
 {
     json_t *open[REPLY_DEPTH_MAX] = {json_array()}, *reply = NULL;
     int64_t left[REPLY_DEPTH_MAX] = {1};
-    struct reply_cursor cursor;
     struct reply_item item;
     unsigned depth = 0;
 
     (void)snprintf(error, CONNECTION_ERROR_MAX, "the reply makes no sense");
-    reply_begin(&cursor, data, len);
-    while (reply == NULL && depth + 1 < REPLY_DEPTH_MAX && reply_read(&cursor, &item)) {
+    while (reply == NULL && depth + 1 < REPLY_DEPTH_MAX && reply_read(cursor, &item)) {
         if (reply_is_error(&item)) {
             (void)snprintf(error, CONNECTION_ERROR_MAX, "%.*s", (int)item.len, item.text);
             break;
@@ -52,27 +51,22 @@ static json_t *reply_json(const char *data, size_t len, char error[CONNECTION_ER
 json_t *query_run(const struct address *address, unsigned timeout_ms, const char *command,
                   char error[CONNECTION_ERROR_MAX])
 {
-    struct connection *connection = connection_open(address, timeout_ms, true, error);
-    const char *words[QUERY_ARGS_MAX], *data;
-    size_t lens[QUERY_ARGS_MAX], len;
+    const char *words[QUERY_ARGS_MAX];
+    size_t lens[QUERY_ARGS_MAX];
+    struct ask ask = {.argv = words, .lens = lens, .timeout_ms = timeout_ms, .bytes_max = ANSWER_BYTES_MAX};
     json_t *reply = NULL;
-    int n = 0;
 
-    if (connection == NULL) {
-        return NULL;
+    for (; *command != '\0' && ask.argc < QUERY_ARGS_MAX; ask.argc++) {
+        words[ask.argc] = command;
+        lens[ask.argc] = strcspn(command, " ");
+        command += lens[ask.argc] + strspn(command + lens[ask.argc], " ");
     }
-    for (; *command != '\0' && n < QUERY_ARGS_MAX; n++) {
-        words[n] = command;
-        lens[n] = strcspn(command, " ");
-        command += lens[n] + strspn(command + lens[n], " ");
-    }
-    connection_limit(connection, timeout_ms, ANSWER_BYTES_MAX);
-    if (connection_send(connection, n, words, lens) && connection_read(connection, &data, &len)) {
-        reply = reply_json(data, len, error);
+    if (ask_once(&ask, address)) {
+        reply = reply_json(&ask.reply, error);
     } else {
-        (void)snprintf(error, CONNECTION_ERROR_MAX, "%s", connection_error(connection));
+        (void)snprintf(error, CONNECTION_ERROR_MAX, "%s", ask.error);
     }
-    connection_close(connection);
+    ask_fini(&ask);
     return reply;
 }
 

@@ -121,15 +121,12 @@ static void hear(struct replica_check *r)
 {
     struct reply_cursor cursor;
     struct reply_item item, digest;
-    const char *data;
-    size_t len;
     if (r->connection == NULL) {
         return;
     }
-    if (!connection_read(r->connection, &data, &len)) {
+    if (!connection_read(r->connection, &cursor)) {
         snprintf(r->error, sizeof r->error, "%s", connection_error(r->connection));
     } else {
-        reply_begin(&cursor, data, len);
         bool ok = reply_read(&cursor, &item);
         if (ok && item.type == '*' && reply_read(&cursor, &digest) && reply_read(&cursor, &digest) &&
             digest.type == '$' && digest.len < DIGEST_MAX) {

@@ -284,11 +284,12 @@ enum feed_outcome feed_source_receive(struct feed_source *s, const char **data, 
         (void)fail_text(s, "no answer in time (--timeout-ms)");
         return FEED_LOST;
     }
-    if (!connection_read(s->connection, data, len)) {
+    if (!connection_read(s->connection, &cursor)) {
         (void)fail_text(s, connection_error(s->connection));
         return FEED_LOST;
     }
-    reply_begin(&cursor, *data, *len);
+    *data = cursor.at;
+    *len = (size_t)(cursor.end - cursor.at);
     if (!reply_read(&cursor, &item)) {
         (void)fail_text(s, "not a reply");
         return FEED_LOST;

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/error.h"
+#include "cmd/lockstep/client/ask.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/jobs/job_client.h"
 #include "cmd/lockstep/cluster/view/leader.h"
@@ -139,14 +141,12 @@ static json_t *json_of(const struct row *row)
     return object;
 }
 
-static void print(const struct prefix_options *o, const char *data, size_t len)
+static void print(const struct prefix_options *o, struct reply_cursor cursor)
 {
-    struct reply_cursor cursor;
     struct reply_item all;
     struct row row;
     json_t *rows = json_array();
 
-    reply_begin(&cursor, data, len);
     (void)reply_read(&cursor, &all);
     while (next_row(&cursor, &row)) {
         if (o->json) {
@@ -165,28 +165,20 @@ static void print(const struct prefix_options *o, const char *data, size_t len)
 
 static int list(const struct prefix_options *o)
 {
-    static const char *const words[] = {"LOCKSTEP", "PREFIX", "LIST"};
-    char error[CONNECTION_ERROR_MAX] = "";
+    struct ask ask = {.argc = 3, .argv = (const char *[]){"LOCKSTEP", "PREFIX", "LIST"}, .timeout_ms = TIMEOUT_MS};
+    bool ok = false;
 
-    for (unsigned i = 0; i < o->seeds.n; i++) {
-        struct connection *connection = connection_open(&o->seeds.at[i], TIMEOUT_MS, true, error);
-        const char *data;
-        size_t len;
-        if (connection == NULL) {
-            continue;
-        }
-        const bool ok = connection_send(connection, 3, words, NULL) && connection_read(connection, &data, &len);
-        if (ok && data[0] == '*') {
-            print(o, data, len);
-            connection_close(connection);
-            return EXIT_OK;
-        }
-        snprintf(error, sizeof error, "%.*s", ok ? (int)strcspn(data, "\r") : CONNECTION_ERROR_MAX - 1,
-                 ok ? data : connection_error(connection));
-        connection_close(connection);
+    for (unsigned i = 0; i < o->seeds.n && !ok; i++) {
+        ok = ask_once(&ask, &o->seeds.at[i]) &&
+             (ask.reply.at[0] == '*' || FAIL(ask.error, "%.*s", (int)strcspn(ask.reply.at, "\r"), ask.reply.at));
     }
-    fprintf(stderr, "lockstep prefix: %s\n", error);
-    return EXIT_FAILED;
+    if (ok) {
+        print(o, ask.reply);
+    } else {
+        fprintf(stderr, "lockstep prefix: %s\n", ask.error);
+    }
+    ask_fini(&ask);
+    return ok ? EXIT_OK : EXIT_FAILED;
 }
 
 /* --- Give --------------------------------------------------------------------------------------------------------- */

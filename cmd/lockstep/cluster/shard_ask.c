@@ -4,6 +4,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
+#include "cmd/lockstep/client/ask.h"
 #include "cmd/lockstep/clock.h"
 
 /* A node gives up on the first shard after 10 election timeouts. */
@@ -23,13 +24,11 @@ static json_t *strings_of(struct reply_cursor *cursor)
     return words;
 }
 
-static json_t *parse(struct shard_asker *asker, const char *data, size_t len)
+static json_t *parse(struct shard_asker *asker, struct reply_cursor cursor)
 {
-    struct reply_cursor cursor;
     struct reply_item item = {0};
     json_t *reply = NULL;
 
-    reply_begin(&cursor, data, len);
     if (reply_read(&cursor, &item) && item.type == '-') {
         (void)snprintf(asker->error, sizeof asker->error, "-%.*s", (int)item.len, item.text);
         return NULL;
@@ -54,38 +53,22 @@ static json_t *parse(struct shard_asker *asker, const char *data, size_t len)
     return reply;
 }
 
-static json_t *ask_node(struct shard_asker *asker, const struct address *node, const char *const *argv, unsigned argc)
-{
-    char error[CONNECTION_ERROR_MAX];
-    struct connection *connection =
-        connection_open(node, asker->timeout_ms != 0 ? asker->timeout_ms : CONNECT_MS, true, error);
-    json_t *reply = NULL;
-    const char *data;
-    size_t len;
-
-    if (connection != NULL) {
-        connection_limit(connection, asker->timeout_ms != 0 ? asker->timeout_ms : TIMEOUT_MS, ANSWER_BYTES_MAX);
-    }
-    if (connection != NULL && connection_send(connection, (int)argc, argv, NULL) &&
-        connection_read(connection, &data, &len)) {
-        reply = parse(asker, data, len);
-    } else {
-        (void)snprintf(asker->error, sizeof asker->error, "!%.200s:%u: %.300s", node->host, node->port,
-                       connection != NULL ? connection_error(connection) : error);
-    }
-    connection_close(connection);
-    return reply;
-}
-
 /* Asks one node, and then the leader that it names. */
-static json_t *ask_seed(struct shard_asker *asker, const struct address *seed, const char *const *argv, unsigned argc)
+static json_t *ask_seed(struct shard_asker *asker, struct address node, const char *const *argv, unsigned argc)
 {
-    json_t *reply = ask_node(asker, seed, argv, argc);
-    struct address leader;
+    struct ask ask = {.argc = (int)argc,
+                      .argv = argv,
+                      .timeout_ms = asker->timeout_ms != 0 ? asker->timeout_ms : CONNECT_MS,
+                      .answer_ms = asker->timeout_ms != 0 ? asker->timeout_ms : TIMEOUT_MS,
+                      .bytes_max = ANSWER_BYTES_MAX};
+    json_t *reply = NULL;
 
-    if (reply == NULL && leader_named(asker->error, &leader)) {
-        reply = ask_node(asker, &leader, argv, argc);
+    if (ask_leader(&ask, &node)) {
+        reply = parse(asker, ask.reply);
+    } else {
+        (void)snprintf(asker->error, sizeof asker->error, "!%.200s:%u: %.300s", node.host, node.port, ask.error);
     }
+    ask_fini(&ask);
     return reply;
 }
 
@@ -100,7 +83,7 @@ static json_t *ask_seeds(struct shard_asker *asker, const char *subcommand, cons
     for (;;) {
         for (unsigned i = 0; i < asker->seeds.n; i++) {
             const struct address seed = seeds[i];
-            json_t *reply = ask_seed(asker, &seed, argv, 2 + n);
+            json_t *reply = ask_seed(asker, seed, argv, 2 + n);
             if (reply != NULL || !leader_ask_again(asker->error)) {
                 seeds[i] = seeds[0];
                 seeds[0] = seed;

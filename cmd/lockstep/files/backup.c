@@ -10,6 +10,7 @@
 #include <unistd.h>
 #include <xxhash.h>
 
+#include "cmd/lockstep/client/ask.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/view/cluster_status.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
@@ -338,24 +339,22 @@ static void salvage_run(const struct backup *all, struct backup_set *set)
 /* A hash of the prefixes that groups own; 0: no node says. */
 static uint64_t hash_owners(struct backup *b)
 {
-    char error[CONNECTION_ERROR_MAX];
+    struct ask ask = {
+        .argc = 3, .argv = (const char *[]){"LOCKSTEP", "PREFIX", "LIST"}, .timeout_ms = b->fetch.timeout_ms};
     struct reply_item row, prefix, owner, state;
-    struct reply_cursor cursor;
     uint64_t hash = 0;
 
     for (unsigned i = 0; i < b->seeds.n && hash == 0; i++) {
-        struct connection *c = connection_open(&b->seeds.at[i], b->fetch.timeout_ms, true, error);
-        if (c != NULL && connection_ask(c, 3, (const char *[]){"LOCKSTEP", "PREFIX", "LIST"}, &cursor)) {
-            const bool has_reply = reply_read(&cursor, &row);
-            hash = has_reply && row.type == '*';
-            b->is_unchecked = b->is_unchecked || (has_reply && reply_has_code(&row, "NOPERM"));
-            while (reply_read(&cursor, &row) && reply_read(&cursor, &prefix) && reply_read(&cursor, &owner) &&
-                   reply_read(&cursor, &state)) {
+        if (ask_item(&ask, &b->seeds.at[i], &row)) {
+            hash = row.type == '*';
+            b->is_unchecked = b->is_unchecked || reply_has_code(&row, "NOPERM");
+            while (reply_read(&ask.reply, &row) && reply_read(&ask.reply, &prefix) && reply_read(&ask.reply, &owner) &&
+                   reply_read(&ask.reply, &state)) {
                 hash += XXH3_64bits_withSeed(prefix.text, prefix.len, XXH3_64bits(owner.text, owner.len));
             }
         }
-        connection_close(c);
     }
+    ask_fini(&ask);
     return hash;
 }
 

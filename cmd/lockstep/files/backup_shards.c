@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cmd/files/commits.h"
+#include "cmd/lockstep/client/ask.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 
@@ -66,35 +67,28 @@ static bool slots_read(struct reply_cursor *cursor, struct slot_set *slots)
 
 /* --- The leaders -------------------------------------------------------------------------------------------------- */
 
-/* Asks the seeds in turn. Gives the connection whose reply `cursor` is in, after the number of shards; NULL: no seed
- * names a shard. A seed that knows none may lag, or be partitioned, so the others are asked too. */
-static struct connection *ask_for_shards(const struct seeds *seeds, const char *group, unsigned timeout_ms,
-                                         struct reply_cursor *cursor, int64_t *n)
+/* Asks the seeds in turn, and returns the number of shards, after which `ask->reply` stands. A seed that knows none may
+ * lag, or be partitioned, so the result is 0 only if no seed names a shard. The caller calls ask_fini. */
+static int64_t ask_for_shards(struct ask *ask, const struct seeds *seeds, const char *group, unsigned timeout_ms)
 {
     const char *words[5] = {"LOCKSTEP", "SNAPSHOT", "SHARDS"};
-    char error[CONNECTION_ERROR_MAX];
     struct reply_item item;
+    int64_t n = 0;
 
-    for (unsigned i = 0; i < seeds->n; i++) {
-        struct connection *c = connection_open(&seeds->at[i], timeout_ms, true, error);
-        if (c != NULL && connection_ask(c, group_append_args(words, 3, group), words, cursor)) {
-            if (reply_read(cursor, &item) && item.type == '*' && item.integer > 0) {
-                *n = item.integer;
-                return c;
-            }
-        }
-        connection_close(c);
+    *ask = (struct ask){.argc = group_append_args(words, 3, group), .argv = words, .timeout_ms = timeout_ms};
+    for (unsigned i = 0; i < seeds->n && n == 0; i++) {
+        n = ask_item(ask, &seeds->at[i], &item) && item.type == '*' ? item.integer : 0;
     }
-    return NULL;
+    ask->argv = NULL;
+    return n;
 }
 
 bool backup_shards_exist(const struct seeds *seeds, unsigned timeout_ms)
 {
-    struct reply_cursor cursor;
-    int64_t n = 0;
-    struct connection *c = ask_for_shards(seeds, "", timeout_ms, &cursor, &n);
+    struct ask ask;
+    const int64_t n = ask_for_shards(&ask, seeds, "", timeout_ms);
 
-    connection_close(c);
+    ask_fini(&ask);
     return n > 0;
 }
 
@@ -117,16 +111,15 @@ static bool leader_read(struct attempt *a, unsigned i, struct reply_cursor *curs
 static bool find_leaders(struct attempt *a, const struct seeds *seeds)
 {
     char error[CONNECTION_ERROR_MAX];
-    struct reply_cursor cursor;
-    int64_t n = 0;
-    struct connection *c = ask_for_shards(seeds, a->fetch->group, a->fetch->timeout_ms, &cursor, &n);
+    struct ask ask;
+    const int64_t n = ask_for_shards(&ask, seeds, a->fetch->group, a->fetch->timeout_ms);
     bool ok = n > 0 && n <= STORE_SHARDS_MAX;
 
     a->set->n = ok ? (unsigned)n : 0;
     for (unsigned i = 0; ok && i < a->set->n; i++) {
-        ok = leader_read(a, i, &cursor);
+        ok = leader_read(a, i, &ask.reply);
     }
-    connection_close(c);
+    ask_fini(&ask);
     (void)snprintf(a->fetch->error, sizeof a->fetch->error, "no node at --addr names the shards of the cluster");
     for (unsigned i = 0; ok && i < a->set->n; i++) {
         const struct address *leader = &a->cuts[i].leader;
@@ -158,13 +151,10 @@ static bool array_read(struct attempt *a, unsigned i, struct reply_cursor *curso
 {
     struct connection *c = a->leaders[i].connection;
     struct reply_item item = {0};
-    const char *data;
-    size_t len;
 
-    if (!connection_read(c, &data, &len)) {
+    if (!connection_read(c, cursor)) {
         return fail(a, i, "%s", connection_error(c));
     }
-    reply_begin(cursor, data, len);
     if (reply_read(cursor, &item) && item.type == '*') {
         return true;
     }

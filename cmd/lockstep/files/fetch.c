@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "cmd/lockstep/client/ask.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/progress.h"
@@ -143,17 +144,14 @@ static enum taken take(struct fetch *f, struct connection *c)
     struct reply_cursor cursor;
     struct reply_item item;
     uint64_t values[3];
-    const char *data;
-    size_t len;
     const bool sent = connection_send(c, group_append_args(words, 3, f->group), words, NULL);
     if (sent && !fetch_wait(f, c)) {
         return TAKEN_NOT;
     }
-    if (!sent || !connection_read(c, &data, &len)) {
+    if (!sent || !connection_read(c, &cursor)) {
         (void)FAIL(f->error, "%s:%u: %s", f->address.host, f->address.port, connection_error(c));
         return TAKEN_NOT;
     }
-    reply_begin(&cursor, data, len);
     if (!reply_read(&cursor, &item) || item.type != '*' || !numbers_read(&cursor, values, 3)) {
         const bool is_error = item.type == '-' && item.len < 400;
         (void)FAIL(f->error, "%s:%u takes no snapshot: %.*s", f->address.host, f->address.port,
@@ -191,28 +189,22 @@ bool fetch_take(struct fetch *f, const struct seeds *seeds, bool exactly)
 static bool node_has(struct fetch *f, const struct address *address, uint64_t index, uint64_t term)
 {
     const char *words[5] = {"LOCKSTEP", "SNAPSHOT", "LIST"};
-    char error[CONNECTION_ERROR_MAX];
-    struct reply_cursor cursor;
+    struct ask ask = {.argc = group_append_args(words, 3, f->group), .argv = words, .timeout_ms = f->timeout_ms};
     struct reply_item item;
+    uint64_t values[3];
+    const bool is_list = ask_item(&ask, address, &item) && item.type == '*';
     bool found = false;
-    struct connection *c = connection_open(address, f->timeout_ms, true, error);
-    if (c == NULL) {
-        return false;
+
+    while (is_list && !found && reply_read(&ask.reply, &item) && numbers_read(&ask.reply, values, 3)) {
+        found = values[0] == index && values[1] == term;
     }
-    if (connection_ask(c, group_append_args(words, 3, f->group), words, &cursor)) {
-        uint64_t values[3];
-        bool more = reply_read(&cursor, &item) && item.type == '*';
-        while (more && !found && (more = reply_read(&cursor, &item) && numbers_read(&cursor, values, 3))) {
-            found = values[0] == index && values[1] == term;
-        }
-        if (found) {
-            f->address = *address;
-            f->index = index;
-            f->term = term;
-            f->bytes = values[2];
-        }
+    ask_fini(&ask);
+    if (found) {
+        f->address = *address;
+        f->index = index;
+        f->term = term;
+        f->bytes = values[2];
     }
-    connection_close(c);
     return found;
 }
 

@@ -81,14 +81,11 @@ void link_close(struct link *link)
 
 enum sync_status link_read(struct link *link, struct reply_item *reply)
 {
-    const char *data;
-    size_t len;
 
     *reply = (struct reply_item){0};
-    if (!connection_read(link->connection, &data, &len)) {
+    if (!connection_read(link->connection, &link->inside)) {
         return link_broken(link);
     }
-    reply_begin(&link->inside, data, len);
     if (!reply_read(&link->inside, reply)) {
         return link_broken(link);
     }

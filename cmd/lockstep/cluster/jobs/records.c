@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "base/error.h"
+#include "cmd/lockstep/client/ask.h"
 #include "cmd/topology/record.h"
 
 static void add(struct job_records *records, const struct job *job)
@@ -20,24 +22,15 @@ static void add(struct job_records *records, const struct job *job)
     }
 }
 
-static bool ask(struct job_records *records, struct connection *connection, char error[CONNECTION_ERROR_MAX])
+static bool add_all(struct job_records *records, struct reply_cursor *reply, char error[CONNECTION_ERROR_MAX])
 {
-    static const char *const words[] = {"LOCKSTEP", "JOB", "LIST"};
-    struct reply_cursor cursor;
     struct reply_item item;
     struct job job;
-    const char *data;
-    size_t len;
 
-    if (!connection_send(connection, 3, words, NULL) || !connection_read(connection, &data, &len)) {
-        (void)snprintf(error, CONNECTION_ERROR_MAX, "%s", connection_error(connection));
-        return false;
+    if (reply->at[0] != '*') {
+        return error_format(error, CONNECTION_ERROR_MAX, "%.*s", (int)strcspn(reply->at + 1, "\r"), reply->at + 1);
     }
-    if (data[0] != '*') {
-        (void)snprintf(error, CONNECTION_ERROR_MAX, "%.*s", (int)strcspn(data + 1, "\r"), data + 1);
-        return false;
-    }
-    for (reply_begin(&cursor, data, len); reply_read(&cursor, &item);) {
+    while (reply_read(reply, &item)) {
         if (item.type != '$' || item.text == NULL) {
             continue;
         }
@@ -53,21 +46,22 @@ static bool ask(struct job_records *records, struct connection *connection, char
 bool job_records_get(struct job_records *records, const struct cluster_view *view, unsigned timeout_ms,
                      char error[CONNECTION_ERROR_MAX])
 {
+    struct ask ask = {.argc = 3, .argv = (const char *[]){"LOCKSTEP", "JOB", "LIST"}, .timeout_ms = timeout_ms};
     bool is_known = false;
 
     records->n = 0;
     records->has_newer = false;
     (void)snprintf(error, CONNECTION_ERROR_MAX, "no node answers");
     for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {
-        const bool is_old = node->up && node->status.process == 0;
-        struct connection *connection =
-            node->up && !is_old ? connection_open(&node->member.address, timeout_ms, true, error) : NULL;
-        is_known = is_known || is_old;
-        if (connection != NULL) {
-            is_known = ask(records, connection, error) || is_known;
-            connection_close(connection);
+        if (!node->up || node->status.process == 0) { /* older versions have no jobs */
+            is_known = is_known || node->up;
+        } else if (ask_once(&ask, &node->member.address)) {
+            is_known = add_all(records, &ask.reply, error) || is_known;
+        } else {
+            (void)snprintf(error, CONNECTION_ERROR_MAX, "%s", ask.error);
         }
     }
+    ask_fini(&ask);
     return is_known;
 }
 

@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "base/levels.h"
 #include "cmd/files/shard_succession.h"
+#include "cmd/lockstep/client/ask.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
@@ -238,12 +239,10 @@ static bool put_prefixes(struct reply_cursor *cursor, const char *group, struct 
 
 bool lost_shard_copy_prefixes(struct lost_shard *lost, const char *group, struct store *store)
 {
-    struct connection *connection = connection_open(&lost->witness, 6 * TIMEOUT_MS, true, lost->error);
-    struct reply_cursor cursor;
-    bool ok = connection != NULL &&
-              connection_ask(connection, 3, (const char *[]){"LOCKSTEP", "PREFIX", "LIST"}, &cursor) &&
-              put_prefixes(&cursor, group, store);
-    connection_close(connection);
+    struct ask ask = {.argc = 3, .argv = (const char *[]){"LOCKSTEP", "PREFIX", "LIST"}, .timeout_ms = 6 * TIMEOUT_MS};
+    const bool ok = ask_once(&ask, &lost->witness) && put_prefixes(&ask.reply, group, store);
+
+    ask_fini(&ask);
     return ok || FAIL(lost->error, "the prefixes of %s:%u can't be copied: see `lockstep prefix list`",
                       lost->witness.host, lost->witness.port);
 }

@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "base/error.h"
+#include "cmd/lockstep/client/ask.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/command.h"
@@ -91,12 +92,10 @@ int merge_check_code(const struct merge_check *check)
 
 /* --- Asking ------------------------------------------------------------------------------------------------------- */
 
-static bool vector_read(const char *data, size_t len, struct merge_vector *v, char error[CONNECTION_ERROR_MAX])
+static bool vector_read(struct reply_cursor cursor, struct merge_vector *v, char error[CONNECTION_ERROR_MAX])
 {
-    struct reply_cursor cursor;
     struct reply_item item = {0};
 
-    reply_begin(&cursor, data, len);
     bool ok = reply_read(&cursor, &item) && item.type == '*' && item.integer >= 5 &&
               item.integer <= 5 + 2 * STORE_MERGE_ORIGINS_MAX && reply_read_number(&cursor, INT64_MAX, &v->origin) &&
               reply_read_number(&cursor, INT64_MAX, &v->last_write) &&
@@ -116,31 +115,24 @@ static bool vector_read(const char *data, size_t len, struct merge_vector *v, ch
 }
 
 /* Any node of the group's region will do, since the read is linearizable. */
-static bool ask(const struct cluster_view *view, const char *group, unsigned timeout_ms, bool sums,
-                struct merge_vector *vector, char error[CONNECTION_ERROR_MAX])
+static bool ask_region(const struct cluster_view *view, const char *group, unsigned timeout_ms, bool sums,
+                       struct merge_vector *vector, char error[CONNECTION_ERROR_MAX])
 {
     const char *argv[5] = {"LOCKSTEP", "VECTOR", "SUMS"};
-    const int argc = group_append_args(argv, sums ? 3 : 2, group);
+    struct ask ask = {.argc = group_append_args(argv, sums ? 3 : 2, group),
+                      .argv = argv,
+                      .timeout_ms = sums ? SUMS_TIMEOUT_MS : timeout_ms};
     bool ok = false;
 
     (void)snprintf(error, CONNECTION_ERROR_MAX, "no node of its region answers");
     for (unsigned i = 0; i < view->n && !ok; i++) {
         const struct cluster_node *node = &view->nodes[i];
-        const char *data;
-        size_t len;
-        if (!node->up || strcmp(node->status.merge.group, group) != 0) {
-            continue;
+        if (node->up && strcmp(node->status.merge.group, group) == 0) {
+            ok = ask_once(&ask, &node->member.address) ? vector_read(ask.reply, vector, error)
+                                                       : error_format(error, CONNECTION_ERROR_MAX, "%s", ask.error);
         }
-        struct connection *connection =
-            connection_open(&node->member.address, sums ? SUMS_TIMEOUT_MS : timeout_ms, true, error);
-        if (connection != NULL && connection_send(connection, argc, argv, NULL) &&
-            connection_read(connection, &data, &len)) {
-            ok = vector_read(data, len, vector, error);
-        } else if (connection != NULL) {
-            (void)snprintf(error, CONNECTION_ERROR_MAX, "%s", connection_error(connection));
-        }
-        connection_close(connection);
     }
+    ask_fini(&ask);
     return ok;
 }
 
@@ -151,7 +143,7 @@ static bool round_run(struct merge_check *check, const struct cluster_view *view
 {
     for (struct merge_check_group *g = check->groups; g < check->groups + check->n; g++) {
         char error[CONNECTION_ERROR_MAX];
-        if (!ask(view, g->name, timeout_ms, round == ROUND_SUMS, &g->after, error)) {
+        if (!ask_region(view, g->name, timeout_ms, round == ROUND_SUMS, &g->after, error)) {
             return FAIL(check->why, "%.64s: %s", g->name, error);
         }
         g->summed = round != ROUND_AFTER ? g->after : g->summed;

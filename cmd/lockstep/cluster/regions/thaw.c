@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/files/shard_text.h"
+#include "cmd/lockstep/client/ask.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
@@ -38,13 +39,11 @@ struct thaw {
 
 /* --- The list ----------------------------------------------------------------------------------------------------- */
 
-static enum plan_result read_holders(struct thaw *t, const char *data, size_t len)
+static enum plan_result read_holders(struct thaw *t, struct reply_cursor cursor)
 {
-    struct reply_cursor cursor;
     struct reply_item item = {.type = 0};
     char line[LEADER_REPLY_MAX];
 
-    reply_begin(&cursor, data, len);
     if (!reply_read(&cursor, &item) || item.type != '*') {
         snprintf(line, sizeof line, "-%.*s", (int)item.len, item.text != NULL ? item.text : "");
         snprintf(t->text, sizeof t->text, "%s", leader_reason(line));
@@ -64,25 +63,19 @@ static enum plan_result read_holders(struct thaw *t, const char *data, size_t le
 /* The node visits all keys for this, so the answer may take as long as the whole command. */
 static enum plan_result ask_holders(struct thaw *t, const struct address *node)
 {
-    static const char *const words[] = {"LOCKSTEP", "FROZEN", "LIST"};
-    char error[CONNECTION_ERROR_MAX];
-    struct connection *connection = connection_open(node, t->options->timeout_ms, true, error);
+    struct ask ask = {.argc = 3,
+                      .argv = (const char *[]){"LOCKSTEP", "FROZEN", "LIST"},
+                      .timeout_ms = t->options->timeout_ms,
+                      .answer_ms = t->options->timeout_ms + 1000 * t->options->wait_s};
     enum plan_result result = WAITS;
-    const char *data;
-    size_t len;
 
-    if (connection == NULL) {
-        snprintf(t->text, sizeof t->text, "%.280s", error);
-        return WAITS;
-    }
-    t->node = *node;
-    connection_limit(connection, t->options->timeout_ms + 1000 * t->options->wait_s, CONNECTION_ANSWER_BYTES);
-    if (connection_send(connection, 3, words, NULL) && connection_read(connection, &data, &len)) {
-        result = read_holders(t, data, len);
+    if (ask_once(&ask, node)) {
+        t->node = *node;
+        result = read_holders(t, ask.reply);
     } else {
-        snprintf(t->text, sizeof t->text, "%.280s", connection_error(connection));
+        snprintf(t->text, sizeof t->text, "%.280s", ask.error);
     }
-    connection_close(connection);
+    ask_fini(&ask);
     return result;
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstep/client/ask.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/status/health.h"
 #include "cmd/lockstep/cluster/status/hosts.h"
@@ -22,19 +23,17 @@ static json_t *denial(void)
                      "This user lacks the permission +lockstep|warnings.", "steps");
 }
 
-static json_t *ask(const struct cluster_node *node, unsigned timeout_ms)
+static json_t *ask_warnings(const struct cluster_node *node, unsigned timeout_ms)
 {
-    static const char *const words[] = {"LOCKSTEP", "WARNINGS"};
-    char error[CONNECTION_ERROR_MAX];
-    struct connection *connection = connection_open(&node->member.address, timeout_ms, true, error);
+    struct ask ask = {.argc = 2, .argv = (const char *[]){"LOCKSTEP", "WARNINGS"}, .timeout_ms = timeout_ms};
     struct reply_item item;
     json_t *warnings = NULL;
 
-    if (connection != NULL && connection_call(connection, 2, words, &item)) {
+    if (ask_item(&ask, &node->member.address, &item)) {
         const bool is_denied = item.type == '-' && item.len >= 6 && memcmp(item.text, "NOPERM", 6) == 0;
         warnings = item.type == '$' ? json_loadb(item.text, item.len, 0, NULL) : is_denied ? denial() : NULL;
     }
-    connection_close(connection);
+    ask_fini(&ask);
     if (!json_is_array(warnings)) {
         json_decref(warnings);
         return NULL;
@@ -57,7 +56,7 @@ static void ask_follower(const struct cluster_node *node, unsigned timeout_ms, j
     for (unsigned i = 0; node->up && i < node->status.n_groups; i++) {
         may_know = may_know || strcmp(node->status.groups[i].role, "leader") == 0;
     }
-    json_t *own = may_know ? ask(node, timeout_ms) : NULL;
+    json_t *own = may_know ? ask_warnings(node, timeout_ms) : NULL;
     for (size_t i = 0; i < json_array_size(own); i++) {
         if (shard_is(json_array_get(own, i), "code", "dormant-option") ||
             shard_is(json_array_get(own, i), "code", "stalled")) {
@@ -72,11 +71,11 @@ static void shard_ask_cb(void *ctx, unsigned index)
 {
     const struct inquiry *inquiry = ctx;
     const struct cluster_view *view = &inquiry->cluster_status->shards[index].view;
-    json_t *warnings = view->leader != NULL ? ask(view->leader, inquiry->timeout_ms) : NULL;
+    json_t *warnings = view->leader != NULL ? ask_warnings(view->leader, inquiry->timeout_ms) : NULL;
 
     for (unsigned i = 0; i < view->n && warnings == NULL; i++) {
         if (view->nodes[i].up && &view->nodes[i] != view->leader && cluster_node_knows_shard(view, &view->nodes[i])) {
-            warnings = ask(&view->nodes[i], inquiry->timeout_ms);
+            warnings = ask_warnings(&view->nodes[i], inquiry->timeout_ms);
         }
     }
     for (unsigned i = 0; i < view->n && view->leader != NULL; i++) {

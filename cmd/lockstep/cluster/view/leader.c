@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cmd/lockstep/client/ask.h"
+
 /* What to say of a node that names no leader. */
 static const char *why_no_leader(const struct node_status *status)
 {
@@ -72,21 +74,17 @@ bool leader_find_current(const struct leader_search *search, struct node_status 
 bool leader_ask(const struct address *address, unsigned timeout_ms, int argc, const char *const *argv,
                 char reply[LEADER_REPLY_MAX])
 {
-    char error[CONNECTION_ERROR_MAX];
+    struct ask ask = {.argc = argc, .argv = argv, .timeout_ms = timeout_ms};
     struct reply_item item;
-    struct connection *connection = connection_open(address, timeout_ms, true, error);
-    if (connection == NULL) {
-        snprintf(reply, LEADER_REPLY_MAX, "!%.280s", error);
-        return false;
-    }
-    const bool answered = connection_call(connection, argc, argv, &item);
+    const bool answered = ask_item(&ask, address, &item);
+
     if (answered) {
         snprintf(reply, LEADER_REPLY_MAX, "%c%.*s", item.type, item.len < 280 ? (int)item.len : 280,
                  item.text == NULL ? "" : item.text);
     } else {
-        snprintf(reply, LEADER_REPLY_MAX, "!%.280s", connection_error(connection));
+        snprintf(reply, LEADER_REPLY_MAX, "!%.280s", ask.error);
     }
-    connection_close(connection);
+    ask_fini(&ask);
     return answered && item.type != '-';
 }
 

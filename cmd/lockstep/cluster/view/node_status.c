@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cmd/lockstep/client/ask.h"
 #include "cmd/topology/answer.h"
 
 /* `group` NULL: the reply need not be current. */
@@ -11,21 +12,19 @@ static bool fetch(const struct address *address, const char *group, unsigned tim
                   char error[CONNECTION_ERROR_MAX])
 {
     const char *const words[] = {"LOCKSTEP", "STATUS", "LINEARIZABLE", "GROUP", group};
+    struct ask ask = {.argc = group == NULL ? 2 : group[0] == '\0' ? 3 : 5, .argv = words, .timeout_ms = timeout_ms};
     struct reply_item item;
-    struct connection *connection = connection_open(address, timeout_ms, true, error);
-    if (connection == NULL) {
-        return false;
-    }
-    bool ok = connection_call(connection, group == NULL ? 2 : group[0] == '\0' ? 3 : 5, words, &item);
+    bool ok = ask_item(&ask, address, &item);
+
     if (!ok) {
-        snprintf(error, CONNECTION_ERROR_MAX, "%s", connection_error(connection));
+        snprintf(error, CONNECTION_ERROR_MAX, "%s", ask.error);
     } else if (item.type == '-') {
         snprintf(error, CONNECTION_ERROR_MAX, "%.*s", item.len < 200 ? (int)item.len : 200, item.text);
         ok = false;
     } else {
         ok = node_status_parse(item.text, item.len, status, error);
     }
-    connection_close(connection);
+    ask_fini(&ask);
     return ok;
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/uio.h>
 
+#include "cmd/lockstep/client/ask.h"
 #include "store/merge.h"
 
 bool node_status_choose(struct node_status *status, const char *group)
@@ -111,13 +112,11 @@ bool cluster_view_choose(struct cluster_view *view, const char *group, char erro
 }
 
 /* The rows of a reply to LOCKSTEP PREFIX LIST are prefix, group and state. The longest prefix decides. */
-static void owner_read(struct iovec reply, const char *key, bool must_confirm, char group[NODE_GROUP_NAME_MAX])
+static void owner_read(struct reply_cursor cursor, const char *key, bool must_confirm, char group[NODE_GROUP_NAME_MAX])
 {
-    struct reply_cursor cursor;
     struct reply_item row, prefix, name, state;
     size_t longest = 0;
 
-    reply_begin(&cursor, reply.iov_base, reply.iov_len);
     (void)reply_read(&cursor, &row);
     while (reply_read(&cursor, &row) && reply_read(&cursor, &prefix) && reply_read(&cursor, &name) &&
            reply_read(&cursor, &state) && prefix.text != NULL && name.text != NULL) {
@@ -145,10 +144,8 @@ static bool may_lack_merge_prefixes(const struct node_status *status)
 bool cluster_view_owner(const struct cluster_view *view, unsigned timeout_ms, const char *prefix,
                         char group[NODE_GROUP_NAME_MAX], char error[CONNECTION_ERROR_MAX])
 {
-    static const char *const words[] = {"LOCKSTEP", "PREFIX", "LIST"};
+    struct ask ask = {.argc = 3, .argv = (const char *[]){"LOCKSTEP", "PREFIX", "LIST"}, .timeout_ms = timeout_ms};
     bool has_groups = false;
-    const char *data;
-    size_t len;
 
     group[0] = '\0';
     for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n && group[0] == '\0'; node++) {
@@ -156,13 +153,11 @@ bool cluster_view_owner(const struct cluster_view *view, unsigned timeout_ms, co
             continue;
         }
         has_groups = true;
-        struct connection *c = connection_open(&node->member.address, timeout_ms, true, error);
-        if (c != NULL && connection_send(c, 3, words, NULL) && connection_read(c, &data, &len)) {
-            owner_read((struct iovec){(void *)(uintptr_t)data, len}, prefix, may_lack_merge_prefixes(&node->status),
-                       group);
+        if (ask_once(&ask, &node->member.address)) {
+            owner_read(ask.reply, prefix, may_lack_merge_prefixes(&node->status), group);
         }
-        connection_close(c);
     }
+    ask_fini(&ask);
     (void)snprintf(error, CONNECTION_ERROR_MAX, "no node says which group owns the prefix");
     return !has_groups || group[0] != '\0';
 }

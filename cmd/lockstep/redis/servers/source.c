@@ -39,12 +39,9 @@ bool source_fail_finally(struct source *s, const char *error)
 static bool read_reply(struct source *s, struct connection *connection, struct reply_cursor *cursor,
                        struct reply_item *item)
 {
-    const char *data;
-    size_t len;
-    if (!connection_read(connection, &data, &len)) {
+    if (!connection_read(connection, cursor)) {
         return source_fail(s, "%s", connection_error(connection));
     }
-    reply_begin(cursor, data, len);
     if (!reply_read(cursor, item)) {
         return source_fail(s, "the reply can't be read");
     }

@@ -161,13 +161,10 @@ static bool batch_send(struct target *t)
         const unsigned database = batch->commands[batch->answered].database;
         struct reply_cursor cursor;
         struct reply_item item = {0};
-        const char *reply;
-        size_t len;
         snprintf(select, sizeof select, "*2\r\n$6\r\nSELECT\r\n$%d\r\n%u\r\n", database > 9 ? 2 : 1, database);
-        if (!connection_write(t->connection, select, strlen(select)) || !connection_read(t->connection, &reply, &len)) {
+        if (!connection_write(t->connection, select, strlen(select)) || !connection_read(t->connection, &cursor)) {
             return FAIL(t->error, "%s", connection_error(t->connection));
         }
-        reply_begin(&cursor, reply, len);
         if (!reply_read(&cursor, &item) || reply_is_error(&item)) {
             return setup_refused(t, SELECT_ERROR, &item);
         }
@@ -211,15 +208,12 @@ static bool batch_receive(struct target *t)
         const struct target_command *command = &batch->commands[batch->answered];
         struct reply_cursor cursor;
         struct reply_item item;
-        const char *data;
-        size_t len;
         if (!await_reply(t)) {
             return false;
         }
-        if (!connection_read(t->connection, &data, &len)) {
+        if (!connection_read(t->connection, &cursor)) {
             return FAIL(t->error, "%s", connection_error(t->connection));
         }
-        reply_begin(&cursor, data, len);
         const bool is_read = reply_read(&cursor, &item);
         if (is_read && t->is_sharded && reply_is_error(&item) && strncmp(item.text, "MOVED ", 6) == 0) {
             t->refused = true;
