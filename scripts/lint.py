@@ -86,6 +86,9 @@ ERROR_CODES = re.compile(r'"(UNKNOWN|CLUSTERDOWN|TRYAGAIN|MOVED|LOADING|NOSPACE|
 DECIDERS = ("cmd/topology/planners/", "cmd/lockstep/cluster/", "cmd/lockstepd/control/", "cmd/lockstepd/session/",
             "cmd/lockstepd/commands/")
 REPLY_WORDS = re.compile(r'(strstr|memmem)\((reply|answer|asker|error|why)|(cmp|begins_with)\(.*"[-+]?(ERR|OK) \w')
+# A new name is lost in a power cut unless the directory is synced. These files see to that.
+RENAMERS = ("cmd/files/durable.c", "cmd/files/file_env.c", "consensus/env/")
+RENAME = re.compile(r"(?<![\w.>])(rename|renameat2?|uv_fs_rename)\(")
 
 findings = []
 
@@ -233,6 +236,8 @@ def check_text(path, lines):
             report(path, number, "errors for clients belong into cmd/lockstepd/errors/errors.def")
         if path.startswith(DECIDERS) and REPLY_WORDS.search(line):
             report(path, number, "the words of replies belong into cmd/topology/answer.c")
+        if path.endswith((".c", ".h")) and layer_of(path)[0] and not path.startswith(RENAMERS) and RENAME.search(line):
+            report(path, number, "rename files with cmd/files/staged_file.h or cmd/files/durable.h")
         if path not in WORDS_EXEMPT:
             for pattern, what in WORDS:
                 if pattern.search(line):

@@ -15,6 +15,7 @@
 #include <xxhash.h>
 
 #include "base/array.h"
+#include "cmd/files/durable.h"
 #include "cmd/files/private_file.h"
 
 #define VERSION 1u
@@ -303,22 +304,6 @@ static bool io_error(const struct archive_writer *w, const char *doing, char err
     return false;
 }
 
-static bool dir_sync(const char *path)
-{
-    char dir[PATH_MAX];
-    snprintf(dir, sizeof dir, "%s", path);
-    char *slash = strrchr(dir, '/');
-    if (slash != NULL) {
-        *slash = '\0';
-    }
-    const int fd = open(slash != NULL ? dir : ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const bool ok = fd >= 0 && fsync(fd) == 0;
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    return ok;
-}
-
 static struct archive_writer *writer_new(const char *dir, uint64_t first_index)
 {
     struct archive_writer *w = calloc(1, sizeof *w);
@@ -345,8 +330,8 @@ static bool file_begin(struct archive_writer *w, const struct header *h)
         return false;
     }
     if (fwrite(h, sizeof *h, 1, w->file) == 1 && fflush(w->file) == 0 && fdatasync(fileno(w->file)) == 0 &&
-        rename(fresh, w->path) == 0) {
-        return dir_sync(w->path);
+        durable_rename(fresh, w->path)) {
+        return true;
     }
     const int why = errno;
     (void)unlink(fresh);

@@ -1,10 +1,11 @@
 #include "cmd/lockstep/terminal.h"
 
-#include <errno.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 #include <unistd.h>
+
+#include "cmd/files/durable.h"
 
 #define CHUNK_BYTES 1024u
 
@@ -114,22 +115,6 @@ struct guarded {
 static struct guarded guarded_out = {.fd = STDOUT_FILENO}, guarded_err = {.fd = STDERR_FILENO};
 static FILE *unguarded;
 
-static bool write_all(int fd, const char *bytes, size_t len)
-{
-    while (len > 0) {
-        const ssize_t n = write(fd, bytes, len);
-        if (n < 0 && errno == EINTR) {
-            continue;
-        }
-        if (n < 0) {
-            return false;
-        }
-        bytes += n;
-        len -= (size_t)n;
-    }
-    return true;
-}
-
 /* Returns 0 if something went wrong, as the C library wants it. */
 static ssize_t write_cb(void *cookie, const char *text, size_t len)
 {
@@ -138,7 +123,7 @@ static ssize_t write_cb(void *cookie, const char *text, size_t len)
 
     for (size_t at = 0; at < len; at += CHUNK_BYTES) {
         const size_t n = len - at < CHUNK_BYTES ? len - at : CHUNK_BYTES;
-        if (!write_all(g->fd, out, terminal_filter(&g->filter, text + at, n, out))) {
+        if (!fd_write_all(g->fd, out, terminal_filter(&g->filter, text + at, n, out))) {
             return 0;
         }
     }

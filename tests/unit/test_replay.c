@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cmd/files/durable.h"
 #include "cmd/lockstep/redis/files/command_file.h"
 #include "cmd/lockstep/redis/files/temporary.h"
 #include "tests/unit/suite.h"
@@ -22,7 +23,7 @@ static const char *joined(const struct iovec *argv, unsigned argc)
 static struct command_file file_of(const char *text)
 {
     const struct command_file file = {.fd = temporary_open()};
-    ck_assert(temporary_append(file.fd, text, strlen(text)));
+    ck_assert(fd_write_all(file.fd, text, strlen(text)));
     return file;
 }
 

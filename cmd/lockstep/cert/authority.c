@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
-#include "cmd/lockstep/storage/durable.h"
+#include "cmd/files/staged_file.h"
 
 #define HOST_NAME_LEN_MAX 253u /* RFC 1035 */
 #define NAMES_BYTES ((1 + AUTHORITY_HOSTS_MAX) * (sizeof ",DNS:" + HOST_NAME_LEN_MAX))
@@ -49,25 +49,15 @@ struct pem {
 /* Whoever reads the file sees the old one or the new one. */
 static bool write_pem(const char *path, struct pem pem, char *error)
 {
-    char temporary[PATH_BYTES + 8];
+    struct staged_file file;
 
-    (void)snprintf(temporary, sizeof temporary, "%s.new", path);
-    (void)unlink(temporary);
-    const int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, pem.key != NULL ? 0600 : 0644);
-    FILE *file = fd >= 0 ? fdopen(fd, "w") : NULL;
-    if (file == NULL) {
-        return FAIL_WITH(error, "%.300s: %s", temporary, strerror(errno));
+    if (!staged_file_open(&file, path, ".new", pem.key != NULL ? 0600 : 0644)) {
+        return FAIL_WITH(error, "%.300s: %s", file.temporary, strerror(errno));
     }
-    const int written = pem.cert != NULL   ? PEM_write_X509(file, pem.cert)
-                        : pem.list != NULL ? PEM_write_X509_CRL(file, pem.list)
-                                           : PEM_write_PKCS8PrivateKey(file, pem.key, NULL, NULL, 0, NULL, NULL);
-    const bool synced = written == 1 && fflush(file) == 0 && fsync(fd) == 0;
-    if (fclose(file) != 0 || !synced || !durable_rename(temporary, path)) {
-        (void)FAIL_WITH(error, "%.300s: %s", path, strerror(errno));
-        (void)unlink(temporary);
-        return false;
-    }
-    return true;
+    const int written = pem.cert != NULL   ? PEM_write_X509(file.out, pem.cert)
+                        : pem.list != NULL ? PEM_write_X509_CRL(file.out, pem.list)
+                                           : PEM_write_PKCS8PrivateKey(file.out, pem.key, NULL, NULL, 0, NULL, NULL);
+    return staged_file_finish(&file, written == 1) || FAIL_WITH(error, "%.300s: %s", path, strerror(errno));
 }
 
 static EVP_PKEY *read_key(const char *path)

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cmd/files/staged_file.h"
 #include "consensus/members/history_id.h"
 
 #define HEAD_OF_SHARDS "shards"
@@ -149,14 +150,8 @@ bool feed_positions_write(const struct feed_positions *positions, FILE *file)
 
 bool feed_positions_save(const struct feed_positions *positions, const char *path)
 {
-    char temporary[PATH_MAX];
-    const int len = snprintf(temporary, sizeof temporary, "%s.new", path);
-    FILE *file = len > 0 && (size_t)len < sizeof temporary ? fopen(temporary, "we") : NULL;
-    bool ok =
-        file != NULL && feed_positions_write(positions, file) && fflush(file) == 0 && fdatasync(fileno(file)) == 0;
+    struct staged_file file;
 
-    if (file != NULL) {
-        ok = fclose(file) == 0 && ok;
-    }
-    return ok && rename(temporary, path) == 0;
+    return staged_file_open(&file, path, ".new", 0666) &&
+           staged_file_finish(&file, feed_positions_write(positions, file.out));
 }

@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cmd/files/durable.h"
 #include "cmd/lockstep/files/source.h"
-#include "cmd/lockstep/storage/durable.h"
 #include "consensus/members/region.h"
 
 /* Marks a directory as this command's, and becomes the list. */
@@ -323,7 +323,7 @@ void backup_set_reopen(const char *name)
     path_in(name, UNFINISHED_LIST, "", unfinished);
     path_in(name, BACKUP_SET_LIST, "", path);
     if (!storage_name_is_remote(name)) {
-        (void)rename(path, unfinished);
+        (void)rename_unsynced(path, unfinished);
     }
 }
 

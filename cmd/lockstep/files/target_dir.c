@@ -25,6 +25,7 @@
 
 #include "base/text.h"
 #include "cmd/files/artifact.h"
+#include "cmd/files/durable.h"
 #include "cmd/files/node_file.h"
 #include "cmd/files/restored_dir.h"
 #include "cmd/lockstep/files/backup_set.h"
@@ -269,7 +270,7 @@ static int move_if_of_node(struct work *w, int dir_fd, const char *name)
     if (!is_of_node(name)) {
         return 0;
     }
-    return exists(w->to_fd, name) ? EEXIST : errno_unless(renameat(dir_fd, name, w->to_fd, name) == 0);
+    return exists(w->to_fd, name) ? EEXIST : errno_unless(rename_unsynced_at(dir_fd, name, w->to_fd, name));
 }
 
 /* Moves the files of a node durably from one folder of the directory to another; "." is the directory itself. */
@@ -325,18 +326,18 @@ enum marker_step {
 static int marker_step(struct work *w, enum marker_step step)
 {
     const int group_fd = open_folder(w->dir_fd, RESTORED_FIRST_GROUP);
-    int status = -1;
+    bool ok = false;
 
     /* While the folder is root's, the node's user must be able to see the marker in it. */
     (void)fchmod(group_fd, step == MARKER_REMOVE ? 0700 : 0711);
     if (group_fd >= 0 && step == MARKER_TO_WRITING) {
-        status = renameat(w->dir_fd, RESTORED_MARKER_MOVING, group_fd, RESTORED_MARKER_NAME);
+        ok = rename_unsynced_at(w->dir_fd, RESTORED_MARKER_MOVING, group_fd, RESTORED_MARKER_NAME);
     } else if (group_fd >= 0 && step == MARKER_TO_MOVING) {
-        status = renameat(group_fd, RESTORED_MARKER_NAME, w->dir_fd, RESTORED_MARKER_MOVING);
+        ok = rename_unsynced_at(group_fd, RESTORED_MARKER_NAME, w->dir_fd, RESTORED_MARKER_MOVING);
     } else if (group_fd >= 0) {
-        status = unlinkat(group_fd, RESTORED_MARKER_NAME, 0);
+        ok = unlinkat(group_fd, RESTORED_MARKER_NAME, 0) == 0;
     }
-    const int why = errno_unless(status == 0 && fsync(group_fd) == 0 && fsync(w->dir_fd) == 0);
+    const int why = errno_unless(ok && fsync(group_fd) == 0 && fsync(w->dir_fd) == 0);
     close_if_open(group_fd);
     return why;
 }

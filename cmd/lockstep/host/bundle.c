@@ -15,9 +15,10 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "cmd/files/durable.h"
+#include "cmd/files/staged_file.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/terminal.h"
-#include "cmd/lockstep/storage/durable.h"
 
 #define TAR_BLOCK 512u
 #define OUTPUT_BYTES 16384u
@@ -68,31 +69,13 @@ void bundle_hash(const void *bytes, size_t len, char hash[BUNDLE_HASH_BYTES])
     hex_format(hash, sum, sizeof sum);
 }
 
-static bool write_all(int fd, const void *bytes, size_t len)
-{
-    for (size_t done = 0; done < len;) {
-        const ssize_t n = write(fd, (const char *)bytes + done, len - done);
-        if (n < 0) {
-            return false;
-        }
-        done += (size_t)n;
-    }
-    return true;
-}
-
 bool bundle_write_file(const char *path, unsigned mode, const void *bytes, size_t len)
 {
-    char temporary[PATH_MAX + 8];
+    struct staged_file file;
 
-    (void)snprintf(temporary, sizeof temporary, "%s.new", path);
-    (void)unlink(temporary);
-    const int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
-    if (fd < 0) {
-        return fail(path);
-    }
-    const bool ok = (write_all(fd, bytes, len) && fsync(fd) == 0 && durable_rename(temporary, path)) || fail(path);
-    (void)close(fd);
-    return ok;
+    return (staged_file_open(&file, path, ".new", mode) &&
+            staged_file_finish(&file, fwrite(bytes, 1, len, file.out) == len)) ||
+           fail(path);
 }
 
 bool bundle_write(const struct bundle *bundle, const char *dir, const char *host)
@@ -133,8 +116,8 @@ static bool write_member(int fd, const struct bundle_file *file)
         sum += (unsigned char)header[i];
     }
     (void)snprintf(header + 148, 8, "%06o", sum & 0777777);
-    return write_all(fd, header, sizeof header) && write_all(fd, file->bytes, file->len) &&
-           write_all(fd, zeros, (TAR_BLOCK - file->len % TAR_BLOCK) % TAR_BLOCK);
+    return fd_write_all(fd, header, sizeof header) && fd_write_all(fd, file->bytes, file->len) &&
+           fd_write_all(fd, zeros, (TAR_BLOCK - file->len % TAR_BLOCK) % TAR_BLOCK);
 }
 
 static bool write_archive(int fd, const struct bundle *bundle)
@@ -145,7 +128,7 @@ static bool write_archive(int fd, const struct bundle *bundle)
     for (unsigned i = 0; ok && i < bundle->n; i++) {
         ok = write_member(fd, &bundle->files[i]);
     }
-    return ok && write_all(fd, end, sizeof end) && lseek(fd, 0, SEEK_SET) == 0;
+    return ok && fd_write_all(fd, end, sizeof end) && lseek(fd, 0, SEEK_SET) == 0;
 }
 
 /* Returns the exit status of ssh, or -1 with errno. On a terminal, ssh may ask about a host key or for a password. */

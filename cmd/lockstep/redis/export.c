@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cmd/files/private_file.h"
+#include "cmd/files/staged_file.h"
 #include "cmd/lockstep/client/reply.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/files/group_data.h"
@@ -17,7 +17,6 @@
 #include "cmd/lockstep/storage/keys.h"
 #include "store/export.h"
 #include "store/rdb.h"
-#include "cmd/lockstep/storage/durable.h"
 
 #define TIMEOUT_MS_DEFAULT 5000
 #define REPORTS_MAX 10u
@@ -154,25 +153,20 @@ static bool write_cb(void *ctx, struct store *store)
 static int save(struct export *export)
 {
     struct store_export figures = {.put = put, .left_out = left_out, .ctx = export, .version = export->format->version};
-    char part[PATH_MAX];
+    struct staged_file file;
     bool ok = true;
-    snprintf(part, sizeof part, "%s.part", export->path);
-    export->file = private_file_create(part);
-    if (export->file == NULL) {
-        return fail(part, strerror(errno));
+    if (!staged_file_open(&file, export->path, ".part", 0600)) {
+        return fail(file.temporary, strerror(errno));
     }
+    export->file = file.out;
     for (unsigned i = 0; ok && i < export->dataset.set.n; i++) {
         figures.is_begun = i > 0;
         figures.has_more = i + 1 < export->dataset.set.n;
         ok = (group_data_load(&export->dataset, i, write_cb, &figures) || refuse("", export->dataset.error)) &&
-             (export->write_errno == 0 || refuse(part, strerror(export->write_errno)));
+             (export->write_errno == 0 || refuse(file.temporary, strerror(export->write_errno)));
     }
-    ok = ok && ((fflush(export->file) == 0 && fsync(fileno(export->file)) == 0 && durable_rename(part, export->path)) ||
-                refuse(export->path, strerror(errno)));
-    (void)fclose(export->file);
-    if (!ok) {
-        (void)unlink(part);
-        return EXIT_FAILED;
+    if (!staged_file_finish(&file, ok)) {
+        return ok ? fail(export->path, strerror(errno)) : EXIT_FAILED;
     }
     progress_clear();
     return summary(export, &figures);

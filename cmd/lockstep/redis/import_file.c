@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "cmd/files/staged_file.h"
 #include "cmd/lockstep/cluster/view/node_status.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/command.h"
@@ -44,19 +45,17 @@ static struct identity identity_of(const struct rdb_file *file)
 static bool progress_write(const struct import *import, const struct rdb_file *file, const char *path)
 {
     const struct identity identity = identity_of(file);
-    char temporary[PATH_MAX];
+    struct staged_file staged;
     if (import->cluster[0] == '\0') {
         return false; /* the next attempt could not tell whether it has the same cluster */
     }
-    snprintf(temporary, sizeof temporary, "%s.new", path);
-    FILE *out = fopen(temporary, "we");
-    if (out == NULL) {
+    if (!staged_file_open(&staged, path, ".new", 0666)) {
         return false;
     }
-    const bool ok = fprintf(out, PROGRESS_FORMAT, identity.bytes, identity.checksum, import->at, import->database,
-                            import->keys, import->functions, import->refused, import->passed_at.strange,
-                            import->passed_at.expired, import->cluster) > 0;
-    return fclose(out) == 0 && ok && rename(temporary, path) == 0;
+    const bool ok = fprintf(staged.out, PROGRESS_FORMAT, identity.bytes, identity.checksum, import->at,
+                            import->database, import->keys, import->functions, import->refused,
+                            import->passed_at.strange, import->passed_at.expired, import->cluster) > 0;
+    return staged_file_finish(&staged, ok);
 }
 
 /* False: there is none, or it is about another file or another cluster. */

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cmd/files/durable.h"
 #include "cmd/files/private_file.h"
 #include "cmd/lockstep/storage/backend.h"
 
@@ -155,7 +156,8 @@ bool storage_copy(struct storage *s, const char *file, const char *path)
 {
     if (storage_is_remote(s) && !storage_encrypts()) {
         const char *download = storage_get(s, file);
-        return download != NULL && (rename(download, path) == 0 || check_cipher_status(s, file, CIPHER_WRITE_FAILED));
+        return download != NULL &&
+               (rename_unsynced(download, path) || check_cipher_status(s, file, CIPHER_WRITE_FAILED));
     }
     return copy_out(s, file, path);
 }

@@ -8,9 +8,8 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-#include "cmd/lockstep/redis/files/temporary.h"
+#include "cmd/files/durable.h"
 #include "cmd/lockstep/storage/backend.h"
-#include "cmd/lockstep/storage/durable.h"
 
 #define READ_BYTES_MAX ((off_t)128 << 20)
 
@@ -147,9 +146,9 @@ static bool move_in(struct storage *s, const char *file, const char *from, enum 
     const char *to = storage_path(s, file);
     struct stat st;
 
-    if (!storage_hand_over(s, from) || !(mode == STORAGE_NEW   ? durable_rename_new(from, to, may_lock)
-                                         : mode == STORAGE_OLD ? durable_rename_over(from, to)
-                                                               : rename(from, to) == 0)) {
+    if (!storage_hand_over(s, from) || !(mode == STORAGE_NEW   ? rename_unsynced_new(from, to, may_lock)
+                                         : mode == STORAGE_OLD ? rename_unsynced_over(from, to)
+                                                               : rename_unsynced(from, to))) {
         (void)storage_fail_errno(s, file);
         /* errno is no guide: a concurrent writer that has won may have deleted `from`. */
         return mode == STORAGE_NEW && access(to, F_OK) == 0 && fail_exists(s, file);
@@ -220,7 +219,7 @@ static bool store(struct storage *s, const char *file, const void *data, size_t 
     if (out == NULL) {
         return false;
     }
-    bool ok = (temporary_append(fileno(out), data, len) && fsync(fileno(out)) == 0) || storage_fail_errno(s, file);
+    bool ok = (fd_write_all(fileno(out), data, len) && fsync(fileno(out)) == 0) || storage_fail_errno(s, file);
     (void)fclose(out);
     ok = ok && move_in(s, file, part, mode, false);
     if (!ok) {

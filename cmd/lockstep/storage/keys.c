@@ -9,9 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cmd/files/durable.h"
 #include "cmd/files/saved_text.h"
-#include "cmd/lockstep/redis/files/temporary.h"
-#include "cmd/lockstep/storage/durable.h"
 
 #define KEY_DIGITS ((size_t)2 * KEY_BYTES)
 #define KDF_CONTEXT "lockstep"
@@ -202,8 +201,8 @@ static bool write_rotated(int fd, const char *path, char error[KEYS_ERROR_MAX])
                     (is_new || load(&w.keys, &w.old, error)) &&
                     ((w.keys.n < KEYS_MAX && w.old.len + sizeof w.line <= KEYS_FILE_BYTES_MAX) ||
                      fail(path, "it is full: remove the keys that no file needs (lockstep key list)", error)) &&
-                    (((is_new || durable_inherit(fd, path)) && temporary_append(fd, w.line, strlen(w.line)) &&
-                      temporary_append(fd, w.old.data, w.old.len) && fsync(fd) == 0) ||
+                    (((is_new || durable_inherit(fd, path)) && fd_write_all(fd, w.line, strlen(w.line)) &&
+                      fd_write_all(fd, w.old.data, w.old.len) && fsync(fd) == 0) ||
                      fail(path, strerror(errno), error));
     sodium_memzero(&w, sizeof w);
     return ok;
@@ -222,7 +221,7 @@ bool keys_add(const char *path, char error[KEYS_ERROR_MAX])
                                : fail(path, strerror(errno), error);
     }
     const bool ok = library_start(path, error) && write_rotated(fd, path, error) &&
-                    (rename(part, path) == 0 || fail(path, strerror(errno), error));
+                    (rename_unsynced(part, path) || fail(path, strerror(errno), error));
     (void)close(fd);
     if (!ok) {
         (void)unlink(part);

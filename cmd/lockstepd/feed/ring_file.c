@@ -13,9 +13,10 @@
 #include <xxhash.h>
 #if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
 #include <xxh_x86dispatch.h> /* the same hashes, with the processor's widest vectors */
-#endif
 
-#include "cmd/lockstepd/util/staged_file.h"
+#include "cmd/files/durable.h"
+
+#endif
 
 #define NAME "feed-%016" PRIx64
 #define PATH_MAX_BYTES 4200u
@@ -125,7 +126,7 @@ int ring_file_sync(struct ring_file *file)
         return errno;
     }
     if (file->fd >= 0 && file->is_new) {
-        file->is_new = !staged_file_sync_dir(file->dir);
+        file->is_new = !durable_sync_dir(file->dir);
         return file->is_new ? errno : 0;
     }
     return 0;

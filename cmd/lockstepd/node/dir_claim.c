@@ -12,11 +12,11 @@
 #include <stdbool.h>
 #include <unistd.h>
 
+#include "cmd/files/durable.h"
 #include "cmd/files/node_file.h"
 #include "cmd/files/restored_dir.h"
 #include "cmd/lockstepd/node/small_files/check.h"
 #include "cmd/lockstepd/node/small_files/lock_tag.h"
-#include "cmd/lockstepd/util/staged_file.h"
 #include "consensus/env/data_dir.h"
 
 struct claim {
@@ -76,7 +76,7 @@ static int move(const struct claim *d, const char *name)
 
     (void)snprintf(from, sizeof from, "%s/%s", d->path, name);
     (void)snprintf(to, sizeof to, "%s/%s", d->unfinished, name);
-    return rename(from, to) == 0 ? 0 : errno;
+    return rename_unsynced(from, to) ? 0 : errno;
 }
 
 static int move_all(const struct claim *d)
@@ -93,23 +93,12 @@ static int move_all(const struct claim *d)
     return error;
 }
 
-static int sync_dir(const char *path)
-{
-    return staged_file_sync_dir(path) ? 0 : errno;
-}
-
 /* All moves are durable before the folder gets its name. */
 static int finish(const struct claim *d)
 {
-    int error = sync_dir(d->unfinished);
-
-    if (error == 0) {
-        error = sync_dir(d->path);
-    }
-    if (error == 0 && rename(d->unfinished, d->group) != 0) {
-        error = errno;
-    }
-    return error != 0 ? error : sync_dir(d->path);
+    return durable_sync_dir(d->unfinished) && durable_sync_dir(d->path) && durable_rename(d->unfinished, d->group)
+               ? 0
+               : errno;
 }
 
 static int convert_files(const struct claim *d)

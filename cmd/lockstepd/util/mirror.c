@@ -14,8 +14,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cmd/files/durable.h"
+#include "cmd/files/staged_file.h"
 #include "cmd/lockstepd/util/small_file.h"
-#include "cmd/lockstepd/util/staged_file.h"
 
 #define NAME_BYTES 32u
 #define HEAD_BYTES 64u
@@ -130,7 +131,7 @@ static bool write_pair(const struct pair *p, const char *text)
     if (!ok || !is_staged || !staged_file_rename(p->dir, p->mirror_name)) {
         has_left_gap = true;
     }
-    return ok && staged_file_sync_dir(p->dir);
+    return ok && durable_sync_dir(p->dir);
 }
 
 bool mirror_write(const char *dir, const struct mirrored_file *file, const char *text)
@@ -171,7 +172,7 @@ bool mirror_drop_all(const char *dir)
         }
         has_dropped = true;
     }
-    return !has_dropped || staged_file_sync_dir(dir);
+    return !has_dropped || durable_sync_dir(dir);
 }
 
 /* --- Checking ----------------------------------------------------------------------------------------------------- */
@@ -320,7 +321,7 @@ static bool repair(const struct pair *p, const struct mirror_rules *rules, const
         return remove_file(p->dir, p->mirror_name);
     }
     const bool ok = stage_mirror(p, c->file.bytes, c->file.len) && staged_file_rename(p->dir, p->mirror_name) &&
-                    staged_file_sync_dir(p->dir);
+                    durable_sync_dir(p->dir);
     if (!ok) {
         has_left_gap = true;
     }

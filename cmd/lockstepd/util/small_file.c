@@ -8,8 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cmd/files/staged_file.h"
 #include "cmd/lockstepd/util/mirror.h"
-#include "cmd/lockstepd/util/staged_file.h"
 #include "consensus/env/data_dir.h"
 
 #define PATH_MAX_BYTES 4200u

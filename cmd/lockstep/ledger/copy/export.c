@@ -6,13 +6,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cmd/files/durable.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/ledger/actions.h"
 #include "cmd/lockstep/ledger/copy/extract.h"
 #include "cmd/lockstep/ledger/trailer.h"
-#include "cmd/lockstep/redis/files/temporary.h"
 #include "cmd/lockstep/storage/storage.h"
-#include "cmd/lockstep/storage/durable.h"
 
 #define WRITE_BYTES ((size_t)1 << 20)
 
@@ -33,7 +32,7 @@ static bool fail_file(struct exporter *e)
 
 static bool flush(struct exporter *e)
 {
-    const bool ok = temporary_append(e->fd, e->lines.data, e->lines.len);
+    const bool ok = fd_write_all(e->fd, e->lines.data, e->lines.len);
     e->lines.len = 0;
     return ok || fail_file(e);
 }

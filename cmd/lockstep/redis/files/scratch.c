@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/levels.h"
-#include "cmd/lockstep/redis/files/temporary.h"
+#include "cmd/files/durable.h"
 #include "store/arg.h"
 #include "store/command.h"
 #include "store/export.h"
@@ -191,7 +191,7 @@ bool scratch_execute(struct scratch *s, const struct target_request *write, uint
 static void put_cb(void *ctx, const void *data, size_t len)
 {
     struct scratch *s = ctx;
-    s->has_saved = s->has_saved && temporary_append(s->fd, data, len);
+    s->has_saved = s->has_saved && fd_write_all(s->fd, data, len);
 }
 
 /* Called only for ledgers, which no Redis file contains. */

@@ -25,18 +25,6 @@ int temporary_open(void)
     return fd;
 }
 
-bool temporary_append(int fd, const void *data, size_t len)
-{
-    for (size_t at = 0; at < len;) {
-        const ssize_t n = write(fd, (const char *)data + at, len - at);
-        if (n < 0 && errno != EINTR) {
-            return false;
-        }
-        at += n > 0 ? (size_t)n : 0;
-    }
-    return true;
-}
-
 bool temporary_failed(char *error, size_t capacity)
 {
     snprintf(error, capacity, "can't write a temporary file in %.200s: %s. TMPDIR names another directory", directory(),

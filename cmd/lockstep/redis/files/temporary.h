@@ -7,9 +7,7 @@
 
 /* Gives the descriptor of a new file. On failure, returns -1 and sets errno. */
 int temporary_open(void);
-/* Appends the bytes to the file. On failure, errno says why. */
-bool temporary_append(int fd, const void *data, size_t len);
-/* Formats the message for a failure of the functions above, from errno. Returns false. */
+/* Formats the message for a failure to open or write such a file, from errno. Returns false. */
 bool temporary_failed(char *error, size_t capacity);
 
 #endif

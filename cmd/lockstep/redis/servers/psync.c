@@ -19,6 +19,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cmd/files/durable.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/redis/files/temporary.h"
@@ -121,7 +122,7 @@ static bool take_line(struct psync *r, char line[LINE_BYTES])
 
 static bool spool(struct psync *r, int fd, size_t len)
 {
-    if (!temporary_append(fd, r->unread, len)) {
+    if (!fd_write_all(fd, r->unread, len)) {
         r->is_lost = false;
         return temporary_failed(r->error, sizeof r->error);
     }

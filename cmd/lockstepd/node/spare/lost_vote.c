@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "cmd/files/datadir.h"
+#include "cmd/files/durable.h"
 #include "cmd/lockstepd/node/dir_claim.h"
 #include "cmd/lockstepd/node/folder.h"
 #include "cmd/lockstepd/node/groups/lost/failures.h"
@@ -65,7 +66,8 @@ enum start_error lost_vote_set_aside(const struct config *config, struct node_di
         return START_OK;
     }
     /* The order matters: after a crash between the steps, the next start repeats them or waits as a spare. */
-    if (!spare_begin_waiting(config->dir) || rename(folder, aside) != 0 || !small_file_remove(config->dir, "groups")) {
+    if (!spare_begin_waiting(config->dir) || !durable_rename(folder, aside) ||
+        !small_file_remove(config->dir, "groups")) {
         return dir_refuse(config->dir, config->log, errno);
     }
     log_printf(config->log, LOG_LEVEL_WARNING,

@@ -11,6 +11,7 @@
 
 #include "base/error.h"
 #include "cmd/files/datadir.h"
+#include "cmd/files/durable.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/join/joining_node.h"
 #include "cmd/lockstepd/node/join/profile.h"
@@ -477,7 +478,7 @@ bool spare_become(const struct node_dir *dir, const struct config_member *claima
     }
     for (unsigned i = 0; i < node_dir_groups(dir); i++) {
         (void)snprintf(aside, sizeof aside, "%s/refused-%u", path, i + 1);
-        if (!folder_remove(aside) || rename(node_dir_group(dir, i), aside) != 0) {
+        if (!folder_remove(aside) || !durable_rename(node_dir_group(dir, i), aside)) {
             return false;
         }
     }

@@ -1,4 +1,4 @@
-#include "cmd/lockstep/storage/durable.h"
+#include "cmd/files/durable.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,6 +9,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+bool fd_write_all(int fd, const void *data, size_t len)
+{
+    for (size_t at = 0; at < len;) {
+        const ssize_t n = write(fd, (const char *)data + at, len - at);
+        if (n < 0 && errno != EINTR) {
+            return false;
+        }
+        at += n > 0 ? (size_t)n : 0;
+    }
+    return true;
+}
+
 static int open_parent(const char *path)
 {
     char copy[PATH_MAX];
@@ -17,15 +29,23 @@ static int open_parent(const char *path)
     return open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
-bool durable_sync_parent(const char *path)
+static bool sync_and_close(int fd)
 {
-    const int fd = open_parent(path);
-
     if (fd < 0) {
         return false;
     }
     const bool ok = fsync(fd) == 0;
     return close(fd) == 0 && ok;
+}
+
+bool durable_sync_dir(const char *dir)
+{
+    return sync_and_close(open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+}
+
+bool durable_sync_parent(const char *path)
+{
+    return sync_and_close(open_parent(path));
 }
 
 bool durable_rename(const char *from, const char *to)
@@ -52,6 +72,16 @@ bool durable_inherit(int fd, const char *path)
            (old.st_mode == own.st_mode || fchmod(fd, old.st_mode & 0777) == 0);
 }
 
+bool rename_unsynced(const char *from, const char *to)
+{
+    return rename(from, to) == 0;
+}
+
+bool rename_unsynced_at(int from_dir_fd, const char *from, int to_dir_fd, const char *to)
+{
+    return renameat(from_dir_fd, from, to_dir_fd, to) == 0;
+}
+
 static bool is_unsupported(void)
 {
     return errno == EINVAL || errno == ENOSYS || errno == EOPNOTSUPP || errno == EPERM;
@@ -70,7 +100,7 @@ static bool rename_locked(const char *from, const char *to)
 }
 
 /* NFS has no flags for rename, and FAT has no links. */
-bool durable_rename_new(const char *from, const char *to, bool may_lock)
+bool rename_unsynced_new(const char *from, const char *to, bool may_lock)
 {
     if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0) {
         return true;
@@ -82,7 +112,7 @@ bool durable_rename_new(const char *from, const char *to, bool may_lock)
     return is_unsupported() && may_lock && rename_locked(from, to);
 }
 
-bool durable_rename_over(const char *from, const char *to)
+bool rename_unsynced_over(const char *from, const char *to)
 {
     if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_EXCHANGE) == 0) {
         return unlink(from) == 0 || errno == ENOENT;
