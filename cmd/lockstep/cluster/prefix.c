@@ -11,6 +11,7 @@
 #include "cmd/lockstep/cluster/view/leader.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
+#include "cmd/lockstep/question.h"
 #include "cmd/lockstep/terminal.h"
 #include "cmd/topology/answer.h"
 #include "store/merge.h"
@@ -265,19 +266,11 @@ static int give(const struct prefix_options *o, const char *prefix, const char *
 
 static bool is_agreed(const char *prefix)
 {
-    char answer[16];
-
     fprintf(stderr,
             "A merge prefix and its rules are permanent. For the first one, or a new region, all nodes restart,\n"
             "one after the other. Let every region write `%s`? [y/N] ",
             prefix);
-    (void)fflush(stderr);
-    if (fgets(answer, sizeof answer, stdin) == NULL) {
-        fputc('\n', stderr);
-        return false;
-    }
-    answer[strcspn(answer, "\r\n")] = '\0';
-    return strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0;
+    return question_is_agreed(stderr);
 }
 
 /* `operands` are the prefix and its rules. */

@@ -16,6 +16,7 @@
 #include "cmd/lockstep/cluster/view/leader.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
+#include "cmd/lockstep/question.h"
 #include "cmd/lockstep/storage/keys.h"
 #include "cmd/lockstep/terminal.h"
 
@@ -144,8 +145,6 @@ static bool is_below_level(const struct seeds *seeds)
 /* The second shard fixes the prefixes that stay together. */
 static bool is_agreed(const struct shard_options *o)
 {
-    char answer[16] = "";
-
     if (shard_check(&o->asker.seeds, 0, false) == EXIT_FAILED) {
         return false;
     }
@@ -153,12 +152,7 @@ static bool is_agreed(const struct shard_options *o)
            is_below_level(&o->asker.seeds)
                ? "Below feature level 9, a second shard refuses requests with keys of several slots"
                : "The second shard fixes the prefixes of --together");
-    (void)fflush(stdout);
-    if (fgets(answer, sizeof answer, stdin) == NULL || isatty(STDIN_FILENO) != 1) {
-        putchar('\n');
-    }
-    answer[strcspn(answer, "\r\n")] = '\0';
-    if (strcasecmp(answer, "y") != 0 && strcasecmp(answer, "yes") != 0) {
+    if (!question_is_agreed(stdout)) {
         (void)fflush(stdout);
         fputs("lockstep shard: nothing was changed. With --yes the shard is added without this question\n", stderr);
         return false;

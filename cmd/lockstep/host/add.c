@@ -17,6 +17,7 @@
 #include "cmd/lockstep/host/directory.h"
 #include "cmd/lockstep/host/guards.h"
 #include "cmd/lockstep/host/host.h"
+#include "cmd/lockstep/question.h"
 #include "cmd/lockstep/server_program.h"
 #include "cmd/lockstep/table.h"
 #include "cmd/lockstep/terminal.h"
@@ -342,15 +343,8 @@ static void print_plan(const struct add *add)
 
 static bool is_agreed(void)
 {
-    char answer[16] = "";
-
     fputs("Go on? [y/N] ", stderr);
-    (void)fflush(stderr);
-    if (fgets(answer, sizeof answer, stdin) == NULL) {
-        fputc('\n', stderr);
-    }
-    answer[strcspn(answer, "\r\n")] = '\0';
-    return strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0;
+    return question_is_agreed(stderr);
 }
 
 static bool install(const struct add *add, const json_t *host, const json_t *checked)

@@ -14,6 +14,7 @@
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/files/restore_merge.h"
 #include "cmd/lockstep/format.h"
+#include "cmd/lockstep/question.h"
 #include "consensus/members/feature_level.h"
 #include "store/settings.h"
 
@@ -229,14 +230,10 @@ static void explain(const struct recovery *r)
 
 static bool confirm(struct recovery *r)
 {
-    char line[8] = "";
-
     fputs("Old nodes that still run may serve their clients, and what those write is lost, too.\n"
           "Are all old nodes of the shard stopped? Type yes to continue: ",
           r->out);
-    (void)fflush(r->out);
-    return (fgets(line, sizeof line, stdin) != NULL && strcmp(line, "yes\n") == 0) ||
-           FAIL(r->lost.error, "nothing was changed");
+    return question_is_confirmed(r->out) || FAIL(r->lost.error, "nothing was changed");
 }
 
 static void print_start(const struct recovery *r, unsigned i, const char *dir)

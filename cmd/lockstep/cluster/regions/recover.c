@@ -7,6 +7,7 @@
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/progress.h"
+#include "cmd/lockstep/question.h"
 #include "cmd/topology/report/absence.h"
 #include "cmd/topology/report/copy.h"
 #include "store/merge.h"
@@ -69,14 +70,11 @@ static void explain(const struct plan *p, const struct lost_group *lost)
 
 static bool confirm(void)
 {
-    char line[8] = "";
-
     text_print(
         "If the nodes that don't answer still run, they may continue to serve clients, and what those write will be "
         "lost, too. So stop these nodes first. The other nodes restart, one after the other.");
     printf("Are the lost nodes stopped? Type yes to continue: ");
-    (void)fflush(stdout);
-    return fgets(line, sizeof line, stdin) != NULL && strcmp(line, "yes\n") == 0;
+    return question_is_confirmed(stdout);
 }
 
 static int fail(const char *text)

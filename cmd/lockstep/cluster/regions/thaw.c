@@ -9,6 +9,7 @@
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
+#include "cmd/lockstep/question.h"
 #include "cmd/lockstep/terminal.h"
 #include "consensus/members/region.h"
 #include "store/merge.h"
@@ -156,15 +157,12 @@ static void choose(struct thaw *t)
 
 static bool confirm(const struct thaw *t)
 {
-    char line[8] = "";
-
     text_print(t->options->to != NULL
                    ? "The last sales of a lost region may have reached no other region. Those units are among these, "
                      "and would be sold a second time. The decision is final."
                    : "The counters drop by these units. The decision is final.");
     printf("Type yes to continue: ");
-    (void)fflush(stdout);
-    return fgets(line, sizeof line, stdin) != NULL && strcmp(line, "yes\n") == 0;
+    return question_is_confirmed(stdout);
 }
 
 static bool has_units(const struct holders *holders, uint32_t origin)
