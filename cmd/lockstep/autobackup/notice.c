@@ -36,7 +36,7 @@ static enum outcome read_reply(struct question *q, struct reply_cursor cursor)
                    : strncmp(q->reply, "-TRYAGAIN", 9) == 0 ? NOT_READY
                                                             : REFUSED;
         }
-        if (item.type == '$' && item.len == strlen(q->place) && memcmp(item.text, q->place, item.len) == 0) {
+        if (item.type == '$' && reply_text_is(&item, q->place)) {
             q->is_listed = true;
         }
     }

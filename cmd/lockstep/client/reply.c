@@ -33,6 +33,11 @@ bool reply_is_aggregate(const struct reply_item *item)
     return item->type == '*' || item->type == '%' || item->type == '~' || item->type == '>' || item->type == '|';
 }
 
+bool reply_text_is(const struct reply_item *item, const char *text)
+{
+    return item->text != NULL && item->len == strlen(text) && memcmp(item->text, text, item->len) == 0;
+}
+
 bool reply_has_code(const struct reply_item *item, const char *code)
 {
     const size_t len = strlen(code);

@@ -33,6 +33,7 @@ bool reply_pass(struct reply_cursor *cursor, const struct reply_item *item);
 bool reply_is_aggregate(const struct reply_item *item);
 bool reply_is_error(const struct reply_item *item);
 struct iovec reply_item_bytes(const struct reply_item *item);
+bool reply_text_is(const struct reply_item *item, const char *text);
 /* True if the item is an error whose first word is `code`. */
 bool reply_has_code(const struct reply_item *item, const char *code);
 

@@ -76,8 +76,7 @@ static bool run_command(struct feed *f, const char *text, size_t len)
     struct sigaction usual;
     FILE *out = popen(f->command, "w");
     if (out == NULL) {
-        (void)FAIL(f->error, "can't run \"%.200s\": %s", f->command, strerror(errno));
-        return false;
+        return FAIL(f->error, "can't run \"%.200s\": %s", f->command, strerror(errno));
     }
     (void)sigaction(SIGPIPE, &ignore, &usual);
     const bool written = write_text(out, text, len);
@@ -96,20 +95,13 @@ static bool hand_over(struct feed *f, const char *text, size_t len)
     if (f->command != NULL) {
         return run_command(f, text, len);
     }
-    const bool written = write_text(stdout, text, len);
-    if (!written) {
-        (void)FAIL(f->error, "can't write: %s", strerror(errno));
-    }
-    return written;
+    return write_text(stdout, text, len) || FAIL(f->error, "can't write: %s", strerror(errno));
 }
 
 static bool save(struct feed *f)
 {
-    const bool ok = f->file == NULL || feed_positions_save(&f->reader.positions, f->file);
-    if (!ok) {
-        (void)FAIL(f->error, "can't write %.200s: %s", f->file, strerror(errno));
-    }
-    return ok;
+    return f->file == NULL || feed_positions_save(&f->reader.positions, f->file) ||
+           FAIL(f->error, "can't write %.200s: %s", f->file, strerror(errno));
 }
 
 /* Prints the entries of a reply, up to a move that has to wait. False: the reply is something else. */
@@ -137,8 +129,7 @@ static bool take(struct feed *f)
     size_t text_len = 0;
     FILE *out = open_memstream(&text, &text_len);
     if (out == NULL) {
-        (void)FAIL(f->error, "out of memory");
-        return false;
+        return FAIL(f->error, "out of memory");
     }
     const bool ok = entries_print(f, out);
     const bool whole = fclose(out) == 0;

@@ -6,11 +6,6 @@
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/terminal.h"
 
-static bool text_equals(const struct reply_item *item, const char *word)
-{
-    return item->len == strlen(word) && memcmp(item->text, word, item->len) == 0;
-}
-
 static uint64_t number_of(const struct reply_item *item)
 {
     char text[24];
@@ -37,7 +32,7 @@ static struct reply_item field(const struct feed_entry *entry, const char *wante
     struct reply_cursor cursor = entry->fields;
     struct reply_item name, value;
     for (int64_t n = entry->n_items; n > 1 && reply_read(&cursor, &name) && reply_read(&cursor, &value); n -= 2) {
-        if (text_equals(&name, wanted) && value.text != NULL) {
+        if (reply_text_is(&name, wanted) && value.text != NULL) {
             return value;
         }
     }
@@ -55,7 +50,7 @@ static bool move_read(struct feed_entry *entry, bool is_open)
     const struct reply_item text = field(entry, "slots");
     const uint64_t source = field_number(entry, "source"), target = field_number(entry, "target");
     struct slot_set slots = {0};
-    const bool ok = slot_set_parse(&slots, (struct iovec){(void *)(uintptr_t)text.text, text.len});
+    const bool ok = slot_set_parse(&slots, reply_item_bytes(&text));
     entry->move = (struct feed_move){.is_open = is_open,
                                      .source = (unsigned)source,
                                      .target = (unsigned)target,
@@ -75,14 +70,14 @@ bool feed_entry_read(struct reply_cursor *cursor, struct feed_entry *entry)
     memcpy(entry->id, id.text, id.len);
     const struct reply_item op = field(entry, "op");
     bool ok = true;
-    if (text_equals(&op, "mark")) {
+    if (reply_text_is(&op, "mark")) {
         entry->kind = FEED_ENTRY_MARK;
-    } else if (text_equals(&op, "join")) {
+    } else if (reply_text_is(&op, "join")) {
         entry->kind = FEED_ENTRY_JOIN;
         entry->joined_ms = field_number(entry, "time");
-    } else if (text_equals(&op, "give") || text_equals(&op, "open")) {
+    } else if (reply_text_is(&op, "give") || reply_text_is(&op, "open")) {
         entry->kind = FEED_ENTRY_MOVE;
-        ok = move_read(entry, text_equals(&op, "open"));
+        ok = move_read(entry, reply_text_is(&op, "open"));
     }
     return ok && reply_pass(cursor, &fields);
 }
@@ -118,11 +113,11 @@ static json_t *command_json(const struct reply_item *bytes, bool *binary)
 
 static void field_to_json(json_t *object, const struct reply_item *name, const struct reply_item *value, bool *binary)
 {
-    const bool number = text_equals(name, "at") || text_equals(name, "left") || text_equals(name, "db");
+    const bool number = reply_text_is(name, "at") || reply_text_is(name, "left") || reply_text_is(name, "db");
     (void)json_object_setn_new(object, name->text, name->len,
-                               number                     ? json_integer((json_int_t)number_of(value))
-                               : text_equals(name, "cmd") ? command_json(value, binary)
-                                                          : json_bytes(value->text, value->len, binary));
+                               number                       ? json_integer((json_int_t)number_of(value))
+                               : reply_text_is(name, "cmd") ? command_json(value, binary)
+                                                            : json_bytes(value->text, value->len, binary));
 }
 
 static void print_json(FILE *out, const struct feed_entry *entry, const char *shard)
@@ -167,12 +162,12 @@ static void print_text(FILE *out, const struct feed_entry *entry, const char *sh
     struct reply_item name, value;
     fputs(entry->id, out);
     for (int64_t n = entry->n_items; n > 1 && reply_read(&cursor, &name) && reply_read(&cursor, &value); n -= 2) {
-        if (text_equals(&name, "op")) {
+        if (reply_text_is(&name, "op")) {
             fprintf(out, " %.*s", (int)value.len, value.text);
-        } else if (text_equals(&name, "cmd")) {
+        } else if (reply_text_is(&name, "cmd")) {
             fputs(" cmd=", out);
             command_print(out, &value);
-        } else if (!text_equals(&name, "left") || !text_equals(&value, "0")) {
+        } else if (!reply_text_is(&name, "left") || !reply_text_is(&value, "0")) {
             fprintf(out, " %.*s=", (int)name.len, name.text);
             reply_print_quoted(out, value.text, value.len);
         }

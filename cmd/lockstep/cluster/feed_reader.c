@@ -120,12 +120,10 @@ static bool refresh_shards(struct feed_reader *f, struct cluster_view *view)
     if (!cluster_view_get_for(view, &seeds, merge_group, f->timeout_ms, error) ||
         (cluster_view_shard(view) == NULL && (expects_shards(f) || is_outside(view)) &&
          !cluster_view_confirm_unsharded(view, f->timeout_ms, error))) {
-        (void)FAIL(f->error, "%s", error);
-        return false;
+        return FAIL(f->error, "%s", error);
     }
     if (is_outside(view)) {
-        (void)FAIL(f->error, "the nodes at --addr are of a shard that is not part of the cluster");
-        return false;
+        return FAIL(f->error, "the nodes at --addr are of a shard that is not part of the cluster");
     }
     json_t *shards = cluster_view_shard(view) != NULL ? list_get(f, view, error) : NULL;
     if (cluster_view_shard(view) != NULL && shard_of(shards, 0) == NULL) {

@@ -76,15 +76,10 @@ static bool next_row(struct reply_cursor *cursor, struct row *row)
            row->prefix.text != NULL && row->group.text != NULL && row->state.text != NULL;
 }
 
-static bool is_state(const struct row *row, const char *state)
-{
-    return row->state.len == strlen(state) && memcmp(row->state.text, state, row->state.len) == 0;
-}
-
 /* 0: it is no merge prefix. */
 static unsigned rules_of(const struct row *row)
 {
-    return store_merge_rules_of((struct iovec){(void *)(uintptr_t)row->group.text, row->group.len});
+    return store_merge_rules_of(reply_item_bytes(&row->group));
 }
 
 static const struct {
@@ -102,15 +97,17 @@ static void print_merged(const struct row *row)
             printf(" %s", rule_words[i].word);
         }
     }
-    puts(is_state(row, "open") ? "" : ", not in this node's region yet: run `lockstep prefix merge` again");
+    puts(reply_text_is(&row->state, "open") ? ""
+                                            : ", not in this node's region yet: run `lockstep prefix merge` again");
 }
 
 static void print_row(const struct row *row)
 {
-    const char *remark = is_state(row, "open")      ? ""
-                         : is_state(row, "missing") ? ", which does not exist: give the prefix to another group"
-                         : is_state(row, "unknown") ? ", which this node can't confirm: ask another node"
-                                                    : ", being given away";
+    const char *remark = reply_text_is(&row->state, "open") ? ""
+                         : reply_text_is(&row->state, "missing")
+                             ? ", which does not exist: give the prefix to another group"
+                         : reply_text_is(&row->state, "unknown") ? ", which this node can't confirm: ask another node"
+                                                                 : ", being given away";
 
     if (row->prefix.len == 0) {
         printf("%-30s", "all other keys");

@@ -60,12 +60,9 @@ static bool is_behind(struct stall *stall, const struct cluster_view *view, cons
 
 static const char *detect_stall(struct stall *stall, const struct cluster_view *view, uint64_t id)
 {
-    const struct cluster_node *node = NULL;
+    const struct cluster_node *node = cluster_view_node(view, id);
     bool lags;
 
-    for (unsigned i = 0; i < view->n; i++) {
-        node = view->nodes[i].member.id == id ? &view->nodes[i] : node;
-    }
     if (node == NULL || strcmp(node->status.role, "removed") == 0) {
         return "it is no member of the cluster any more";
     }

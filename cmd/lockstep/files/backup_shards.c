@@ -62,7 +62,7 @@ static bool slots_read(struct reply_cursor *cursor, struct slot_set *slots)
 
     *slots = (struct slot_set){0};
     return reply_read(cursor, &item) && item.type == '$' && !item.is_null &&
-           (item.len == 0 || slot_set_parse(slots, (struct iovec){(void *)(uintptr_t)item.text, item.len}));
+           (item.len == 0 || slot_set_parse(slots, reply_item_bytes(&item)));
 }
 
 /* --- The leaders -------------------------------------------------------------------------------------------------- */
@@ -197,7 +197,7 @@ static bool batches_read(struct attempt *a, unsigned i, struct reply_cursor *cur
     const bool is_array = item.type == '*' && item.integer == 3;
     for (unsigned k = 0; ok && k < (is_array ? 3u : 1u); k++) {
         ok = (!is_array || reply_read(cursor, &item)) && item.type == '$' && !item.is_null;
-        lists[k] = (struct iovec){(void *)(uintptr_t)item.text, item.len};
+        lists[k] = reply_item_bytes(&item);
     }
     return ok && commits_add_cut(&a->commits, a->leaders[i].number, lists);
 }

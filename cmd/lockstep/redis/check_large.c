@@ -33,11 +33,6 @@ bool import_is_large(const struct rdb_item *item, unsigned version)
            (may_grow && rdb_value_skip(&reader, item->type, &bytes) && bytes > 2 * DUMP_BYTES_MAX);
 }
 
-static struct iovec text_of(const struct reply_item *item)
-{
-    return (struct iovec){.iov_base = (void *)(uintptr_t)item->text, .iov_len = item->len};
-}
-
 /* `words` follow the key, and end with NULL. An error ends the walk, so that the value differs. */
 static bool ask(struct walk *w, const char *command, const char *const *words, struct reply_item *reply)
 {
@@ -110,7 +105,7 @@ static bool walk_ordered(struct walk *w, enum rdb_kind kind)
     struct reply_item reply, name, score;
     while (ask_range(w, has_scores ? "ZRANGE" : "LRANGE", has_scores ? "WITHSCORES" : NULL, &reply) && !w->is_done) {
         while (reply_read(&w->piece, &name)) {
-            struct rdb_element element = {.name = text_of(&name)};
+            struct rdb_element element = {.name = reply_item_bytes(&name)};
             element.score = has_scores && reply_read(&w->piece, &score) ? strtod(score.text, NULL) : 0;
             value_digest_add(w->digest, kind, &element);
         }
@@ -131,8 +126,8 @@ static bool add_fields(struct walk *w, unsigned n)
         struct iovec *names = argv + 4, *values = names + n;
         reply_begin(&w->piece, memcpy(copy, w->piece.at, len), len);
         for (unsigned i = 0; i < n && reply_read(&w->piece, &item) && reply_read(&w->piece, &value); i++) {
-            names[i] = text_of(&item);
-            values[i] = text_of(&value);
+            names[i] = reply_item_bytes(&item);
+            values[i] = reply_item_bytes(&value);
         }
         snprintf(count, sizeof count, "%u", n);
         memcpy(argv, (struct iovec[]){{"HPEXPIRETIME", 12}, w->key->name, {"FIELDS", 6}, request_arg(count)},
@@ -171,7 +166,7 @@ static bool walk_unordered(struct walk *w, enum rdb_kind kind)
             return false;
         }
         while (kind == RDB_SET && reply_read(&w->piece, &item)) {
-            value_digest_add(w->digest, kind, &(struct rdb_element){.name = text_of(&item)});
+            value_digest_add(w->digest, kind, &(struct rdb_element){.name = reply_item_bytes(&item)});
         }
     } while (strcmp(w->from, "0") != 0);
     return true;
@@ -190,7 +185,7 @@ static bool add_entry(struct walk *w, const struct reply_item *id, const struct 
     entry.ms = strtoull(id->text, &dash, 10);
     entry.seq = strtoull(dash + 1, NULL, 10);
     while (entry.n < array->integer && reply_read(&w->piece, &text)) {
-        fields[entry.n++] = text_of(&text);
+        fields[entry.n++] = reply_item_bytes(&text);
     }
     value_digest_add_entry(w->digest, &entry);
     snprintf(w->from, sizeof w->from, "(%.*s", (int)id->len, id->text);

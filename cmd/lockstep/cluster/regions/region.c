@@ -262,8 +262,8 @@ static bool is_too_short(const struct regions *regions, const struct region_grou
 }
 
 /* Send the setting. Returns 0: look again, -1: refused. `text` says why. */
-static int ask_leader(const struct address *leader, const struct region_options *o, const char *group,
-                      const struct setting *s, char text[LEADER_REPLY_MAX])
+static int send_setting(const struct address *leader, const struct region_options *o, const char *group,
+                        const struct setting *s, char text[LEADER_REPLY_MAX])
 {
     const char *words[] = {"LOCKSTEP", "GROUP", group, s->name, s->value};
     char error[CONNECTION_ERROR_MAX];
@@ -303,7 +303,7 @@ static int change_step(const struct region_options *o, const struct setting *s, 
     } else if (leader == NULL) {
         snprintf(text, LEADER_REPLY_MAX, "the group has no leader");
     } else {
-        result = ask_leader(leader, o, s->group, s, text);
+        result = send_setting(leader, o, s->group, s, text);
     }
     cluster_view_free(&view);
     return result;
@@ -330,7 +330,7 @@ static int timeout_step(const struct region_options *o, const struct setting *s,
                leader->election_timeout_next_ms == leader->election_timeout_ms) {
         result = leader->change_pending ? 0 : 1;
     } else {
-        result = ask_leader(&view.leader->member.address, o, "", s, text);
+        result = send_setting(&view.leader->member.address, o, "", s, text);
     }
     cluster_view_free(&view);
     return result;

@@ -9,11 +9,8 @@
 
 bool node_status_choose(struct node_status *status, const char *group)
 {
-    const struct node_group *found = NULL;
+    const struct node_group *found = node_status_group(status, group);
 
-    for (unsigned i = 0; i < status->n_groups; i++) {
-        found = strcmp(status->groups[i].name, group) == 0 ? &status->groups[i] : found;
-    }
     if (found == NULL) {
         return status->n_groups <= 1 && group[0] == '\0';
     }
@@ -122,8 +119,7 @@ static void owner_read(struct reply_cursor cursor, const char *key, bool must_co
            reply_read(&cursor, &state) && prefix.text != NULL && name.text != NULL) {
         if (prefix.len >= longest && prefix.len <= strlen(key) && memcmp(prefix.text, key, prefix.len) == 0) {
             longest = prefix.len;
-            const bool is_unsure = must_confirm && state.len == strlen("unknown") && state.text != NULL &&
-                                   memcmp(state.text, "unknown", state.len) == 0;
+            const bool is_unsure = must_confirm && reply_text_is(&state, "unknown");
             (void)snprintf(group, NODE_GROUP_NAME_MAX, "%.*s", is_unsure ? 0 : (int)name.len, name.text);
         }
     }

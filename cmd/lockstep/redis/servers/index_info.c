@@ -18,8 +18,7 @@ static bool next(struct reply_cursor *array, struct element *e)
         return false;
     }
     const bool is_aggregate = reply_is_aggregate(&e->item);
-    e->text =
-        is_aggregate || e->item.is_null ? arg_of("") : (struct iovec){(void *)(uintptr_t)e->item.text, e->item.len};
+    e->text = is_aggregate || e->item.is_null ? arg_of("") : reply_item_bytes(&e->item);
     e->inside.at = array->at;
     const bool ok = !is_aggregate || reply_pass(array, &e->item);
     e->inside.end = array->at;

@@ -507,8 +507,7 @@ static bool read_users(struct live *live, struct names *users)
     for (unsigned i = 0; ok && i < live->topology.n; i++) {
         ok = source_ask_array(&live->servers[i].source, list, &reply);
         while (ok && reply_read(&reply, &line)) {
-            ok = names_add(users, 0, (struct iovec){(void *)(uintptr_t)line.text, line.len}) ||
-                 import_no_memory(live->import);
+            ok = names_add(users, 0, reply_item_bytes(&line)) || import_no_memory(live->import);
         }
         if (!ok && !live->import->copies_users) {
             live->servers[i].source.error[0] = '\0';
