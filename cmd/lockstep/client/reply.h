@@ -12,10 +12,12 @@
 #define REPLY_DEPTH_MAX 64
 
 struct reply_item {
-    char type; /* first byte of the item: + - : $ * _ # , ( ! = % ~ > | */
+    char type; /* is the first byte of the item: + - : $ * _ # , ( ! = % ~ > | */
     bool is_null;
-    int64_t integer; /* of ':'; of an aggregate: how many items follow inside it (a map's keys and values each count) */
-    const char *text; /* of any other type; borrowed, not terminated */
+    /* The type ':' has its value here. An aggregate has the number of items inside it, where a map's keys and values
+     * each count. */
+    int64_t integer;
+    const char *text; /* holds the value of any other type; it is borrowed, and has no NUL */
     size_t len;
 };
 
@@ -24,9 +26,9 @@ struct reply_cursor {
 };
 
 void reply_begin(struct reply_cursor *cursor, const char *data, size_t len);
-/* The next item, depth first; false at the end or if the bytes are not RESP. */
+/* Reads the next item, depth first. Returns false at the end, or if the bytes are not RESP. */
 bool reply_read(struct reply_cursor *cursor, struct reply_item *item);
-/* Reads an integer from 0 to `max`. False: the next item is something else, and *number is 0. */
+/* Reads an integer from 0 to `max`. If the next item is something else, sets *number to 0 and returns false. */
 bool reply_read_number(struct reply_cursor *cursor, uint64_t max, uint64_t *number);
 /* Skips everything inside the aggregate `item`, which reply_read has just returned. */
 bool reply_pass(struct reply_cursor *cursor, const struct reply_item *item);
@@ -37,8 +39,8 @@ bool reply_text_is(const struct reply_item *item, const char *text);
 /* True if the item is an error whose first word is `code`. */
 bool reply_has_code(const struct reply_item *item, const char *code);
 
-/* Prints as redis-cli does on a terminal: (integer) 1, "quoted", 1) ..., 1# "key" => ..., (nil). False: the bytes are
- * not RESP, or nested deeper than REPLY_DEPTH_MAX. */
+/* Prints as redis-cli does on a terminal: (integer) 1, "quoted", 1) ..., 1# "key" => ..., (nil). Returns false if the
+ * bytes are not RESP, or are nested deeper than REPLY_DEPTH_MAX. */
 bool reply_print(FILE *out, const char *data, size_t len);
 /* Prints as redis-cli does into a pipe: bare values, one per line. */
 bool reply_print_raw(FILE *out, const char *data, size_t len);

@@ -6,12 +6,12 @@
 #include <stddef.h>
 #include <sys/uio.h>
 
-/* Begins as zeros; free `data` at the end. */
+/* The caller initializes this with zeros, and frees `data` at the end. */
 struct requests {
     char *data;
     size_t len, capacity;
 };
-/* Add a command. False: not enough memory. */
+/* Appends a command. Returns false if memory is exhausted. */
 bool requests_add(struct requests *requests, const struct iovec *argv, unsigned argc);
 /* Makes an argument of a NUL-terminated string. */
 struct iovec request_arg(const char *text);

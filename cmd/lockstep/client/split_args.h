@@ -16,7 +16,7 @@ struct split_args {
 enum split_args_status {
     SPLIT_ARGS_OK,
     SPLIT_ARGS_UNBALANCED, /* a quote isn't closed, or no space follows the closing quote */
-    SPLIT_ARGS_TOO_MANY,   /* too many arguments, or out of memory */
+    SPLIT_ARGS_TOO_MANY,   /* there are too many arguments, or memory is exhausted */
 };
 
 enum split_args_status split_args_parse(const char *line, struct split_args *words) __attribute__((warn_unused_result));
