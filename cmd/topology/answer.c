@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
+
 /* The first row that matches counts. A reply begins with `skipped` and `shown`, and has `part` after the former.
  * Replies may repeat the words of users, so each row should have a beginning. */
 static const struct row {
@@ -116,4 +118,10 @@ struct answer answer_of(const char *reply)
         answer.kind = ANSWER_RETRY;
     }
     return answer;
+}
+
+bool answer_is_transient(const char *reply)
+{
+    return reply[0] == '!' || text_starts_with(reply, "-TRYAGAIN") || text_starts_with(reply, "-CLUSTERDOWN") ||
+           text_starts_with(reply, "-NOTLEADER") || text_starts_with(reply, "-LOADING");
 }

@@ -68,6 +68,9 @@ struct answer {
 struct answer answer_of(const char *reply);
 /* Classifies the text of an error reply, without the '-'. */
 enum answer_kind answer_of_error(const char *text, size_t len);
+/* True if the same command may succeed later: the leader is changing or busy, or there was no reply. Without a reply
+ * the command may have been executed, so only an idempotent one may be sent again. `reply` is as for answer_of. */
+bool answer_is_transient(const char *reply);
 
 static inline bool answer_is_setback(enum answer_kind kind)
 {

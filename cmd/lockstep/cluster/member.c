@@ -112,7 +112,7 @@ static bool is_done(const struct member_options *o, const struct node_status *st
 
 static bool may_succeed_later(const char *reply)
 {
-    return leader_ask_again(reply) || answer_of(reply).kind == ANSWER_MEMBER_LAGS;
+    return answer_is_transient(reply) || answer_of(reply).kind == ANSWER_MEMBER_LAGS;
 }
 
 /* Checks that the node with this id answers at its new address. Returns false, and prints why, if another node answers.

@@ -33,7 +33,7 @@ static bool ask(const struct access_request *r, int argc, const char *const *wor
         } else if (answer_of(reply).kind == ANSWER_TOO_OLD) {
             snprintf(reply, sizeof reply, "-ERR the leader runs a version before 0.5.0: upgrade the nodes");
         }
-        if (!leader_ask_again(reply) || now_ms() >= until_ms) {
+        if (!answer_is_transient(reply) || now_ms() >= until_ms) {
             fprintf(stderr, "lockstep member: %s\n", leader_reason(reply));
             return false;
         }

@@ -95,7 +95,7 @@ static enum follow_state poll_leader(struct replacing *r, struct node_status *st
     }
     if (!r->has_begun && (!runs || find(status, r->old_id) != NULL) && !ask(r, &leader, reply)) {
         const char *reason = strncmp(reply, "-TRYAGAIN ", 10) == 0 ? reply + 10 : leader_reason(reply);
-        return because(r, leader_ask_again(reply) ? FOLLOW_WAITS : FOLLOW_FAILED, reason);
+        return because(r, answer_is_transient(reply) ? FOLLOW_WAITS : FOLLOW_FAILED, reason);
     }
     return runs ? follow(r, status) : because(r, FOLLOW_WAITS, "the request is not committed yet");
 }

@@ -84,7 +84,7 @@ static json_t *ask_seeds(struct shard_asker *asker, const char *subcommand, cons
         for (unsigned i = 0; i < asker->seeds.n; i++) {
             const struct address seed = seeds[i];
             json_t *reply = ask_seed(asker, seed, argv, 2 + n);
-            if (reply != NULL || !leader_ask_again(asker->error)) {
+            if (reply != NULL || !answer_is_transient(asker->error)) {
                 seeds[i] = seeds[0];
                 seeds[0] = seed;
                 return reply;

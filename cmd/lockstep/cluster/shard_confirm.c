@@ -28,7 +28,7 @@ static bool may_change(const struct shard_asker *askers, unsigned n)
 
     for (unsigned i = 0; i < n; i++) {
         down += askers[i].error[0] == '!';
-        later += askers[i].error[0] != '!' && leader_ask_again(askers[i].error);
+        later += askers[i].error[0] != '!' && answer_is_transient(askers[i].error);
     }
     return later > 0 || down == n;
 }

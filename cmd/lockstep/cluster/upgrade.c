@@ -102,7 +102,7 @@ static bool step(struct upgrade *u, const struct cluster_view *view, int *code)
         return true;
     }
     *code = EXIT_FAILED;
-    return !leader->change_pending && !ask(u, &view->leader->member.address) && !leader_ask_again(u->text);
+    return !leader->change_pending && !ask(u, &view->leader->member.address) && !answer_is_transient(u->text);
 }
 
 /* A node that answers, but lacks the group; 0: none. The leader takes it for one that is down. */

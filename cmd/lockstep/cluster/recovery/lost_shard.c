@@ -257,7 +257,7 @@ bool lost_shard_replace(struct lost_shard *lost, const char *row, uint32_t wait_
     json_decref(reply);
     return ok || FAIL(lost->error, "shard " SHARD_FIRST_NAME " has not admitted the new nodes: %s%s",
                       leader_reason(asker.error),
-                      leader_ask_again(asker.error) ? ". If it is lost, too, recover it first" : "");
+                      answer_is_transient(asker.error) ? ". If it is lost, too, recover it first" : "");
 }
 
 void lost_shard_fini(struct lost_shard *lost)

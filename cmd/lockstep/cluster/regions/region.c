@@ -273,7 +273,7 @@ static int send_setting(const struct address *leader, const struct region_option
         return 0;
     }
     snprintf(text, LEADER_REPLY_MAX, "%.280s", leader_reason(error));
-    return leader_ask_again(error) ? 0 : -1;
+    return answer_is_transient(error) ? 0 : -1;
 }
 
 /* One step towards the setting. Returns 1: done, 0: not yet, and `text` says why; -1: refused, the same. */

@@ -65,7 +65,7 @@ static enum plan_result step(void *ctx)
         return WAITS;
     }
     snprintf(n->text, sizeof n->text, "%.280s", leader_reason(reply));
-    return leader_ask_again(reply) ? WAITS : REFUSED;
+    return answer_is_transient(reply) ? WAITS : REFUSED;
 }
 
 static int run_in_shard(const struct naming_options *options, const struct seeds *seeds, bool only_checks)

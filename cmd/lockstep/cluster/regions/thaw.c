@@ -48,7 +48,7 @@ static enum plan_result read_holders(struct thaw *t, struct reply_cursor cursor)
     if (!reply_read(&cursor, &item) || item.type != '*') {
         snprintf(line, sizeof line, "-%.*s", (int)item.len, item.text != NULL ? item.text : "");
         snprintf(t->text, sizeof t->text, "%s", leader_reason(line));
-        return leader_ask_again(line) ? WAITS : REFUSED;
+        return answer_is_transient(line) ? WAITS : REFUSED;
     }
     for (t->holders.n = 0; t->holders.n < STORE_MERGE_ORIGINS_MAX && reply_read(&cursor, &item); t->holders.n++) {
         struct holder *h = &t->holders.at[t->holders.n];
@@ -139,7 +139,7 @@ static enum plan_result decide(const struct address *node, unsigned timeout_ms, 
         return DONE;
     }
     snprintf(text, LEADER_REPLY_MAX, "origin %s: %.260s", number, leader_reason(reply));
-    return leader_ask_again(reply) ? WAITS : REFUSED;
+    return answer_is_transient(reply) ? WAITS : REFUSED;
 }
 
 static void choose(struct thaw *t)

@@ -87,9 +87,3 @@ bool leader_ask(const struct address *address, unsigned timeout_ms, int argc, co
     ask_fini(&ask);
     return answered && item.type != '-';
 }
-
-bool leader_ask_again(const char *reply)
-{
-    return reply[0] == '!' || strncmp(reply, "-TRYAGAIN", 9) == 0 || strncmp(reply, "-CLUSTERDOWN", 12) == 0 ||
-           strncmp(reply, "-NOTLEADER", 10) == 0 || strncmp(reply, "-LOADING", 8) == 0;
-}

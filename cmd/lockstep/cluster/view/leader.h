@@ -31,17 +31,5 @@ static inline const char *leader_reason(const char *reply)
 {
     return strncmp(reply, "-ERR ", 5) == 0 ? reply + 5 : reply + 1;
 }
-/* Parses the leader's address from a reply such as "-NOTLEADER node 2 leads: ask HOST:PORT", if it has one. */
-static inline bool leader_named(const char *reply, struct address *leader)
-{
-    const struct answer answer = answer_of(reply);
-
-    if (answer.kind == ANSWER_ELSEWHERE) {
-        *leader = answer.address;
-    }
-    return answer.kind == ANSWER_ELSEWHERE;
-}
-/* True if the same command may succeed later: there was no answer, or the leader is changing or busy. */
-bool leader_ask_again(const char *reply);
 
 #endif
