@@ -1,12 +1,12 @@
 #include "cmd/lockstep/autobackup/cleanup.h"
 
 #include "cmd/files/point.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/repository/prune.h"
 #include "cmd/lockstep/storage/claim.h"
 #include "cmd/lockstep/storage/scratch.h"
+#include "cmd/topology/report/object.h"
 
 struct cleanup {
     const struct cleanup_options *options;
@@ -79,9 +79,9 @@ static void print_result(const struct cleanup *c)
         json_print(result);
         return;
     }
-    point_format_time(oldest, shard_number(result, "oldest_point_ms"));
+    point_format_time(oldest, object_number(result, "oldest_point_ms"));
     printf("%zu files; oldest restore point afterwards: %s\n", json_array_size(c->files),
-           shard_number(result, "oldest_point_ms") != 0 ? oldest : "none");
+           object_number(result, "oldest_point_ms") != 0 ? oldest : "none");
     json_decref(result);
 }
 

@@ -3,10 +3,10 @@
 #include "base/levels.h"
 #include "cmd/files/merge_uuid.h"
 #include "cmd/files/shard_uuid.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/view/cluster_status.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
+#include "cmd/topology/report/object.h"
 
 static void miss(struct cluster_logs *s, const char *what, const char *why)
 {
@@ -55,7 +55,7 @@ static void add_shard(struct cluster_logs *s, const struct cluster_status_shard 
 {
     char groups[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX];
     const unsigned n = cluster_view_groups(&shard->view, groups);
-    struct log_name name = {.number = (unsigned)shard_number(shard->row, "number") % STORE_SHARDS_MAX};
+    struct log_name name = {.number = (unsigned)object_number(shard->row, "number") % STORE_SHARDS_MAX};
 
     (void)snprintf(name.shard, sizeof name.shard, "%s", shard->row != NULL ? shard->view.shard : SHARD_FIRST_NAME);
     s->shards |= shard->row != NULL ? UINT64_C(1) << name.number : 0;
@@ -84,7 +84,7 @@ static bool has_all_slots(const struct cluster_logs *s, const json_t *list)
         const json_t *rows = json_object_get(own, "shards");
         has = shard_list_covers_slots(own);
         for (size_t k = 0; k < json_array_size(rows); k++) {
-            has = has && !shard_is(json_array_get(rows, k), "state", "down");
+            has = has && !object_is(json_array_get(rows, k), "state", "down");
         }
         json_decref(own);
     }

@@ -3,9 +3,9 @@
  * what it deletes. */
 #include "cmd/lockstep/autobackup/service.h"
 #include "cmd/lockstep/clock.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/repository/prune.h"
+#include "cmd/topology/report/object.h"
 
 #define RETRY_MS_MAX 900000u
 #define UPLOADS_PER_AUDIT_MIN 6u
@@ -156,9 +156,9 @@ static void publish_report(struct service *s)
         catalog_fini(&s->catalog);
         s->catalog = found;
         k->has_audited = true;
-        note_losses(s, shard_text(report, "loss"));
-        schedule_audit(s, shard_number(report, "cost"));
-        (void)snprintf(s->problems[PROBLEM_UNREADABLE], STORAGE_ERROR_MAX, "%s", shard_text(report, "unreadable"));
+        note_losses(s, object_text(report, "loss"));
+        schedule_audit(s, object_number(report, "cost"));
+        (void)snprintf(s->problems[PROBLEM_UNREADABLE], STORAGE_ERROR_MAX, "%s", object_text(report, "unreadable"));
         s->status_at_ms = 0;
         (void)report_update(s, true);
         k->report_bytes = 0;

@@ -7,9 +7,9 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/files/data_end.h"
 #include "cmd/lockstep/files/restore_point.h"
+#include "cmd/topology/report/object.h"
 
 #define NODES_TEXT_MAX (STORE_SHARDS_MAX * 64u)
 #define MIB (UINT64_C(1) << 20)
@@ -122,7 +122,7 @@ static bool compare(struct rehearsal *r, const char *output, char error[STORAGE_
     char text[DATA_ENDS_TEXT_MAX];
     struct data_ends ends = {0};
 
-    (void)snprintf(text, sizeof text, "%s", shard_text(result, "data"));
+    (void)snprintf(text, sizeof text, "%s", object_text(result, "data"));
     const char *warning = json_string_value(json_array_get(json_object_get(result, "old_fit_warnings"), 0));
     (void)snprintf(r->fit_warning, sizeof r->fit_warning, "%s", warning != NULL ? warning : "");
     json_decref(result);

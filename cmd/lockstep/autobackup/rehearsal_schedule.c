@@ -3,7 +3,7 @@
 #include "cmd/files/point.h"
 #include "cmd/lockstep/autobackup/service.h"
 #include "cmd/lockstep/clock.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
+#include "cmd/topology/report/object.h"
 
 #define RETRY_MS_MAX 900000u
 #define GRACE_MS UINT64_C(3600000)
@@ -35,18 +35,18 @@ static void note_interruption(struct service *s)
 void rehearsal_schedule_resume(struct service *s, const json_t *status)
 {
     struct rehearsals *r = &s->rehearsals;
-    const uint64_t every_ms = s->options.rehearse_ms, deadline_ms = shard_number(status, "rehearsal_deadline_ms");
+    const uint64_t every_ms = s->options.rehearse_ms, deadline_ms = object_number(status, "rehearsal_deadline_ms");
 
-    r->good_ms = shard_number(status, "rehearsal_ms");
+    r->good_ms = object_number(status, "rehearsal_ms");
     if (every_ms == 0) {
         return;
     }
     r->deadline_ms = r->good_ms != 0    ? deadline_after(s, r->good_ms)
                      : deadline_ms != 0 ? deadline_ms
                                         : deadline_after(s, wall_ms());
-    (void)snprintf(s->problems[PROBLEM_REHEARSAL], STORAGE_ERROR_MAX, "%s", shard_text(status, "rehearsal_error"));
-    r->interrupted = shard_number(status, "rehearsals_interrupted");
-    if (json_is_true(json_object_get(status, "rehearsing"))) {
+    (void)snprintf(s->problems[PROBLEM_REHEARSAL], STORAGE_ERROR_MAX, "%s", object_text(status, "rehearsal_error"));
+    r->interrupted = object_number(status, "rehearsals_interrupted");
+    if (object_flag(status, "rehearsing")) {
         note_interruption(s);
     }
 }

@@ -4,11 +4,11 @@
 
 #include "cmd/files/point.h"
 #include "cmd/lockstep/clock.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/files/restore_point.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/repository/audit.h"
+#include "cmd/topology/report/object.h"
 
 #define READING_MS_MAX 30000u
 #define ATTEMPTS_MAX 5u
@@ -38,14 +38,14 @@ static json_t *read_report(struct storage *r, struct catalog *catalog)
             json_pack("{s:n, s:b, s:n, s:n, s:n, s:n, s:n, s:[], s:[]}", "time_ms", "stopped", false, "oldest_point_ms",
                       "newest_point_ms", "point_deadline_ms", "backup_ms", "backup_deadline_ms", "logs", "problems");
         add_problem(status, "no report of the service", r->error);
-    } else if (json_is_true(json_object_get(status, "stopped"))) {
+    } else if (object_flag(status, "stopped")) {
         add_problem(status, "the service was stopped", "start it again");
-    } else if (wall_ms() > shard_number(status, "point_deadline_ms")) {
+    } else if (wall_ms() > object_number(status, "point_deadline_ms")) {
         add_problem(status, "no recent restore point", "see whether the service runs, and read its log");
-    } else if (wall_ms() > shard_number(status, "backup_deadline_ms")) {
+    } else if (wall_ms() > object_number(status, "backup_deadline_ms")) {
         add_problem(status, "no recent backup of the whole cluster", "read the service's log");
-    } else if (shard_number(status, "rehearsal_deadline_ms") != 0 &&
-               wall_ms() > shard_number(status, "rehearsal_deadline_ms")) {
+    } else if (object_number(status, "rehearsal_deadline_ms") != 0 &&
+               wall_ms() > object_number(status, "rehearsal_deadline_ms")) {
         add_problem(status, "no recent rehearsal of a restore", "read the service's log");
     }
     (void)json_object_update_missing_new(status, json_pack("{s:n, s:n, s:n, s:b, s:i, s:n}", "rehearsal_ms",
@@ -122,12 +122,12 @@ static json_t *find_status(struct storage *r, enum status_depth depth)
         json_decref(status);
         status = read_report(r, &known);
         reported_ms =
-            known.points.n > 0 ? known.points.at[known.points.n - 1].end : shard_number(status, "newest_point_ms");
+            known.points.n > 0 ? known.points.at[known.points.n - 1].end : object_number(status, "newest_point_ms");
         is_settled =
             status == NULL || depth == STATUS_QUICK || compare_files(r, status, &known, depth == STATUS_VERIFIED);
         catalog_fini(&known);
     }
-    const uint64_t newest_ms = shard_number(status, "newest_point_ms");
+    const uint64_t newest_ms = object_number(status, "newest_point_ms");
     if (newest_ms < reported_ms || (newest_ms == 0 && json_array_size(json_object_get(status, "problems")) == 0)) {
         add_problem(status, "the newest restore point can't be restored",
                     "see that the service runs, and takes a new backup");
@@ -137,20 +137,20 @@ static json_t *find_status(struct storage *r, enum status_depth depth)
 
 static const char *time_of(const json_t *object, const char *member, char when[40])
 {
-    point_format_time(when, shard_number(object, member));
-    return shard_number(object, member) != 0 ? when : "none";
+    point_format_time(when, object_number(object, member));
+    return object_number(object, member) != 0 ? when : "none";
 }
 
 static void print_rehearsal(const json_t *status)
 {
-    const uint64_t time_ms = shard_number(status, "rehearsal_ms"), now = wall_ms();
+    const uint64_t time_ms = object_number(status, "rehearsal_ms"), now = wall_ms();
     char when[40], span[SPAN_BYTES];
 
     printf("%-21s %s", "last good rehearsal", time_of(status, "rehearsal_ms", when));
     if (time_ms != 0) {
         printf(" (%s ago)", span_format(span, now > time_ms ? (now - time_ms) / 1000 : 0));
     }
-    puts(shard_number(status, "rehearsal_deadline_ms") == 0 ? " (--rehearse-every is off)" : "");
+    puts(object_number(status, "rehearsal_deadline_ms") == 0 ? " (--rehearse-every is off)" : "");
 }
 
 static void print_periods(const char *label, const json_t *periods, size_t spared)
@@ -169,9 +169,9 @@ static void print_log(const json_t *log)
     struct log_name name;
     const char *label = log_name_unpack(log, &name) ? log_name_title(&name, title) : "unnamed log";
 
-    printf("%-21s up to entry %" PRIu64 " in " REPOSITORY_LOGS "/%s", label, shard_number(log, "index"), name.folder);
-    if (json_is_true(json_object_get(log, "ended"))) {
-        printf(" (history %s has ended)\n", name.history != 0 ? shard_text(log, "history") : name.folder);
+    printf("%-21s up to entry %" PRIu64 " in " REPOSITORY_LOGS "/%s", label, object_number(log, "index"), name.folder);
+    if (object_flag(log, "ended")) {
+        printf(" (history %s has ended)\n", name.history != 0 ? object_text(log, "history") : name.folder);
     } else {
         puts(name.history == 0 ? " (no history id before `lockstep upgrade`)" : "");
     }
@@ -186,17 +186,17 @@ static void print_text(const json_t *status)
     printf("%-21s %s\n", "newest restore point", time_of(status, "newest_point_ms", when));
     printf("%-21s %s\n", "last backup", time_of(status, "backup_ms", when));
     print_rehearsal(status);
-    if (shard_number(status, "keep") != 0) {
-        printf("%-21s %" PRIu64 "\n", "backups to keep", shard_number(status, "keep"));
+    if (object_number(status, "keep") != 0) {
+        printf("%-21s %" PRIu64 "\n", "backups to keep", object_number(status, "keep"));
     }
     print_periods("LOST restore points", json_object_get(status, "lost"), 0);
     print_periods("older restore points", json_object_get(status, "restorable"), 1);
     for (size_t i = 0; i < json_array_size(logs); i++) {
         print_log(json_array_get(logs, i));
     }
-    if (shard_text(status, "unchecked")[0] != '\0') {
+    if (object_text(status, "unchecked")[0] != '\0') {
         printf("NOT CHECKED: for files that this user may not open, the service's last check counts. One is %s\n",
-               shard_text(status, "unchecked"));
+               object_text(status, "unchecked"));
     }
     for (size_t i = 0; json_is_string(json_array_get(problems, i)); i++) {
         printf("PROBLEM: %s\n", json_string_value(json_array_get(problems, i)));

@@ -15,6 +15,7 @@
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/progress.h"
+#include "cmd/topology/report/object.h"
 
 #define TIMEOUT_MS_DEFAULT 2000
 #define WAIT_S_DEFAULT 2
@@ -407,9 +408,9 @@ static int groups_run(struct check *c, const struct cluster_view *view)
 static bool all_have_reported(const json_t *status)
 {
     const json_t *shards = json_object_get(status, "shards");
-    bool all = !shard_is(status, "state", "unknown");
+    bool all = !object_is(status, "state", "unknown");
     for (size_t i = 0; i < json_array_size(shards); i++) {
-        all = all && !shard_is(json_array_get(shards, i), "state", "down");
+        all = all && !object_is(json_array_get(shards, i), "state", "down");
     }
     return all;
 }
@@ -456,12 +457,12 @@ static bool had_same_slots(const struct merge_check *merged, const char *shard, 
                            const json_t *after)
 {
     json_t *model = shard_list_narrow(before, merged->groups[0].name);
-    const char *ranges = shard_text(shard_find(model, shard), "ranges");
+    const char *ranges = object_text(shard_find(model, shard), "ranges");
     bool same = after != NULL;
 
     for (unsigned i = 0; i < 2 * merged->n && same; i++) {
         json_t *own = shard_list_narrow(i % 2 == 0 ? before : after, merged->groups[i / 2].name);
-        same = shard_is(shard_find(own, shard), "ranges", ranges);
+        same = object_is(shard_find(own, shard), "ranges", ranges);
         json_decref(own);
     }
     json_decref(model);

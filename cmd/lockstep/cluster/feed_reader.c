@@ -7,9 +7,9 @@
 #include "base/error.h"
 #include "cmd/files/shard_uuid.h"
 #include "cmd/lockstep/clock.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
+#include "cmd/topology/report/object.h"
 #include "consensus/members/region.h"
 #include "store/merge.h"
 
@@ -35,7 +35,7 @@ static const json_t *shard_of(const json_t *status, unsigned number)
 {
     const json_t *shards = json_object_get(status, "shards");
     for (size_t i = 0; i < json_array_size(shards); i++) {
-        if (shard_number(json_array_get(shards, i), "number") == number) {
+        if (object_number(json_array_get(shards, i), "number") == number) {
             return json_array_get(shards, i);
         }
     }
@@ -145,7 +145,7 @@ static bool refresh_shards(struct feed_reader *f, struct cluster_view *view)
 /* Without the first group's leader, the list has only hints. Then each shard has to confirm its slots. */
 static bool confirms_slots(const struct feed_reader *f, struct feed_source *source, const json_t *shard)
 {
-    return !shard_is(f->shards, "state", "unknown") || feed_source_owns(source, shard_text(shard, "ranges"));
+    return !object_is(f->shards, "state", "unknown") || feed_source_owns(source, object_text(shard, "ranges"));
 }
 
 /* The present position of a shard, from its leader. */
@@ -166,7 +166,7 @@ static enum feed_outcome fetch_position(struct feed_reader *f, const json_t *sha
         confirms_slots(f, &source, shard)) {
         /* A change that has come in that millisecond counts as before the beginning. */
         memcpy(place->position, entry.id, sizeof entry.id);
-        place->slots = (unsigned)shard_number(shard, "slots");
+        place->slots = (unsigned)object_number(shard, "slots");
         place->history = source.histories[0].id;
         place->since_ms = place->since_ms != 0 ? place->since_ms : wall_ms();
     } else {
@@ -180,9 +180,9 @@ static enum feed_outcome fetch_position(struct feed_reader *f, const json_t *sha
 
 static bool have_same_slots(const json_t *one, const json_t *other)
 {
-    bool same = shard_is(one, "state", "unknown") || !shard_is(other, "state", "unknown"); /* see confirms_slots */
+    bool same = object_is(one, "state", "unknown") || !object_is(other, "state", "unknown"); /* see confirms_slots */
     for (unsigned i = 0; i < STORE_SHARDS_MAX; i++) {
-        same = same && shard_is(shard_of(one, i), "ranges", shard_text(shard_of(other, i), "ranges"));
+        same = same && object_is(shard_of(one, i), "ranges", object_text(shard_of(other, i), "ranges"));
     }
     return same && shard_list_covers_slots(one);
 }
@@ -203,7 +203,7 @@ static enum feed_outcome begin_in_shards(struct feed_reader *f)
     feed_positions_init(&positions, FEED_SHARD_BEGIN);
     for (unsigned i = 0; i < STORE_SHARDS_MAX && outcome == FEED_SOME; i++) {
         const json_t *shard = shard_of(before, i);
-        if (i == 0 || shard_is(shard, "state", "up") || shard_number(shard, "slots") > 0) {
+        if (i == 0 || object_is(shard, "state", "up") || object_number(shard, "slots") > 0) {
             outcome = fetch_position(f, shard, &positions.at[i]);
         }
     }
@@ -341,7 +341,7 @@ static enum feed_outcome connect_next(struct feed_reader *f, unsigned number)
         outcome = connect_shard(f, number, shard_of(f->shards, number));
     } else if (is_new && number == 0) {
         outcome = connect_only(f, &view);
-    } else if (is_new && !shard_is(f->shards, "state", "unknown")) {
+    } else if (is_new && !object_is(f->shards, "state", "unknown")) {
         outcome = give_up_shard(f, number);
     } else if (is_new) {
         (void)FAIL(f->error, "shard number %u is not known, and the first shard has no leader", number);

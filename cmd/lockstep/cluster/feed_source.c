@@ -8,6 +8,7 @@
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/topology/answer.h"
+#include "cmd/topology/report/object.h"
 #include "consensus/members/region.h"
 
 #define BLOCK_MS 1000u
@@ -65,8 +66,8 @@ static unsigned redirect_port_of(const json_t *shard, uint64_t id)
 {
     const json_t *nodes = json_object_get(shard, "nodes");
     for (size_t i = 0; i < json_array_size(nodes); i++) {
-        if (shard_number(json_array_get(nodes, i), "id") == id) {
-            return (uint16_t)shard_number(json_array_get(nodes, i), "redirect_port");
+        if (object_number(json_array_get(nodes, i), "id") == id) {
+            return (uint16_t)object_number(json_array_get(nodes, i), "redirect_port");
         }
     }
     return 0;
@@ -98,7 +99,7 @@ static bool connect_to(struct feed_source *s, const struct cluster_view *view, c
     s->id = node->member.id;
     s->n_nodes = view->n;
     s->address = node->member.address;
-    (void)snprintf(s->shard, sizeof s->shard, "%s", shard_text(shard, "name"));
+    (void)snprintf(s->shard, sizeof s->shard, "%s", object_text(shard, "name"));
     if (view->leader != NULL) {
         (void)snprintf(s->cluster, sizeof s->cluster, "%s", view->leader->status.cluster);
     }
@@ -153,8 +154,8 @@ void feed_source_add_seeds(const json_t *shard, const char *group, struct seeds 
 
     for (size_t i = 0; i < json_array_size(nodes) && seeds->n < SEEDS_MAX; i++) {
         const json_t *node = json_array_get(nodes, i);
-        if (!group_merges(group) || region_has_merge_group(shard_text(node, "region"), group)) {
-            seeds->n += option_address("the address of a node", shard_text(node, "address"), &seeds->at[seeds->n]);
+        if (!group_merges(group) || region_has_merge_group(object_text(node, "region"), group)) {
+            seeds->n += option_address("the address of a node", object_text(node, "address"), &seeds->at[seeds->n]);
         }
     }
 }
@@ -169,10 +170,10 @@ bool feed_source_connect_shard(struct feed_source *s, const json_t *shard)
     feed_source_add_seeds(shard, s->group, &seeds);
     if (!cluster_view_get_for(&view, &seeds, s->group, s->timeout_ms, error) ||
         !feed_source_narrow(&view, s->group, error)) {
-        (void)snprintf(s->error, sizeof s->error, "shard %.32s: %s", shard_text(shard, "name"), error);
-    } else if (cluster_view_shard(&view) == NULL || !shard_is(shard, "name", cluster_view_shard(&view))) {
+        (void)snprintf(s->error, sizeof s->error, "shard %.32s: %s", object_text(shard, "name"), error);
+    } else if (cluster_view_shard(&view) == NULL || !object_is(shard, "name", cluster_view_shard(&view))) {
         (void)snprintf(s->error, sizeof s->error, "the nodes of shard %.32s don't answer as such",
-                       shard_text(shard, "name"));
+                       object_text(shard, "name"));
     } else {
         ok = connect_to(s, &view, shard);
     }

@@ -11,6 +11,7 @@
 #include "cmd/lockstep/command.h"
 #include "cmd/topology/planners/fleet.h"
 #include "cmd/topology/pool_message.h"
+#include "cmd/topology/report/object.h"
 #include "net/scan/frame.h"
 
 #define PEER_PORT_DISTANCE 10000u
@@ -277,11 +278,11 @@ static bool is_in_use(const struct pool_init *init, const json_t *status)
     const json_t *shards = json_object_get(status, "shards");
     char error[CONNECTION_ERROR_MAX];
     json_t *info = query_info(&init->members.at[0], init->timeout_ms, error);
-    bool is = info == NULL || json_integer_value(json_object_get(info, "mem_logical")) > 0;
+    bool is = info == NULL || object_integer(info, "mem_logical") > 0;
 
     json_decref(info);
     for (size_t i = 0; i < json_array_size(shards); i++) {
-        is = is || shard_number(json_array_get(shards, i), "keys") > 0;
+        is = is || object_number(json_array_get(shards, i), "keys") > 0;
     }
     return is;
 }

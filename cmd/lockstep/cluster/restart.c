@@ -11,6 +11,7 @@
 #include "cmd/lockstep/format.h"
 #include "cmd/topology/planners/rolling.h"
 #include "cmd/topology/pool_message.h"
+#include "cmd/topology/report/object.h"
 
 static const char usage[] =
     "Usage: lockstep restart [OPTION]...\n"
@@ -97,7 +98,7 @@ static uint64_t count_free_nodes(const struct job_client *p, const struct cluste
     json_t *reply = shard_ask(&asker, (const char *[]){"HOSTS"}, 1);
     const json_t *hosts = json_object_get(reply, "hosts");
     for (size_t i = 0; i < json_array_size(hosts); i++) {
-        n += shard_number(json_array_get(hosts, i), "free");
+        n += object_number(json_array_get(hosts, i), "free");
     }
     json_decref(reply);
     return n;

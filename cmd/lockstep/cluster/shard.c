@@ -19,6 +19,7 @@
 #include "cmd/lockstep/question.h"
 #include "cmd/lockstep/storage/keys.h"
 #include "cmd/lockstep/terminal.h"
+#include "cmd/topology/report/object.h"
 
 #define NAMES_MAX 63
 #define CHECK_SECONDS 60u
@@ -108,14 +109,14 @@ static int run_status(struct shard_options *o)
     }
     const json_t *shards = json_object_get(status, "shards");
     /* A node that has replayed its log and knows no shards is believed even without a leader's confirmation. */
-    const bool has_one_shard = json_array_size(shards) == 0 && json_is_true(json_object_get(status, "replayed"));
-    int code = shard_is(status, "state", "unknown") && !has_one_shard ? EXIT_PARTLY : EXIT_OK;
+    const bool has_one_shard = json_array_size(shards) == 0 && object_flag(status, "replayed");
+    int code = object_is(status, "state", "unknown") && !has_one_shard ? EXIT_PARTLY : EXIT_OK;
 
     if (status == NULL) {
         return shard_fail(&o->asker);
     }
     for (size_t i = 0; i < json_array_size(shards); i++) {
-        code = shard_is(json_array_get(shards, i), "state", "up") ? code : EXIT_PARTLY;
+        code = object_is(json_array_get(shards, i), "state", "up") ? code : EXIT_PARTLY;
     }
     if (o->json) {
         json_print(json_incref(status));
@@ -165,7 +166,7 @@ static void await_count(struct shard_asker *asker, uint64_t until_ms)
 {
     for (unsigned polls = 1; now_ms() < until_ms; polls++) {
         json_t *status = shard_ask_status(asker);
-        const bool counts = shard_is(shard_find(status, SHARD_FIRST_NAME), "state", "joining");
+        const bool counts = object_is(shard_find(status, SHARD_FIRST_NAME), "state", "joining");
         json_decref(status);
         if (!counts) {
             return;
@@ -183,7 +184,7 @@ static int await_shard(struct shard_asker *asker, const char *name)
 
     for (bool is_up = false; !is_up; pause_ms(is_up ? 0 : 100)) {
         json_t *status = shard_ask_status(asker);
-        is_up = !shard_is(status, "state", "unknown") && shard_is(shard_find(status, name), "state", "up");
+        is_up = !object_is(status, "state", "unknown") && object_is(shard_find(status, name), "state", "up");
         json_decref(status);
         if (!is_up && now_ms() >= until_ms) {
             fprintf(stderr,

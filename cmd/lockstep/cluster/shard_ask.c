@@ -6,6 +6,7 @@
 
 #include "cmd/lockstep/client/ask.h"
 #include "cmd/lockstep/clock.h"
+#include "cmd/topology/report/object.h"
 
 /* A node gives up on the first shard after 10 election timeouts. */
 #define TIMEOUT_MS 30000u
@@ -43,7 +44,7 @@ static json_t *parse(struct shard_asker *asker, struct reply_cursor cursor)
     if (reply == NULL) {
         (void)snprintf(asker->error, sizeof asker->error, "-ERR the reply to LOCKSTEP SHARD makes no sense");
     }
-    if (!asker->takes_unknown && shard_is(reply, "state", "unknown") &&
+    if (!asker->takes_unknown && object_is(reply, "state", "unknown") &&
         json_array_size(json_object_get(reply, "shards")) == 0) {
         (void)snprintf(asker->error, sizeof asker->error,
                        "-CLUSTERDOWN this node can't confirm whether there are shards: try again, or ask another node");
@@ -125,11 +126,11 @@ json_t *shard_ask_current(struct shard_asker *asker)
     struct seeds first = {.n = 0};
 
     shard_add_seeds(json_array_get(json_object_get(status, "shards"), 0), &first);
-    for (unsigned i = 0; i < first.n && shard_is(status, "state", "unknown"); i++) {
+    for (unsigned i = 0; i < first.n && object_is(status, "state", "unknown"); i++) {
         struct shard_asker one = {.seeds = {.at = {first.at[i]}, .n = 1}, .timeout_ms = CONNECT_MS};
         json_t *other = shard_ask_status(&one);
         /* A node of version 0.3 that replays its log may deny that there are shards. */
-        if (json_array_size(json_object_get(other, "shards")) > 0 && !shard_is(other, "state", "unknown")) {
+        if (json_array_size(json_object_get(other, "shards")) > 0 && !object_is(other, "state", "unknown")) {
             json_decref(status);
             return other;
         }
@@ -140,14 +141,7 @@ json_t *shard_ask_current(struct shard_asker *asker)
 
 json_t *shard_find(const json_t *status, const char *name)
 {
-    const json_t *shards = json_object_get(status, "shards");
-
-    for (size_t i = 0; i < json_array_size(shards); i++) {
-        if (shard_is(json_array_get(shards, i), "name", name)) {
-            return json_array_get(shards, i);
-        }
-    }
-    return NULL;
+    return object_find(json_object_get(status, "shards"), "name", name);
 }
 
 void shard_add_seeds(const json_t *shard, struct seeds *seeds)
@@ -155,7 +149,7 @@ void shard_add_seeds(const json_t *shard, struct seeds *seeds)
     const json_t *nodes = json_object_get(shard, "nodes");
 
     for (size_t i = 0; i < json_array_size(nodes) && seeds->n < SEEDS_MAX; i++) {
-        const char *address = shard_text(json_array_get(nodes, i), "address");
+        const char *address = object_text(json_array_get(nodes, i), "address");
         seeds->n += option_address("the address of a node", address, &seeds->at[seeds->n]);
     }
 }

@@ -26,26 +26,6 @@ json_t *shard_ask_status(struct shard_asker *asker);
  * asked, too. The state stays "unknown" if none of them has a confirmed status. */
 json_t *shard_ask_current(struct shard_asker *asker);
 
-/* These return a member of a JSON reply, or "" or 0 if it is missing. */
-static inline const char *shard_text(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-
-    return text != NULL ? text : "";
-}
-
-static inline uint64_t shard_number(const json_t *object, const char *name)
-{
-    const json_int_t number = json_integer_value(json_object_get(object, name));
-
-    return number > 0 ? (uint64_t)number : 0;
-}
-
-static inline bool shard_is(const json_t *object, const char *name, const char *text)
-{
-    return strcmp(shard_text(object, name), text) == 0;
-}
-
 /* Returns the named shard, borrowed from a reply to LOCKSTEP SHARD STATUS, or NULL if there is no such shard. */
 json_t *shard_find(const json_t *status, const char *name);
 /* Adds the nodes of a shard from shard_find to `seeds`, as many as fit. */

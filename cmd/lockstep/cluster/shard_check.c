@@ -9,6 +9,7 @@
 #include "cmd/lockstep/cluster/view/cluster_status.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
+#include "cmd/topology/report/object.h"
 #include "store/arg.h"
 #include "store/together.h"
 
@@ -68,16 +69,16 @@ static void count(struct cluster_status *cluster_status, uint32_t seconds)
 
 static void add_number(json_t *sum, const char *name, uint64_t number)
 {
-    (void)json_object_set_new(sum, name, json_integer((json_int_t)((shard_number(sum, name) + number) & INT64_MAX)));
+    (void)json_object_set_new(sum, name, json_integer((json_int_t)((object_number(sum, name) + number) & INT64_MAX)));
 }
 
 static void add_row(json_t *rows, json_t *row)
 {
     for (size_t i = 0; i < json_array_size(rows); i++) {
         json_t *known = json_array_get(rows, i);
-        if (shard_is(known, "command", shard_text(row, "command")) &&
-            shard_is(known, "reason", shard_text(row, "reason"))) {
-            add_number(known, "count", shard_number(row, "count"));
+        if (object_is(known, "command", object_text(row, "command")) &&
+            object_is(known, "reason", object_text(row, "reason"))) {
+            add_number(known, "count", object_number(row, "count"));
             return;
         }
     }
@@ -105,12 +106,12 @@ static json_t *collect_counts(const struct cluster_status *cluster_status)
     for (struct cluster_cursor at = {0}; cluster_status_next(cluster_status, &at);) {
         json_t *part = ask(&at, (const char *[]){"CHECK"}, 1);
         const json_t *prefixes = json_object_get(part, "together");
-        const uint64_t ms = shard_number(part, "ms"), longest_ms = shard_number(sum, "ms");
-        add_number(sum, "nodes_counted", json_is_true(json_object_get(part, "has_run")));
+        const uint64_t ms = object_number(part, "ms"), longest_ms = object_number(sum, "ms");
+        add_number(sum, "nodes_counted", object_flag(part, "has_run"));
         add_number(sum, "ms", ms > longest_ms ? ms - longest_ms : 0);
-        add_number(sum, "requests", shard_number(part, "requests"));
-        add_number(sum, "refused", shard_number(part, "refused"));
-        add_number(sum, "slow", shard_number(part, "slow"));
+        add_number(sum, "requests", object_number(part, "requests"));
+        add_number(sum, "refused", object_number(part, "refused"));
+        add_number(sum, "slow", object_number(part, "slow"));
         add_rows(sum, part, "commands");
         add_rows(sum, part, "slow_commands");
         for (size_t i = 0; json_is_string(json_array_get(prefixes, i)); i++) {
@@ -128,10 +129,10 @@ static void print_rows(const json_t *rows)
 {
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *row = json_array_get(rows, i);
-        printf("%10" PRIu64 "  %s: %s%s%s\n", shard_number(row, "count"), shard_text(row, "command"),
-               shard_text(row, "reason"), shard_is(row, "example", "") ? "" : ", for example ",
-               shard_text(row, "example"));
-        printf("%12s%s\n", "", shard_text(row, "advice"));
+        printf("%10" PRIu64 "  %s: %s%s%s\n", object_number(row, "count"), object_text(row, "command"),
+               object_text(row, "reason"), object_is(row, "example", "") ? "" : ", for example ",
+               object_text(row, "example"));
+        printf("%12s%s\n", "", object_text(row, "advice"));
     }
 }
 
@@ -153,22 +154,22 @@ static void print_suggestion(const json_t *prefixes)
 
 static void print(const json_t *sum)
 {
-    if (shard_number(sum, "nodes_counted") == 0) {
+    if (object_number(sum, "nodes_counted") == 0) {
         puts("No node has counted which requests shards would refuse or slow down: `lockstep shard check` does.");
         return;
     }
     printf("%" PRIu64 " of %" PRIu64 " requests would be refused (%" PRIu64 " s, %" PRIu64 " of %" PRIu64 " nodes).\n",
-           shard_number(sum, "refused"), shard_number(sum, "requests"), (shard_number(sum, "ms") + 500) / 1000,
-           shard_number(sum, "nodes_counted"), shard_number(sum, "nodes"));
+           object_number(sum, "refused"), object_number(sum, "requests"), (object_number(sum, "ms") + 500) / 1000,
+           object_number(sum, "nodes_counted"), object_number(sum, "nodes"));
     print_rows(json_object_get(sum, "commands"));
-    if (shard_number(sum, "slow") > 0) {
+    if (object_number(sum, "slow") > 0) {
         printf("%" PRIu64 " may cross shards. That is slower, and refused to clients in cluster mode.\n",
-               shard_number(sum, "slow"));
+               object_number(sum, "slow"));
         print_rows(json_object_get(sum, "slow_commands"));
     }
     if (json_array_size(json_object_get(sum, "together")) > 0) {
         print_suggestion(json_object_get(sum, "together"));
-    } else if (shard_number(sum, "slow") + shard_number(sum, "refused") > 0) {
+    } else if (object_number(sum, "slow") + object_number(sum, "refused") > 0) {
         text_print("Keys stay together if they have the same hash tag, as {user:7}:name and {user:7}:cart do, or a "
                    "prefix of `shard add --together`.");
     }
@@ -187,9 +188,9 @@ int shard_check(const struct seeds *seeds, uint32_t seconds, bool json)
         count(&cluster_status, seconds);
     }
     json_t *sum = collect_counts(&cluster_status);
-    const int code = shard_number(sum, "refused") > 0                                             ? EXIT_PARTLY
-                     : shard_number(sum, "nodes_counted") < cluster_status_count(&cluster_status) ? EXIT_NOT_LOOKED
-                                                                                                  : EXIT_OK;
+    const int code = object_number(sum, "refused") > 0                                             ? EXIT_PARTLY
+                     : object_number(sum, "nodes_counted") < cluster_status_count(&cluster_status) ? EXIT_NOT_LOOKED
+                                                                                                   : EXIT_OK;
     if (json) {
         json_print(json_incref(sum));
     } else {

@@ -8,6 +8,7 @@
 #include "cmd/lockstep/cluster/jobs/follow.h"
 #include "cmd/lockstep/cluster/shard_print.h"
 #include "cmd/lockstep/command.h"
+#include "cmd/topology/report/object.h"
 
 #define LINE_MS 10000u /* between lines of progress, if they go to no terminal */
 #define GOES_ON "`lockstep shard status` shows the progress, and `lockstep shard stop` ends the work.\n"
@@ -48,12 +49,12 @@ static void clear_line(struct balancer_watch *f)
 
 static void show(struct balancer_watch *f, const json_t *status)
 {
-    const char *message = shard_text(status, "message");
+    const char *message = object_text(status, "message");
     char progress[SHARD_PROGRESS_MAX];
 
     if (message[0] != '\0' && strncmp(message, f->message, sizeof f->message - 1) != 0) {
         clear_line(f);
-        fprintf(stderr, "%s%s\n", shard_is(status, "state", "working") ? "" : "waiting: ", message);
+        fprintf(stderr, "%s%s\n", object_is(status, "state", "working") ? "" : "waiting: ", message);
         (void)snprintf(f->message, sizeof f->message, "%s", message);
     }
     shard_format_progress(status, progress);
@@ -68,7 +69,7 @@ static void show(struct balancer_watch *f, const json_t *status)
 
 static int conclude(json_t *status, json_t **done)
 {
-    if (shard_is(status, "outcome", "done")) {
+    if (object_is(status, "outcome", "done")) {
         shard_print_status(status);
         if (done != NULL) {
             *done = json_incref(status);
@@ -76,7 +77,7 @@ static int conclude(json_t *status, json_t **done)
         return EXIT_OK;
     }
     fprintf(stderr, "lockstep shard: %s\nSlots that were moved stay where they are, and no key is lost.\n",
-            shard_is(status, "outcome", "failed") ? shard_text(status, "message") : "the work was stopped");
+            object_is(status, "outcome", "failed") ? object_text(status, "message") : "the work was stopped");
     return EXIT_FAILED;
 }
 
@@ -86,11 +87,11 @@ static enum follow_state poll_cb(void *ctx)
 
     json_decref(f->status);
     f->status = shard_ask_current(f->asker);
-    if (f->status == NULL || shard_is(f->status, "state", "idle")) {
+    if (f->status == NULL || object_is(f->status, "state", "idle")) {
         return f->status != NULL ? FOLLOW_DONE : FOLLOW_FAILED;
     }
     show(f, f->status);
-    return shard_is(f->status, "state", "working") ? FOLLOW_ADVANCES : FOLLOW_WAITS;
+    return object_is(f->status, "state", "working") ? FOLLOW_ADVANCES : FOLLOW_WAITS;
 }
 
 static int follow(struct shard_asker *asker, json_t **done)
@@ -101,7 +102,7 @@ static int follow(struct shard_asker *asker, json_t **done)
     clear_line(&f);
     if (!has_ended) {
         fprintf(stderr, "lockstep shard: %s. The cluster goes on as soon as it can.\n" GOES_ON,
-                f.status != NULL ? shard_text(f.status, "message") : leader_reason(asker->error));
+                f.status != NULL ? object_text(f.status, "message") : leader_reason(asker->error));
     }
     const int code = has_ended ? conclude(f.status, done) : EXIT_FAILED;
     json_decref(f.status);

@@ -8,6 +8,7 @@
 #include "cmd/files/shard_text.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/dev/internal.h"
+#include "cmd/topology/report/object.h"
 #include "store/keyslot.h"
 
 #define NAME_BYTES 24u
@@ -88,25 +89,25 @@ static bool divide(struct dev *dev, const json_t *status)
             return false;
         }
     }
-    for (unsigned shard = 1; shard < dev->n_shards && shard_is(status, "state", "idle"); shard++) {
+    for (unsigned shard = 1; shard < dev->n_shards && object_is(status, "state", "idle"); shard++) {
         const unsigned first = KEY_SLOTS * shard / dev->n_shards, end = KEY_SLOTS * (shard + 1) / dev->n_shards;
         name_of(shard, name);
         (void)snprintf(slots, sizeof slots, "%u-%u", first, end - 1);
-        if (!shard_is(shard_find(status, name), "ranges", slots)) {
+        if (!object_is(shard_find(status, name), "ranges", slots)) {
             json_decref(ask(dev, 0, (const char *[]){"MOVE", slots, name}, 3));
             return false;
         }
     }
-    return shard_is(status, "state", "idle");
+    return object_is(status, "state", "idle");
 }
 
 static bool are_all_up(const json_t *status)
 {
     const json_t *shards = json_object_get(status, "shards");
-    bool are = !shard_is(status, "state", "unknown");
+    bool are = !object_is(status, "state", "unknown");
 
     for (size_t i = 0; i < json_array_size(shards); i++) {
-        are = are && shard_is(json_array_get(shards, i), "state", "up");
+        are = are && object_is(json_array_get(shards, i), "state", "up");
     }
     return are;
 }
@@ -143,7 +144,7 @@ void dev_shards_explain(struct dev *dev)
         (void)snprintf(ports, sizeof ports, last > first ? "%u to %u" : "%u", first, last);
         printf("%-9s %-15s %.50s\n", name, ports,
                dev->nodes[first - dev->port].is_outside ? "none: it was removed"
-                                                        : shard_text(shard_find(status, name), "ranges"));
+                                                        : object_text(shard_find(status, name), "ranges"));
     }
     json_decref(status);
     if (dev->n_regions > 0) {

@@ -11,7 +11,6 @@
 #include <xxhash.h>
 
 #include "cmd/lockstep/client/ask.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/view/cluster_status.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
@@ -24,6 +23,7 @@
 #include "cmd/lockstep/files/backup_shards.h"
 #include "cmd/lockstep/files/fetch.h"
 #include "cmd/lockstep/storage/storage.h"
+#include "cmd/topology/report/object.h"
 #include "store/merge.h"
 
 #define TIMEOUT_MS_DEFAULT 5000
@@ -327,7 +327,7 @@ static void salvage_run(const struct backup *all, struct backup_set *set)
         b.seeds = cluster_status.shards[i].seeds;
         b.fetch.is_hurried = true;
         (void)snprintf(set->groups[i], sizeof set->groups[i], "shard-%u",
-                       (unsigned)shard_number(cluster_status.shards[i].row, "number") % STORE_SHARDS_MAX);
+                       (unsigned)object_number(cluster_status.shards[i].row, "number") % STORE_SHARDS_MAX);
         (void)member_run(&b, set, i);
     }
     (void)json_array_append_new(all->missing,

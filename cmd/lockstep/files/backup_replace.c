@@ -5,12 +5,12 @@
 #include <unistd.h>
 
 #include "cmd/files/dataset.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/view/cluster_status.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/continuity/continuity.h"
 #include "cmd/lockstep/files/data_files.h"
 #include "cmd/lockstep/files/source.h"
+#include "cmd/topology/report/object.h"
 
 #define REMEDY "Give the new backup another name"
 
@@ -84,7 +84,7 @@ static bool refuse(const char *path, const char *why)
 
 static bool check_group(const struct replacing *r, const struct cluster_status_shard *shard, const char *group)
 {
-    const unsigned number = (unsigned)shard_number(shard->row, "number");
+    const unsigned number = (unsigned)object_number(shard->row, "number");
     const struct cluster_node *node = choose_node(&shard->view, group);
     struct continuity stored = {.what = "the file", .remedy = REMEDY, .adopts = r->adopts};
     char path[PATH_MAX];

@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "cmd/lockstep/client/connection.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/host/bundle.h"
@@ -21,6 +20,7 @@
 #include "cmd/lockstep/server_program.h"
 #include "cmd/lockstep/table.h"
 #include "cmd/lockstep/terminal.h"
+#include "cmd/topology/report/object.h"
 
 #define NAME_MAX_LEN 120u
 #define LABEL_MAX_LEN 64u
@@ -89,11 +89,11 @@ static bool take_join(struct add *add)
 /* Members have their addresses and regions for good. */
 static bool apply_options(const struct host_options *o, json_t *host)
 {
-    if ((o->port != 0 && o->port != shard_number(host, "port")) ||
-        (o->nodes != 0 && o->nodes < shard_number(host, "nodes")) ||
-        (o->region != NULL && !shard_is(host, "region", o->region))) {
+    if ((o->port != 0 && o->port != object_number(host, "port")) ||
+        (o->nodes != 0 && o->nodes < object_number(host, "nodes")) ||
+        (o->region != NULL && !object_is(host, "region", o->region))) {
         fprintf(stderr, "lockstep host: %s: for another port or region, or fewer nodes, remove the host first\n",
-                shard_text(host, "host"));
+                object_text(host, "host"));
         return false;
     }
     return (o->nodes == 0 || json_object_set_new(host, "nodes", json_integer(o->nodes)) == 0) &&
@@ -102,8 +102,8 @@ static bool apply_options(const struct host_options *o, json_t *host)
 
 static json_t *new_host(const struct host_options *o, const char *name, const json_t *last)
 {
-    const uint64_t port = last != NULL ? shard_number(last, "port") : ADDRESS_PORT_DEFAULT;
-    const uint64_t nodes = last != NULL ? shard_number(last, "nodes") : 1;
+    const uint64_t port = last != NULL ? object_number(last, "port") : ADDRESS_PORT_DEFAULT;
+    const uint64_t nodes = last != NULL ? object_number(last, "nodes") : 1;
 
     return json_pack("{s:s, s:I, s:I, s:s}", "host", name, "port", (json_int_t)(o->port != 0 ? o->port : port), "nodes",
                      (json_int_t)(o->nodes != 0 ? o->nodes : nodes), "region", o->region != NULL ? o->region : "");
@@ -169,8 +169,9 @@ static bool read_targets(struct add *add, char **targets, unsigned n)
 /* A name may stand for a loopback address on the host itself, so then the nodes listen on all addresses. */
 static void format_config(const json_t *host, const char *password_hash, char text[CONFIG_BYTES])
 {
-    const char *name = shard_text(host, "host"), *zone = shard_text(host, "zone"), *region = shard_text(host, "region");
-    struct address first = {.port = (unsigned)shard_number(host, "port")};
+    const char *name = object_text(host, "host"), *zone = object_text(host, "zone"),
+               *region = object_text(host, "region");
+    struct address first = {.port = (unsigned)object_number(host, "port")};
     char address[ADDRESS_TEXT_MAX];
 
     (void)snprintf(first.host, sizeof first.host, "%s", name);
@@ -185,7 +186,7 @@ static void format_config(const json_t *host, const char *password_hash, char te
                    "tls-key-file /etc/lockstep/pool.key\n"
                    "requirepass \"#%s\"\n"
                    "include /etc/lockstep/pool-options.conf\n",
-                   address, region[0] != '\0' ? " " : "", region, (unsigned)shard_number(host, "nodes"),
+                   address, region[0] != '\0' ? " " : "", region, (unsigned)object_number(host, "nodes"),
                    zone[0] != '\0' ? "availability-zone " : "", zone, zone[0] != '\0' ? "\n" : "",
                    is_address(name) ? name : "*,-::*", first.port + HOST_CONSOLE_OFFSET, first.port, password_hash);
 }
@@ -221,7 +222,7 @@ static void make_digest(const struct add *add, struct files *files)
  * since the host has not passed its check. */
 static bool make_files(const struct add *add, const json_t *host, bool is_saved, struct files *files)
 {
-    const char *certificate = shard_text(host, "certificate");
+    const char *certificate = object_text(host, "certificate");
     const struct {
         const char *path;
         struct directory_path source;
@@ -281,11 +282,11 @@ static json_t *check(const struct add *add, const json_t *host)
     struct files files;
     char arguments[512];
 
-    printf("%s: checking\n", shard_text(host, "host"));
+    printf("%s: checking\n", object_text(host, "host"));
     (void)uname(&machine);
     (void)snprintf(arguments, sizeof arguments, "%s\n%s\n%s", machine.machine, add->hashes[0], add->hashes[1]);
     json_t *facts = make_files(add, host, false, &files) ? bundle_run(&files.bundle, host, "check", arguments) : NULL;
-    const bool copies = shard_is(facts, "needs", "programs");
+    const bool copies = object_is(facts, "needs", "programs");
     if (copies) {
         json_decref(facts);
         add_programs(add, &files.bundle);
@@ -297,7 +298,7 @@ static json_t *check(const struct add *add, const json_t *host)
     }
     if (facts != NULL) {
         (void)json_object_set_new(facts, "copies", json_boolean(copies));
-        (void)json_object_set_new(facts, "is_current", json_boolean(shard_is(facts, "digest", files.digest)));
+        (void)json_object_set_new(facts, "is_current", json_boolean(object_is(facts, "digest", files.digest)));
     }
     return facts;
 }
@@ -319,19 +320,19 @@ static void print_plan(const struct add *add)
 
     for (size_t i = 0; i < json_array_size(add->chosen); i++) {
         const json_t *host = json_array_get(add->chosen, i), *facts = json_array_get(add->checks, i);
-        const unsigned port = (unsigned)shard_number(host, "port"), nodes = (unsigned)shard_number(host, "nodes");
-        table_add(&table, "%s", shard_text(host, "host"));
-        table_add(&table, "%s", shard_text(host, "zone"));
-        table_add(&table, "%s", shard_text(host, "region"));
+        const unsigned port = (unsigned)object_number(host, "port"), nodes = (unsigned)object_number(host, "nodes");
+        table_add(&table, "%s", object_text(host, "host"));
+        table_add(&table, "%s", object_text(host, "zone"));
+        table_add(&table, "%s", object_text(host, "region"));
         table_add(&table, "%u", nodes);
         table_add(&table, "%u-%u", port, port + nodes - 1);
-        const char *password = shard_is(facts, "password", "other") ? " with another password" : "";
-        if (shard_is(facts, "digest", "")) {
+        const char *password = object_is(facts, "password", "other") ? " with another password" : "";
+        if (object_is(facts, "digest", "")) {
             table_add(&table, "install " LOCKSTEP_VERSION ", and start");
-        } else if (json_is_true(json_object_get(facts, "is_current"))) {
+        } else if (object_flag(facts, "is_current")) {
             table_add(&table, "keep running");
-        } else if (json_is_true(json_object_get(facts, "copies"))) {
-            table_add(&table, "replace %s by " LOCKSTEP_VERSION ", and restart%s", shard_text(facts, "version"),
+        } else if (object_flag(facts, "copies")) {
+            table_add(&table, "replace %s by " LOCKSTEP_VERSION ", and restart%s", object_text(facts, "version"),
                       password);
         } else {
             table_add(&table, "restart%s", password);
@@ -349,7 +350,7 @@ static bool is_agreed(void)
 
 static bool install(const struct add *add, const json_t *host, const json_t *checked)
 {
-    const char *name = shard_text(host, "host");
+    const char *name = object_text(host, "host");
     struct files files;
 
     if (!make_files(add, host, true, &files)) {
@@ -359,12 +360,12 @@ static bool install(const struct add *add, const json_t *host, const json_t *che
         return bundle_write(&files.bundle, add->options->output, name) &&
                printf("%s/%s\n", add->options->output, name) > 0;
     }
-    if (json_is_true(json_object_get(checked, "copies"))) {
+    if (object_flag(checked, "copies")) {
         add_programs(add, &files.bundle);
     }
     printf("%s: installing\n", name);
     json_t *facts = bundle_run(&files.bundle, host, "install", files.digest);
-    const bool ok = facts != NULL && (shard_is(facts, "digest", files.digest) ||
+    const bool ok = facts != NULL && (object_is(facts, "digest", files.digest) ||
                                       host_restart(host, facts, files.digest, add->options->wait_s));
     json_decref(facts);
     return ok;
@@ -378,7 +379,7 @@ static bool install_all(const struct add *add)
     for (int serves = 0; serves <= 1; serves++) {
         for (size_t i = 0; ok && i < json_array_size(add->chosen); i++) {
             const json_t *checked = json_array_get(add->checks, i);
-            ok = (shard_text(checked, "serving")[0] != '\0') != serves ||
+            ok = (object_text(checked, "serving")[0] != '\0') != serves ||
                  install(add, json_array_get(add->chosen, i), checked);
         }
     }

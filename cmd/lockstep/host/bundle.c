@@ -17,8 +17,9 @@
 #include "base/text.h"
 #include "cmd/files/durable.h"
 #include "cmd/files/staged_file.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/terminal.h"
+#include "cmd/topology/report/address.h"
+#include "cmd/topology/report/object.h"
 
 #define TAR_BLOCK 512u
 #define OUTPUT_BYTES 16384u
@@ -135,7 +136,7 @@ static bool write_archive(int fd, const struct bundle *bundle)
 static int run_ssh(const json_t *host, int input, int output)
 {
     char target[ADDRESS_TEXT_MAX + 64];
-    const char *user = shard_text(host, "user");
+    const char *user = object_text(host, "user");
     const char *const words[] = {"ssh",
                                  "-T",
                                  "-oConnectTimeout=10",
@@ -150,7 +151,7 @@ static int run_ssh(const json_t *host, int input, int output)
     int status = 0;
     pid_t pid;
 
-    (void)snprintf(target, sizeof target, "%s%s%s", user, user[0] != '\0' ? "@" : "", shard_text(host, "host"));
+    (void)snprintf(target, sizeof target, "%s%s%s", user, user[0] != '\0' ? "@" : "", object_text(host, "host"));
     memcpy((void *)argv, (const void *)words, sizeof words);
     (void)posix_spawn_file_actions_init(&actions);
     (void)posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO);
@@ -181,7 +182,7 @@ static json_t *read_output(int fd, const char *host, int status)
             fprintf(stderr, "lockstep host: %s: %s\n", host, line);
         }
     }
-    if (status == 0 && shard_is(facts, "done", "yes")) {
+    if (status == 0 && object_is(facts, "done", "yes")) {
         return facts;
     }
     if (status == SSH_FAILED || status == 0 || len <= 0) {
@@ -198,15 +199,15 @@ json_t *bundle_run(const struct bundle *bundle, const json_t *host, const char *
     char request[4096];
     json_t *facts = NULL;
 
-    (void)snprintf(request, sizeof request, "%s\n%u\n%u\n%s\n", action, (unsigned)shard_number(host, "port"),
-                   (unsigned)shard_number(host, "nodes"), arguments);
+    (void)snprintf(request, sizeof request, "%s\n%u\n%u\n%s\n", action, (unsigned)object_number(host, "port"),
+                   (unsigned)object_number(host, "nodes"), arguments);
     bundle_add(&all, "request", request, strlen(request));
     (void)fflush(stdout);
     const int status = input >= 0 && output >= 0 && write_archive(input, &all) ? run_ssh(host, input, output) : -1;
     if (status < 0) {
         (void)fail("can't run ssh");
     } else {
-        facts = read_output(output, shard_text(host, "host"), status);
+        facts = read_output(output, object_text(host, "host"), status);
     }
     for (unsigned i = 0; i < 2; i++) {
         const int fd = i == 0 ? input : output;

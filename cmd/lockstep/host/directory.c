@@ -14,9 +14,9 @@
 #include "base/text.h"
 #include "cmd/lockstep/cert/authority.h"
 #include "cmd/lockstep/client/connection.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/host/bundle.h"
+#include "cmd/topology/report/object.h"
 
 /* Peer ports accept only certificates that name a node. Those of the hosts have the numbers after the operator's. */
 #define OPERATOR_ID 1000u
@@ -127,7 +127,7 @@ static bool make_certificates(json_t *hosts, char error[AUTHORITY_ERROR_MAX])
                 return false;
             }
         }
-        ok = make_certificate(shard_text(host, "certificate"), shard_text(host, "host"), error);
+        ok = make_certificate(object_text(host, "certificate"), object_text(host, "host"), error);
     }
     return ok;
 }
@@ -155,7 +155,7 @@ int directory_find(const json_t *cluster, const char *host)
     const json_t *hosts = json_object_get(cluster, "hosts");
 
     for (size_t i = 0; i < json_array_size(hosts); i++) {
-        if (shard_is(json_array_get(hosts, i), "host", host)) {
+        if (object_is(json_array_get(hosts, i), "host", host)) {
             return (int)i;
         }
     }
@@ -201,11 +201,11 @@ void directory_seeds(const json_t *cluster, struct seeds *seeds)
     const json_t *hosts = json_object_get(cluster, "hosts");
 
     seeds->n = 0;
-    (void)add_seeds(shard_text(cluster, "join"), seeds);
+    (void)add_seeds(object_text(cluster, "join"), seeds);
     for (size_t i = 0; i < json_array_size(hosts) && seeds->n < SEEDS_MAX; i++) {
         struct address *seed = &seeds->at[seeds->n++];
-        (void)snprintf(seed->host, sizeof seed->host, "%s", shard_text(json_array_get(hosts, i), "host"));
-        seed->port = (unsigned)shard_number(json_array_get(hosts, i), "port");
+        (void)snprintf(seed->host, sizeof seed->host, "%s", object_text(json_array_get(hosts, i), "host"));
+        seed->port = (unsigned)object_number(json_array_get(hosts, i), "port");
     }
 }
 
@@ -271,9 +271,9 @@ static bool is_listed(const json_t *cluster, const struct address *address)
     const int at = directory_find(cluster, address->host);
     const json_t *host = at >= 0 ? json_array_get(json_object_get(cluster, "hosts"), (size_t)at) : NULL;
     struct seeds joined = {.n = 0};
-    bool is = address->port - shard_number(host, "port") < shard_number(host, "nodes");
+    bool is = address->port - object_number(host, "port") < object_number(host, "nodes");
 
-    (void)add_seeds(shard_text(cluster, "join"), &joined);
+    (void)add_seeds(object_text(cluster, "join"), &joined);
     for (unsigned i = 0; i < joined.n; i++) {
         is = is || (joined.at[i].port == address->port && strcmp(joined.at[i].host, address->host) == 0);
     }

@@ -12,6 +12,7 @@
 #include "cmd/lockstep/host/host.h"
 #include "cmd/lockstep/progress.h"
 #include "cmd/lockstep/table.h"
+#include "cmd/topology/report/object.h"
 
 #define ASK_S 15u
 #define POLL_MS 250u
@@ -52,14 +53,7 @@ static bool mark(struct shard_asker *asker, const char *name, bool drains)
 /* Borrowed from the reply. NULL: the cluster does not know the host. */
 static const json_t *row_of(const json_t *reply, const char *name)
 {
-    const json_t *hosts = json_object_get(reply, "hosts");
-
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        if (shard_is(json_array_get(hosts, i), "name", name)) {
-            return json_array_get(hosts, i);
-        }
-    }
-    return NULL;
+    return object_find(json_object_get(reply, "hosts"), "name", name);
 }
 
 /* The name of a shard whose members may be others than the reply says. NULL: there is none. */
@@ -77,22 +71,22 @@ static void print_hosts(const json_t *hosts)
 
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const json_t *host = json_array_get(hosts, i);
-        const uint64_t members = shard_number(host, "members");
-        const bool is_down = shard_number(host, "down") == members && shard_number(host, "free") == 0;
-        const bool drains = json_is_true(json_object_get(host, "draining"));
-        table_add(&table, "%s", shard_text(host, "name"));
-        table_add(&table, "%s", shard_text(host, "zone"));
-        table_add(&table, "%s", shard_text(host, "region"));
+        const uint64_t members = object_number(host, "members");
+        const bool is_down = object_number(host, "down") == members && object_number(host, "free") == 0;
+        const bool drains = object_flag(host, "draining");
+        table_add(&table, "%s", object_text(host, "name"));
+        table_add(&table, "%s", object_text(host, "zone"));
+        table_add(&table, "%s", object_text(host, "region"));
         table_add(&table, "%s", drains ? (members > 0 ? "draining" : "drained") : is_down ? "down" : "up");
         for (unsigned column = table.n_left; column < table.n_columns; column++) {
-            table_add(&table, "%" PRIu64, shard_number(host, headings[column]));
+            table_add(&table, "%" PRIu64, object_number(host, headings[column]));
         }
     }
     table_print(&table);
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const json_t *host = json_array_get(hosts, i);
-        if (!shard_is(host, "problem", "")) {
-            printf("%s: %s\n", shard_text(host, "name"), shard_text(host, "problem"));
+        if (!object_is(host, "problem", "")) {
+            printf("%s: %s\n", object_text(host, "name"), object_text(host, "problem"));
         }
     }
 }
@@ -105,10 +99,10 @@ static void print_absent(const json_t *reply)
     bool is_its_cluster = false;
 
     for (size_t i = 0; i < json_array_size(hosts); i++) {
-        is_its_cluster = is_its_cluster || row_of(reply, shard_text(json_array_get(hosts, i), "host")) != NULL;
+        is_its_cluster = is_its_cluster || row_of(reply, object_text(json_array_get(hosts, i), "host")) != NULL;
     }
     for (size_t i = 0; is_its_cluster && unknown_shard(reply) == NULL && i < json_array_size(hosts); i++) {
-        const char *name = shard_text(json_array_get(hosts, i), "host");
+        const char *name = object_text(json_array_get(hosts, i), "host");
         if (row_of(reply, name) == NULL) {
             printf("No node of %s has reported. If it is gone for good: lockstep host remove %s\n", name, name);
         }
@@ -134,8 +128,8 @@ int host_list(const struct host_options *options)
     print_absent(reply);
     for (size_t i = 0; i < json_array_size(moves); i++) {
         const json_t *move = json_array_get(moves, i);
-        printf("A member of the shard %s moves from %s to %s.\n", shard_text(move, "shard"), shard_text(move, "from"),
-               shard_text(move, "to"));
+        printf("A member of the shard %s moves from %s to %s.\n", object_text(move, "shard"), object_text(move, "from"),
+               object_text(move, "to"));
     }
     for (size_t i = 0; i < json_array_size(forming); i++) {
         printf("The shard %s is being formed.\n", json_string_value(json_array_get(forming, i)));
@@ -144,8 +138,8 @@ int host_list(const struct host_options *options)
         printf("The shard %s has no leader that answers, so its members may be missing above, or down.\n",
                json_string_value(json_array_get(silent, i)));
     }
-    if (!shard_is(reply, "waits", "")) {
-        printf("Waiting: %s\n", shard_text(reply, "waits"));
+    if (!object_is(reply, "waits", "")) {
+        printf("Waiting: %s\n", object_text(reply, "waits"));
     }
     json_decref(reply);
     return EXIT_OK;
@@ -159,11 +153,12 @@ static int await_empty(struct shard_asker *asker, const char *name, uint32_t wai
     for (;; pause_ms(POLL_MS)) {
         char why[sizeof asker->error];
         json_t *reply = ask_hosts(asker);
-        const uint64_t left = reply != NULL ? shard_number(row_of(reply, name), "members") : shown;
+        const uint64_t left = reply != NULL ? object_number(row_of(reply, name), "members") : shown;
         if (left != shown || json_array_size(json_object_get(reply, "moves")) > 0) {
             progress_ms = now_ms();
         }
-        (void)snprintf(why, sizeof why, "%s", reply != NULL ? shard_text(reply, "waits") : leader_reason(asker->error));
+        (void)snprintf(why, sizeof why, "%s",
+                       reply != NULL ? object_text(reply, "waits") : leader_reason(asker->error));
         const bool is_sure = reply != NULL && unknown_shard(reply) == NULL;
         if (unknown_shard(reply) != NULL) {
             (void)snprintf(why, sizeof why, "the members of the shard %s are not known", unknown_shard(reply));
@@ -222,15 +217,15 @@ static enum stop stop_nodes(const json_t *host, unsigned wait_ms)
 {
     for (const uint64_t until_ms = now_ms() + wait_ms;; pause_ms(STOP_POLL_MS)) {
         json_t *facts = host != NULL ? bundle_run(&(struct bundle){0}, host, "stop", "") : NULL;
-        const enum stop result = facts == NULL                    ? STOP_UNREACHED
-                                 : shard_is(facts, "serving", "") ? STOP_DONE
-                                                                  : STOP_REFUSED;
+        const enum stop result = facts == NULL                     ? STOP_UNREACHED
+                                 : object_is(facts, "serving", "") ? STOP_DONE
+                                                                   : STOP_REFUSED;
         const bool gives_up = result == STOP_REFUSED && now_ms() >= until_ms;
         if (gives_up) {
             fprintf(stderr,
                     "lockstep host: %s: the nodes %sstill run as members, so none was stopped. See their logs, and "
                     "`lockstep host list`\n",
-                    shard_text(host, "host"), shard_text(facts, "serving"));
+                    object_text(host, "host"), object_text(facts, "serving"));
         }
         json_decref(facts);
         if (result != STOP_REFUSED || gives_up) {
@@ -245,7 +240,7 @@ static bool has_left_pool(struct shard_asker *asker, const char *name, unsigned 
 {
     for (const uint64_t until_ms = now_ms() + wait_ms;; pause_ms(POLL_MS)) {
         json_t *reply = ask_hosts(asker);
-        const bool has_left = reply != NULL && shard_number(row_of(reply, name), "free") == 0;
+        const bool has_left = reply != NULL && object_number(row_of(reply, name), "free") == 0;
         json_decref(reply);
         if (has_left || now_ms() >= until_ms) {
             return has_left;

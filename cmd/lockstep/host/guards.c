@@ -5,9 +5,9 @@
 #include <stdlib.h>
 
 #include "cmd/lockstep/client/query.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/host/directory.h"
+#include "cmd/topology/report/object.h"
 #include "consensus/members/feature_level.h"
 
 #define TIMEOUT_MS 2000u
@@ -59,9 +59,9 @@ static bool check_member(const struct address *address, uint64_t nodes_before, u
     directory_log_in(name);
     json_t *info = query_info(address, TIMEOUT_MS, error);
     const bool is_refused = info == NULL && strstr(error, CONNECTION_PASSWORD_VARIABLE) != NULL;
-    const bool is_newer = shard_number(info, "feature_level") > feature_level_max;
+    const bool is_newer = object_number(info, "feature_level") > feature_level_max;
     const bool is_full = nodes > nodes_before &&
-                         shard_number(info, "mem_logical") * nodes > shard_number(info, "mem_safe") * nodes_before;
+                         object_number(info, "mem_logical") * nodes > object_number(info, "mem_safe") * nodes_before;
     json_decref(info);
     if (is_refused) {
         fprintf(stderr,
@@ -78,15 +78,15 @@ static bool check_member(const struct address *address, uint64_t nodes_before, u
 
 bool guards_check_members(const json_t *host, const json_t *facts)
 {
-    const uint64_t nodes_before = strtoull(shard_text(facts, "nodes"), NULL, 10);
+    const uint64_t nodes_before = strtoull(object_text(facts, "nodes"), NULL, 10);
     struct address address = {.port = 0};
     char *end = NULL;
     bool ok = true;
 
-    (void)snprintf(address.host, sizeof address.host, "%s", shard_text(host, "host"));
-    for (unsigned long k = strtoul(shard_text(facts, "serving"), &end, 10); ok && k > 0; k = strtoul(end, &end, 10)) {
-        address.port = (unsigned)(shard_number(host, "port") + k - 1);
-        ok = check_member(&address, nodes_before, shard_number(host, "nodes"));
+    (void)snprintf(address.host, sizeof address.host, "%s", object_text(host, "host"));
+    for (unsigned long k = strtoul(object_text(facts, "serving"), &end, 10); ok && k > 0; k = strtoul(end, &end, 10)) {
+        address.port = (unsigned)(object_number(host, "port") + k - 1);
+        ok = check_member(&address, nodes_before, object_number(host, "nodes"));
     }
     return ok;
 }

@@ -7,12 +7,12 @@
 
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/may_stop.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/host/bundle.h"
 #include "cmd/lockstep/host/directory.h"
 #include "cmd/lockstep/host/host.h"
 #include "cmd/lockstep/progress.h"
+#include "cmd/topology/report/object.h"
 #include "consensus/health/stop.h"
 
 #define TIMEOUT_MS 2000u
@@ -44,9 +44,9 @@ static unsigned count(const struct restart *r, enum stage stage)
 
 static struct address address_of(const struct restart *r, unsigned index)
 {
-    struct address address = {.port = (unsigned)shard_number(r->host, "port") + index};
+    struct address address = {.port = (unsigned)object_number(r->host, "port") + index};
 
-    (void)snprintf(address.host, sizeof address.host, "%s", shard_text(r->host, "host"));
+    (void)snprintf(address.host, sizeof address.host, "%s", object_text(r->host, "host"));
     return address;
 }
 
@@ -103,7 +103,7 @@ static bool restart_round(struct restart *r)
     char arguments[4 * HOST_NODES_MAX + 1];
     size_t len = 0;
 
-    printf("%s: restarting %u of %u nodes\n", shard_text(r->host, "host"),
+    printf("%s: restarting %u of %u nodes\n", object_text(r->host, "host"),
            count(r, STAGE_FREE) + count(r, STAGE_PERMITTED), r->n);
     for (unsigned i = 0; i < r->n; i++) {
         if (r->stages[i] == STAGE_FREE || r->stages[i] == STAGE_PERMITTED) {
@@ -137,7 +137,7 @@ static void relist(struct restart *r)
     json_t *facts = bundle_run(&(struct bundle){0}, r->host, "members", "");
 
     if (facts != NULL) {
-        take_members(r, shard_text(facts, "members"));
+        take_members(r, object_text(facts, "members"));
     }
     json_decref(facts);
 }
@@ -150,21 +150,21 @@ static bool give_up(const struct restart *r)
             stderr,
             "If wrong options have cut %s off, correct them, and run the command again. If it then fails alike, run "
             "there: systemctl restart 'lockstepd@*'\n",
-            shard_text(r->host, "host"));
+            object_text(r->host, "host"));
     }
     return false;
 }
 
 bool host_restart(const json_t *host, const json_t *installed, const char *digest, uint32_t wait_s)
 {
-    struct restart r = {.host = host, .n = (unsigned)shard_number(host, "nodes")};
+    struct restart r = {.host = host, .n = (unsigned)object_number(host, "nodes")};
     const struct address first = address_of(&r, 0);
     char address[ADDRESS_TEXT_MAX];
     uint64_t progress_ms = now_ms(), listed_ms = progress_ms;
 
     r.n = r.n < HOST_NODES_MAX ? r.n : HOST_NODES_MAX;
-    take_members(&r, shard_text(installed, "members"));
-    for (unsigned i = 0; i < r.n && shard_is(installed, "running", ""); i++) { /* all have just got the new files */
+    take_members(&r, object_text(installed, "members"));
+    for (unsigned i = 0; i < r.n && object_is(installed, "running", ""); i++) { /* all have just got the new files */
         r.stages[i] = r.stages[i] == STAGE_MEMBER ? STAGE_RESTARTED : STAGE_DONE;
     }
     address_format(address, &first);

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "cmd/lockstep/clock.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/repository/points.h"
+#include "cmd/topology/report/object.h"
 
 #define FILES_PER_REQUEST 1000u /* what listing a directory is taken to cost */
 
@@ -351,8 +351,8 @@ uint64_t audit_newest_known(struct storage *r)
 {
     json_t *status = storage_read_json(r, REPOSITORY_STATUS);
     const json_t *lost = json_object_get(status, "lost");
-    const uint64_t good_ms = shard_number(status, "newest_point_ms");
-    const uint64_t lost_ms = shard_number(json_array_get(lost, json_array_size(lost) - 1), "to_ms");
+    const uint64_t good_ms = object_number(status, "newest_point_ms");
+    const uint64_t lost_ms = object_number(json_array_get(lost, json_array_size(lost) - 1), "to_ms");
 
     json_decref(status);
     return good_ms > lost_ms ? good_ms : lost_ms;

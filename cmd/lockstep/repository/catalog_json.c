@@ -1,6 +1,6 @@
 /* A catalog as it is stored, and as a status shows it. */
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/repository/catalog.h"
+#include "cmd/topology/report/object.h"
 
 static json_t *pack_series(const struct series *series)
 {
@@ -65,9 +65,9 @@ static bool unpack_log(struct catalog *c, const json_t *row)
     struct catalog_log *log = catalog_log(c, name.folder);
     if (is_named) {
         log->name = name;
-        log->since_ms = shard_number(row, "since_ms");
+        log->since_ms = object_number(row, "since_ms");
     }
-    log->has_new_loss = json_is_true(json_object_get(row, "new_loss"));
+    log->has_new_loss = object_flag(row, "new_loss");
     return unpack_series(&log->bases, json_object_get(row, "bases")) &&
            unpack_series(&log->entries, json_object_get(row, "entries"));
 }

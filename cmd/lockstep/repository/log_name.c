@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "cmd/lockstep/cluster/shard_ask.h"
+#include "cmd/topology/report/object.h"
 
 #define UUID_DIGITS (NODE_GROUP_UUID_BYTES - 1)
 
@@ -25,13 +25,13 @@ json_t *log_name_pack(const struct log_name *name)
 
 bool log_name_unpack(const json_t *object, struct log_name *name)
 {
-    (void)snprintf(name->uuid, sizeof name->uuid, "%s", shard_text(object, "uuid"));
-    (void)snprintf(name->shard, sizeof name->shard, "%s", shard_text(object, "shard"));
-    (void)snprintf(name->group, sizeof name->group, "%s", shard_text(object, "group"));
+    (void)snprintf(name->uuid, sizeof name->uuid, "%s", object_text(object, "uuid"));
+    (void)snprintf(name->shard, sizeof name->shard, "%s", object_text(object, "shard"));
+    (void)snprintf(name->group, sizeof name->group, "%s", object_text(object, "group"));
     (void)snprintf(name->folder, sizeof name->folder, "%s",
-                   shard_text(object, json_object_get(object, "folder") != NULL ? "folder" : "uuid"));
-    name->number = (unsigned)shard_number(object, "number");
-    name->history = history_id_parse(shard_text(object, "history"));
+                   object_text(object, json_object_get(object, "folder") != NULL ? "folder" : "uuid"));
+    name->number = (unsigned)object_number(object, "number");
+    name->history = history_id_parse(object_text(object, "history"));
     return log_folder_is_valid(name->folder) && strncmp(name->folder, name->uuid, UUID_DIGITS) == 0 &&
            shard_name_is_valid(name->shard);
 }
@@ -67,7 +67,7 @@ bool log_name_read(struct storage *r, const char *folder, struct log_name *name,
     char file[STORAGE_FILE_MAX];
     json_t *object = storage_read_json(r, file_of(folder, file));
 
-    *since_ms = shard_number(object, "since_ms");
+    *since_ms = object_number(object, "since_ms");
     const bool is_good = log_name_unpack(object, name) && *since_ms != 0 && strcmp(name->folder, folder) == 0 &&
                          (json_object_get(object, "checksum") == NULL || repository_unseal(object));
     if (object != NULL && !is_good) {

@@ -1,7 +1,7 @@
 #include "cmd/lockstep/repository/points.h"
 
 #include "cmd/files/point.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
+#include "cmd/topology/report/object.h"
 
 /* A point that is older than this does not stand for the time that was asked for. */
 #define AGE_MS_MAX 60000u
@@ -63,7 +63,7 @@ uint64_t points_index(const json_t *batch, size_t point, size_t log)
 
 uint64_t points_previous_ms(const json_t *batch)
 {
-    return shard_number(batch, "previous_ms");
+    return object_number(batch, "previous_ms");
 }
 
 bool points_write(struct storage *r, json_t *batch, uint64_t previous_ms)

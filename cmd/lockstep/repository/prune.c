@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "cmd/lockstep/clock.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/repository/points.h"
 #include "cmd/lockstep/repository/repository.h"
 #include "cmd/lockstep/storage/claim.h"
+#include "cmd/topology/report/object.h"
 
 static size_t count_before(const struct listing *listing, uint64_t key)
 {
@@ -62,7 +62,7 @@ static uint64_t base_by_count(const struct log_files *f, unsigned keep)
 /* UINT64_MAX: it names none. */
 static uint64_t base_in(const json_t *record, const struct catalog_log *log)
 {
-    const uint64_t base = shard_number(json_object_get(record, "bases"), log->name.folder);
+    const uint64_t base = object_number(json_object_get(record, "bases"), log->name.folder);
 
     return base != 0 ? base : UINT64_MAX;
 }

@@ -3,8 +3,8 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/repository/log_files.h"
+#include "cmd/topology/report/object.h"
 
 #define VERSION_OLDEST 1
 #define VERSION 2
@@ -33,7 +33,7 @@ json_t *repository_seal(json_t *object)
 
 bool repository_unseal(json_t *object)
 {
-    const json_int_t sum = (json_int_t)shard_number(object, "checksum");
+    const json_int_t sum = (json_int_t)object_number(object, "checksum");
 
     return checksum_of(object) == sum;
 }
@@ -49,9 +49,9 @@ void repository_describe(const struct repository_settings *settings, json_t *sta
 
 static struct repository_settings settings_of(const json_t *object)
 {
-    return (struct repository_settings){.keep = (uint32_t)shard_number(object, "keep"),
-                                        .is_encrypted = json_is_true(json_object_get(object, "encrypted")),
-                                        .has_histories = shard_number(object, "version") > VERSION_OLDEST};
+    return (struct repository_settings){.keep = (uint32_t)object_number(object, "keep"),
+                                        .is_encrypted = object_flag(object, "encrypted"),
+                                        .has_histories = object_number(object, "version") > VERSION_OLDEST};
 }
 
 bool repository_save(struct storage *r, const struct repository_settings *settings)
@@ -66,7 +66,7 @@ bool repository_save(struct storage *r, const struct repository_settings *settin
 static bool read_marker(struct storage *r, struct repository_settings *settings)
 {
     json_t *marker = storage_read_json(r, REPOSITORY_MARKER);
-    const uint64_t version = shard_number(marker, "version");
+    const uint64_t version = object_number(marker, "version");
     const bool ok = marker != NULL &&
                     ((version != 0 && (json_object_size(marker) == 1 || repository_unseal(marker))) ||
                      storage_fail_file(r, STORAGE_DAMAGED, REPOSITORY_MARKER, "it is damaged")) &&
@@ -111,9 +111,9 @@ static bool examine_logs(struct storage *r, enum repository_state *state)
 /* True if the status's oldest restore point still exists, which proves that the location was not emptied since. */
 static bool has_oldest_point(struct storage *r, const json_t *status)
 {
-    const uint64_t good_ms = shard_number(json_array_get(json_object_get(status, "restorable"), 0), "from_ms");
-    const uint64_t lost_ms = shard_number(json_array_get(json_object_get(status, "lost"), 0), "from_ms");
-    const uint64_t first_ms = good_ms != 0 ? good_ms : shard_number(status, "oldest_point_ms"); /* of release 0.4.0 */
+    const uint64_t good_ms = object_number(json_array_get(json_object_get(status, "restorable"), 0), "from_ms");
+    const uint64_t lost_ms = object_number(json_array_get(json_object_get(status, "lost"), 0), "from_ms");
+    const uint64_t first_ms = good_ms != 0 ? good_ms : object_number(status, "oldest_point_ms"); /* of release 0.4.0 */
     char file[STORAGE_FILE_MAX];
 
     return storage_has(

@@ -1,6 +1,6 @@
 #include "cmd/lockstep/repository/tally.h"
 
-#include "cmd/lockstep/cluster/shard_ask.h"
+#include "cmd/topology/report/object.h"
 
 #define FILE_NAME "tally.json"
 
@@ -16,12 +16,12 @@ void tally_add(struct tally *t, uint64_t first_index)
 bool tally_init(struct tally *t, const struct log_files *f, bool *has_loss)
 {
     json_t *saved = storage_read_json(f->repository, FILE_NAME);
-    const uint64_t first = shard_number(saved, "first"), last = shard_number(saved, "last");
+    const uint64_t first = object_number(saved, "first"), last = object_number(saved, "last");
     const size_t older = listing_up_to(&f->entries, listing_last(&f->bases) + 1);
     const bool ok = saved != NULL || log_files_is_loss(f->repository);
 
-    *has_loss = first != 0 &&
-                listing_up_to(&f->entries, last) < listing_up_to(&f->entries, first - 1) + shard_number(saved, "files");
+    *has_loss = first != 0 && listing_up_to(&f->entries, last) <
+                                  listing_up_to(&f->entries, first - 1) + object_number(saved, "files");
     json_decref(saved);
     *t = (struct tally){0};
     for (size_t i = older - (older > 0); i < f->entries.n; i++) {

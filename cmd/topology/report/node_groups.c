@@ -3,25 +3,7 @@
 #include <string.h>
 
 #include "cmd/topology/report/node_history.h"
-
-static bool text_read(const json_t *object, const char *field, char *text, size_t size)
-{
-    const char *value = json_string_value(json_object_get(object, field));
-
-    if (value == NULL || strlen(value) >= size) {
-        return false;
-    }
-    memcpy(text, value, strlen(value) + 1);
-    return true;
-}
-
-static bool number_read(const json_t *object, const char *field, uint64_t *number)
-{
-    const json_t *value = json_object_get(object, field);
-
-    *number = json_is_integer(value) ? (uint64_t)json_integer_value(value) : 0;
-    return json_is_integer(value) && json_integer_value(value) >= 0;
-}
+#include "cmd/topology/report/object.h"
 
 static bool members_read(const json_t *array, struct node_group *group)
 {
@@ -32,13 +14,13 @@ static bool members_read(const json_t *array, struct node_group *group)
     for (unsigned i = 0; i < group->n_members; i++) {
         const json_t *object = json_array_get(array, i);
         struct group_member *member = &group->members[i];
-        member->voter = json_is_true(json_object_get(object, "voter"));
-        member->copy = (unsigned)json_integer_value(json_object_get(object, "copy"));
-        (void)number_read(object, "rtt_us", &member->rtt_us);
-        member->heard = json_is_true(json_object_get(object, "heard"));
-        member->restarting = json_is_true(json_object_get(object, "restarting"));
-        if (!number_read(object, "id", &member->id) ||
-            !text_read(object, "region", member->region, sizeof member->region)) {
+        member->voter = object_flag(object, "voter");
+        member->copy = (unsigned)object_integer(object, "copy");
+        member->rtt_us = object_number(object, "rtt_us");
+        member->heard = object_flag(object, "heard");
+        member->restarting = object_flag(object, "restarting");
+        if (!object_read_number(object, "id", &member->id) ||
+            !object_read_text(object, "region", member->region, sizeof member->region)) {
             return false;
         }
     }
@@ -51,15 +33,15 @@ static void lineage_read(const json_t *object, struct node_group *group)
     const json_t *successor = json_object_get(object, "successor");
     struct group_successor *s = &group->successor;
 
-    group->copy = (unsigned)json_integer_value(json_object_get(object, "copy"));
-    (void)number_read(object, "last_term", &group->last_term);
-    (void)number_read(object, "time_ms", &group->time_ms);
-    if (text_read(successor, "uuid", s->uuid, sizeof s->uuid) &&
-        text_read(successor, "home", s->home, sizeof s->home)) {
-        (void)number_read(successor, "source", &s->source);
-        (void)number_read(successor, "generations", &s->generations);
-        s->is_agreed = json_is_true(json_object_get(successor, "agreed"));
-        s->runs = json_is_true(json_object_get(successor, "runs"));
+    group->copy = (unsigned)object_integer(object, "copy");
+    group->last_term = object_number(object, "last_term");
+    group->time_ms = object_number(object, "time_ms");
+    if (object_read_text(successor, "uuid", s->uuid, sizeof s->uuid) &&
+        object_read_text(successor, "home", s->home, sizeof s->home)) {
+        s->source = object_number(successor, "source");
+        s->generations = object_number(successor, "generations");
+        s->is_agreed = object_flag(successor, "agreed");
+        s->runs = object_flag(successor, "runs");
     }
 }
 
@@ -67,33 +49,31 @@ static bool group_read(const json_t *object, struct node_group *group)
 {
     char survives[16], reads[16];
 
-    *group = (struct node_group){0};
-    if (!text_read(object, "name", group->name, sizeof group->name) ||
-        !text_read(object, "home", group->home, sizeof group->home) ||
-        !text_read(object, "role", group->role, sizeof group->role) ||
-        !text_read(object, "survives", survives, sizeof survives) || !text_read(object, "reads", reads, sizeof reads) ||
-        !number_read(object, "leader", &group->leader) || !number_read(object, "term", &group->term)) {
+    *group = (struct node_group){.age_ms = UINT64_MAX};
+    if (!object_read_text(object, "name", group->name, sizeof group->name) ||
+        !object_read_text(object, "home", group->home, sizeof group->home) ||
+        !object_read_text(object, "role", group->role, sizeof group->role) ||
+        !object_read_text(object, "survives", survives, sizeof survives) ||
+        !object_read_text(object, "reads", reads, sizeof reads) ||
+        !object_read_number(object, "leader", &group->leader) || !object_read_number(object, "term", &group->term)) {
         return false;
     }
-    (void)text_read(object, "move", group->move, sizeof group->move);
-    (void)text_read(object, "move_waits", group->move_waits, sizeof group->move_waits);
-    (void)number_read(object, "commit", &group->commit);
-    (void)number_read(object, "applied", &group->applied);
-    (void)number_read(object, "last", &group->last);
+    (void)object_read_text(object, "move", group->move, sizeof group->move);
+    (void)object_read_text(object, "move_waits", group->move_waits, sizeof group->move_waits);
+    group->commit = object_number(object, "commit");
+    group->applied = object_number(object, "applied");
+    group->last = object_number(object, "last");
     group->health = health_parse(json_string_value(json_object_get(object, "health")));
-    (void)number_read(object, "feature_level", &group->feature_level);
-    (void)number_read(object, "election_timeout_ms", &group->election_timeout_ms);
-    if (!number_read(object, "election_timeout_next_ms", &group->election_timeout_next_ms)) {
-        group->election_timeout_next_ms = group->election_timeout_ms;
-    }
-    (void)text_read(object, "cluster", group->cluster, sizeof group->cluster);
+    group->feature_level = object_number(object, "feature_level");
+    group->election_timeout_ms = object_number(object, "election_timeout_ms");
+    group->election_timeout_next_ms = group->election_timeout_ms;
+    (void)object_read_number(object, "election_timeout_next_ms", &group->election_timeout_next_ms);
+    (void)object_read_text(object, "cluster", group->cluster, sizeof group->cluster);
     group->survives_region = strcmp(survives, "region") == 0;
     group->reads_everywhere = strcmp(reads, "everywhere") == 0;
-    group->is_sharded = json_is_true(json_object_get(object, "sharded"));
-    group->change_pending = json_is_true(json_object_get(object, "change_pending"));
-    if (!number_read(object, "age_ms", &group->age_ms)) {
-        group->age_ms = UINT64_MAX;
-    }
+    group->is_sharded = object_flag(object, "sharded");
+    group->change_pending = object_flag(object, "change_pending");
+    (void)object_read_number(object, "age_ms", &group->age_ms);
     group->history = node_history_id_read(object);
     group->repair = node_repair_read(object);
     lineage_read(object, group);

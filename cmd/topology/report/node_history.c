@@ -11,14 +11,14 @@ struct history_id node_history_id_read(const json_t *object)
     return (struct history_id){.id = history_id_parse(object_text(history, "id")),
                                .parent = history_id_parse(object_text(history, "parent")),
                                .index = (uint64_t)object_integer(history, "index"),
-                               .is_implicit = json_is_true(json_object_get(history, "implicit"))};
+                               .is_implicit = object_flag(history, "implicit")};
 }
 
 void node_founding_read(const json_t *status, struct node_founding *founding)
 {
     const json_t *object = json_object_get(status, "founding"), *founders = json_object_get(object, "founders");
 
-    *founding = (struct node_founding){.lacks_option = json_is_true(json_object_get(status, "lacks_wait_for_init"))};
+    *founding = (struct node_founding){.lacks_option = object_flag(status, "lacks_wait_for_init")};
     (void)snprintf(founding->stage, sizeof founding->stage, "%s", object_text(object, "stage"));
     (void)snprintf(founding->why, sizeof founding->why, "%s", object_text(object, "why"));
     for (size_t i = 0; i < json_array_size(founders) && i < NODE_FOUNDERS_MAX; i++) {

@@ -22,7 +22,7 @@ void node_merge_read(const json_t *object, struct node_merge *merge)
         const json_t *peer = json_array_get(peers, i);
         merge->peers[i] = (struct node_merge_peer){.lag_ms = (uint64_t)object_integer(peer, "lag_ms"),
                                                    .skew_ms = object_integer(peer, "skew_ms"),
-                                                   .is_compared = json_is_true(json_object_get(peer, "comparing")),
+                                                   .is_compared = object_flag(peer, "comparing"),
                                                    .percent = (unsigned)object_integer(peer, "percent")};
         object_copy_text(peer, "group", merge->peers[i].group, sizeof merge->peers[i].group);
     }

@@ -4,22 +4,6 @@
 
 #include "cmd/topology/report/object.h"
 
-static bool get_u64(const json_t *object, const char *name, uint64_t *value)
-{
-    const json_t *field = json_object_get(object, name);
-    if (!json_is_integer(field) || json_integer_value(field) < 0) {
-        return false;
-    }
-    *value = (uint64_t)json_integer_value(field);
-    return true;
-}
-
-static bool get_address(const json_t *object, const char *name, struct address *address)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text != NULL && text[0] != '\0' && option_address_parse(text, address);
-}
-
 static bool members_read(const json_t *array, struct node_status *status)
 {
     size_t n = json_array_size(array);
@@ -29,10 +13,11 @@ static bool members_read(const json_t *array, struct node_status *status)
     for (size_t i = 0; i < n; i++) {
         const json_t *object = json_array_get(array, i);
         struct node_member *member = &status->members[i];
-        member->voter = json_is_true(json_object_get(object, "voter"));
-        member->is_linked = json_is_true(json_object_get(object, "connected"));
-        member->has_duplicate = json_is_true(json_object_get(object, "duplicate"));
-        if (!get_u64(object, "id", &member->id) || !get_address(object, "address", &member->address)) {
+        member->voter = object_flag(object, "voter");
+        member->is_linked = object_flag(object, "connected");
+        member->has_duplicate = object_flag(object, "duplicate");
+        if (!object_read_number(object, "id", &member->id) || object_is(object, "address", "") ||
+            !option_address_parse(object_text(object, "address"), &member->address)) {
             return false;
         }
         const char *host = object_text(object, "host"); /* older versions send none */
@@ -58,77 +43,72 @@ static void reads_read(const json_t *root, struct node_status *status)
     const json_t *reads = json_object_get(root, "reads");
     object_copy_text(root, "local_reads", status->local_reads, sizeof status->local_reads);
     for (unsigned i = 0; i < NODE_STATUS_READS; i++) {
-        (void)get_u64(reads, read_names[i], &status->reads[i]);
+        status->reads[i] = object_number(reads, read_names[i]);
     }
-    (void)get_u64(root, "local_left_us", &status->local_left_us);
-    (void)get_u64(root, "exposed", &status->exposed);
-    (void)get_u64(root, "transfers", &status->transfers);
+    status->local_left_us = object_number(root, "local_left_us");
+    status->exposed = object_number(root, "exposed");
+    status->transfers = object_number(root, "transfers");
 }
 
 static void handover_read(const json_t *object, struct node_handover *handover)
 {
-    (void)get_u64(object, "to", &handover->to);
-    (void)get_u64(object, "time_ms", &handover->time_ms);
+    handover->to = object_number(object, "to");
+    handover->time_ms = object_number(object, "time_ms");
     object_copy_text(object, "why", handover->why, sizeof handover->why);
     object_copy_text(object, "group", handover->group, sizeof handover->group);
 }
 
 static bool status_read(const json_t *root, struct node_status *status)
 {
-    const char *role = json_string_value(json_object_get(root, "role"));
-    if (role == NULL || strlen(role) >= sizeof(status->role)) {
-        return false;
-    }
-    memcpy(status->role, role, strlen(role) + 1);
     reads_read(root, status);
     object_copy_text(root, "refused_why", status->refused_why, sizeof status->refused_why);
     object_copy_text(root, "not_ready", status->not_ready, sizeof status->not_ready);
-    (void)get_u64(root, "refused_by", &status->refused_by);
+    status->refused_by = object_number(root, "refused_by");
     object_copy_text(root, "prefix_read_modes", status->prefix_read_modes, sizeof status->prefix_read_modes);
     object_copy_text(root, "cluster", status->cluster, sizeof status->cluster);
     object_copy_text(root, "shard", status->shard, sizeof status->shard);
     object_copy_text(root, "version", status->version, sizeof status->version);
-    uint64_t port = 0;
-    status->peer_port = get_u64(root, "peer_port", &port) && port <= 65535 ? (unsigned)port : 0;
-    (void)get_u64(root, "election_timeout_ms", &status->election_timeout_ms);
-    (void)get_u64(root, "election_timeout_next_ms", &status->election_timeout_next_ms);
-    (void)get_u64(root, "feature_level", &status->feature_level);
-    (void)get_u64(root, "feature_level_max", &status->feature_level_max);
-    (void)get_u64(root, "restore_point_s", &status->restore_point_s);
-    (void)get_u64(root, "restore_point_age_s", &status->restore_point_age_s);
-    (void)get_u64(root, "rehearsal_s", &status->rehearsal_s);
-    (void)get_u64(root, "rehearsal_age_s", &status->rehearsal_age_s);
-    (void)get_u64(root, "memory_claim", &status->memory_claim_bytes);
-    (void)get_u64(root, "host_memory", &status->host_memory_bytes);
+    status->peer_port = object_number(root, "peer_port") <= 65535 ? (unsigned)object_number(root, "peer_port") : 0;
+    status->election_timeout_ms = object_number(root, "election_timeout_ms");
+    status->election_timeout_next_ms = object_number(root, "election_timeout_next_ms");
+    status->feature_level = object_number(root, "feature_level");
+    status->feature_level_max = object_number(root, "feature_level_max");
+    status->restore_point_s = object_number(root, "restore_point_s");
+    status->restore_point_age_s = object_number(root, "restore_point_age_s");
+    status->rehearsal_s = object_number(root, "rehearsal_s");
+    status->rehearsal_age_s = object_number(root, "rehearsal_age_s");
+    status->memory_claim_bytes = object_number(root, "memory_claim");
+    status->host_memory_bytes = object_number(root, "host_memory");
     const json_t *cross = json_object_get(root, "cross_shard");
-    (void)get_u64(cross, "routed", &status->routed);
-    (void)get_u64(cross, "crossing", &status->crossing);
-    (void)get_u64(cross, "locked_slots", &status->locked_slots);
-    (void)get_u64(cross, "locked_s", &status->locked_s);
+    status->routed = object_number(cross, "routed");
+    status->crossing = object_number(cross, "crossing");
+    status->locked_slots = object_number(cross, "locked_slots");
+    status->locked_s = object_number(cross, "locked_s");
     object_copy_text(cross, "locked_by", status->locked_by, sizeof status->locked_by);
     const json_t *stalls = json_object_get(root, "stalls");
-    (void)get_u64(stalls, "pipeline_waits", &status->stalls.pipeline_waits);
-    (void)get_u64(stalls, "pipeline_us", &status->stalls.pipeline_us);
-    (void)get_u64(stalls, "script_us", &status->stalls.script_us);
+    status->stalls.pipeline_waits = object_number(stalls, "pipeline_waits");
+    status->stalls.pipeline_us = object_number(stalls, "pipeline_us");
+    status->stalls.script_us = object_number(stalls, "script_us");
     node_merge_read(json_object_get(root, "merge"), &status->merge);
     status->damage = node_damage_read(root);
     node_spares_read(root, &status->spares);
     status->history = node_history_id_read(root);
     node_founding_read(root, &status->founding);
     handover_read(json_object_get(root, "handover"), &status->handover);
-    (void)get_u64(root, "process", &status->process);
+    status->process = object_number(root, "process");
     status->age_ms = UINT64_MAX;
-    (void)get_u64(root, "age_ms", &status->age_ms);
-    status->is_restarting = json_is_true(json_object_get(root, "restarting"));
-    status->is_loading = json_is_true(json_object_get(root, "loading"));
-    status->refuses_keys = json_is_true(json_object_get(root, "refuses_keys"));
-    status->is_unconfirmed = json_is_true(json_object_get(root, "shard_unconfirmed"));
-    status->change_pending = json_is_true(json_object_get(root, "change_pending"));
+    (void)object_read_number(root, "age_ms", &status->age_ms);
+    status->is_restarting = object_flag(root, "restarting");
+    status->is_loading = object_flag(root, "loading");
+    status->refuses_keys = object_flag(root, "refuses_keys");
+    status->is_unconfirmed = object_flag(root, "shard_unconfirmed");
+    status->change_pending = object_flag(root, "change_pending");
     status->health = health_parse(json_string_value(json_object_get(root, "health")));
-    return get_u64(root, "id", &status->id) && get_u64(root, "term", &status->term) &&
-           get_u64(root, "leader", &status->leader) && get_u64(root, "commit", &status->commit) &&
-           get_u64(root, "applied", &status->applied) && get_u64(root, "last", &status->last) &&
-           get_u64(root, "pid", &status->pid) && get_u64(root, "uptime_ms", &status->uptime_ms) &&
+    return object_read_text(root, "role", status->role, sizeof status->role) &&
+           object_read_number(root, "id", &status->id) && object_read_number(root, "term", &status->term) &&
+           object_read_number(root, "leader", &status->leader) && object_read_number(root, "commit", &status->commit) &&
+           object_read_number(root, "applied", &status->applied) && object_read_number(root, "last", &status->last) &&
+           object_read_number(root, "pid", &status->pid) && object_read_number(root, "uptime_ms", &status->uptime_ms) &&
            members_read(json_object_get(root, "members"), status) &&
            node_groups_read(json_object_get(root, "groups"), status->groups, &status->n_groups);
 }

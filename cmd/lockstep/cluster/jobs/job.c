@@ -10,6 +10,7 @@
 #include "cmd/lockstep/cluster/view/cluster_status.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/topology/planners/planner.h"
+#include "cmd/topology/report/object.h"
 
 #define NEWER_JOBS "the cluster has jobs that only a newer version can show: use that version"
 #define BALANCER "balancer"
@@ -107,11 +108,11 @@ static int list(const struct job_options *o, const struct cluster_status *cluste
         (void)fail(NEWER_JOBS);
         code = EXIT_PARTLY;
     }
-    if (shard_text(cluster_status->list, "goal")[0] != '\0') {
-        const char *command = shard_is(cluster_status->list, "goal", "move")     ? "shard move"
-                              : shard_is(cluster_status->list, "goal", "remove") ? "shard remove"
-                                                                                 : "shard rebalance";
-        (void)add_row(rows, BALANCER, command, job_states[JOB_RUNNING], shard_text(cluster_status->list, "message"));
+    if (object_text(cluster_status->list, "goal")[0] != '\0') {
+        const char *command = object_is(cluster_status->list, "goal", "move")     ? "shard move"
+                              : object_is(cluster_status->list, "goal", "remove") ? "shard remove"
+                                                                                  : "shard rebalance";
+        (void)add_row(rows, BALANCER, command, job_states[JOB_RUNNING], object_text(cluster_status->list, "message"));
     }
     if (o->json) {
         json_print(json_pack("{s:O}", "jobs", rows));
@@ -120,9 +121,9 @@ static int list(const struct job_options *o, const struct cluster_status *cluste
     }
     for (size_t i = 0; i < json_array_size(rows) && !o->json; i++) {
         const json_t *row = json_array_get(rows, i);
-        printf("%-9s %-10s %s\n", shard_text(row, "job"), shard_text(row, "state"), shard_text(row, "command"));
-        if (shard_text(row, "text")[0] != '\0') {
-            printf("%-20s %s\n", "", shard_text(row, "text"));
+        printf("%-9s %-10s %s\n", object_text(row, "job"), object_text(row, "state"), object_text(row, "command"));
+        if (object_text(row, "text")[0] != '\0') {
+            printf("%-20s %s\n", "", object_text(row, "text"));
         }
     }
     json_decref(rows);
@@ -194,7 +195,7 @@ static int control_balancer(const struct job_options *o, bool cancels)
 {
     struct shard_asker asker = {.seeds = o->seeds, .wait_s = o->wait_s};
     json_t *status = shard_ask_current(&asker);
-    const bool is_idle = shard_is(status, "state", "idle") && (cancels || shard_is(status, "outcome", ""));
+    const bool is_idle = object_is(status, "state", "idle") && (cancels || object_is(status, "outcome", ""));
 
     json_decref(status);
     if (status == NULL || is_idle) {

@@ -14,6 +14,7 @@
 #include "cmd/lockstep/command.h"
 #include "cmd/topology/planners/losses.h"
 #include "cmd/topology/record.h"
+#include "cmd/topology/report/object.h"
 
 /* A node answers SUBMIT and CANCEL when they are committed. */
 #define COMMIT_MS 10000u
@@ -287,7 +288,7 @@ static void note_shards(struct job_client *p, const struct cluster_status *clust
          cluster_status->list != NULL && p->n_shards < cluster_status->n && p->n_shards < STORE_SHARDS_MAX;
          p->n_shards++) {
         const struct cluster_status_shard *shard = &cluster_status->shards[p->n_shards];
-        p->shards[p->n_shards].number = (uint64_t)json_integer_value(json_object_get(shard->row, "number"));
+        p->shards[p->n_shards].number = (uint64_t)object_integer(shard->row, "number");
         memcpy(p->shards[p->n_shards].name, shard->view.shard, NODE_SHARD_BYTES);
     }
 }

@@ -10,6 +10,7 @@
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
+#include "cmd/topology/report/object.h"
 #include "store/arg.h"
 #include "store/settings.h"
 #include "store/succession.h"
@@ -154,10 +155,10 @@ static void find_running(struct lost_shard *lost)
 static bool is_led(const json_t *shard)
 {
     const json_t *groups = json_object_get(shard, "groups");
-    bool is = shard_number(shard, "leader") != 0;
+    bool is = object_number(shard, "leader") != 0;
 
     for (size_t i = 0; i < json_array_size(groups); i++) {
-        is = is || shard_number(json_array_get(groups, i), "leader") != 0;
+        is = is || object_number(json_array_get(groups, i), "leader") != 0;
     }
     return is;
 }
@@ -199,7 +200,7 @@ bool lost_shard_find(struct lost_shard *lost, const struct seeds *seeds, const c
     lost->down = json_array();
     for (size_t i = 0; i < json_array_size(shards); i++) {
         const json_t *shard = json_array_get(shards, i);
-        if (!is_led(shard) && !shard_is(shard, "name", name)) {
+        if (!is_led(shard) && !object_is(shard, "name", name)) {
             (void)json_array_append(lost->down, json_object_get(shard, "name"));
         }
     }
@@ -212,7 +213,7 @@ void lost_shard_slots(const struct lost_shard *lost, const char *group, struct s
 {
     json_t *status = group[0] != '\0' ? shard_list_narrow(lost->shards, group) : json_incref(lost->shards);
 
-    if (!slot_set_parse(slots, arg_of(shard_text(shard_find(status, lost->row.name), "ranges")))) {
+    if (!slot_set_parse(slots, arg_of(object_text(shard_find(status, lost->row.name), "ranges")))) {
         *slots = (struct slot_set){0};
     }
     json_decref(status);

@@ -4,12 +4,12 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/status/hosts.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/topology/quorum.h"
+#include "cmd/topology/report/object.h"
 
 static void add(json_t *problems, const char *format, ...) __attribute__((format(printf, 2, 3)));
 static void add(json_t *problems, const char *format, ...)
@@ -152,9 +152,9 @@ static void shard_check_health(const struct cluster_status *cluster_status, cons
         }
     }
     if (!lacks_host && json_array_size(problems) == before && shard->row != NULL &&
-        !shard_is(shard->row, "state", "up")) {
+        !object_is(shard->row, "state", "up")) {
         add(problems, "the nodes of shard %s answer here, but the cluster lists it as %s", view->shard,
-            shard_text(shard->row, "state"));
+            object_text(shard->row, "state"));
     }
 }
 
@@ -171,7 +171,7 @@ json_t *health_problems(const struct cluster_status *cluster_status)
     }
     if (!cluster_status->is_complete && cluster_status->error[0] != '\0') {
         add(problems, "%s", cluster_status->error);
-    } else if (json_array_size(problems) == 0 && shard_is(cluster_status->list, "state", "unknown")) {
+    } else if (json_array_size(problems) == 0 && object_is(cluster_status->list, "state", "unknown")) {
         add(problems, "shard %s gets no answer from the leader of the first shard", cluster_status->own->view.shard);
     }
     return problems;

@@ -1,7 +1,7 @@
 #include "cmd/lockstep/cluster/status/hosts.h"
 
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/format.h"
+#include "cmd/topology/report/object.h"
 
 #define GIB 1073741824.0
 
@@ -87,10 +87,10 @@ json_t *hosts_filter_warnings(const struct cluster_status *cluster_status, const
 
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         json_t *warning = json_array_get(warnings, i);
-        const struct cluster_status_shard *shard = cluster_status_find(cluster_status, shard_text(warning, "shard"));
+        const struct cluster_status_shard *shard = cluster_status_find(cluster_status, object_text(warning, "shard"));
         const struct cluster_node *node =
-            shard != NULL ? cluster_view_node(&shard->view, shard_number(warning, "node")) : NULL;
-        if (node == NULL || !shard_is(warning, "code", "node-down") || !hosts_is_down(cluster_status, node)) {
+            shard != NULL ? cluster_view_node(&shard->view, object_number(warning, "node")) : NULL;
+        if (node == NULL || !object_is(warning, "code", "node-down") || !hosts_is_down(cluster_status, node)) {
             (void)json_array_append(kept, warning);
         }
     }

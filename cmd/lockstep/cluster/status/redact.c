@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "cmd/lockstep/client/query.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
+#include "cmd/topology/report/object.h"
 
 #define REDACTED "(redacted)"
 #define ERROR_PREFIX "errorstat_"
@@ -153,7 +153,7 @@ json_t *redact_clients(json_t *reply)
         const size_t len = strcspn(line, "\n");
         json_t *client = client_of(line, len);
         size_t at = json_array_size(clients);
-        while (at > 0 && shard_number(json_array_get(clients, at - 1), "tot-mem") < shard_number(client, "tot-mem")) {
+        while (at > 0 && object_number(json_array_get(clients, at - 1), "tot-mem") < object_number(client, "tot-mem")) {
             at--;
         }
         (void)json_array_insert_new(clients, at, client);

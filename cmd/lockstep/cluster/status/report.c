@@ -4,6 +4,7 @@
 #include "cmd/lockstep/cluster/status/health.h"
 #include "cmd/lockstep/cluster/status/twins.h"
 #include "cmd/lockstep/cluster/status/warnings.h"
+#include "cmd/topology/report/object.h"
 
 /* A shard that has lost data no longer names itself, and would pass for a healthy cluster without shards. One that
  * waits to be added has the same warning, but no slots. */
@@ -33,8 +34,8 @@ struct status_report status_report_make(const struct cluster_status *cluster_sta
     json_decref(twins);
     for (size_t i = 0; i < json_array_size(report.warnings); i++) {
         const json_t *warning = json_array_get(report.warnings, i);
-        if (json_is_true(json_object_get(warning, "violation"))) {
-            (void)json_array_append_new(report.problems, json_string(shard_text(warning, "title")));
+        if (object_flag(warning, "violation")) {
+            (void)json_array_append_new(report.problems, json_string(object_text(warning, "title")));
         }
     }
     outside_check(&report, timeout_ms);

@@ -4,12 +4,12 @@
 #include <unistd.h>
 
 #include "cmd/lockstep/clock.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/status/load.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/table.h"
 #include "cmd/lockstep/terminal.h"
+#include "cmd/topology/report/object.h"
 
 #define COMMANDS_SHOWN 5u
 #define PROBLEMS_SHOWN 3u
@@ -91,11 +91,11 @@ static void nodes_print(const json_t *nodes, size_t more_lines)
     for (size_t i = 0; i < json_array_size(nodes) && i < room; i++) {
         const json_t *node = json_array_get(nodes, i);
         char memory[32] = "-";
-        if (shard_number(node, "memory_bytes") > 0) {
-            bytes_format(memory, sizeof memory, shard_number(node, "memory_bytes"));
+        if (object_number(node, "memory_bytes") > 0) {
+            bytes_format(memory, sizeof memory, object_number(node, "memory_bytes"));
         }
-        table_add(&table, "%s", shard_text(node, "name"));
-        table_add(&table, "%s", shard_text(node, "role"));
+        table_add(&table, "%s", object_text(node, "name"));
+        table_add(&table, "%s", object_text(node, "role"));
         number_add(&table, node, "requests_per_s", "");
         number_add(&table, node, "errors_per_s", "");
         number_add(&table, node, "cpu_percent", "%");
@@ -118,7 +118,7 @@ static void commands_print(const json_t *commands)
 
     for (size_t i = 0; i < json_array_size(commands) && i < COMMANDS_SHOWN; i++) {
         const json_t *command = json_array_get(commands, i);
-        table_add(&table, "%s", shard_text(command, "command"));
+        table_add(&table, "%s", object_text(command, "command"));
         number_add(&table, command, "calls_per_s", "");
         table_add(&table, "%.1f",
                   json_number_value(json_object_get(command, "total_us")) /
@@ -147,7 +147,7 @@ static void users_print(const json_t *users)
 
     for (size_t i = 0; i < json_array_size(users) && i < TENANTS_SHOWN; i++) {
         const json_t *user = json_array_get(users, i);
-        table_add(&table, "%.40s", shard_text(user, "user"));
+        table_add(&table, "%.40s", object_text(user, "user"));
         number_add(&table, user, "clients", "");
         number_add(&table, user, "requests_per_s", "");
         for (size_t k = 0; k < sizeof times / sizeof times[0]; k++) {

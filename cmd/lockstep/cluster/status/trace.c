@@ -4,11 +4,11 @@
 #include <string.h>
 
 #include "cmd/lockstep/client/query.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/view/cluster_status.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/topology/answer.h"
+#include "cmd/topology/report/object.h"
 
 #define KEPT_S 900u
 
@@ -71,12 +71,12 @@ static void merge(const struct trace_options *o, json_t *slowest, const char *no
 {
     for (size_t i = 0; i < json_array_size(requests); i++) {
         json_t *request = json_array_get(requests, i);
-        const uint64_t total_us = shard_number(request, "total_us");
+        const uint64_t total_us = object_number(request, "total_us");
         size_t at = json_array_size(slowest);
-        if (!json_is_object(request) || shard_number(request, "age_ms") > (uint64_t)o->seconds * 1000) {
+        if (!json_is_object(request) || object_number(request, "age_ms") > (uint64_t)o->seconds * 1000) {
             continue;
         }
-        while (at > 0 && shard_number(json_array_get(slowest, at - 1), "total_us") < total_us) {
+        while (at > 0 && object_number(json_array_get(slowest, at - 1), "total_us") < total_us) {
             at--;
         }
         (void)json_object_set_new(request, "node", json_from_text(node));
@@ -132,13 +132,13 @@ static void request_print(const json_t *request, int node_width, size_t n_phases
 {
     const char *key = json_string_value(json_object_get(request, "key"));
 
-    printf("%-*s %3" PRIu64 " s", node_width, shard_text(request, "node"), shard_number(request, "age_ms") / 1000);
-    time_print("total ms", shard_number(request, "total_us"));
+    printf("%-*s %3" PRIu64 " s", node_width, object_text(request, "node"), object_number(request, "age_ms") / 1000);
+    time_print("total ms", object_number(request, "total_us"));
     for (size_t i = 0; i < n_phases; i++) {
-        time_print(phases[i], shard_number(json_object_get(request, "phases_us"), phases[i]));
+        time_print(phases[i], object_number(json_object_get(request, "phases_us"), phases[i]));
     }
-    printf("  %s%s%s%s\n", shard_text(request, "command"), key != NULL ? " " : "", key != NULL ? key : "",
-           json_is_true(json_object_get(request, "key_truncated")) ? "..." : "");
+    printf("  %s%s%s%s\n", object_text(request, "command"), key != NULL ? " " : "", key != NULL ? key : "",
+           object_flag(request, "key_truncated") ? "..." : "");
 }
 
 static void requests_print(const json_t *requests)
@@ -147,9 +147,9 @@ static void requests_print(const json_t *requests)
     size_t n_phases = N_PHASES - 1;
 
     for (size_t i = 0; i < json_array_size(requests); i++) {
-        const int len = (int)strlen(shard_text(json_array_get(requests, i), "node"));
+        const int len = (int)strlen(object_text(json_array_get(requests, i), "node"));
         node_width = len > node_width ? len : node_width;
-        if (shard_number(json_object_get(json_array_get(requests, i), "phases_us"), "scratch") > 0) {
+        if (object_number(json_object_get(json_array_get(requests, i), "phases_us"), "scratch") > 0) {
             n_phases = N_PHASES;
         }
     }
@@ -166,7 +166,7 @@ static void requests_print(const json_t *requests)
 static int show(const struct trace_options *o, json_t *found)
 {
     const json_t *requests = json_object_get(found, "requests"), *missing = json_object_get(found, "not_asked");
-    const bool has_answers = shard_number(found, "nodes_asked") > 0;
+    const bool has_answers = object_number(found, "nodes_asked") > 0;
 
     if (o->json) {
         json_print(json_incref(found));
@@ -177,9 +177,9 @@ static int show(const struct trace_options *o, json_t *found)
     }
     (void)fflush(stdout);
     for (size_t i = 0; i < json_array_size(missing) && !o->json; i++) {
-        const char *node = shard_text(json_array_get(missing, i), "node");
+        const char *node = object_text(json_array_get(missing, i), "node");
         fprintf(stderr, "lockstep trace: could not ask %s%s: %s\n", node[0] != '\0' ? "node " : "the other shards",
-                node, shard_text(json_array_get(missing, i), "error"));
+                node, object_text(json_array_get(missing, i), "error"));
     }
     return !has_answers ? EXIT_FAILED : json_array_size(missing) > 0 ? EXIT_PARTLY : EXIT_OK;
 }

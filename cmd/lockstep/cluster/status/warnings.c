@@ -12,6 +12,7 @@
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/parallel.h"
+#include "cmd/topology/report/object.h"
 
 #define LINE_MAX 1200u
 
@@ -58,8 +59,8 @@ static void ask_follower(const struct cluster_node *node, unsigned timeout_ms, j
     }
     json_t *own = may_know ? ask_warnings(node, timeout_ms) : NULL;
     for (size_t i = 0; i < json_array_size(own); i++) {
-        if (shard_is(json_array_get(own, i), "code", "dormant-option") ||
-            shard_is(json_array_get(own, i), "code", "stalled")) {
+        if (object_is(json_array_get(own, i), "code", "dormant-option") ||
+            object_is(json_array_get(own, i), "code", "stalled")) {
             (void)json_array_append(warnings, json_array_get(own, i));
         }
     }
@@ -85,7 +86,7 @@ static void shard_ask_cb(void *ctx, unsigned index)
     }
     for (size_t i = 0; i < json_array_size(warnings) && view->shard[0] != '\0'; i++) {
         json_t *warning = json_array_get(warnings, i);
-        if (json_object_get(warning, "shard") == NULL && !shard_is(warning, "code", "shard-down")) {
+        if (json_object_get(warning, "shard") == NULL && !object_is(warning, "code", "shard-down")) {
             (void)json_object_set_new(warning, "shard", json_string(view->shard));
         }
     }
@@ -96,11 +97,11 @@ static bool is_listed(const json_t *warnings, size_t n, const json_t *warning)
 {
     for (size_t i = 0; i < n; i++) {
         const json_t *other = json_array_get(warnings, i);
-        const bool has_shards = !shard_is(warning, "shard", "") && !shard_is(other, "shard", "");
+        const bool has_shards = !object_is(warning, "shard", "") && !object_is(other, "shard", "");
         const char *field = has_shards ? "shard" : "title";
-        if (shard_is(other, "code", shard_text(warning, "code")) &&
-            shard_is(other, field, shard_text(warning, field)) &&
-            shard_number(other, "node") == shard_number(warning, "node")) {
+        if (object_is(other, "code", object_text(warning, "code")) &&
+            object_is(other, field, object_text(warning, field)) &&
+            object_number(other, "node") == object_number(warning, "node")) {
             return true;
         }
     }
@@ -115,10 +116,10 @@ static void merge(const struct inquiry *inquiry, bool own, json_t *all)
         for (size_t i = 0; i < json_array_size(inquiry->replies[s]); i++) {
             json_t *warning = json_array_get(inquiry->replies[s], i);
             const struct cluster_status_shard *about =
-                cluster_status_find(inquiry->cluster_status, shard_text(warning, "shard"));
+                cluster_status_find(inquiry->cluster_status, object_text(warning, "shard"));
             const bool is_answered = about != NULL &&
                                      inquiry->replies[about - inquiry->cluster_status->shards] != NULL &&
-                                     shard_is(warning, "code", "shard-unknown");
+                                     object_is(warning, "code", "shard-unknown");
             if (own == (about == &inquiry->cluster_status->shards[s]) && !is_answered &&
                 !is_listed(all, before, warning)) {
                 (void)json_array_append(all, warning);
@@ -165,7 +166,7 @@ json_t *warnings_fetch(const struct cluster_status *cluster_status, unsigned tim
     hosts_add_warnings(cluster_status, all);
     for (size_t i = 0; i < json_array_size(all); i++) {
         json_t *warning = json_array_get(all, i);
-        (void)json_array_insert(sorted, shard_is(warning, "severity", "critical") ? n_critical++ : i, warning);
+        (void)json_array_insert(sorted, object_is(warning, "severity", "critical") ? n_critical++ : i, warning);
     }
     json_decref(all);
     free(inquiry.replies);
@@ -174,20 +175,15 @@ json_t *warnings_fetch(const struct cluster_status *cluster_status, unsigned tim
 
 bool warnings_have(const json_t *warnings, const char *code)
 {
-    for (size_t i = 0; i < json_array_size(warnings); i++) {
-        if (shard_is(json_array_get(warnings, i), "code", code)) {
-            return true;
-        }
-    }
-    return false;
+    return object_find(warnings, "code", code) != NULL;
 }
 
 static void step_print(const json_t *step)
 {
-    const char *host = shard_text(step, "host"), *command = shard_text(step, "command");
+    const char *host = object_text(step, "host"), *command = object_text(step, "command");
 
-    if (shard_text(step, "text")[0] != '\0') {
-        text_print(shard_text(step, "text"));
+    if (object_text(step, "text")[0] != '\0') {
+        text_print(object_text(step, "text"));
     }
     if (command[0] != '\0') {
         const char *addr = strstr(command, "--addr "); /* only commands that connect have it */
@@ -206,10 +202,10 @@ void warnings_print(const json_t *warnings)
     json_array_foreach(warnings, i, warning)
     {
         /* The texts of version 0.3 name no shard. */
-        const char *shard = json_object_get(warning, "node_name") == NULL ? shard_text(warning, "shard") : "";
-        (void)snprintf(line, sizeof line, "%s%s%s: %s %s", shard_text(warning, "severity"),
-                       shard[0] != '\0' ? " in shard " : "", shard, shard_text(warning, "title"),
-                       shard_text(warning, "text"));
+        const char *shard = json_object_get(warning, "node_name") == NULL ? object_text(warning, "shard") : "";
+        (void)snprintf(line, sizeof line, "%s%s%s: %s %s", object_text(warning, "severity"),
+                       shard[0] != '\0' ? " in shard " : "", shard, object_text(warning, "title"),
+                       object_text(warning, "text"));
         putchar('\n');
         text_print(line);
         json_array_foreach(json_object_get(warning, "steps"), k, step)

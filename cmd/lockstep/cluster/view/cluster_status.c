@@ -6,6 +6,7 @@
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/parallel.h"
+#include "cmd/topology/report/object.h"
 
 struct inquiry {
     struct cluster_status *cluster_status;
@@ -22,11 +23,11 @@ static void shard_ask_cb(void *ctx, unsigned index)
     unsigned n = 0;
 
     for (size_t i = 0; i < json_array_size(nodes) && n < SEEDS_MAX; i++) {
-        listed[n].id = shard_number(json_array_get(nodes, i), "id");
-        n += option_address_parse(shard_text(json_array_get(nodes, i), "address"), &listed[n].address);
+        listed[n].id = object_number(json_array_get(nodes, i), "id");
+        n += option_address_parse(object_text(json_array_get(nodes, i), "address"), &listed[n].address);
     }
     if (shard != inquiry->cluster_status->own) {
-        cluster_view_get_listed(&shard->view, shard_text(shard->row, "name"), listed, n, inquiry->timeout_ms);
+        cluster_view_get_listed(&shard->view, object_text(shard->row, "name"), listed, n, inquiry->timeout_ms);
     }
     cluster_view_seeds(&shard->view, &shard->seeds);
 }
@@ -102,7 +103,7 @@ static bool list_confirm(struct cluster_status *cluster_status, unsigned timeout
     const struct cluster_node *leader = cluster_status->shards[0].view.leader;
     struct cluster_status other;
 
-    if (shard_is(cluster_status->list, "state", "unknown") && leader != NULL) {
+    if (object_is(cluster_status->list, "state", "unknown") && leader != NULL) {
         if (cluster_status_get(&other, &(struct seeds){.at = {leader->member.address}, .n = 1}, timeout_ms) &&
             other.list != NULL) {
             cluster_status_free(cluster_status);
@@ -113,7 +114,7 @@ static bool list_confirm(struct cluster_status *cluster_status, unsigned timeout
     }
     (void)snprintf(cluster_status->error, sizeof cluster_status->error,
                    "the first shard has no leader that answers, so the list of shards may be out of date");
-    return !shard_is(cluster_status->list, "state", "unknown");
+    return !object_is(cluster_status->list, "state", "unknown");
 }
 
 bool cluster_status_confirm(struct cluster_status *cluster_status, unsigned timeout_ms)

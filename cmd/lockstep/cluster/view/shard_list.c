@@ -4,6 +4,7 @@
 
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
+#include "cmd/topology/report/object.h"
 #include "store/slot_set.h"
 
 bool cluster_view_confirm_unsharded(const struct cluster_view *view, unsigned timeout_ms,
@@ -55,7 +56,7 @@ json_t *shard_list_narrow(const json_t *status, const char *group)
         const json_t *groups = json_object_get(shard, "groups");
         for (size_t g = 0; g < json_array_size(groups); g++) {
             json_t *own = json_array_get(groups, g);
-            if (shard_is(own, "name", group)) {
+            if (object_is(own, "name", group)) {
                 (void)json_object_del(own, "name");
                 (void)json_object_update(shard, own);
             }
@@ -71,7 +72,7 @@ bool shard_list_covers_slots(const json_t *status)
     unsigned sum = 0;
 
     for (size_t i = 0; i < json_array_size(shards); i++) {
-        const char *ranges = shard_text(json_array_get(shards, i), "ranges");
+        const char *ranges = object_text(json_array_get(shards, i), "ranges");
         struct slot_set own = {0};
         if (ranges[0] != '\0' && !slot_set_parse(&own, (struct iovec){(void *)(uintptr_t)ranges, strlen(ranges)})) {
             return false;
@@ -91,7 +92,7 @@ static bool covers_all_groups(const json_t *status)
     bool covers = shard_list_covers_slots(status);
 
     for (size_t i = 1; covers && i < json_array_size(groups); i++) {
-        const char *name = shard_text(json_array_get(groups, i), "name");
+        const char *name = object_text(json_array_get(groups, i), "name");
         json_t *own = shard_list_narrow(status, name);
         covers = group_merges(name) || shard_list_covers_slots(own);
         json_decref(own);
@@ -102,11 +103,11 @@ static bool covers_all_groups(const json_t *status)
 bool shard_list_has_wrong_owners(const json_t *status)
 {
     const json_t *shards = json_object_get(status, "shards");
-    bool is_settled = json_array_size(shards) > 0 && shard_is(status, "state", "idle") &&
+    bool is_settled = json_array_size(shards) > 0 && object_is(status, "state", "idle") &&
                       json_array_size(json_object_get(status, "moves")) == 0;
 
     for (size_t i = 0; i < json_array_size(shards); i++) {
-        is_settled = is_settled && shard_is(json_array_get(shards, i), "state", "up");
+        is_settled = is_settled && object_is(json_array_get(shards, i), "state", "up");
     }
     return is_settled && !covers_all_groups(status);
 }

@@ -6,6 +6,7 @@
 
 #include "cmd/files/saved_text.h"
 #include "cmd/lockstep/s3/xml.h"
+#include "cmd/topology/report/object.h"
 
 static bool copy_text(char *to, size_t size, const char *text, size_t len)
 {
@@ -93,7 +94,7 @@ static bool from_json(struct aws_keys *keys, const char *json, size_t len, bool 
 {
     const size_t mark = saved_text_mark_bytes(json, len);
     json_t *object = json_loadb(json + mark, len - mark, 0, NULL);
-    const bool ok = (!of_process || json_integer_value(json_object_get(object, "Version")) == 1) &&
+    const bool ok = (!of_process || object_integer(object, "Version") == 1) &&
                     aws_keys_set(keys, member(object, "AccessKeyId"), member(object, "SecretAccessKey"),
                                  member(object, of_process ? "SessionToken" : "Token")) &&
                     aws_keys_set_expiry(keys, member(object, "Expiration"));
