@@ -96,8 +96,8 @@ static bool follow(struct service *s, const struct cluster_log *log)
     if (stream == NULL) {
         return false;
     }
-    if (stream->leader.port != log->leader.port || strcmp(stream->leader.host, log->leader.host) != 0 ||
-        strcmp(stream->name.group, log->name.group) != 0 || stream->name.history != log->name.history) {
+    if (!address_equal(&stream->leader, &log->leader) || strcmp(stream->name.group, log->name.group) != 0 ||
+        stream->name.history != log->name.history) {
         stream->stops = true;
         stream->tail.failures = 0;
     }

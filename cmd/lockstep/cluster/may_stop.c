@@ -19,10 +19,9 @@
 static bool is_linked(const struct cluster_view *view, uint64_t id)
 {
     for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {
-        for (unsigned i = 0; node->up && i < node->status.n_members; i++) {
-            if (node->status.members[i].id == id && node->status.members[i].is_linked) {
-                return true;
-            }
+        const struct node_member *member = node->up ? node_status_member(&node->status, id) : NULL;
+        if (member != NULL && member->is_linked) {
+            return true;
         }
     }
     return false;

@@ -87,19 +87,15 @@ static bool is_at(const struct node_member *member, const char *word)
     char text[ADDRESS_HOST_MAX];
 
     snprintf(text, sizeof text, "%.*s", (int)client_part(word), word);
-    return option_address("the address", text, &address) && strcmp(address.host, member->address.host) == 0 &&
-           address.port == member->address.port;
+    return option_address("the address", text, &address) && address_equal(&address, &member->address);
 }
 
 /* True if the leader's configuration shows the change. */
 static bool is_done(const struct member_options *o, const struct node_status *status)
 {
     const char *action = o->words[2];
-    const struct node_member *found = NULL;
+    const struct node_member *found = node_status_member(status, o->name.id);
 
-    for (unsigned i = 0; i < status->n_members; i++) {
-        found = status->members[i].id == o->name.id ? &status->members[i] : found;
-    }
     if (status->change_pending) {
         return false;
     }

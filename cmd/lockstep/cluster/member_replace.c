@@ -27,16 +27,6 @@ struct replacing {
     char why[CONNECTION_ERROR_MAX + LEADER_REPLY_MAX]; /* it waits, or has failed */
 };
 
-static const struct node_member *find(const struct node_status *status, uint64_t id)
-{
-    for (unsigned i = 0; i < status->n_members; i++) {
-        if (status->members[i].id == id) {
-            return &status->members[i];
-        }
-    }
-    return NULL;
-}
-
 static enum follow_state because(struct replacing *r, enum follow_state outcome, const char *why)
 {
     snprintf(r->why, sizeof r->why, "%s", why);
@@ -56,7 +46,7 @@ static bool ask(struct replacing *r, const struct address *leader, char reply[LE
 static enum follow_state follow(struct replacing *r, const struct node_status *status)
 {
     const struct node_replacement *last = &status->spares.replacement;
-    const struct node_member *added = find(status, last->new_id);
+    const struct node_member *added = node_status_member(status, last->new_id);
     char address[ADDRESS_TEXT_MAX];
 
     r->has_begun = true;
@@ -90,10 +80,12 @@ static enum follow_state poll_leader(struct replacing *r, struct node_status *st
     }
     if (r->has_begun && !runs) { /* the next replacement may have begun since the last poll */
         return because(r,
-                       find(status, r->old_id) == NULL && find(status, r->new_id) != NULL ? FOLLOW_DONE : FOLLOW_FAILED,
+                       node_status_member(status, r->old_id) == NULL && node_status_member(status, r->new_id) != NULL
+                           ? FOLLOW_DONE
+                           : FOLLOW_FAILED,
                        "the replacement was cancelled: the leader's log says why");
     }
-    if (!r->has_begun && (!runs || find(status, r->old_id) != NULL) && !ask(r, &leader, reply)) {
+    if (!r->has_begun && (!runs || node_status_member(status, r->old_id) != NULL) && !ask(r, &leader, reply)) {
         const char *reason = strncmp(reply, "-TRYAGAIN ", 10) == 0 ? reply + 10 : leader_reason(reply);
         return because(r, answer_is_transient(reply) ? FOLLOW_WAITS : FOLLOW_FAILED, reason);
     }
@@ -102,7 +94,7 @@ static enum follow_state poll_leader(struct replacing *r, struct node_status *st
 
 static void report_lag(const struct replacing *r, const struct node_status *leader)
 {
-    const struct node_member *added = find(leader, r->new_id);
+    const struct node_member *added = node_status_member(leader, r->new_id);
     char error[CONNECTION_ERROR_MAX];
     struct node_status status;
 

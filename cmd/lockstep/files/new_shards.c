@@ -64,7 +64,7 @@ static unsigned count_nodes_at(const struct new_shards *shards, const struct add
     for (unsigned i = 0; i < shards->n; i++) {
         for (unsigned k = 0; k < shards->at[i].members.n_nodes; k++) {
             const struct address *other = &shards->at[i].members.nodes[k].client;
-            n += other->port == address->port && strcmp(other->host, address->host) == 0;
+            n += address_equal(other, address);
         }
     }
     return n;

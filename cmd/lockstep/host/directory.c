@@ -275,7 +275,7 @@ static bool is_listed(const json_t *cluster, const struct address *address)
 
     (void)add_seeds(object_text(cluster, "join"), &joined);
     for (unsigned i = 0; i < joined.n; i++) {
-        is = is || (joined.at[i].port == address->port && strcmp(joined.at[i].host, address->host) == 0);
+        is = is || address_equal(&joined.at[i], address);
     }
     return is;
 }

@@ -31,7 +31,7 @@ static void blame_node(const struct link *link)
     const struct seeds *seeds = link->seeds;
 
     for (unsigned i = 0; i < seeds->n; i++) {
-        if (seeds->at[i].port == link->address.port && strcmp(seeds->at[i].host, link->address.host) == 0) {
+        if (address_equal(&seeds->at[i], &link->address)) {
             first_seed = i + 1;
         }
     }

@@ -12,7 +12,7 @@ static const struct answer *ask_owner(struct plan *p, const char *const *words)
 
     for (unsigned i = 0; i < p->view->n && answer->kind == ANSWER_ELSEWHERE; i++) {
         const struct node_member *member = &p->view->nodes[i].member;
-        if (member->address.port == answer->address.port && strcmp(member->address.host, answer->address.host) == 0) {
+        if (address_equal(&member->address, &answer->address)) {
             return plan_ask(p, member->id, words);
         }
     }

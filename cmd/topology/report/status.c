@@ -127,6 +127,16 @@ bool node_status_parse(const char *text, size_t len, struct node_status *status,
     return ok;
 }
 
+const struct node_member *node_status_member(const struct node_status *status, uint64_t id)
+{
+    for (unsigned i = 0; i < status->n_members; i++) {
+        if (status->members[i].id == id) {
+            return &status->members[i];
+        }
+    }
+    return NULL;
+}
+
 bool node_status_has_hung_disk(const struct node_status *status)
 {
     bool hangs = status->health == HEALTH_HUNG_DISK;

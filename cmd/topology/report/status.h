@@ -105,6 +105,8 @@ static inline const struct node_group *node_status_group(const struct node_statu
     }
     return NULL;
 }
+/* Returns NULL if the node knows no member with this id. */
+const struct node_member *node_status_member(const struct node_status *status, uint64_t id);
 /* True if any group reports a hung disk. A group without writes does not notice one. */
 bool node_status_has_hung_disk(const struct node_status *status);
 /* True if two nodes that claim to be of one shard have different history ids. False if one has none. */

@@ -75,16 +75,14 @@ static void duplicate_check(const struct cluster_view *view, const struct cluste
     char address[ADDRESS_TEXT_MAX];
 
     for (const struct cluster_node *witness = view->nodes; witness < view->nodes + view->n; witness++) {
-        const struct node_member *members = witness->status.members;
-        for (unsigned i = 0; witness->up && i < witness->status.n_members; i++) {
-            if (members[i].id == node->member.id && members[i].has_duplicate) {
-                address_format(address, &node->member.address);
-                add(problems,
-                    "node %s has a duplicate, which runs with a copy of its data directory. Stop the process that is "
-                    "not at %s: the log of node %s has its address",
-                    NODE_NAME(node->member.id, view->shard), address, NODE_NAME(witness->member.id, view->shard));
-                return;
-            }
+        const struct node_member *member = witness->up ? node_status_member(&witness->status, node->member.id) : NULL;
+        if (member != NULL && member->has_duplicate) {
+            address_format(address, &node->member.address);
+            add(problems,
+                "node %s has a duplicate, which runs with a copy of its data directory. Stop the process that is "
+                "not at %s: the log of node %s has its address",
+                NODE_NAME(node->member.id, view->shard), address, NODE_NAME(witness->member.id, view->shard));
+            return;
         }
     }
 }

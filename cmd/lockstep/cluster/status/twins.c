@@ -21,20 +21,15 @@ struct search {
 
 /* --- Nodes that are not members ----------------------------------------------------------------------------------- */
 
-static bool is_at(const struct cluster_node *node, const struct address *address)
-{
-    return node->member.address.port == address->port && strcmp(node->member.address.host, address->host) == 0;
-}
-
 static void add_nonmember(struct search *s, const struct address *address)
 {
     bool is_known = false;
 
     for (struct cluster_cursor at = {0}; cluster_status_next(s->cluster_status, &at);) {
-        is_known = is_known || is_at(at.node, address);
+        is_known = is_known || address_equal(&at.node->member.address, address);
     }
     for (unsigned i = 0; i < s->n_strays; i++) {
-        is_known = is_known || is_at(&s->strays[i], address);
+        is_known = is_known || address_equal(&s->strays[i].member.address, address);
     }
     if (!is_known && s->n_strays < NONMEMBERS_MAX) {
         s->strays[s->n_strays++].member.address = *address;
@@ -43,12 +38,10 @@ static void add_nonmember(struct search *s, const struct address *address)
 
 static void add_leader_of(struct search *s, const struct cluster_node *node)
 {
-    const struct node_status *status = &node->status;
+    const struct node_member *leader = node->up ? node_status_member(&node->status, node->status.leader) : NULL;
 
-    for (unsigned i = 0; node->up && status->leader != status->id && i < status->n_members; i++) {
-        if (status->members[i].id == status->leader) {
-            add_nonmember(s, &status->members[i].address);
-        }
+    if (leader != NULL && leader->id != node->status.id) {
+        add_nonmember(s, &leader->address);
     }
 }
 

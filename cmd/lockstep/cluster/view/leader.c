@@ -25,11 +25,8 @@ static bool leader_of(const struct node_status *status, const struct address *at
         *address = *at;
         return true;
     }
-    for (unsigned i = 0; i < status->n_members; i++) {
-        const struct node_member *m = &status->members[i];
-        if (m->id != status->leader) {
-            continue;
-        }
+    const struct node_member *m = node_status_member(status, status->leader);
+    if (m != NULL) {
         if (node_status_fetch(&m->address, timeout_ms, leader, why) && strcmp(leader->role, "leader") == 0) {
             *address = m->address;
             return true;

@@ -50,7 +50,7 @@ static void node_ask_cb(void *ctx, unsigned index)
  * same id may answer at the old address, and below feature level 10 no history id reveals that. */
 static void seed_note(struct cluster_node *node, const struct node_status *seed, const struct address *at)
 {
-    const bool is_elsewhere = node->member.address.port != at->port || strcmp(node->member.address.host, at->host) != 0;
+    const bool is_elsewhere = !address_equal(&node->member.address, at);
 
     if (node->member.id == seed->id && (!node->up || (is_elsewhere && node->status.process != seed->process))) {
         node->moved = true;
@@ -115,9 +115,7 @@ static bool members_update(struct cluster_view *view, const struct cluster_node 
     for (unsigned i = 0; same && i < view->n; i++) {
         const struct node_member *known = &status->members[i];
         struct node_member *member = &view->nodes[i].member;
-        same =
-            known->id == member->id && (view->nodes[i].up || (known->address.port == member->address.port &&
-                                                              strcmp(known->address.host, member->address.host) == 0));
+        same = known->id == member->id && (view->nodes[i].up || address_equal(&known->address, &member->address));
         member->voter = known->voter;
         member->place = known->place;
     }

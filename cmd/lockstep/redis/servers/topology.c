@@ -194,7 +194,7 @@ bool topology_has_same_servers(const struct topology *a, const struct topology *
 {
     bool same = a->n == b->n;
     for (unsigned i = 0; same && i < a->n; i++) {
-        same = a->servers[i].port == b->servers[i].port && strcmp(a->servers[i].host, b->servers[i].host) == 0;
+        same = address_equal(&a->servers[i], &b->servers[i]);
     }
     return same;
 }
