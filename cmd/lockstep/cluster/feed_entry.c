@@ -15,11 +15,10 @@ static uint64_t number_of(const struct reply_item *item)
 
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
 
-int64_t feed_entries_begin(struct reply_cursor *cursor, const char *data, size_t len)
+int64_t feed_entries_begin(struct reply_cursor *cursor)
 {
     struct reply_item item = {0};
     bool ok = true;
-    reply_begin(cursor, data, len);
     for (unsigned i = 0; ok && i < 4; i++) { /* the streams, the first of them, its name, and its entries */
         ok = reply_read(cursor, &item);
     }

@@ -19,8 +19,9 @@ struct feed_entry {
     int64_t n_items;
 };
 
-/* Puts the cursor before the first entry. Returns the number of entries, or -1 if the reply has another shape. */
-int64_t feed_entries_begin(struct reply_cursor *cursor, const char *data, size_t len);
+/* Moves the cursor from the start of a reply to the first entry. Returns the number of entries, or -1 if the reply has
+ * another shape. */
+int64_t feed_entries_begin(struct reply_cursor *cursor);
 /* Reads the next entry. Returns false if it is malformed. */
 bool feed_entry_read(struct reply_cursor *cursor, struct feed_entry *entry);
 /* Prints the entry on one line. `shard` is the name of its shard, or "" if the cluster has only one. */

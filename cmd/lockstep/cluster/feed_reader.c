@@ -156,13 +156,11 @@ static enum feed_outcome fetch_position(struct feed_reader *f, const json_t *sha
     enum feed_outcome outcome = FEED_LOST;
     struct reply_cursor cursor;
     struct feed_entry entry;
-    const char *data;
-    size_t len;
     if (feed_source_connect_shard(&source, shard) && feed_source_joined(&source, &place->since_ms) &&
         confirms_slots(f, &source, shard) && feed_source_ask(&source, FEED_NOW, false)) {
-        outcome = feed_source_receive(&source, &data, &len);
+        outcome = feed_source_receive(&source, &cursor);
     }
-    if (outcome == FEED_SOME && feed_entries_begin(&cursor, data, len) > 0 && feed_entry_read(&cursor, &entry) &&
+    if (outcome == FEED_SOME && feed_entries_begin(&cursor) > 0 && feed_entry_read(&cursor, &entry) &&
         confirms_slots(f, &source, shard)) {
         /* A change that has come in that millisecond counts as before the beginning. */
         memcpy(place->position, entry.id, sizeof entry.id);
@@ -398,13 +396,11 @@ static enum feed_outcome measure(struct feed_reader *f, unsigned number)
     const uint64_t asked_ms = wall_ms();
     struct reply_cursor cursor;
     struct feed_entry entry;
-    const char *data = NULL;
-    size_t len = 0;
     const enum feed_outcome outcome = feed_source_confirm(&at->source) && feed_source_ask(&at->source, FEED_NOW, false)
-                                          ? feed_source_receive(&at->source, &data, &len)
+                                          ? feed_source_receive(&at->source, &cursor)
                                           : FEED_LOST;
 
-    if (outcome != FEED_SOME || feed_entries_begin(&cursor, data, len) <= 0 || !feed_entry_read(&cursor, &entry)) {
+    if (outcome != FEED_SOME || feed_entries_begin(&cursor) <= 0 || !feed_entry_read(&cursor, &entry)) {
         (void)FAIL(f->error, "%s", at->source.error);
         return outcome == FEED_SOME || outcome == FEED_NONE ? FEED_LOST : outcome;
     }
@@ -464,11 +460,9 @@ static enum feed_outcome ask(struct feed_reader *f, unsigned number)
 static enum feed_outcome hear(struct feed_reader *f, unsigned number)
 {
     struct feed_source *source = &f->at[number].source;
-    const char *data;
-    size_t len;
-    const enum feed_outcome outcome = feed_source_receive(source, &data, &len);
+    const enum feed_outcome outcome = feed_source_receive(source, &f->entries);
 
-    f->n_entries = outcome == FEED_SOME ? feed_entries_begin(&f->entries, data, len) : 0;
+    f->n_entries = outcome == FEED_SOME ? feed_entries_begin(&f->entries) : 0;
     f->has_begun = f->has_begun || outcome == FEED_SOME;
     (void)FAIL(f->error, "%s", f->n_entries < 0 ? "the node sends something else than changes" : source->error);
     const enum feed_outcome noted = note_outcome(f, number, f->n_entries < 0 ? FEED_FAILED : outcome);

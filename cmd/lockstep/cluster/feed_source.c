@@ -188,17 +188,15 @@ bool feed_source_joined(struct feed_source *s, uint64_t *joined_ms)
     const char *argv[] = {"XREAD", "COUNT", "1", "STREAMS", s->stream, FEED_SHARD_BEGIN};
     struct reply_cursor cursor;
     struct feed_entry entry;
-    const char *data;
-    size_t len;
 
     *joined_ms = 0;
     if (!connection_send(s->connection, 6, argv, NULL)) {
         return fail_text(s, connection_error(s->connection));
     }
     s->asked_ms = now_ms();
-    const enum feed_outcome outcome = feed_source_receive(s, &data, &len);
+    const enum feed_outcome outcome = feed_source_receive(s, &cursor);
     s->compacted = s->compacted && s->n_gone > 0;
-    if (outcome == FEED_SOME && feed_entries_begin(&cursor, data, len) > 0 && feed_entry_read(&cursor, &entry)) {
+    if (outcome == FEED_SOME && feed_entries_begin(&cursor) > 0 && feed_entry_read(&cursor, &entry)) {
         *joined_ms = entry.joined_ms;
     }
     return outcome != FEED_LOST;
@@ -275,9 +273,8 @@ static enum feed_outcome refused(struct feed_source *s, const struct reply_item 
     return passes ? FEED_LOST : FEED_FAILED;
 }
 
-enum feed_outcome feed_source_receive(struct feed_source *s, const char **data, size_t *len)
+enum feed_outcome feed_source_receive(struct feed_source *s, struct reply_cursor *reply)
 {
-    struct reply_cursor cursor;
     struct reply_item item;
 
     s->is_asked = false;
@@ -285,12 +282,11 @@ enum feed_outcome feed_source_receive(struct feed_source *s, const char **data, 
         (void)fail_text(s, "no answer in time (--timeout-ms)");
         return FEED_LOST;
     }
-    if (!connection_read(s->connection, &cursor)) {
+    if (!connection_read(s->connection, reply)) {
         (void)fail_text(s, connection_error(s->connection));
         return FEED_LOST;
     }
-    *data = cursor.at;
-    *len = (size_t)(cursor.end - cursor.at);
+    struct reply_cursor cursor = *reply;
     if (!reply_read(&cursor, &item)) {
         (void)fail_text(s, "not a reply");
         return FEED_LOST;

@@ -71,8 +71,8 @@ bool feed_source_confirm(struct feed_source *source);
 bool feed_source_ask(struct feed_source *source, const char *position, bool waits);
 /* True if the reply has begun to arrive, or is overdue. */
 bool feed_source_is_due(struct feed_source *source);
-/* Waits for the answer. With FEED_SOME its bytes are borrowed until the next call. */
-enum feed_outcome feed_source_receive(struct feed_source *source, const char **data, size_t *len);
+/* Waits for the answer. With FEED_SOME, `reply` borrows it until the next call. */
+enum feed_outcome feed_source_receive(struct feed_source *source, struct reply_cursor *reply);
 
 /* Call one of these three after each outcome but FEED_FAILED. If the last two return false, give up: see `error`. */
 void feed_source_answered(struct feed_source *source, bool has_changes);
