@@ -8,6 +8,7 @@
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/topology/answer.h"
+#include "cmd/topology/report/object.h"
 #include "consensus/members/region.h"
 
 #define BLOCK_MS 1000u
@@ -65,8 +66,8 @@ static unsigned redirect_port_of(const json_t *shard, uint64_t id)
 {
     const json_t *nodes = json_object_get(shard, "nodes");
     for (size_t i = 0; i < json_array_size(nodes); i++) {
-        if (shard_number(json_array_get(nodes, i), "id") == id) {
-            return (uint16_t)shard_number(json_array_get(nodes, i), "redirect_port");
+        if (object_number(json_array_get(nodes, i), "id") == id) {
+            return (uint16_t)object_number(json_array_get(nodes, i), "redirect_port");
         }
     }
     return 0;
@@ -98,7 +99,7 @@ static bool connect_to(struct feed_source *s, const struct cluster_view *view, c
     s->id = node->member.id;
     s->n_nodes = view->n;
     s->address = node->member.address;
-    (void)snprintf(s->shard, sizeof s->shard, "%s", shard_text(shard, "name"));
+    (void)snprintf(s->shard, sizeof s->shard, "%s", object_text(shard, "name"));
     if (view->leader != NULL) {
         (void)snprintf(s->cluster, sizeof s->cluster, "%s", view->leader->status.cluster);
     }
@@ -153,8 +154,8 @@ void feed_source_add_seeds(const json_t *shard, const char *group, struct seeds 
 
     for (size_t i = 0; i < json_array_size(nodes) && seeds->n < SEEDS_MAX; i++) {
         const json_t *node = json_array_get(nodes, i);
-        if (!group_merges(group) || region_has_merge_group(shard_text(node, "region"), group)) {
-            seeds->n += option_address("the address of a node", shard_text(node, "address"), &seeds->at[seeds->n]);
+        if (!group_merges(group) || region_has_merge_group(object_text(node, "region"), group)) {
+            seeds->n += option_address("the address of a node", object_text(node, "address"), &seeds->at[seeds->n]);
         }
     }
 }
@@ -169,10 +170,10 @@ bool feed_source_connect_shard(struct feed_source *s, const json_t *shard)
     feed_source_add_seeds(shard, s->group, &seeds);
     if (!cluster_view_get_for(&view, &seeds, s->group, s->timeout_ms, error) ||
         !feed_source_narrow(&view, s->group, error)) {
-        (void)snprintf(s->error, sizeof s->error, "shard %.32s: %s", shard_text(shard, "name"), error);
-    } else if (cluster_view_shard(&view) == NULL || !shard_is(shard, "name", cluster_view_shard(&view))) {
+        (void)snprintf(s->error, sizeof s->error, "shard %.32s: %s", object_text(shard, "name"), error);
+    } else if (cluster_view_shard(&view) == NULL || !object_is(shard, "name", cluster_view_shard(&view))) {
         (void)snprintf(s->error, sizeof s->error, "the nodes of shard %.32s don't answer as such",
-                       shard_text(shard, "name"));
+                       object_text(shard, "name"));
     } else {
         ok = connect_to(s, &view, shard);
     }
@@ -187,17 +188,15 @@ bool feed_source_joined(struct feed_source *s, uint64_t *joined_ms)
     const char *argv[] = {"XREAD", "COUNT", "1", "STREAMS", s->stream, FEED_SHARD_BEGIN};
     struct reply_cursor cursor;
     struct feed_entry entry;
-    const char *data;
-    size_t len;
 
     *joined_ms = 0;
     if (!connection_send(s->connection, 6, argv, NULL)) {
         return fail_text(s, connection_error(s->connection));
     }
     s->asked_ms = now_ms();
-    const enum feed_outcome outcome = feed_source_receive(s, &data, &len);
+    const enum feed_outcome outcome = feed_source_receive(s, &cursor);
     s->compacted = s->compacted && s->n_gone > 0;
-    if (outcome == FEED_SOME && feed_entries_begin(&cursor, data, len) > 0 && feed_entry_read(&cursor, &entry)) {
+    if (outcome == FEED_SOME && feed_entries_begin(&cursor) > 0 && feed_entry_read(&cursor, &entry)) {
         *joined_ms = entry.joined_ms;
     }
     return outcome != FEED_LOST;
@@ -274,9 +273,8 @@ static enum feed_outcome refused(struct feed_source *s, const struct reply_item 
     return passes ? FEED_LOST : FEED_FAILED;
 }
 
-enum feed_outcome feed_source_receive(struct feed_source *s, const char **data, size_t *len)
+enum feed_outcome feed_source_receive(struct feed_source *s, struct reply_cursor *reply)
 {
-    struct reply_cursor cursor;
     struct reply_item item;
 
     s->is_asked = false;
@@ -284,11 +282,11 @@ enum feed_outcome feed_source_receive(struct feed_source *s, const char **data, 
         (void)fail_text(s, "no answer in time (--timeout-ms)");
         return FEED_LOST;
     }
-    if (!connection_read(s->connection, data, len)) {
+    if (!connection_read(s->connection, reply)) {
         (void)fail_text(s, connection_error(s->connection));
         return FEED_LOST;
     }
-    reply_begin(&cursor, *data, *len);
+    struct reply_cursor cursor = *reply;
     if (!reply_read(&cursor, &item)) {
         (void)fail_text(s, "not a reply");
         return FEED_LOST;

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "cmd/lockstep/clock.h"
@@ -88,19 +87,15 @@ static bool is_at(const struct node_member *member, const char *word)
     char text[ADDRESS_HOST_MAX];
 
     snprintf(text, sizeof text, "%.*s", (int)client_part(word), word);
-    return option_address("the address", text, &address) && strcmp(address.host, member->address.host) == 0 &&
-           address.port == member->address.port;
+    return option_address("the address", text, &address) && address_equal(&address, &member->address);
 }
 
 /* True if the leader's configuration shows the change. */
 static bool is_done(const struct member_options *o, const struct node_status *status)
 {
     const char *action = o->words[2];
-    const struct node_member *found = NULL;
+    const struct node_member *found = node_status_member(status, o->name.id);
 
-    for (unsigned i = 0; i < status->n_members; i++) {
-        found = status->members[i].id == o->name.id ? &status->members[i] : found;
-    }
     if (status->change_pending) {
         return false;
     }
@@ -113,7 +108,7 @@ static bool is_done(const struct member_options *o, const struct node_status *st
 
 static bool may_succeed_later(const char *reply)
 {
-    return leader_ask_again(reply) || answer_of(reply).kind == ANSWER_MEMBER_LAGS;
+    return answer_is_transient(reply) || answer_of(reply).kind == ANSWER_MEMBER_LAGS;
 }
 
 /* Checks that the node with this id answers at its new address. Returns false, and prints why, if another node answers.
@@ -185,10 +180,10 @@ static int change(struct member_options *o)
     char error[CONNECTION_ERROR_MAX] = "";
     struct node_status status;
     struct address address;
-    const time_t until = time(NULL) + (time_t)o->wait_s;
+    const uint64_t until_ms = now_ms() + (o->wait_s + UINT64_C(1)) * 1000; /* --wait 0 has time for an attempt */
     bool proposed = false, refused = false, checked = o->n_words < 5;
 
-    for (; time(NULL) <= until; pause_ms(100)) {
+    for (; now_ms() < until_ms; pause_ms(100)) {
         progress_wait("member", leader_reason(text));
         if (!leader_find_current(&(struct leader_search){&o->seeds, o->name.shard, TIMEOUT_MS}, &status, &address,
                                  error)) {

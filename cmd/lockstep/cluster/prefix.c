@@ -3,13 +3,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
+#include "base/error.h"
+#include "cmd/lockstep/client/ask.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/jobs/job_client.h"
 #include "cmd/lockstep/cluster/view/leader.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
+#include "cmd/lockstep/question.h"
 #include "cmd/lockstep/terminal.h"
 #include "cmd/topology/answer.h"
 #include "store/merge.h"
@@ -74,15 +76,10 @@ static bool next_row(struct reply_cursor *cursor, struct row *row)
            row->prefix.text != NULL && row->group.text != NULL && row->state.text != NULL;
 }
 
-static bool is_state(const struct row *row, const char *state)
-{
-    return row->state.len == strlen(state) && memcmp(row->state.text, state, row->state.len) == 0;
-}
-
 /* 0: it is no merge prefix. */
 static unsigned rules_of(const struct row *row)
 {
-    return store_merge_rules_of((struct iovec){(void *)(uintptr_t)row->group.text, row->group.len});
+    return store_merge_rules_of(reply_item_bytes(&row->group));
 }
 
 static const struct {
@@ -100,15 +97,17 @@ static void print_merged(const struct row *row)
             printf(" %s", rule_words[i].word);
         }
     }
-    puts(is_state(row, "open") ? "" : ", not in this node's region yet: run `lockstep prefix merge` again");
+    puts(reply_text_is(&row->state, "open") ? ""
+                                            : ", not in this node's region yet: run `lockstep prefix merge` again");
 }
 
 static void print_row(const struct row *row)
 {
-    const char *remark = is_state(row, "open")      ? ""
-                         : is_state(row, "missing") ? ", which does not exist: give the prefix to another group"
-                         : is_state(row, "unknown") ? ", which this node can't confirm: ask another node"
-                                                    : ", being given away";
+    const char *remark = reply_text_is(&row->state, "open") ? ""
+                         : reply_text_is(&row->state, "missing")
+                             ? ", which does not exist: give the prefix to another group"
+                         : reply_text_is(&row->state, "unknown") ? ", which this node can't confirm: ask another node"
+                                                                 : ", being given away";
 
     if (row->prefix.len == 0) {
         printf("%-30s", "all other keys");
@@ -140,14 +139,12 @@ static json_t *json_of(const struct row *row)
     return object;
 }
 
-static void print(const struct prefix_options *o, const char *data, size_t len)
+static void print(const struct prefix_options *o, struct reply_cursor cursor)
 {
-    struct reply_cursor cursor;
     struct reply_item all;
     struct row row;
     json_t *rows = json_array();
 
-    reply_begin(&cursor, data, len);
     (void)reply_read(&cursor, &all);
     while (next_row(&cursor, &row)) {
         if (o->json) {
@@ -166,28 +163,20 @@ static void print(const struct prefix_options *o, const char *data, size_t len)
 
 static int list(const struct prefix_options *o)
 {
-    static const char *const words[] = {"LOCKSTEP", "PREFIX", "LIST"};
-    char error[CONNECTION_ERROR_MAX] = "";
+    struct ask ask = {.argc = 3, .argv = (const char *[]){"LOCKSTEP", "PREFIX", "LIST"}, .timeout_ms = TIMEOUT_MS};
+    bool ok = false;
 
-    for (unsigned i = 0; i < o->seeds.n; i++) {
-        struct connection *connection = connection_open(&o->seeds.at[i], TIMEOUT_MS, true, error);
-        const char *data;
-        size_t len;
-        if (connection == NULL) {
-            continue;
-        }
-        const bool ok = connection_send(connection, 3, words, NULL) && connection_read(connection, &data, &len);
-        if (ok && data[0] == '*') {
-            print(o, data, len);
-            connection_close(connection);
-            return EXIT_OK;
-        }
-        snprintf(error, sizeof error, "%.*s", ok ? (int)strcspn(data, "\r") : CONNECTION_ERROR_MAX - 1,
-                 ok ? data : connection_error(connection));
-        connection_close(connection);
+    for (unsigned i = 0; i < o->seeds.n && !ok; i++) {
+        ok = ask_once(&ask, &o->seeds.at[i]) &&
+             (ask.reply.at[0] == '*' || FAIL(ask.error, "%.*s", (int)strcspn(ask.reply.at, "\r"), ask.reply.at));
     }
-    fprintf(stderr, "lockstep prefix: %s\n", error);
-    return EXIT_FAILED;
+    if (ok) {
+        print(o, ask.reply);
+    } else {
+        fprintf(stderr, "lockstep prefix: %s\n", ask.error);
+    }
+    ask_fini(&ask);
+    return ok ? EXIT_OK : EXIT_FAILED;
 }
 
 /* --- Give --------------------------------------------------------------------------------------------------------- */
@@ -204,13 +193,13 @@ static struct answer ask_one(const struct address *address, const char *const wo
 static struct answer give_empty(const struct prefix_options *o, const char *prefix, const char *group)
 {
     const char *const words[] = {"LOCKSTEP", "PREFIX", "GIVE", prefix, group};
-    const time_t until = time(NULL) + (time_t)o->wait_s;
+    const uint64_t until_ms = now_ms() + (o->wait_s + UINT64_C(1)) * 1000; /* --wait 0 has time for each seed */
 
     for (unsigned i = 0;; i++, pause_ms(100)) {
         const struct answer first = ask_one(&o->seeds.at[i % o->seeds.n], words);
         const struct answer answer = first.kind == ANSWER_ELSEWHERE ? ask_one(&first.address, words) : first;
         if (answer.kind == ANSWER_OK || answer.kind == ANSWER_UNOPENED || answer_is_refusal(&answer) ||
-            time(NULL) > until) {
+            now_ms() >= until_ms) {
             return answer;
         }
     }
@@ -274,19 +263,11 @@ static int give(const struct prefix_options *o, const char *prefix, const char *
 
 static bool is_agreed(const char *prefix)
 {
-    char answer[16];
-
     fprintf(stderr,
             "A merge prefix and its rules are permanent. For the first one, or a new region, all nodes restart,\n"
             "one after the other. Let every region write `%s`? [y/N] ",
             prefix);
-    (void)fflush(stderr);
-    if (fgets(answer, sizeof answer, stdin) == NULL) {
-        fputc('\n', stderr);
-        return false;
-    }
-    answer[strcspn(answer, "\r\n")] = '\0';
-    return strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0;
+    return question_is_agreed(stderr);
 }
 
 /* `operands` are the prefix and its rules. */

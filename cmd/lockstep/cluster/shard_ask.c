@@ -4,7 +4,9 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
+#include "cmd/lockstep/client/ask.h"
 #include "cmd/lockstep/clock.h"
+#include "cmd/topology/report/object.h"
 
 /* A node gives up on the first shard after 10 election timeouts. */
 #define TIMEOUT_MS 30000u
@@ -23,13 +25,11 @@ static json_t *strings_of(struct reply_cursor *cursor)
     return words;
 }
 
-static json_t *parse(struct shard_asker *asker, const char *data, size_t len)
+static json_t *parse(struct shard_asker *asker, struct reply_cursor cursor)
 {
-    struct reply_cursor cursor;
     struct reply_item item = {0};
     json_t *reply = NULL;
 
-    reply_begin(&cursor, data, len);
     if (reply_read(&cursor, &item) && item.type == '-') {
         (void)snprintf(asker->error, sizeof asker->error, "-%.*s", (int)item.len, item.text);
         return NULL;
@@ -44,7 +44,7 @@ static json_t *parse(struct shard_asker *asker, const char *data, size_t len)
     if (reply == NULL) {
         (void)snprintf(asker->error, sizeof asker->error, "-ERR the reply to LOCKSTEP SHARD makes no sense");
     }
-    if (!asker->takes_unknown && shard_is(reply, "state", "unknown") &&
+    if (!asker->takes_unknown && object_is(reply, "state", "unknown") &&
         json_array_size(json_object_get(reply, "shards")) == 0) {
         (void)snprintf(asker->error, sizeof asker->error,
                        "-CLUSTERDOWN this node can't confirm whether there are shards: try again, or ask another node");
@@ -54,38 +54,22 @@ static json_t *parse(struct shard_asker *asker, const char *data, size_t len)
     return reply;
 }
 
-static json_t *ask_node(struct shard_asker *asker, const struct address *node, const char *const *argv, unsigned argc)
-{
-    char error[CONNECTION_ERROR_MAX];
-    struct connection *connection =
-        connection_open(node, asker->timeout_ms != 0 ? asker->timeout_ms : CONNECT_MS, true, error);
-    json_t *reply = NULL;
-    const char *data;
-    size_t len;
-
-    if (connection != NULL) {
-        connection_limit(connection, asker->timeout_ms != 0 ? asker->timeout_ms : TIMEOUT_MS, ANSWER_BYTES_MAX);
-    }
-    if (connection != NULL && connection_send(connection, (int)argc, argv, NULL) &&
-        connection_read(connection, &data, &len)) {
-        reply = parse(asker, data, len);
-    } else {
-        (void)snprintf(asker->error, sizeof asker->error, "!%.200s:%u: %.300s", node->host, node->port,
-                       connection != NULL ? connection_error(connection) : error);
-    }
-    connection_close(connection);
-    return reply;
-}
-
 /* Asks one node, and then the leader that it names. */
-static json_t *ask_seed(struct shard_asker *asker, const struct address *seed, const char *const *argv, unsigned argc)
+static json_t *ask_seed(struct shard_asker *asker, struct address node, const char *const *argv, unsigned argc)
 {
-    json_t *reply = ask_node(asker, seed, argv, argc);
-    struct address leader;
+    struct ask ask = {.argc = (int)argc,
+                      .argv = argv,
+                      .timeout_ms = asker->timeout_ms != 0 ? asker->timeout_ms : CONNECT_MS,
+                      .answer_ms = asker->timeout_ms != 0 ? asker->timeout_ms : TIMEOUT_MS,
+                      .bytes_max = ANSWER_BYTES_MAX};
+    json_t *reply = NULL;
 
-    if (reply == NULL && leader_named(asker->error, &leader)) {
-        reply = ask_node(asker, &leader, argv, argc);
+    if (ask_leader(&ask, &node)) {
+        reply = parse(asker, ask.reply);
+    } else {
+        (void)snprintf(asker->error, sizeof asker->error, "!%.200s:%u: %.300s", node.host, node.port, ask.error);
     }
+    ask_fini(&ask);
     return reply;
 }
 
@@ -100,8 +84,8 @@ static json_t *ask_seeds(struct shard_asker *asker, const char *subcommand, cons
     for (;;) {
         for (unsigned i = 0; i < asker->seeds.n; i++) {
             const struct address seed = seeds[i];
-            json_t *reply = ask_seed(asker, &seed, argv, 2 + n);
-            if (reply != NULL || !leader_ask_again(asker->error)) {
+            json_t *reply = ask_seed(asker, seed, argv, 2 + n);
+            if (reply != NULL || !answer_is_transient(asker->error)) {
                 seeds[i] = seeds[0];
                 seeds[0] = seed;
                 return reply;
@@ -142,11 +126,11 @@ json_t *shard_ask_current(struct shard_asker *asker)
     struct seeds first = {.n = 0};
 
     shard_add_seeds(json_array_get(json_object_get(status, "shards"), 0), &first);
-    for (unsigned i = 0; i < first.n && shard_is(status, "state", "unknown"); i++) {
+    for (unsigned i = 0; i < first.n && object_is(status, "state", "unknown"); i++) {
         struct shard_asker one = {.seeds = {.at = {first.at[i]}, .n = 1}, .timeout_ms = CONNECT_MS};
         json_t *other = shard_ask_status(&one);
         /* A node of version 0.3 that replays its log may deny that there are shards. */
-        if (json_array_size(json_object_get(other, "shards")) > 0 && !shard_is(other, "state", "unknown")) {
+        if (json_array_size(json_object_get(other, "shards")) > 0 && !object_is(other, "state", "unknown")) {
             json_decref(status);
             return other;
         }
@@ -157,14 +141,7 @@ json_t *shard_ask_current(struct shard_asker *asker)
 
 json_t *shard_find(const json_t *status, const char *name)
 {
-    const json_t *shards = json_object_get(status, "shards");
-
-    for (size_t i = 0; i < json_array_size(shards); i++) {
-        if (shard_is(json_array_get(shards, i), "name", name)) {
-            return json_array_get(shards, i);
-        }
-    }
-    return NULL;
+    return object_find(json_object_get(status, "shards"), "name", name);
 }
 
 void shard_add_seeds(const json_t *shard, struct seeds *seeds)
@@ -172,7 +149,7 @@ void shard_add_seeds(const json_t *shard, struct seeds *seeds)
     const json_t *nodes = json_object_get(shard, "nodes");
 
     for (size_t i = 0; i < json_array_size(nodes) && seeds->n < SEEDS_MAX; i++) {
-        const char *address = shard_text(json_array_get(nodes, i), "address");
+        const char *address = object_text(json_array_get(nodes, i), "address");
         seeds->n += option_address("the address of a node", address, &seeds->at[seeds->n]);
     }
 }

@@ -15,9 +15,11 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
+#include "cmd/files/durable.h"
+#include "cmd/files/staged_file.h"
 #include "cmd/lockstep/terminal.h"
-#include "cmd/lockstep/storage/durable.h"
+#include "cmd/topology/report/address.h"
+#include "cmd/topology/report/object.h"
 
 #define TAR_BLOCK 512u
 #define OUTPUT_BYTES 16384u
@@ -68,31 +70,13 @@ void bundle_hash(const void *bytes, size_t len, char hash[BUNDLE_HASH_BYTES])
     hex_format(hash, sum, sizeof sum);
 }
 
-static bool write_all(int fd, const void *bytes, size_t len)
-{
-    for (size_t done = 0; done < len;) {
-        const ssize_t n = write(fd, (const char *)bytes + done, len - done);
-        if (n < 0) {
-            return false;
-        }
-        done += (size_t)n;
-    }
-    return true;
-}
-
 bool bundle_write_file(const char *path, unsigned mode, const void *bytes, size_t len)
 {
-    char temporary[PATH_MAX + 8];
+    struct staged_file file;
 
-    (void)snprintf(temporary, sizeof temporary, "%s.new", path);
-    (void)unlink(temporary);
-    const int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
-    if (fd < 0) {
-        return fail(path);
-    }
-    const bool ok = (write_all(fd, bytes, len) && fsync(fd) == 0 && durable_rename(temporary, path)) || fail(path);
-    (void)close(fd);
-    return ok;
+    return (staged_file_open(&file, path, ".new", mode) &&
+            staged_file_finish(&file, fwrite(bytes, 1, len, file.out) == len)) ||
+           fail(path);
 }
 
 bool bundle_write(const struct bundle *bundle, const char *dir, const char *host)
@@ -133,8 +117,8 @@ static bool write_member(int fd, const struct bundle_file *file)
         sum += (unsigned char)header[i];
     }
     (void)snprintf(header + 148, 8, "%06o", sum & 0777777);
-    return write_all(fd, header, sizeof header) && write_all(fd, file->bytes, file->len) &&
-           write_all(fd, zeros, (TAR_BLOCK - file->len % TAR_BLOCK) % TAR_BLOCK);
+    return fd_write_all(fd, header, sizeof header) && fd_write_all(fd, file->bytes, file->len) &&
+           fd_write_all(fd, zeros, (TAR_BLOCK - file->len % TAR_BLOCK) % TAR_BLOCK);
 }
 
 static bool write_archive(int fd, const struct bundle *bundle)
@@ -145,14 +129,14 @@ static bool write_archive(int fd, const struct bundle *bundle)
     for (unsigned i = 0; ok && i < bundle->n; i++) {
         ok = write_member(fd, &bundle->files[i]);
     }
-    return ok && write_all(fd, end, sizeof end) && lseek(fd, 0, SEEK_SET) == 0;
+    return ok && fd_write_all(fd, end, sizeof end) && lseek(fd, 0, SEEK_SET) == 0;
 }
 
 /* Returns the exit status of ssh, or -1 with errno. On a terminal, ssh may ask about a host key or for a password. */
 static int run_ssh(const json_t *host, int input, int output)
 {
     char target[ADDRESS_TEXT_MAX + 64];
-    const char *user = shard_text(host, "user");
+    const char *user = object_text(host, "user");
     const char *const words[] = {"ssh",
                                  "-T",
                                  "-oConnectTimeout=10",
@@ -167,7 +151,7 @@ static int run_ssh(const json_t *host, int input, int output)
     int status = 0;
     pid_t pid;
 
-    (void)snprintf(target, sizeof target, "%s%s%s", user, user[0] != '\0' ? "@" : "", shard_text(host, "host"));
+    (void)snprintf(target, sizeof target, "%s%s%s", user, user[0] != '\0' ? "@" : "", object_text(host, "host"));
     memcpy((void *)argv, (const void *)words, sizeof words);
     (void)posix_spawn_file_actions_init(&actions);
     (void)posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO);
@@ -198,7 +182,7 @@ static json_t *read_output(int fd, const char *host, int status)
             fprintf(stderr, "lockstep host: %s: %s\n", host, line);
         }
     }
-    if (status == 0 && shard_is(facts, "done", "yes")) {
+    if (status == 0 && object_is(facts, "done", "yes")) {
         return facts;
     }
     if (status == SSH_FAILED || status == 0 || len <= 0) {
@@ -215,15 +199,15 @@ json_t *bundle_run(const struct bundle *bundle, const json_t *host, const char *
     char request[4096];
     json_t *facts = NULL;
 
-    (void)snprintf(request, sizeof request, "%s\n%u\n%u\n%s\n", action, (unsigned)shard_number(host, "port"),
-                   (unsigned)shard_number(host, "nodes"), arguments);
+    (void)snprintf(request, sizeof request, "%s\n%u\n%u\n%s\n", action, (unsigned)object_number(host, "port"),
+                   (unsigned)object_number(host, "nodes"), arguments);
     bundle_add(&all, "request", request, strlen(request));
     (void)fflush(stdout);
     const int status = input >= 0 && output >= 0 && write_archive(input, &all) ? run_ssh(host, input, output) : -1;
     if (status < 0) {
         (void)fail("can't run ssh");
     } else {
-        facts = read_output(output, shard_text(host, "host"), status);
+        facts = read_output(output, object_text(host, "host"), status);
     }
     for (unsigned i = 0; i < 2; i++) {
         const int fd = i == 0 ? input : output;

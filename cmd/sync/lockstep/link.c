@@ -31,7 +31,7 @@ static void blame_node(const struct link *link)
     const struct seeds *seeds = link->seeds;
 
     for (unsigned i = 0; i < seeds->n; i++) {
-        if (seeds->at[i].port == link->address.port && strcmp(seeds->at[i].host, link->address.host) == 0) {
+        if (address_equal(&seeds->at[i], &link->address)) {
             first_seed = i + 1;
         }
     }
@@ -81,14 +81,11 @@ void link_close(struct link *link)
 
 enum sync_status link_read(struct link *link, struct reply_item *reply)
 {
-    const char *data;
-    size_t len;
 
     *reply = (struct reply_item){0};
-    if (!connection_read(link->connection, &data, &len)) {
+    if (!connection_read(link->connection, &link->inside)) {
         return link_broken(link);
     }
-    reply_begin(&link->inside, data, len);
     if (!reply_read(&link->inside, reply)) {
         return link_broken(link);
     }

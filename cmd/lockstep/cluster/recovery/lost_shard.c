@@ -6,9 +6,11 @@
 #include "base/error.h"
 #include "base/levels.h"
 #include "cmd/files/shard_succession.h"
+#include "cmd/lockstep/client/ask.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
+#include "cmd/topology/report/object.h"
 #include "store/arg.h"
 #include "store/settings.h"
 #include "store/succession.h"
@@ -153,10 +155,10 @@ static void find_running(struct lost_shard *lost)
 static bool is_led(const json_t *shard)
 {
     const json_t *groups = json_object_get(shard, "groups");
-    bool is = shard_number(shard, "leader") != 0;
+    bool is = object_number(shard, "leader") != 0;
 
     for (size_t i = 0; i < json_array_size(groups); i++) {
-        is = is || shard_number(json_array_get(groups, i), "leader") != 0;
+        is = is || object_number(json_array_get(groups, i), "leader") != 0;
     }
     return is;
 }
@@ -198,7 +200,7 @@ bool lost_shard_find(struct lost_shard *lost, const struct seeds *seeds, const c
     lost->down = json_array();
     for (size_t i = 0; i < json_array_size(shards); i++) {
         const json_t *shard = json_array_get(shards, i);
-        if (!is_led(shard) && !shard_is(shard, "name", name)) {
+        if (!is_led(shard) && !object_is(shard, "name", name)) {
             (void)json_array_append(lost->down, json_object_get(shard, "name"));
         }
     }
@@ -211,7 +213,7 @@ void lost_shard_slots(const struct lost_shard *lost, const char *group, struct s
 {
     json_t *status = group[0] != '\0' ? shard_list_narrow(lost->shards, group) : json_incref(lost->shards);
 
-    if (!slot_set_parse(slots, arg_of(shard_text(shard_find(status, lost->row.name), "ranges")))) {
+    if (!slot_set_parse(slots, arg_of(object_text(shard_find(status, lost->row.name), "ranges")))) {
         *slots = (struct slot_set){0};
     }
     json_decref(status);
@@ -238,12 +240,10 @@ static bool put_prefixes(struct reply_cursor *cursor, const char *group, struct 
 
 bool lost_shard_copy_prefixes(struct lost_shard *lost, const char *group, struct store *store)
 {
-    struct connection *connection = connection_open(&lost->witness, 6 * TIMEOUT_MS, true, lost->error);
-    struct reply_cursor cursor;
-    bool ok = connection != NULL &&
-              connection_ask(connection, 3, (const char *[]){"LOCKSTEP", "PREFIX", "LIST"}, &cursor) &&
-              put_prefixes(&cursor, group, store);
-    connection_close(connection);
+    struct ask ask = {.argc = 3, .argv = (const char *[]){"LOCKSTEP", "PREFIX", "LIST"}, .timeout_ms = 6 * TIMEOUT_MS};
+    const bool ok = ask_once(&ask, &lost->witness) && put_prefixes(&ask.reply, group, store);
+
+    ask_fini(&ask);
     return ok || FAIL(lost->error, "the prefixes of %s:%u can't be copied: see `lockstep prefix list`",
                       lost->witness.host, lost->witness.port);
 }
@@ -258,7 +258,7 @@ bool lost_shard_replace(struct lost_shard *lost, const char *row, uint32_t wait_
     json_decref(reply);
     return ok || FAIL(lost->error, "shard " SHARD_FIRST_NAME " has not admitted the new nodes: %s%s",
                       leader_reason(asker.error),
-                      leader_ask_again(asker.error) ? ". If it is lost, too, recover it first" : "");
+                      answer_is_transient(asker.error) ? ". If it is lost, too, recover it first" : "");
 }
 
 void lost_shard_fini(struct lost_shard *lost)

@@ -7,6 +7,7 @@
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/progress.h"
+#include "cmd/lockstep/question.h"
 #include "cmd/topology/report/absence.h"
 #include "cmd/topology/report/copy.h"
 #include "store/merge.h"
@@ -69,14 +70,11 @@ static void explain(const struct plan *p, const struct lost_group *lost)
 
 static bool confirm(void)
 {
-    char line[8] = "";
-
     text_print(
         "If the nodes that don't answer still run, they may continue to serve clients, and what those write will be "
         "lost, too. So stop these nodes first. The other nodes restart, one after the other.");
     printf("Are the lost nodes stopped? Type yes to continue: ");
-    (void)fflush(stdout);
-    return fgets(line, sizeof line, stdin) != NULL && strcmp(line, "yes\n") == 0;
+    return question_is_confirmed(stdout);
 }
 
 static int fail(const char *text)
@@ -98,13 +96,14 @@ static bool refresh_view(const struct job_client *client, struct cluster_view *v
 /* Polls until it is clear which groups are lost. False: it has not become clear. */
 static bool poll_losses(const struct job_client *client, struct cluster_view *view, struct plan *p)
 {
-    const time_t begin = time(NULL);
+    const uint64_t begin_ms = now_ms();
 
-    for (time_t awaited = begin; refresh_view(client, view, p); pause_ms(POLL_MS)) {
-        const time_t waited_s = time(NULL) - awaited; /* a node that has just returned gets time to settle, too */
-        if (losses_await_node(p) && !losses_are_unclear(p) && time(NULL) - begin <= (time_t)client->wait_s) {
+    for (uint64_t awaited_ms = begin_ms; refresh_view(client, view, p); pause_ms(POLL_MS)) {
+        /* A node that has just returned gets time to settle, too. */
+        const uint64_t waited_s = (now_ms() - awaited_ms) / 1000;
+        if (losses_await_node(p) && !losses_are_unclear(p) && (now_ms() - begin_ms) / 1000 <= client->wait_s) {
             progress_wait("region", p->job.text);
-            awaited = time(NULL);
+            awaited_ms = now_ms();
             continue;
         }
         if ((absence_lacks_voters(view, &p->regions) && waited_s <= RESTART_S) ||

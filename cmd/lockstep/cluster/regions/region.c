@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "cmd/lockstep/clock.h"
@@ -263,8 +262,8 @@ static bool is_too_short(const struct regions *regions, const struct region_grou
 }
 
 /* Send the setting. Returns 0: look again, -1: refused. `text` says why. */
-static int ask_leader(const struct address *leader, const struct region_options *o, const char *group,
-                      const struct setting *s, char text[LEADER_REPLY_MAX])
+static int send_setting(const struct address *leader, const struct region_options *o, const char *group,
+                        const struct setting *s, char text[LEADER_REPLY_MAX])
 {
     const char *words[] = {"LOCKSTEP", "GROUP", group, s->name, s->value};
     char error[CONNECTION_ERROR_MAX];
@@ -274,7 +273,7 @@ static int ask_leader(const struct address *leader, const struct region_options 
         return 0;
     }
     snprintf(text, LEADER_REPLY_MAX, "%.280s", leader_reason(error));
-    return leader_ask_again(error) ? 0 : -1;
+    return answer_is_transient(error) ? 0 : -1;
 }
 
 /* One step towards the setting. Returns 1: done, 0: not yet, and `text` says why; -1: refused, the same. */
@@ -304,7 +303,7 @@ static int change_step(const struct region_options *o, const struct setting *s, 
     } else if (leader == NULL) {
         snprintf(text, LEADER_REPLY_MAX, "the group has no leader");
     } else {
-        result = ask_leader(leader, o, s->group, s, text);
+        result = send_setting(leader, o, s->group, s, text);
     }
     cluster_view_free(&view);
     return result;
@@ -331,7 +330,7 @@ static int timeout_step(const struct region_options *o, const struct setting *s,
                leader->election_timeout_next_ms == leader->election_timeout_ms) {
         result = leader->change_pending ? 0 : 1;
     } else {
-        result = ask_leader(&view.leader->member.address, o, "", s, text);
+        result = send_setting(&view.leader->member.address, o, "", s, text);
     }
     cluster_view_free(&view);
     return result;
@@ -339,13 +338,13 @@ static int timeout_step(const struct region_options *o, const struct setting *s,
 
 static int change_shard(const struct region_options *o, const struct setting *s)
 {
-    const time_t began = time(NULL), until = began + (time_t)o->wait_s;
+    const uint64_t began_ms = now_ms();
     char text[LEADER_REPLY_MAX] = "", told[LEADER_REPLY_MAX] = "";
     int result;
 
     while ((result = s->group[0] != '\0' ? change_step(o, s, text) : timeout_step(o, s, text)) == 0 &&
-           time(NULL) <= until) {
-        if (time(NULL) > began + 1 && strcmp(text, told) != 0) {
+           (now_ms() - began_ms) / 1000 <= o->wait_s) {
+        if (now_ms() > began_ms + 1000 && strcmp(text, told) != 0) {
             fprintf(stderr, "waiting: %s\n", text);
             memcpy(told, text, sizeof told);
         }

@@ -5,9 +5,11 @@
 #include <string.h>
 
 #include "cmd/files/shard_text.h"
+#include "cmd/lockstep/client/ask.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
+#include "cmd/lockstep/question.h"
 #include "cmd/lockstep/terminal.h"
 #include "consensus/members/region.h"
 #include "store/merge.h"
@@ -38,17 +40,15 @@ struct thaw {
 
 /* --- The list ----------------------------------------------------------------------------------------------------- */
 
-static enum plan_result read_holders(struct thaw *t, const char *data, size_t len)
+static enum plan_result read_holders(struct thaw *t, struct reply_cursor cursor)
 {
-    struct reply_cursor cursor;
     struct reply_item item = {.type = 0};
     char line[LEADER_REPLY_MAX];
 
-    reply_begin(&cursor, data, len);
     if (!reply_read(&cursor, &item) || item.type != '*') {
         snprintf(line, sizeof line, "-%.*s", (int)item.len, item.text != NULL ? item.text : "");
         snprintf(t->text, sizeof t->text, "%s", leader_reason(line));
-        return leader_ask_again(line) ? WAITS : REFUSED;
+        return answer_is_transient(line) ? WAITS : REFUSED;
     }
     for (t->holders.n = 0; t->holders.n < STORE_MERGE_ORIGINS_MAX && reply_read(&cursor, &item); t->holders.n++) {
         struct holder *h = &t->holders.at[t->holders.n];
@@ -64,25 +64,19 @@ static enum plan_result read_holders(struct thaw *t, const char *data, size_t le
 /* The node visits all keys for this, so the answer may take as long as the whole command. */
 static enum plan_result ask_holders(struct thaw *t, const struct address *node)
 {
-    static const char *const words[] = {"LOCKSTEP", "FROZEN", "LIST"};
-    char error[CONNECTION_ERROR_MAX];
-    struct connection *connection = connection_open(node, t->options->timeout_ms, true, error);
+    struct ask ask = {.argc = 3,
+                      .argv = (const char *[]){"LOCKSTEP", "FROZEN", "LIST"},
+                      .timeout_ms = t->options->timeout_ms,
+                      .answer_ms = t->options->timeout_ms + 1000 * t->options->wait_s};
     enum plan_result result = WAITS;
-    const char *data;
-    size_t len;
 
-    if (connection == NULL) {
-        snprintf(t->text, sizeof t->text, "%.280s", error);
-        return WAITS;
-    }
-    t->node = *node;
-    connection_limit(connection, t->options->timeout_ms + 1000 * t->options->wait_s, CONNECTION_ANSWER_BYTES);
-    if (connection_send(connection, 3, words, NULL) && connection_read(connection, &data, &len)) {
-        result = read_holders(t, data, len);
+    if (ask_once(&ask, node)) {
+        t->node = *node;
+        result = read_holders(t, ask.reply);
     } else {
-        snprintf(t->text, sizeof t->text, "%.280s", connection_error(connection));
+        snprintf(t->text, sizeof t->text, "%.280s", ask.error);
     }
-    connection_close(connection);
+    ask_fini(&ask);
     return result;
 }
 
@@ -145,7 +139,7 @@ static enum plan_result decide(const struct address *node, unsigned timeout_ms, 
         return DONE;
     }
     snprintf(text, LEADER_REPLY_MAX, "origin %s: %.260s", number, leader_reason(reply));
-    return leader_ask_again(reply) ? WAITS : REFUSED;
+    return answer_is_transient(reply) ? WAITS : REFUSED;
 }
 
 static void choose(struct thaw *t)
@@ -163,15 +157,12 @@ static void choose(struct thaw *t)
 
 static bool confirm(const struct thaw *t)
 {
-    char line[8] = "";
-
     text_print(t->options->to != NULL
                    ? "The last sales of a lost region may have reached no other region. Those units are among these, "
                      "and would be sold a second time. The decision is final."
                    : "The counters drop by these units. The decision is final.");
     printf("Type yes to continue: ");
-    (void)fflush(stdout);
-    return fgets(line, sizeof line, stdin) != NULL && strcmp(line, "yes\n") == 0;
+    return question_is_confirmed(stdout);
 }
 
 static bool has_units(const struct holders *holders, uint32_t origin)

@@ -4,15 +4,13 @@
 #include <string.h>
 #include <sys/uio.h>
 
+#include "cmd/lockstep/client/ask.h"
 #include "store/merge.h"
 
 bool node_status_choose(struct node_status *status, const char *group)
 {
-    const struct node_group *found = NULL;
+    const struct node_group *found = node_status_group(status, group);
 
-    for (unsigned i = 0; i < status->n_groups; i++) {
-        found = strcmp(status->groups[i].name, group) == 0 ? &status->groups[i] : found;
-    }
     if (found == NULL) {
         return status->n_groups <= 1 && group[0] == '\0';
     }
@@ -111,20 +109,17 @@ bool cluster_view_choose(struct cluster_view *view, const char *group, char erro
 }
 
 /* The rows of a reply to LOCKSTEP PREFIX LIST are prefix, group and state. The longest prefix decides. */
-static void owner_read(struct iovec reply, const char *key, bool must_confirm, char group[NODE_GROUP_NAME_MAX])
+static void owner_read(struct reply_cursor cursor, const char *key, bool must_confirm, char group[NODE_GROUP_NAME_MAX])
 {
-    struct reply_cursor cursor;
     struct reply_item row, prefix, name, state;
     size_t longest = 0;
 
-    reply_begin(&cursor, reply.iov_base, reply.iov_len);
     (void)reply_read(&cursor, &row);
     while (reply_read(&cursor, &row) && reply_read(&cursor, &prefix) && reply_read(&cursor, &name) &&
            reply_read(&cursor, &state) && prefix.text != NULL && name.text != NULL) {
         if (prefix.len >= longest && prefix.len <= strlen(key) && memcmp(prefix.text, key, prefix.len) == 0) {
             longest = prefix.len;
-            const bool is_unsure = must_confirm && state.len == strlen("unknown") && state.text != NULL &&
-                                   memcmp(state.text, "unknown", state.len) == 0;
+            const bool is_unsure = must_confirm && reply_text_is(&state, "unknown");
             (void)snprintf(group, NODE_GROUP_NAME_MAX, "%.*s", is_unsure ? 0 : (int)name.len, name.text);
         }
     }
@@ -145,10 +140,8 @@ static bool may_lack_merge_prefixes(const struct node_status *status)
 bool cluster_view_owner(const struct cluster_view *view, unsigned timeout_ms, const char *prefix,
                         char group[NODE_GROUP_NAME_MAX], char error[CONNECTION_ERROR_MAX])
 {
-    static const char *const words[] = {"LOCKSTEP", "PREFIX", "LIST"};
+    struct ask ask = {.argc = 3, .argv = (const char *[]){"LOCKSTEP", "PREFIX", "LIST"}, .timeout_ms = timeout_ms};
     bool has_groups = false;
-    const char *data;
-    size_t len;
 
     group[0] = '\0';
     for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n && group[0] == '\0'; node++) {
@@ -156,13 +149,11 @@ bool cluster_view_owner(const struct cluster_view *view, unsigned timeout_ms, co
             continue;
         }
         has_groups = true;
-        struct connection *c = connection_open(&node->member.address, timeout_ms, true, error);
-        if (c != NULL && connection_send(c, 3, words, NULL) && connection_read(c, &data, &len)) {
-            owner_read((struct iovec){(void *)(uintptr_t)data, len}, prefix, may_lack_merge_prefixes(&node->status),
-                       group);
+        if (ask_once(&ask, &node->member.address)) {
+            owner_read(ask.reply, prefix, may_lack_merge_prefixes(&node->status), group);
         }
-        connection_close(c);
     }
+    ask_fini(&ask);
     (void)snprintf(error, CONNECTION_ERROR_MAX, "no node says which group owns the prefix");
     return !has_groups || group[0] != '\0';
 }
