@@ -334,9 +334,10 @@ def a_transaction_that_would_make_cold_values_too_large_to_spill_is_refused():
         for name in names:
             client.call("RPUSH", name, value(0, MIB - 500))
         pushes = [("RPUSH", name, value(1, 1000)) for name in names]
-        for writes in ([("LMOVE", name, "all", "LEFT", "RIGHT") for name in names], pushes,
-                       [("SWAPDB", 0, 1), ("SELECT", 1), *pushes, ("SELECT", 0)],
-                       [write for name in names for write in (("RENAME", name, name + "x"), ("RPUSH", name + "x", value(1, 1000)))]):
+        renames = [("RENAME", name, name + "x") for name in names]
+        renames += [("RPUSH", name + "x", value(1, 1000)) for name in names]
+        for writes in ([("LMOVE", name, "all", "LEFT", "RIGHT") for name in names], pushes, renames,
+                       [("SWAPDB", 0, 1), ("SELECT", 1), *pushes, ("SELECT", 0)]):
             reply = client.pipeline([("MULTI",), *writes, ("EXEC",)])[-1]
             expect("OOM" in str(reply), "the reply to EXEC is %.100r", reply)
             expect_equal(client.call("SET", "k", "v"), "OK", "a later write")

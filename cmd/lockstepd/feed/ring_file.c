@@ -13,10 +13,9 @@
 #include <xxhash.h>
 #if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
 #include <xxh_x86dispatch.h> /* the same hashes, with the processor's widest vectors */
+#endif
 
 #include "cmd/files/durable.h"
-
-#endif
 
 #define NAME "feed-%016" PRIx64
 #define PATH_MAX_BYTES 4200u
