@@ -69,6 +69,9 @@ var cells = []struct {
 	{oneGroup, "register", faultSet{nemesis: "snapshot,kill", flags: spillAll}},
 	{twoShards, "append", faultSet{nemesis: "move-leaders", flags: spillAll}},
 	{twoShards, "memcached", faultSet{nemesis: "partition-one,kill", flags: spillAll}},
+	{threeNodes, "set", faultSet{nemesis: "slow-election"}},
+	{threeNodes, "ledger", faultSet{nemesis: "hung-leader"}},
+	{inShards, "append", faultSet{nemesis: "outage-kill", opTimeout: lateReplies}},
 }
 
 func cellRuns(base runConfig) []*runConfig {

@@ -41,7 +41,10 @@ func diskFault(nodes []*control.Node, detail, what string, counter control.Count
 
 func slow(_ context.Context, env *Env) (Running, error) {
 	us := 2000 + env.Rand.Int63n(200000)
-	nodes := env.some(len(env.Cluster.Nodes))
+	return delayWrites(env.some(len(env.Cluster.Nodes)), us), nil
+}
+
+func delayWrites(nodes []*control.Node, us int64) Running {
 	return diskFault(nodes, fmt.Sprintf("each write takes %d us more on", us), "writes delayed", control.WritesDelayed,
 		func(f *control.Faults, on bool) {
 			if on {
@@ -49,12 +52,16 @@ func slow(_ context.Context, env *Env) (Running, error) {
 			} else {
 				f.SetWriteDelay(0, false)
 			}
-		}), nil
+		})
 }
 
 func stall(_ context.Context, env *Env) (Running, error) {
-	return diskFault(env.minority(), "no write ends on", "writes stalled", control.WritesStalled,
-		func(f *control.Faults, on bool) { f.SetStall(on) }), nil
+	return stallWrites(env.minority()), nil
+}
+
+func stallWrites(nodes []*control.Node) Running {
+	return diskFault(nodes, "no write ends on", "writes stalled", control.WritesStalled,
+		func(f *control.Faults, on bool) { f.SetStall(on) })
 }
 
 func full(ctx context.Context, env *Env) (Running, error) {

@@ -49,7 +49,7 @@ type Fault struct {
 // All faults, sorted by name.
 func All() []*Fault {
 	var list []*Fault
-	for _, family := range [][]*Fault{partitions, processes, clocks, disks, links, operations, regions, moves, outages, removals} {
+	for _, family := range [][]*Fault{partitions, processes, clocks, disks, links, operations, regions, moves, outages, removals, liveness} {
 		list = append(list, family...)
 	}
 	sort.Slice(list, func(i, j int) bool { return list[i].Name < list[j].Name })
