@@ -18,6 +18,7 @@
 #include "store/search_shared.h"
 #include "store/slots/table.h"
 #include "store/snapshot/collection.h"
+#include "store/tier/hooks.h"
 #include "store/value/delta.h"
 #include "store/value/types.h"
 #include "store/value/value.h"
@@ -285,6 +286,9 @@ const char *arrive_apply(struct store *store, struct iovec batch, arrive_check_c
     for (struct iovec rest = arrive_records(batch); rest.iov_len > 0 && error == NULL;) {
         error = batch_record_decode(&rest, &record) ? check(ctx, &record) : "a record is cut short";
         error = error != NULL ? error : apply_record(store, &record);
+        if (store->tier != NULL) { /* a short record may have loaded a large cold value */
+            tier_command_ended(store);
+        }
         (void)keyspace_should_continue(store, KEYSPACE_WORK_KEY);
     }
     database_select(store, selected);

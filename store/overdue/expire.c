@@ -5,6 +5,7 @@
 #include "store/keyspace/keys.h"
 #include "store/prefixes.h"
 #include "store/slots/table.h"
+#include "store/tier/hooks.h"
 #include "store/value/ledger/ledger.h"
 
 /* --- Steps -------------------------------------------------------------------------------------------------------- */
@@ -118,6 +119,9 @@ static void expire_name_cb(void *ctx, unsigned database, struct iovec name)
         }
     }
     database_select(store, 0);
+    if (store->tier != NULL) { /* the cold hashes of one request may not fit into memory together */
+        tier_command_ended(store);
+    }
     (void)keyspace_should_continue(store, KEYSPACE_WORK_KEY);
 }
 

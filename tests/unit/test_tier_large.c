@@ -198,6 +198,13 @@ static void watch_io(struct store_tier_device *d, struct store_tier_io *io)
     run_io(d, io);
 }
 
+static void watch_memory(void)
+{
+    run_io = device.device.run;
+    device.device.run = watch_io;
+    held_bytes_max = 0;
+}
+
 START_TEST(a_query_holds_few_cold_documents_at_a_time)
 {
     static const char *const queries[] = {"FT.SEARCH i * SORTBY tag LIMIT 0 1 NOCONTENT",
@@ -205,13 +212,69 @@ START_TEST(a_query_holds_few_cold_documents_at_a_time)
 
     BOTH("FT.CREATE i PREFIX 1 h SCHEMA tag TAG");
     spill_large_hashes();
-    run_io = device.device.run;
-    device.device.run = watch_io;
-    held_bytes_max = 0;
+    watch_memory();
     const uint64_t reads = stats().blocking_reads;
     BOTH("%s", queries[_i]);
     ck_assert_uint_ge(stats().blocking_reads, reads + 90);
     ck_assert_uint_le(held_bytes_max, 16 * MIB);
+}
+END_TEST
+
+START_TEST(a_write_expires_the_fields_of_its_cold_hashes_one_by_one)
+{
+    char names[100 * 5] = "";
+
+    spill_large_hashes();
+    for (unsigned i = 0; i < 2000; i++) { /* these use up the entry's own expiry */
+        BOTH("SET k%u v PX 500", i);
+    }
+    for (unsigned i = 0; i < 100; i++) {
+        BOTH("HPEXPIRE h%u 1000 FIELDS 1 f1", i);
+        (void)snprintf(names + strlen(names), 6, " h%u", i);
+        settle();
+    }
+    watch_memory();
+    tiered.time_ms = plain.time_ms += 2000;
+    BOTH("DEL%s", names);
+    ck_assert_uint_le(held_bytes_max, 16 * MIB);
+}
+END_TEST
+
+static struct moving incoming;
+
+static void send_to_plain(struct iovec batch)
+{
+    expect_reply(arrive(&plain, incoming.from, incoming.epoch, incoming.batches + 1, batch), "+OK");
+}
+
+START_TEST(a_target_changes_its_cold_values_one_by_one)
+{
+    struct probe source;
+
+    probe_init(&source);
+    incoming = (struct moving){&source, &tiered, .batch_bytes = 64 * KIB, .sent = send_to_plain};
+    limits.wait_bytes = MIB;
+    OK(&source, "lockstep.slots first");
+    BOTH("lockstep.slots join 1");
+    for (unsigned i = 0; i < 100 * 100; i++) {
+        (void)say(&source, "HSET h%u f%u #2000", i / 100, i % 100);
+    }
+    moving_begin(&incoming, "0-16383");
+    OK(&plain, "lockstep.slots expect %u %" PRIu64 " 0-16383 0 0", incoming.from, incoming.epoch);
+    while (moving_step(&incoming)) {
+        settle();
+    }
+    ck_assert_uint_ge(stats().cold_keys, 90);
+    for (unsigned i = 0; i < 100; i++) {
+        (void)say(&source, "HSET h%u new x", i);
+        store_migration_step(incoming.migration, incoming.batch_bytes); /* one batch takes all changes */
+    }
+    watch_memory();
+    moving_flush(&incoming);
+    ck_assert_uint_gt(held_bytes_max, 0);
+    ck_assert_uint_le(held_bytes_max, 16 * MIB);
+    store_migration_end(incoming.migration);
+    probe_fini(&source);
 }
 END_TEST
 
@@ -280,6 +343,8 @@ int main(void)
     tcase_add_loop_test(tests, a_long_string_that_changes_during_its_write_stays, 0, 3);
     tcase_add_test(tests, a_large_hash_that_is_changed_often_stays);
     tcase_add_test(tests, a_snapshot_keeps_no_tree_that_a_write_has_loaded);
+    tcase_add_test(tests, a_write_expires_the_fields_of_its_cold_hashes_one_by_one);
+    tcase_add_test(tests, a_target_changes_its_cold_values_one_by_one);
     tcase_add_test(tests, a_move_reads_each_large_value_once_and_keeps_none);
     tcase_add_loop_test(tests, a_query_holds_few_cold_documents_at_a_time, 0, 3);
     tcase_add_test(tests, two_cold_trees_that_are_read_in_turn_are_loaded_once);
