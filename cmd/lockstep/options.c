@@ -112,7 +112,7 @@ bool option_address_list(const char *option, char *list, struct address *address
 #define OPTION_FIRST 257
 #define ADDRESS_VARIABLE "LOCKSTEP_ADDR"
 
-/* Every command that takes --addr takes these, too. Whoever connects reads the variables. */
+/* Every command that takes --addr also takes these options. They set variables that the connecting code reads. */
 static const struct {
     const char *name, *variable;
     bool has_value;
@@ -123,7 +123,7 @@ static const struct {
     {"key", CONNECTION_KEY_VARIABLE, true},
 };
 #define TLS_OPTIONS (sizeof tls_options / sizeof tls_options[0])
-#define OPTION_TLS 512 /* codes of those */
+#define OPTION_TLS 512 /* the code of the first of tls_options */
 
 static char addresses_taken[SEEDS_MAX * ADDRESS_TEXT_MAX]; /* all values of --addr, each followed by a comma */
 
@@ -165,13 +165,13 @@ static bool rule_take(const struct option_rule *rule, char *text)
 /* Where --addr was not given, take it from the environment. */
 static bool environment_take(const struct option_rule *rule)
 {
-    static char copy[4096]; /* the rule may keep it */
+    static char copy[4096]; /* static, since the rule may keep the pointer */
     const char *value = getenv(ADDRESS_VARIABLE);
 
     if (value == NULL || value[0] == '\0' || strlen(value) >= sizeof copy) {
         return true;
     }
-    /* Who takes one address gets the first. */
+    /* An option that takes a single address gets the first of the list. */
     (void)snprintf(copy, sizeof copy, "%.*s", (int)(rule->address != NULL ? strcspn(value, ",") : strlen(value)),
                    value);
     if (!rule_take(rule, copy)) {
@@ -184,7 +184,7 @@ static bool environment_take(const struct option_rule *rule)
 /* Where nothing else names a node, take the hosts of the operator's directory. Its CA and password are for those. */
 static bool directory_take(const struct option_rule *rules, const bool *given)
 {
-    static char copy[sizeof addresses_taken]; /* the rule may keep it */
+    static char copy[sizeof addresses_taken]; /* static, since the rule may keep the pointer */
     const struct option_rule *addr = NULL;
 
     for (unsigned i = 0; rules[i].name != NULL; i++) {
@@ -239,7 +239,7 @@ static bool has_addr(const struct option_rule *rules)
     return rules->name != NULL;
 }
 
-static const char *rule_names[RULES_MAX + 1]; /* of the running command */
+static const char *rule_names[RULES_MAX + 1]; /* the option names of the running command */
 
 bool options_has(const char *name)
 {
@@ -264,7 +264,7 @@ static bool tls_take(unsigned i, const char *value)
 
     (void)snprintf(tls_given + len, sizeof tls_given - len, "--%s %s%s%s", tls_options[i].name,
                    value != NULL ? "'" : "", value != NULL ? value : "", value != NULL ? "' " : "");
-    /* Whoever names a certificate wants TLS. */
+    /* Any of these options, such as a certificate, turns TLS on. */
     if (setenv(CONNECTION_TLS_VARIABLE, "yes", 1) != 0 ||
         (value != NULL && setenv(tls_options[i].variable, value, 1) != 0)) {
         fputs("lockstep: not enough memory\n", stderr);
@@ -302,10 +302,10 @@ static unsigned table_make(const struct command_line *line, struct option *optio
     return n;
 }
 
-/* getopt takes any abbreviation that only one option has. These options came when a release had given one of their
- * abbreviations to another option, which keeps it. Oldest first. */
+/* getopt accepts any unambiguous abbreviation. The options below were added after a release in which one of their
+ * abbreviations meant another option, and that older option keeps it. The oldest comes first. */
 static const struct {
-    const char *command, *name; /* command NULL: all */
+    const char *command, *name; /* a NULL command means all commands */
 } later_options[] = {
     {NULL, "tls"},
     {"lockstep cli", "host"},
@@ -332,7 +332,7 @@ static const struct {
     {"lockstep dev", "hosts"},
 };
 
-/* The lowest rank gets an abbreviation. */
+/* Returns the option's rank. An ambiguous abbreviation means the option with the lowest rank. */
 static unsigned rank_of(const char *command, const char *name)
 {
     for (unsigned i = 0; i < sizeof later_options / sizeof later_options[0]; i++) {
@@ -344,7 +344,7 @@ static unsigned rank_of(const char *command, const char *name)
     return 0;
 }
 
-/* The option that "NAME" or "NAME=VALUE" stands for. NULL: none, or several. */
+/* Returns the option that "NAME" or "NAME=VALUE" stands for, or NULL if there is none or it is ambiguous. */
 static const struct option *option_meant(const char *command, const struct option *options, const char *word)
 {
     const size_t len = strcspn(word, "=");
@@ -367,7 +367,7 @@ static const struct option *option_meant(const char *command, const struct optio
     return meant;
 }
 
-/* Follows getopt's message about "NAME" or "NAME=VALUE". */
+/* Suggests a similar option, after getopt has complained about "NAME" or "NAME=VALUE". */
 static void option_suggest(const struct option *options, const char *word)
 {
     struct spelling spelling = spelling_of(word, strcspn(word, "="));
@@ -380,7 +380,7 @@ static void option_suggest(const struct option *options, const char *word)
     }
 }
 
-/* getopt_long, which sees only the option that the next word stands for, if there is one. */
+/* Calls getopt_long. If the next word stands for one option, getopt_long is shown only that option. */
 static int option_next(int argc, char **argv, const char *letters, const struct option *options)
 {
     int i = optind;
@@ -398,7 +398,7 @@ static int option_next(int argc, char **argv, const char *letters, const struct 
 }
 
 static struct {
-    const char *usage, *first_operand; /* NULL: none was read */
+    const char *usage, *first_operand; /* NULL if none was read */
 } last_read;
 
 void options_suggest_action(void)

@@ -9,7 +9,7 @@
 
 #include "cmd/lockstep/clock.h"
 
-static time_t last_s; /* of the last line, or of the first call; 0: there was none */
+static time_t last_s; /* the time of the last line or of the first call; 0 before that call */
 static bool shown;
 
 /* True if it is time for a new progress line. */

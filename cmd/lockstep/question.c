@@ -10,7 +10,7 @@ bool question_is_agreed(FILE *out)
 
     (void)fflush(out);
     if (fgets(answer, sizeof answer, stdin) == NULL || isatty(STDIN_FILENO) != 1) {
-        fputc('\n', out); /* no terminal has echoed one */
+        fputc('\n', out); /* no terminal has echoed a newline */
     }
     answer[strcspn(answer, "\r\n")] = '\0';
     return strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0;

@@ -11,13 +11,13 @@
 
 /* --- The filter --------------------------------------------------------------------------------------------------- */
 
-/* Bytes of the character that begins with `first`; 0: none does. */
+/* Returns the length of the UTF-8 character that begins with `first`, or 0 if none can begin with it. */
 static size_t character_bytes(unsigned char first)
 {
     return first < 0x80 ? 1 : first < 0xc2 ? 0 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : first < 0xf5 ? 4 : 0;
 }
 
-/* Of `len` bytes that character_bytes expects to be one character. */
+/* Returns the code point of the UTF-8 character in `len` bytes, where `len` comes from character_bytes. */
 static uint32_t decode(const unsigned char *bytes, size_t len)
 {
     static const unsigned char first_bits[] = {0, 0x7f, 0x1f, 0x0f, 0x07};
@@ -53,7 +53,7 @@ static size_t put_escaped(char *out, const unsigned char *bytes, size_t len)
     return 4 * len;
 }
 
-/* Takes one more byte. Gives the bytes that `out` got. */
+/* Filters one more byte. Returns how many bytes were written to `out`. */
 static size_t take(struct terminal_filter *f, unsigned char byte, char *out)
 {
     size_t done = 0;
@@ -115,7 +115,7 @@ struct guarded {
 static struct guarded guarded_out = {.fd = STDOUT_FILENO}, guarded_err = {.fd = STDERR_FILENO};
 static FILE *unguarded;
 
-/* Returns 0 if something went wrong, as the C library wants it. */
+/* Writes the filtered text. Returns 0 on an error, as the C library expects. */
 static ssize_t write_cb(void *cookie, const char *text, size_t len)
 {
     struct guarded *g = cookie;

@@ -9,7 +9,7 @@
 
 enum part { YEAR, MONTH, DAY, HOUR, MINUTE, SECOND, MILLISECOND, PARTS };
 
-/* With the separator before it. */
+/* Parses one part of a timestamp, including the separator before it. */
 static bool take_part(const char **at, enum part part, int *value)
 {
     static const char *const separators[PARTS] = {"", "-", "-", "Tt ", ":", ":", ".,"};
@@ -22,7 +22,7 @@ static bool take_part(const char **at, enum part part, int *value)
     if (len == 0 || (part == YEAR ? len != 4 : part != MILLISECOND && len > 2)) {
         return false;
     }
-    if (part <= DAY && text[len] == ':') { /* an offset west of Greenwich */
+    if (part <= DAY && text[len] == ':') { /* this "-" begins a negative UTC offset */
         return false;
     }
     *value = 0;
@@ -67,7 +67,7 @@ static bool parse_offset(const char *text, bool has_time, int64_t *ms)
     return text[0] == '\0';
 }
 
-/* False: a part was out of range, and has carried into the next one. A leap second may. */
+/* Converts the parts to Unix time. Returns false if a part is out of range. A leap second is accepted. */
 static bool to_ms(const int parts[PARTS], int64_t *ms)
 {
     struct tm tm = {.tm_year = parts[YEAR] - 1900,

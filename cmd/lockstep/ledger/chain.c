@@ -75,7 +75,7 @@ bool chain_add(struct chain *chain, const struct record *entry)
 {
     static const char *const names[STORE_LEDGER_FIELDS_N] = {STORE_LEDGER_FIELDS};
     struct iovec values[STORE_LEDGER_FIELDS_N];
-    unsigned n_fields = 1; /* its type */
+    unsigned n_fields = 1; /* the count starts with the field "type" */
     if (!chain->exists || record_number(entry, "n") != chain->n + 1) {
         return true;
     }

@@ -12,7 +12,7 @@
 
 struct account {
     struct named key;
-    size_t partner_len; /* 0: the name does not end with the account's unit */
+    size_t partner_len; /* the length of the partner's key, or 0 if the name does not end with the account's unit */
 };
 
 void clearing_units_fini(struct clearing_units *units)

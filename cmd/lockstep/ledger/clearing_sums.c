@@ -20,7 +20,7 @@ struct clearing {
     bool with_partners, ok;
 };
 
-/* An account that does not exist counts as 0. */
+/* Sums the accounts' balances in one transaction. An account that does not exist counts as 0. */
 static bool sum_of(struct ledger_client *client, const char *const *keys, const char *const *accounts, unsigned n,
                    money_t *sum)
 {
@@ -77,7 +77,7 @@ static void compare(struct clearing *c, const char *const *keys, const char *con
     }
 }
 
-/* `account` is empty if there is none. */
+/* Reads an account into `account`, which is left empty if the account does not exist. */
 static bool read_account(struct ledger_client *client, const char *key, const char *name, struct record *account)
 {
     struct iovec reply;
@@ -86,7 +86,7 @@ static bool read_account(struct ledger_client *client, const char *key, const ch
            (record_append_reply(account, reply) || ledger_client_malformed(client));
 }
 
-/* Users may name an account "clearing:visa" although no ledger has that key. */
+/* True if `key` is a readable ledger. Users may name an account "clearing:visa" although no ledger has that key. */
 static bool is_readable_ledger(struct clearing *c, const char *key)
 {
     const bool is_read = ledger_client_call(c->client, LEDGER_ARGS("LEDGER.INFO", key), NULL);
@@ -141,7 +141,7 @@ static bool find_accounts(struct clearing *c, unsigned i, void **accounts)
     return true;
 }
 
-/* The accounts of --clearing cancel over all ledgers. */
+/* Checks that the accounts named by --clearing sum to zero over all ledgers. */
 static void compare_shared(struct clearing *c)
 {
     const struct ledger_options *o = c->options;

@@ -7,7 +7,8 @@
 #include "cmd/lockstep/ledger/ledger_reader.h"
 #include "store/timed_id.h"
 
-/* TIMEDIDS accepts an id a minute before its time. The rest is for ids from before that setting. */
+/* How long before the time in its id a transfer is searched for. TIMEDIDS allows one minute; the rest of the hour is
+ * for ids from before that setting was turned on. */
 #define AHEAD_MS UINT64_C(3600000)
 
 static const struct listing_column columns[] = {{"time", LISTING_TEXT},          {"n", LISTING_COUNT},
@@ -22,8 +23,8 @@ struct search {
     bool is_timed;
     struct timed_id timed;
     bool is_unique;     /* the id can't have been used again */
-    bool is_remembered; /* as paid, by the ledger before the search began */
-    uint64_t expired_n; /* an entry at which it had expired; 0: none is known */
+    bool is_remembered; /* the ledger remembered the id as paid before the search began */
+    uint64_t expired_n; /* an entry at which the id had expired, or 0 if none is known */
     struct listing listing;
 };
 
@@ -54,7 +55,7 @@ static bool is_remembered(struct ledger_client *client, const char *id)
                : client->is_transient;
 }
 
-/* Once the watermark has passed an id, only a replay can begin a transfer with it. */
+/* True if the search can stop: once the watermark has passed an id, only a replay can begin a transfer with it. */
 static bool is_too_late(struct search *s, const struct ledger_reader *h)
 {
     if (s->expired_n == 0 && s->is_unique && !s->is_remembered && h->is_sealed &&

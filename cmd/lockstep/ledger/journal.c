@@ -122,7 +122,8 @@ bool journal_take(struct reply_cursor *reply, struct record *entry)
     return true;
 }
 
-/* The page begins with the entry at the position, unless that is the last one that was trimmed. Skips it. */
+/* Checks that the page begins with the entry at `position`, and skips that entry. If it is the last one that was
+ * trimmed, only its id is compared. */
 static enum journal_status check_position(const struct journal_position *position, const struct record *info,
                                           struct reply_cursor *page)
 {

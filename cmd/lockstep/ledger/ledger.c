@@ -78,8 +78,8 @@ static const char usage_text[] =
 
 static const struct action {
     const char *name, *operands;
-    int n_operands;      /* with one key; an audit and a replay take more */
-    const char *options; /* each between blanks; besides those of all actions */
+    int n_operands;      /* the count with one key; an audit and a replay can take more */
+    const char *options; /* the options beyond the common ones, each between blanks */
     int (*run)(struct ledger_client *client, const struct ledger_options *options);
 } actions[] = {
     {"list", "nothing", 0, " match csv json ", action_list},
@@ -111,7 +111,7 @@ static bool accepts_several(const struct action *action)
     return action->run == action_audit || action->run == action_replay;
 }
 
-/* NULL: client->error says what is wrong. */
+/* Returns the action that the arguments name, or NULL with the reason in client->error. */
 static const struct action *choose_action(struct ledger_client *client, int argc, char **argv)
 {
     for (const struct action *action = actions; action < actions + sizeof actions / sizeof actions[0]; action++) {

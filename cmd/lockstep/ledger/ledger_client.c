@@ -62,7 +62,7 @@ bool ledger_client_is_unknown_command(const struct ledger_client *client)
     return ledger_client_error_is(client, "ERR") && strstr(client->error, "unknown command") != NULL;
 }
 
-/* Later errors of a transaction only follow from the first. */
+/* Keeps only the first error of a transaction, since the later ones follow from it. */
 static void answered_cb(void *ctx, uint64_t tag, const struct reply_item *reply)
 {
     struct ledger_client *client = ctx;

@@ -70,7 +70,7 @@ static bool ends_with_seal(struct ledger_reader *h)
            h->segments.storage.failure == STORAGE_ABSENT;
 }
 
-/* After a part of the index could not be read: true if that proves nothing about the archive, and reading must stop. */
+/* True if reading must stop because a part of the index was unreadable for a reason other than damage. */
 static bool is_stopped_by_index(const struct ledger_reader *h)
 {
     return h->client->is_transient || (h->is_strict && h->segments.has_newer_index);
@@ -115,7 +115,8 @@ void ledger_reader_seek_segment(struct ledger_reader *h, uint64_t number)
     h->next_segment = number;
 }
 
-/* A file of release 0.4.0 does not say with which hash it begins, so the chain is followed from its start. */
+/* Seeks to `ms` without the index. A file of release 0.4.0 does not state the hash with which it begins, so then the
+ * seek goes back to the start of the chain. */
 static bool seek_by_probes(struct ledger_reader *h, uint64_t ms)
 {
     struct segment found = {0};

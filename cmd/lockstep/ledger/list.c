@@ -28,7 +28,7 @@ struct ledger_scan {
     struct listing listing;
 };
 
-/* `words` contain s->cursor. */
+/* Collects the names from all pages of a scan. One of the `words` must be s->cursor. */
 static bool scan(struct ledger_scan *s, const char *const *words)
 {
     do {
@@ -60,7 +60,7 @@ static bool take_details(struct ledger_scan *s, const struct reply_item *reply, 
     return record_append_reply(details, ledger_client_reply(s->client)) || ledger_client_malformed(s->client);
 }
 
-/* The details fill the columns that the row lacks. */
+/* Adds a row to the listing, and fills the columns that it lacks from `details`. */
 static void add_row(struct ledger_scan *s, struct record *row, const struct record *details)
 {
     for (const struct listing_column *column = s->listing.columns; column->name != NULL; column++) {

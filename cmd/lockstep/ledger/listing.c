@@ -17,7 +17,7 @@ struct printer {
     FILE *out;
     size_t widths[RECORD_FIELDS_MAX];
     struct lines line, cell, room;
-    uint64_t rows; /* printed */
+    uint64_t rows; /* the number of rows printed */
 };
 
 static void put(struct printer *p, const char *text)
@@ -62,7 +62,8 @@ static void put_aligned(struct printer *p, unsigned column, struct iovec value)
     lines_add(&p->line, p->cell.data, is_left ? 0 : p->cell.len);
 }
 
-/* An apostrophe keeps a spreadsheet from running text as a formula. Some locales also begin a cell at a semicolon. */
+/* Writes a quoted CSV cell. An apostrophe is inserted where a spreadsheet would run the text as a formula: at the
+ * start, and after a semicolon, where some locales begin a new cell. */
 static void put_quoted(struct printer *p, struct iovec value)
 {
     bool may_begin_cell = true;
@@ -156,7 +157,8 @@ static void put_summary(struct printer *p, const struct record *summary)
     }
 }
 
-/* A quote within a value is escaped, so only a field's name can match. */
+/* Counts the columns to print. A rare column counts only if a row has it. Quotes within values are escaped, so the
+ * search can match only a field's name. */
 static unsigned count_columns(const struct listing *listing)
 {
     char field[40];

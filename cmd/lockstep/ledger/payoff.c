@@ -8,12 +8,12 @@
 
 #define ORDER(a, b) (((a) > (b)) - ((a) < (b)))
 
-#define TORN SIZE_MAX /* as a part's `payoff` during the search: no later pass may use it */
+#define TORN SIZE_MAX /* During the search, this `payoff` marks a part that no later pass may use. */
 
 enum pass {
     BY_DIRECTION,
-    BY_AMOUNT,  /* two neighbours with the same amount */
-    CANCELLING, /* two such neighbours in one ledger are torn */
+    BY_AMOUNT,  /* groups two neighbours with the same amount */
+    CANCELLING, /* marks two such neighbours in one ledger as torn */
     BY_TIME
 };
 

@@ -16,7 +16,7 @@ bool period_parse(const char *text, uint64_t now_ms, struct period *period)
         period->last_ms = period->first_ms + DAY_MS - 1;
         return true;
     }
-    /* Other lengths are more likely seconds, or a date without dashes. */
+    /* Only 0 and 13 digits count as milliseconds. Other lengths are more likely seconds, or a date without dashes. */
     if (strcmp(text, "0") == 0 || (len == 13 && strspn(text, "0123456789") == len)) {
         period->first_ms = period->last_ms = strtoull(text, NULL, 10);
         return true;

@@ -180,7 +180,7 @@ static bool is_utf8(struct iovec text)
     return !is_binary;
 }
 
-/* Needs six bytes for each one, and one more. Returns the end. */
+/* Writes `text` with JSON escapes, and returns the end. `to` needs six bytes per input byte, plus one. */
 static char *put_escaped(char *to, struct iovec text)
 {
     for (size_t i = 0; i < text.iov_len; i++) {

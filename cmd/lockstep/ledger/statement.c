@@ -27,7 +27,7 @@ struct statement {
     struct memos memos;
 };
 
-/* JOURNAL_SIDES: the entry is about other accounts. */
+/* Returns the account's side in the entry, or JOURNAL_SIDES if the entry is about other accounts. */
 static enum journal_side side_of(const struct statement *s, const struct record *entry)
 {
     return record_has(entry, "from", s->options->operand) ? JOURNAL_FROM
@@ -35,7 +35,7 @@ static enum journal_side side_of(const struct statement *s, const struct record 
                                                           : JOURNAL_SIDES;
 }
 
-/* `memo` is null if it is unknown. */
+/* Adds a row for the entry. If `memo` is null, the memo is unknown and is looked up later. */
 static void add_row(struct statement *s, const struct record *entry, const struct journal_leg *leg, struct iovec memo)
 {
     static const char *const copied[] = {"n", "kind", "id", "reverses"};
@@ -94,7 +94,8 @@ static bool read_ledger(struct statement *s)
     return memos_ask(&s->memos, s->client);
 }
 
-/* An account that the checkpoint lacks was opened later. Without a ledger, it may also not exist. */
+/* Takes the opening balance from a checkpoint. An account that the checkpoint lacks was opened later and starts at 0,
+ * but without the ledger it is unknown whether the account exists at all. */
 static bool take_checkpoint(struct statement *s, struct ledger_reader *h)
 {
     const struct iovec name = request_arg(s->options->operand);
@@ -142,7 +143,7 @@ static bool fail_too_early(struct statement *s, uint64_t known_ms)
                                     time, s->options->archive == NULL ? ", or give --archive" : "");
 }
 
-/* `goes_back`: begins with the checkpoint before the period, or else with the first entry. */
+/* Scans the history from the period's start, or with `goes_back` from the checkpoint before it or the first entry. */
 static bool scan(struct statement *s, bool goes_back)
 {
     const struct period *period = &s->options->period;

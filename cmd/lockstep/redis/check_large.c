@@ -19,7 +19,7 @@ struct walk {
     const struct rdb_item *key;
     struct value_digest *digest;
     uint64_t count;            /* elements in a chunk */
-    char from[NUMBER_BYTES];   /* an index, a cursor, or an id */
+    char from[NUMBER_BYTES];   /* where the next chunk begins: an index, a cursor, or an id */
     struct reply_cursor piece; /* the elements of the last reply */
     bool is_done;
 };
@@ -33,7 +33,8 @@ bool import_is_large(const struct rdb_item *item, unsigned version)
            (may_grow && rdb_value_skip(&reader, item->type, &bytes) && bytes > 2 * DUMP_BYTES_MAX);
 }
 
-/* `words` follow the key, and end with NULL. An error ends the walk, so that the value differs. */
+/* Sends `command` with the key and then `words`, which end with NULL. An error reply ends the walk, so that the value
+ * is reported as different. */
 static bool ask(struct walk *w, const char *command, const char *const *words, struct reply_item *reply)
 {
     struct iovec argv[8] = {request_arg(command), w->key->name};
@@ -49,7 +50,7 @@ static bool ask(struct walk *w, const char *command, const char *const *words, s
     return true;
 }
 
-/* The next piece of a string, a list or a sorted set. */
+/* Fetches the next piece of a string, a list or a sorted set. */
 static bool ask_range(struct walk *w, const char *command, const char *option, struct reply_item *reply)
 {
     char to[NUMBER_BYTES];
@@ -113,7 +114,8 @@ static bool walk_ordered(struct walk *w, enum rdb_kind kind)
     return w->is_done;
 }
 
-/* `chunk` holds `n` fields with their values. It is copied, since the question for their deadlines overwrites it. */
+/* Adds the `n` fields and values in w->piece. They are copied, since the request for their deadlines overwrites
+ * them. */
 static bool add_fields(struct walk *w, unsigned n)
 {
     const size_t len = (size_t)(w->piece.end - w->piece.at);
@@ -137,7 +139,7 @@ static bool add_fields(struct walk *w, unsigned n)
         for (unsigned i = 0; ok && i < n && reply_read(&target->inside, &item); i++) {
             const struct rdb_element field = {
                 .name = names[i], .value = values[i], .deadline_ms = (uint64_t)item.integer};
-            value_digest_add(w->digest, RDB_HASH, &field); /* -1, for none, is UINT64_MAX */
+            value_digest_add(w->digest, RDB_HASH, &field); /* -1 (no deadline) becomes UINT64_MAX */
         }
     } else {
         (void)import_no_memory(w->import);
@@ -172,7 +174,7 @@ static bool walk_unordered(struct walk *w, enum rdb_kind kind)
     return true;
 }
 
-/* An id and an array of names and values. */
+/* Adds a stream entry, given as its id and an array of names and values. */
 static bool add_entry(struct walk *w, const struct reply_item *id, const struct reply_item *array)
 {
     struct iovec *fields = malloc(((size_t)array->integer + 1) * sizeof *fields);

@@ -7,7 +7,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#define STEP UINT64_C(0x9e3779b97f4a7c15) /* odd */
+#define STEP UINT64_C(0x9e3779b97f4a7c15) /* an odd multiplier */
 
 static uint64_t hash(struct iovec text, uint64_t seed)
 {
@@ -17,7 +17,7 @@ static uint64_t hash(struct iovec text, uint64_t seed)
 /* The order of elements affects the digest only for lists. */
 void value_digest_add(struct value_digest *digest, enum rdb_kind kind, const struct rdb_element *element)
 {
-    const double score = element->score + 0.0; /* -0 is 0 */
+    const double score = element->score + 0.0; /* turns -0 into 0 */
     uint64_t bits;
     memcpy(&bits, &score, sizeof bits);
     const uint64_t name = hash(element->name, bits);
@@ -90,8 +90,8 @@ static bool mix_raw_id(struct rdb_reader *reader, uint64_t *sum)
     return true;
 }
 
-/* Adds a group's position, its pending entries with their deliveries, and who has which. Times and the count of read
- * entries are left out: not every form has them. The order of groups and consumers does not count. */
+/* Adds a group's position, its pending entries with their delivery counts, and the consumer of each. Times and the
+ * count of read entries are left out, since not every form has them. The order of groups and consumers is ignored. */
 static bool digest_group(struct rdb_reader *reader, unsigned form, uint64_t *digest)
 {
     uint64_t group = 0, n = 0, consumers = 0;
@@ -140,7 +140,7 @@ bool value_digest_entries(struct rdb_reader *reader, struct value_digest *digest
     return next == RDB_END;
 }
 
-/* The entries, the last id, and the consumer groups. Records of producers are left out: they expire. */
+/* Adds the entries, the last id, and the consumer groups. Records of producers are left out, since they expire. */
 static bool digest_stream(struct rdb_reader *reader, unsigned form, struct value_digest *digest)
 {
     uint64_t groups = 0;

@@ -55,7 +55,7 @@ static const char usage_text[] =
     "\n"
     "See also: lockstep import, lockstep backup, and the guide Migrate\n";
 
-/* The first is the default. */
+/* The first format is the default. */
 static const struct format {
     const char *name, *server;
     unsigned version;
@@ -72,7 +72,7 @@ struct export
     struct group_data dataset;
     bool json;
     FILE *file;
-    int write_errno; /* of the first write to the file that has failed */
+    int write_errno; /* the errno of the first failed write to the file */
     uint64_t left_out;
     bool lacks_field_ttls;
 };
@@ -149,7 +149,7 @@ static bool write_cb(void *ctx, struct store *store)
 
 /* --- The command -------------------------------------------------------------------------------------------------- */
 
-/* The file appears under its name when it is complete. */
+/* Writes the export to a temporary file, and renames that once it is complete. */
 static int save(struct export *export)
 {
     struct store_export figures = {.put = put, .left_out = left_out, .ctx = export, .version = export->format->version};

@@ -20,7 +20,7 @@ bool import_functions_parse(struct iovec payload, struct names *libraries)
     return ok;
 }
 
-/* The first line is like "#!lua name=mylib". */
+/* Returns the name of a library, whose first line is like "#!lua name=mylib". */
 static struct iovec name_of(struct iovec code)
 {
     char *line = code.iov_base, *end = memchr(line, '\n', code.iov_len);

@@ -252,7 +252,7 @@ static int summary_print(const struct import *import, const char *source)
                                                                                                    : EXIT_OK;
 }
 
-/* An address whose port is 6379 if there is none. */
+/* Parses the address of --from. The port defaults to 6379. */
 static bool take_from(void *ctx, char *text)
 {
     struct address *from = ctx;

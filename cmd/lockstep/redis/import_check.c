@@ -7,7 +7,7 @@
 #include "cmd/lockstep/redis/import.h"
 #include "store/store.h"
 
-/* The clocks may differ by so much. */
+/* The largest difference between the clocks that the comparison tolerates. */
 #define CLOCK_MS 5000u
 
 static bool has_expired(const struct import_key *key)
@@ -15,7 +15,7 @@ static bool has_expired(const struct import_key *key)
     return key->deadline_ms != 0 && key->deadline_ms <= wall_ms() + CLOCK_MS;
 }
 
-/* The reply to DUMP. */
+/* True if the reply to DUMP has the digest of the value that was copied. */
 static bool value_is_equal(const struct import_key *key, const struct reply_item *reply)
 {
     const struct iovec payload = {.iov_base = (void *)(uintptr_t)reply->text, .iov_len = reply->len};
@@ -38,7 +38,7 @@ static bool is_tried_again(struct import *import, const struct import_key *key)
     return import->again != NULL && names_add(import->again, key->database, (struct iovec){key->name, key->len});
 }
 
-/* For each key two replies, with the tags 2 n (the value) and 2 n + 1 (the deadline). */
+/* Handles the two replies for key n, which have the tags 2n (the value) and 2n + 1 (the deadline). */
 static void answered(void *ctx, uint64_t tag, const struct reply_item *reply)
 {
     struct import *import = ctx;

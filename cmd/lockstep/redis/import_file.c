@@ -33,8 +33,8 @@ static struct identity identity_of(const struct rdb_file *file)
     return identity;
 }
 
-/* The length and the checksum of the file, how far it is done, the next database; keys and functions that were copied;
- * keys that were refused, left out, and had expired; the cluster's uuid. */
+/* The progress file has these fields: the input's length and checksum, the offset reached, the next database; the
+ * numbers of keys and functions copied; those of keys refused, left out, and expired; the cluster's uuid. */
 #define PROGRESS_FORMAT                                                                                                \
     "%" PRIu64 " %" PRIx64 " %" PRIu64 " %u %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %s\n"
 #define PROGRESS_SCAN                                                                                                  \
@@ -58,7 +58,7 @@ static bool progress_write(const struct import *import, const struct rdb_file *f
     return staged_file_finish(&staged, ok);
 }
 
-/* False: there is none, or it is about another file or another cluster. */
+/* Loads the progress file. Returns false if there is none, or if it is about another file or another cluster. */
 static bool progress_read(struct import *import, struct rdb_file *file, const char *path)
 {
     const struct identity identity = identity_of(file);
@@ -97,7 +97,7 @@ static bool count_failed(struct target *target, const char *command, const struc
     return false;
 }
 
-/* INFO counts only the node's own shard, and may lack writes that are acknowledged. */
+/* Counts keys with INFO, which covers only the node's own shard, and may miss acknowledged writes. */
 static bool count_by_info(struct target *target, uint64_t *keys)
 {
     const struct iovec argv[] = {{"INFO", 4}, {"keyspace", 8}};
@@ -143,7 +143,7 @@ bool import_cluster_keys(struct import *import, uint64_t *keys)
     return true;
 }
 
-/* Without the right to ask, or before a node answers, it stays unknown. */
+/* Looks up the cluster's uuid. It stays unknown if the user lacks the permission, or no node answers yet. */
 static void find_cluster(struct import *import)
 {
     struct node_status *status = malloc(sizeof *status);
@@ -270,7 +270,8 @@ static int copy_and_check(struct import *import, struct rdb_file *file, const ch
     return code;
 }
 
-/* Files of Redis 7.2 and older don't say that they come from a Redis Cluster. The server's directory does. */
+/* True if a nodes.conf beside the file lists several primaries. Files of Redis 7.2 and older don't say themselves that
+ * they come from a Redis Cluster. */
 static bool lies_in_cluster_node(const char *path)
 {
     char *real = realpath(path, NULL), nodes[PATH_MAX], *line = NULL;
@@ -327,7 +328,7 @@ static bool is_preamble(const char *path)
 
 enum file_kind { FILE_RDB, FILE_AOF, FILE_ACL };
 
-/* What is none of the others counts as an RDB file, whose reader says what is wrong. */
+/* Detects the kind of file. An unrecognized one counts as an RDB file, whose reader then says what is wrong. */
 static enum file_kind kind_of(const char *path)
 {
     struct stat st;

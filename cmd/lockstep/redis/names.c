@@ -8,7 +8,7 @@
 
 #define CAPACITY_FIRST 1024u
 
-/* Where the name is, or a free place for it. */
+/* Returns the table cell that holds the name, or the free cell where it belongs. */
 static size_t *find(const struct names *names, unsigned database, struct iovec text)
 {
     const size_t mask = 2 * names->capacity - 1;

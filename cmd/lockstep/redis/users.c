@@ -15,7 +15,7 @@ struct user {
     struct iovec *argv;
     unsigned argc;
     char *line;                  /* holds the words */
-    char dropped[DROPPED_BYTES]; /* rules about what Lockstep lacks */
+    char dropped[DROPPED_BYTES]; /* the rules that name features which Lockstep lacks */
     bool has_databases;          /* it has `db=` or `resetdbs` */
     bool is_too_new;             /* the cluster runs a version without such rules */
 };
@@ -71,7 +71,7 @@ static bool keeps_rule(struct import *import, struct user *user, struct iovec ru
     return true;
 }
 
-/* A word of a selector may have its parentheses, which stay if the rule is dropped. */
+/* Appends a rule, unless it must be dropped. A selector's parentheses stay even if the rule in them is dropped. */
 static bool add_arg(struct import *import, struct user *user, char *word, bool *in_selector)
 {
     const size_t len = strlen(word);
@@ -88,7 +88,7 @@ static bool add_arg(struct import *import, struct user *user, char *word, bool *
     return true;
 }
 
-/* user_fini must follow. */
+/* Parses a line into `user`. The caller must call user_fini, even after a failure. */
 static bool user_parse(struct import *import, struct iovec line, struct user *user)
 {
     *user = (struct user){.line = strndup(line.iov_base, line.iov_len),
@@ -121,7 +121,7 @@ static const char *name_of(const struct user *user)
     return user->argv[NAME_AT].iov_base;
 }
 
-/* `default` as every new server has it. Copying that would remove the cluster's password. */
+/* True for the user `default` as every new server has it. Copying that user would remove the cluster's password. */
 static bool is_stock(const struct user *user)
 {
     static const char *const words[] = {"on", "nopass", "~*", "+@all", "&*", "sanitize-payload"};
@@ -199,7 +199,7 @@ static bool put_user(struct import *import, const struct user *user)
     return true;
 }
 
-/* The user of this connection comes last: its new rules may forbid ACL. */
+/* Creates the users. The user of this connection comes last, since its new rules may forbid ACL. */
 bool import_users_put(struct import *import, const struct names *users)
 {
     struct user own = {0};

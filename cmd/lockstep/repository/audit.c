@@ -7,16 +7,16 @@
 #include "cmd/lockstep/repository/points.h"
 #include "cmd/topology/report/object.h"
 
-#define FILES_PER_REQUEST 1000u /* what listing a directory is taken to cost */
+#define FILES_PER_REQUEST 1000u /* listing this many files of a directory is counted as one request */
 
 /* One series on its way from the known catalog into the new one. */
 struct walk {
     struct audit *audit;
     const struct series *known;
     struct listing *listing;
-    size_t next;     /* in the listing */
+    size_t next;     /* the index of the next file in the listing */
     uint64_t n_good; /* files that were read */
-    /* NULL for restore points */
+    /* These are NULL for the series of restore points. */
     struct catalog_log *log;
     struct log_files *files;
     enum log_file kind;
@@ -69,7 +69,7 @@ static bool read_data(const struct walk *w, struct span *span)
     return ok;
 }
 
-/* Takes span.needs. */
+/* Adds the span to the new catalog, which takes span.needs. */
 static void add(const struct walk *w, struct span span)
 {
     if (w->log != NULL) {
@@ -79,7 +79,8 @@ static void add(const struct walk *w, struct span span)
     }
 }
 
-/* One data file may be in cold storage, or need another key. But pruning must know what all restore points need. */
+/* Notes an unreadable file, and returns true if the audit can skip it. A data file may be in cold storage, or need
+ * another key. A restore point can't be skipped, since pruning must know what all of them need. */
 static bool skip_unreadable(const struct walk *w)
 {
     struct audit *a = w->audit;
@@ -102,7 +103,7 @@ static bool is_duplicate(const struct walk *w, const struct span *span)
     return entries != NULL && entries->n > 0 && !span->is_lost && span->end <= entries->at[entries->n - 1].end;
 }
 
-/* The walk continues with the file after it. */
+/* Deletes the current file. The walk continues with the file after it. */
 static bool remove_duplicate(struct walk *w)
 {
     char file[STORAGE_FILE_MAX];
@@ -142,7 +143,7 @@ static bool read_up_to(struct walk *w, uint64_t key)
     return true;
 }
 
-/* The storage's error is that of a file of the span, or empty. */
+/* Records that a file of the span is lost. The storage's error, unless it is empty, must be about such a file. */
 static void note_loss(const struct walk *w, const struct span *span)
 {
     struct storage *r = w->audit->repository;
@@ -210,7 +211,7 @@ static bool walk_series(struct walk w)
 static void repair_runs(const struct audit *a, struct log_files *f)
 {
     if (a->repairs && f->runs.n == 0 && f->entries.n > 0 && storage_has(a->repository, REPOSITORY_MARKER)) {
-        (void)log_files_begin_run(f, f->entries.at[0].key); /* the next audit tries again */
+        (void)log_files_begin_run(f, f->entries.at[0].key); /* on failure, the next audit retries */
     }
 }
 
@@ -247,13 +248,13 @@ static bool read_name(struct audit *a, struct catalog_log *log)
         log->name = known->name;
         log->since_ms = known->since_ms;
         if (a->repairs && storage_has(a->repository, REPOSITORY_MARKER)) {
-            (void)log_name_write(a->repository, &log->name, log->since_ms); /* the next audit tries again */
+            (void)log_name_write(a->repository, &log->name, log->since_ms); /* on failure, the next audit retries */
         }
     }
     return true;
 }
 
-/* A bucket with versions may go on listing a folder whose files are deleted. */
+/* Drops a log that has no files. A versioned bucket may keep listing a folder whose files are deleted. */
 static bool drop_if_empty(struct audit *a, struct catalog_log *log)
 {
     struct log_files files;
@@ -266,7 +267,8 @@ static bool drop_if_empty(struct audit *a, struct catalog_log *log)
     return ok;
 }
 
-/* Also keeps known logs whose folder is lost: they still identify the repository's cluster. */
+/* Reads the names of all logs. Known logs whose folder is lost are kept: they still identify the repository's
+ * cluster. */
 bool audit_names(struct audit *a)
 {
     json_t *folders = log_files_folders(a->repository);

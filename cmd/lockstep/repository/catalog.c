@@ -127,7 +127,7 @@ struct catalog_log *catalog_log(struct catalog *c, const char *folder)
     return log;
 }
 
-/* How many spans begin up to this key. */
+/* Returns how many spans begin at or before `key`. */
 static size_t spans_up_to(const struct series *series, uint64_t key)
 {
     size_t n = series->n;
@@ -150,7 +150,7 @@ static struct span *extensible(const struct series *series, const struct span *s
                : NULL;
 }
 
-/* Takes span.needs. */
+/* Inserts the span in order, and takes span.needs. On an overlap, it replaces only a span of a single file. */
 static void insert(struct series *series, struct span span)
 {
     const size_t n = spans_up_to(series, span.first);
@@ -178,7 +178,8 @@ void catalog_add_files(struct catalog_log *log, enum log_file kind, struct span 
     }
 }
 
-/* Gives the needs of both (json_decref). NULL: they are of different logs. */
+/* Returns the joined index ranges that two adjacent spans need (json_decref), or NULL if they can't be joined, as when
+ * they name different logs. */
 static json_t *join_needs(json_t *earlier, const json_t *later)
 {
     json_t *both = json_object(), *range;

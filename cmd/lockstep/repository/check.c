@@ -10,7 +10,7 @@
 struct check {
     const struct repository_checker *checker;
     struct storage repository;
-    const char *obstacle; /* why restore points that may be good can't be checked; NULL: there is none */
+    const char *obstacle; /* why restore points that may be good can't be checked, or NULL */
     json_t *ranges;       /* by folder: an array of [first, last], the indexes that can be restored */
 };
 
@@ -19,7 +19,7 @@ static void report(const struct check *c, enum repository_finding finding, const
     c->checker->report(c->checker->ctx, finding, c->repository.name, text);
 }
 
-/* Returns `ok`. */
+/* Reports the repository's error as a finding unless `ok`. Returns `ok`. */
 static bool expect(struct check *c, bool ok)
 {
     if (!ok) {
@@ -34,7 +34,7 @@ static bool expect(struct check *c, bool ok)
     return ok;
 }
 
-/* From the newest base backup to the oldest, so that only one store is in memory. */
+/* Checks the base backups from the newest to the oldest, so that only one store is in memory. */
 static void check_bases(struct check *c, const struct log_files *f, const char *title)
 {
     json_t *ranges = json_array();
@@ -112,7 +112,7 @@ static void report_tally(const struct check *c, const struct tally *tally, bool 
     }
 }
 
-/* There have been points up to `expected_ms`, and the files so far end at `found_ms`; 0: that is unknown. */
+/* Reports missing restore points if the files so far end at `found_ms` (0 if unknown), before `expected_ms`. */
 static void check_sequence(struct check *c, uint64_t found_ms, uint64_t expected_ms)
 {
     char found[40], expected[40];

@@ -236,7 +236,7 @@ bool log_files_replay_file(const struct log_files *f, size_t i, struct dataset *
     return ok;
 }
 
-/* Stands in for the replay of file `i`. The sample has the first and the last file of the replay. */
+/* Pretends to replay file `i`, and opens it if it is in the sample, which includes the first and the last file. */
 static bool sample_file(const struct log_files *f, size_t i, const struct progress *replay, struct dataset *dataset,
                         uint64_t last)
 {
@@ -267,7 +267,7 @@ bool log_files_replay(const struct log_files *f, struct dataset *dataset, uint64
     return ok;
 }
 
-/* From the newest good one of the first `*n` base backups, whose position it leaves there. */
+/* Loads the newest readable one of the first `*n` base backups, sets `*n` to its position, and replays up to `last`. */
 static bool load_from(const struct log_files *f, size_t *n, uint64_t last, struct dataset *dataset)
 {
     while (!log_files_read_base(f, --*n, DATASET_LOADED, dataset)) {

@@ -61,7 +61,7 @@ static const char *file_of(const char *folder, char file[STORAGE_FILE_MAX])
     return file;
 }
 
-/* Release 0.4.0 wrote no checksum. */
+/* Reads a log's name file. Its checksum is optional, since release 0.4.0 wrote none. */
 bool log_name_read(struct storage *r, const char *folder, struct log_name *name, uint64_t *since_ms)
 {
     char file[STORAGE_FILE_MAX];

@@ -49,7 +49,7 @@ static bool seal(struct log_tailer *f, bool is_in_place)
     return true;
 }
 
-/* A writer that appended was killed. What follows the last whole entry is cut off, and fetched again. */
+/* Reopens the file of a writer that was killed. What follows its last whole entry is cut off, and fetched again. */
 static bool reopen(struct log_tailer *f)
 {
     char error[ARCHIVE_ERROR_MAX];

@@ -3,7 +3,7 @@
 #include "cmd/files/point.h"
 #include "cmd/topology/report/object.h"
 
-/* A point that is older than this does not stand for the time that was asked for. */
+/* A restore point is used for a requested time only if it is at most this much older. */
 #define AGE_MS_MAX 60000u
 
 json_t *points_new(json_t *logs)
@@ -90,7 +90,8 @@ json_t *points_read(struct storage *r, uint64_t time_ms)
     return batch;
 }
 
-/* `before_ms` and `after_ms` are the nearest points; 0: there is none. `is_lost`: those between them are. */
+/* True if a restore point covers `time_ms`. `before_ms` and `after_ms` are the nearest points, or 0 if there is none.
+ * `is_lost` says that the points between these two are lost. */
 static bool is_covered(struct storage *r, uint64_t time_ms, uint64_t before_ms, uint64_t after_ms, bool is_lost)
 {
     char before[40], after[40];

@@ -1,5 +1,5 @@
-/* Points go first, so that each one that is left can be restored. The records of backups go last, so that the next run
- * completes an interrupted one. Indexes decide what a log keeps, not clocks. */
+/* Restore points are deleted first, so that each remaining one can be restored. The records of backups are deleted
+ * last, so that the next run completes an interrupted one. Indexes, not clocks, decide what a log keeps. */
 #include "cmd/lockstep/repository/prune.h"
 
 #include <string.h>
@@ -15,7 +15,7 @@ static size_t count_before(const struct listing *listing, uint64_t key)
     return key > 0 ? listing_up_to(listing, key - 1) : 0;
 }
 
-/* The files before the one that holds the entry after this base backup. */
+/* Counts the files before the one that holds the first entry after this base backup. */
 static size_t count_superseded(const struct listing *listing, uint64_t base)
 {
     const size_t n = base > 0 ? listing_up_to(listing, base + 1) : 0;
@@ -23,7 +23,7 @@ static size_t count_superseded(const struct listing *listing, uint64_t base)
     return n - (n > 0);
 }
 
-/* Older base backups are about to go, so this one is read: the audit does not see bit rot. */
+/* Reads this base backup before older ones are deleted, since the audit does not detect bit rot. */
 static bool check_base(const struct log_files *f, struct catalog_log *log, uint64_t base, uint64_t need)
 {
     const size_t i = count_before(&f->bases, base);
@@ -39,7 +39,8 @@ static bool check_base(const struct log_files *f, struct catalog_log *log, uint6
     return ok;
 }
 
-/* Gives the record of backup `i` (json_decref); an empty one if it is lost or damaged, as release 0.4.0 wrote them. */
+/* Returns the record of backup `i` (json_decref). A lost or damaged one is returned empty, like those of release
+ * 0.4.0. */
 static json_t *read_record(const struct prune *p, size_t i)
 {
     char file[STORAGE_FILE_MAX];
@@ -53,13 +54,13 @@ static json_t *read_record(const struct prune *p, size_t i)
     return json_object();
 }
 
-/* Stands in for an empty record: each backup has taken at most one base backup of a log. */
+/* Estimates the oldest base backup to keep if the record is empty: each backup took at most one per log. */
 static uint64_t base_by_count(const struct log_files *f, unsigned keep)
 {
     return f->bases.n > keep ? f->bases.at[f->bases.n - keep].key : 0;
 }
 
-/* UINT64_MAX: it names none. */
+/* Returns the log's base backup that the record names, or UINT64_MAX if it names none. */
 static uint64_t base_in(const json_t *record, const struct catalog_log *log)
 {
     const uint64_t base = object_number(json_object_get(record, "bases"), log->name.folder);
@@ -91,7 +92,8 @@ static bool plan_surplus(struct prune *p)
     return ok;
 }
 
-/* `oldest` has the needs of the first batch that stays. A log that no point needs has ended, or is too young. */
+/* Chooses the oldest base backup that each log keeps. `oldest` has the index ranges that the first remaining batch of
+ * points needs. A log that no point needs has either ended, or is too young. */
 static bool plan_logs(struct prune *p, const json_t *oldest, uint64_t from_ms, unsigned keep)
 {
     struct catalog *c = &p->audit->found;
@@ -166,7 +168,7 @@ static bool plan_old(struct prune *p, unsigned keep, uint64_t pinned_ms)
     return pinned_ms < points->at[p->n_points].key || plan_files(p, keep);
 }
 
-/* A record that a wrong clock has dated in the future would take the place of a real one. */
+/* Lists the records of backups, except those dated in the future, which would displace real ones. */
 static bool list_backups(struct prune *p)
 {
     const bool ok = listing_of_times(&p->backups, p->audit->repository, REPOSITORY_BACKUPS);
@@ -238,7 +240,7 @@ static bool remove_times(const struct prune *p, const char *folder, const struct
     return ok;
 }
 
-/* The first `n` of a kind. */
+/* Removes the first `n` files of this kind. */
 static bool remove_files(const struct prune *p, const struct log_files *f, enum log_file kind, size_t n)
 {
     char file[STORAGE_FILE_MAX];

@@ -9,7 +9,7 @@
 #define VERSION_OLDEST 1
 #define VERSION 2
 
-/* Removes the member "checksum", and computes it. -1: out of memory. */
+/* Removes the member "checksum", and returns the checksum of the rest, or -1 if memory is exhausted. */
 static json_int_t checksum_of(json_t *object)
 {
     (void)json_object_del(object, "checksum");
@@ -113,7 +113,8 @@ static bool has_oldest_point(struct storage *r, const json_t *status)
 {
     const uint64_t good_ms = object_number(json_array_get(json_object_get(status, "restorable"), 0), "from_ms");
     const uint64_t lost_ms = object_number(json_array_get(json_object_get(status, "lost"), 0), "from_ms");
-    const uint64_t first_ms = good_ms != 0 ? good_ms : object_number(status, "oldest_point_ms"); /* of release 0.4.0 */
+    /* A status written by release 0.4.0 has no "restorable" list, so fall back to "oldest_point_ms". */
+    const uint64_t first_ms = good_ms != 0 ? good_ms : object_number(status, "oldest_point_ms");
     char file[STORAGE_FILE_MAX];
 
     return storage_has(

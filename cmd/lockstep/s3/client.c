@@ -17,7 +17,7 @@
 
 #define CONNECT_S 10L
 #define SILENCE_S 60L /* a request without any progress ends after this time */
-#define PAUSE_MS 200u /* before the second attempt; doubles each time */
+#define PAUSE_MS 200u /* the pause before the second attempt; it doubles each time */
 
 struct s3 {
     struct s3_name name;
@@ -149,7 +149,7 @@ static int progress_cb(void *request, curl_off_t of, curl_off_t done, curl_off_t
 
 /* --- Requests ----------------------------------------------------------------------------------------------------- */
 
-/* False: out of memory. */
+/* Appends a formatted header. Returns false if memory is exhausted. */
 __attribute__((format(printf, 2, 3))) static bool header_add(struct curl_slist **list, const char *format, ...)
 {
     va_list args;
@@ -169,18 +169,19 @@ __attribute__((format(printf, 2, 3))) static bool header_add(struct curl_slist *
 
 struct url_parts {
     char *host, *path;
-    char *port; /* NULL: the scheme's default */
+    char *port; /* NULL for the scheme's default port */
 };
 
-/* The body may be empty. libcurl gives such a request a Content-Type if it has none, and that one would be unsigned. */
+/* True if the method has a body, even an empty one. libcurl would add an unsigned Content-Type to such a request if it
+ * had none. */
 static bool has_body(const struct s3_request *r)
 {
     return strcmp(r->method, "PUT") == 0 || strcmp(r->method, "POST") == 0;
 }
 
-/* The storage refuses a body that does not match its hash. A bucket with Object Lock also demands a checksum header,
- * and Content-MD5 is the one that all servers know. The headers are added in the order that the signature needs.
- * False: out of memory. */
+/* Adds the headers in the order that the signature needs. Returns false if memory is exhausted. The storage refuses a
+ * body that does not match its hash. A bucket with Object Lock also demands a checksum header, and Content-MD5 is the
+ * one that all servers know. */
 static bool headers_add(const struct s3_request *r, const struct url_parts *url, struct curl_slist **list)
 {
     const bool has_checksum = r->body != NULL || strcmp(r->method, "PUT") == 0;
@@ -217,7 +218,7 @@ static bool headers_add(const struct s3_request *r, const struct url_parts *url,
     return ok;
 }
 
-/* Gives the signed headers. NULL: s3->error says why not. */
+/* Returns the signed headers, or NULL with the reason in s3->error. */
 static struct curl_slist *headers_of(struct s3 *s3, const struct s3_request *r, const char *text)
 {
     struct curl_slist *list = NULL;
@@ -279,7 +280,7 @@ static void prepare(struct s3 *s3, struct s3_request *r, const char *url, void *
     }
 }
 
-/* Errors are XML with a code and a message. HEAD has neither. */
+/* Sets s3->error from the response. An error is XML with a code and a message, but a response to HEAD has neither. */
 static void explain(struct s3 *s3, const struct s3_request *r)
 {
     char message[600];
@@ -306,7 +307,7 @@ static bool is_in_other_region(const struct s3_request *r)
            strcmp(r->region, aws.source.region) != 0;
 }
 
-/* To HEAD, Amazon reports an expired token with a bare 400, like several other errors. */
+/* True if the token may have expired. Amazon reports that to HEAD with a bare 400, like several other errors. */
 static bool may_hide_expiry(const struct s3_request *r)
 {
     return r->status == 400 && s3_refusal_rejection(r) == AWS_DENIED && aws.source.kind == AWS_ENVIRONMENT &&
@@ -367,7 +368,7 @@ static bool decode(struct s3_request *r)
                             : strchr(r->text, '<') == NULL || s3_xml_walk(r->text, r->text_len, NULL, NULL);
 }
 
-/* Without a complete answer, the status is 0, and s3->error says why. */
+/* Sends the request once. If no complete response arrives, the status is 0, and s3->error says why. */
 static bool exchange(struct s3 *s3, struct s3_request *r)
 {
     void *body_data[] = {r, s3->curl};
@@ -409,7 +410,7 @@ static bool decline_cb(void *ctx, const void *bytes, size_t len)
     return false;
 }
 
-/* A GET of the same object names the error. */
+/* Finds the error code of a failed HEAD, whose response has no body, by a GET of the same object. */
 static void ask_for_code(struct s3 *s3, struct s3_request *head)
 {
     struct s3_request get = {.method = "GET", .take = decline_cb};

@@ -74,8 +74,8 @@ void s3_sts_url(const char *endpoint, const char *region, char url[S3_URL_MAX])
     }
 }
 
-/* Amazon wants the bucket in the host. Its certificate is for one more label, so a bucket with dots can't stand there.
- * Other servers know only their own host. */
+/* Amazon wants the bucket in the host name, but its certificate covers only one more label, so a bucket with dots goes
+ * into the path. So do buckets on other servers, which know only their own host name. */
 bool s3_url(const struct s3_name *name, const char *endpoint, const char *region, const char *query,
             char url[S3_URL_MAX])
 {

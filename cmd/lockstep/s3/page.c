@@ -11,7 +11,7 @@
 
 struct parse {
     struct s3_page *page;
-    char key[S3_KEY_MAX + 1], etag[S3_ETAG_MAX]; /* of the open <Contents> */
+    char key[S3_KEY_MAX + 1], etag[S3_ETAG_MAX]; /* from the <Contents> element that is being parsed */
     char truncated[sizeof "false"];
 };
 

@@ -32,7 +32,7 @@ static bool take_cb(void *ctx, const void *bytes, size_t len)
 
 struct listing {
     struct s3_page page;
-    json_t *tokens; /* its keys have been followed */
+    json_t *tokens; /* its keys are the continuation tokens that have been followed */
 };
 
 static bool check_page(struct s3 *s3, struct listing *l, const struct text *text)
@@ -45,7 +45,8 @@ static bool check_page(struct s3 *s3, struct listing *l, const struct text *text
            s3_give_up(s3, S3_OTHER, "the storage sends a listing that never ends: check the server and its proxies");
 }
 
-/* An answer that is empty or names no length may have been cut unnoticed, and the object would look damaged. */
+/* Checks the size with HEAD if the response was empty or named no length. It may have been truncated unnoticed, and the
+ * object would look damaged. */
 static bool check_size(struct s3 *s3, const struct s3_request *get, const struct text *text)
 {
     struct s3_request head = {.method = "HEAD"};
@@ -57,7 +58,7 @@ static bool check_size(struct s3 *s3, const struct s3_request *get, const struct
                                  s3_give_up(s3, S3_OTHER, "the storage sends only a part of the object: try again"));
 }
 
-/* With a `listing`, the answer must be its next page. */
+/* Fetches an object, with retries. If `listing` is not NULL, the response must be its next page. */
 static char *get(struct s3 *s3, const char *key, const char *query, struct listing *listing, size_t *len)
 {
     struct text text = {0};
@@ -82,7 +83,7 @@ char *s3_read(struct s3 *s3, const char *key, size_t *len)
     return get(s3, key, NULL, NULL, len);
 }
 
-/* ListObjectsV2. */
+/* Lists the prefix with ListObjectsV2, page by page. */
 bool s3_list(struct s3 *s3, const char *prefix, void (*each)(void *ctx, const char *name, const char *etag), void *ctx)
 {
     struct listing listing = {.page.prefix = prefix, .tokens = json_object()};

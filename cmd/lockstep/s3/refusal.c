@@ -58,7 +58,7 @@ bool s3_refusal_ends_upload(const struct s3_request *r)
     return completes && (r->status == 409 || has_code(r, "ConditionalRequestConflict")) && !is_full(r);
 }
 
-/* A wrong host name or certificate stays wrong, but the next attempt costs little. */
+/* True if a retry may succeed. A wrong host name or certificate counts too, since another attempt costs little. */
 bool s3_refusal_is_transient(const struct s3_request *r)
 {
     if (s3_refusal_of(r) != S3_OTHER || r->status == 501 || s3_refusal_ends_upload(r)) {

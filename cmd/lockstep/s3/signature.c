@@ -29,12 +29,12 @@ bool signature_md5(const void *bytes, size_t len, char md5[SIGNATURE_MD5_MAX])
     unsigned char digest[EVP_MAX_MD_SIZE];
     size_t digest_len = 0;
 
-    /* "-fips": as a mere checksum, it may come from any provider. */
+    /* MD5 is only a checksum here, so "-fips" lets it come from any provider. */
     return EVP_Q_digest(NULL, "MD5", "-fips", bytes, len, digest, &digest_len) == 1 &&
            EVP_EncodeBlock((unsigned char *)md5, digest, (int)digest_len) > 0;
 }
 
-/* The hash of the "canonical request", and the names of the headers that it covers. */
+/* Computes the hash of the "canonical request", and the names of the headers that it covers. */
 static bool hash_request(const struct signature_input *in, char names[NAMES_MAX], char hash[SIGNATURE_HASH_MAX])
 {
     char *text = NULL;

@@ -11,7 +11,7 @@
 #include "cmd/lockstep/progress.h"
 #include "cmd/lockstep/s3/refusal.h"
 
-#define UPLOADS_MAX 3u /* multipart uploads of one file */
+#define UPLOADS_MAX 3u /* the most attempts at a multipart upload of one file */
 #define ONLY_NEW "if-none-match: *"
 #define EXISTS "it exists: a backup never replaces an object; give another name"
 
@@ -27,7 +27,7 @@ bool s3_can_create(struct s3 *s3, char error[S3_ERROR_MAX])
     return refusal == S3_ABSENT || (head.status == 403 && refusal == S3_OTHER) || s3_fail(error, "%s", s3_error(s3));
 }
 
-/* For a failure of a local file, which errno describes. */
+/* Reports the failure of a local file, which errno describes. */
 static bool fail_locally(struct s3 *s3, const char *verb, const char *what, char *error)
 {
     (void)s3_fail(error, "can't %s %s: %s", verb, what, strerror(errno));
@@ -38,12 +38,12 @@ static bool fail_locally(struct s3 *s3, const char *verb, const char *what, char
 
 struct download {
     int fd;
-    bool compares; /* with the file, instead of writing it */
+    bool compares; /* the download is compared with the file instead of written to it */
     bool differs;
-    int error; /* of the disk */
+    int error; /* the errno of a failed access to the file */
     uint64_t done, size;
     struct s3_request get;
-    char same[S3_ETAG_MAX + 16]; /* its condition */
+    char same[S3_ETAG_MAX + 16]; /* the If-Match header of `get` */
 };
 
 /* Like pwrite, but only compares. */
@@ -75,7 +75,7 @@ static bool take_cb(void *ctx, const void *bytes, size_t len)
     return !d->differs;
 }
 
-/* An answer that names no length may have been cut unnoticed. Only then does the size cost a request. */
+/* Asks for the size with HEAD if the response named no length, since it may then have been truncated unnoticed. */
 static bool learn_size(struct s3 *s3, struct download *d)
 {
     struct s3_request head = {.method = "HEAD", .header = d->get.header};
@@ -89,7 +89,7 @@ static bool learn_size(struct s3 *s3, struct download *d)
     return true;
 }
 
-/* After an interruption, goes on where it stopped, if the object is still the same. */
+/* Downloads the object. After an interruption it resumes where it stopped, if the object is still the same. */
 static bool download_run(struct s3 *s3, struct download *d)
 {
     struct s3_request *get = &d->get;
@@ -143,12 +143,12 @@ struct upload {
     int fd;
     uint64_t size, part_bytes;
     bool quiet;
-    const char *condition; /* a header */
+    const char *condition; /* the header that makes the write conditional */
     unsigned char *part;
-    char id[3 * 1024]; /* of the upload, encoded for queries */
-    char *list;        /* the parts, for the last step */
+    char id[3 * 1024]; /* the upload id, encoded for queries */
+    char *list;        /* the list of parts, for the request that completes the upload */
     size_t list_len;
-    unsigned attempts; /* to make the object appear, in all uploads of this file */
+    unsigned attempts; /* the attempts to create the object, over all uploads of this file */
 };
 
 /* An earlier attempt, whose answer was lost, may have created the object. Only the content proves that: another
@@ -174,7 +174,7 @@ static bool was_done(const struct upload *u, char *error)
                    d.error != 0 ? strerror(d.error) : s3_error(u->s3));
 }
 
-/* The request that makes the object appear. */
+/* Sends the request that makes the object visible. */
 static bool create_object(struct upload *u, struct s3_request *r, char *error)
 {
     r->header = u->condition;

@@ -22,7 +22,7 @@ static void reject(struct walk *w)
     (void)XML_StopParser(w->parser, XML_FALSE);
 }
 
-/* Without a DTD, there are no entities to expand. */
+/* Rejects a document with a DTD, so that there are never entities to expand. */
 static void doctype_cb(void *walk, const char *name, const char *system_id, const char *public_id, int has_subset)
 {
     (void)name, (void)system_id, (void)public_id, (void)has_subset;

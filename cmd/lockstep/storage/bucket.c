@@ -31,7 +31,7 @@ static bool fail(struct storage *s, const char *file, const char *why)
     return storage_fail_file(s, failures[s3_last(s->s3)->refusal], file, why);
 }
 
-/* Servers differ in where they quote an ETag. */
+/* Hashes an ETag without its quotes, since servers differ in where they quote it. */
 static uint64_t fingerprint_of(const char *etag)
 {
     etag += etag[0] == '"';
@@ -95,7 +95,7 @@ struct start {
     size_t len, wanted;
 };
 
-/* Ends the transfer when it has enough. */
+/* Collects the first bytes of an object, and ends the transfer when it has enough. */
 static bool start_cb(void *ctx, const void *bytes, size_t len)
 {
     struct start *start = ctx;

@@ -17,7 +17,7 @@ struct header {
     uint64_t version;
     char id[KEY_ID_DIGITS];
     uint8_t nonce[crypto_secretstream_xchacha20poly1305_HEADERBYTES];
-    uint64_t sum; /* tells a damaged id from that of another key */
+    uint64_t sum; /* a checksum, which tells a damaged key id from the id of another key */
 };
 static_assert(sizeof(struct header) == CIPHER_HEADER_BYTES, "no padding");
 static_assert(CIPHER_TAG_BYTES == crypto_secretstream_xchacha20poly1305_ABYTES, "as in the library");
@@ -27,8 +27,8 @@ struct stream {
     crypto_secretstream_xchacha20poly1305_state state;
     struct header header; /* the additional data of each chunk */
     FILE *out;
-    int write_errno; /* of the first write that has failed */
-    size_t len;      /* of what waits in `plain` */
+    int write_errno; /* the errno of the first failed write */
+    size_t len;      /* the number of bytes that wait in `plain` */
     uint8_t plain[CIPHER_CHUNK_BYTES], sealed[CIPHER_CHUNK_BYTES + CIPHER_TAG_BYTES];
 };
 
@@ -47,7 +47,7 @@ enum cipher_status cipher_check(const struct keys *keys, const void *start, size
     const bool has_magic = len > 0 && memcmp(h.magic, MAGIC, len < sizeof h.magic ? len : sizeof h.magic) == 0;
     const bool has_sum = len >= sizeof h && h.sum == sum_of(&h);
     if (!has_magic && !has_sum) {
-        /* Unless it begins like a plain file, its header is damaged. Without keys, the file's reader decides. */
+        /* A file that does not begin like a plain one has a damaged header. Without keys, the file's reader decides. */
         const bool is_plain = keys->n == 0 || memcmp(h.magic, "LSTP", 4) == 0 || memcmp(h.magic, "{\"", 2) == 0;
         return !is_plain ? CIPHER_DAMAGED : keys->allows_plain ? CIPHER_OK : CIPHER_PLAIN;
     }
@@ -82,7 +82,7 @@ enum cipher_status cipher_copy(FILE *in, FILE *out)
     return CIPHER_OK;
 }
 
-/* The last chunk is never full, so bytes after it are read as a part of it, and spoil its tag. */
+/* Decrypts all chunks. The last chunk is never full, so bytes after it are read as a part of it, and spoil its tag. */
 static enum cipher_status pull_chunks(struct stream *s, FILE *in, FILE *out)
 {
     for (uint8_t tag = TAG_MORE; tag == TAG_MORE;) {

@@ -26,9 +26,9 @@
 struct claim_state {
     bool is_lease;
     uint64_t id, from, renew_ms;
-    char file[STORAGE_FILE_MAX]; /* "": none yet */
+    char file[STORAGE_FILE_MAX]; /* this claim's file, or "" if it has none yet */
     uint64_t exclusive_until_ms; /* until when `file` keeps other writers out (now_ms) */
-    _Atomic uint64_t until_ms;   /* likewise, but extended while a full storage keeps them out */
+    _Atomic uint64_t until_ms;   /* likewise, but extended while the storage is too full for other writers */
     char error[STORAGE_ERROR_MAX];
 };
 
@@ -38,7 +38,7 @@ struct sighting {
     const struct claim_state *own;
     const char *fresh; /* the own file that was just created */
     bool has_own_file;
-    char rival[STORAGE_FILE_MAX]; /* the lease that lasts longest; "": none */
+    char rival[STORAGE_FILE_MAX]; /* the other writer's lease that lasts longest, or "" if there is none */
     uint64_t pinned_from;
     char stale[STALE_MAX][STORAGE_FILE_MAX];
     unsigned n_stale;
@@ -110,7 +110,7 @@ static bool create_file(const struct claim_state *c, struct storage *s, char fil
     return storage_touch(s, file);
 }
 
-/* A file that can't be removed expires. */
+/* Makes `file` the claim's file, and removes the previous one. If that removal fails, the old file just expires. */
 static void replace_file(struct claim_state *c, struct storage *s, const char *file)
 {
     if (c->file[0] != '\0' && strcmp(c->file, file) != 0) {
@@ -139,7 +139,8 @@ static bool fail_rival(struct storage *s, const char *rival)
         rival);
 }
 
-/* Another writer that appears while this one's lease file is valid has seen that file, and withdraws. */
+/* Renews the lease. A rival that appears while the lease file is valid is ignored: it has seen that file, and
+ * withdraws. */
 static enum renewal renew_lease(struct claim_state *c, struct storage *s)
 {
     const uint64_t until_ms = now_ms() + duration_ms(c) - CLOCK_ERROR_MS;
@@ -172,7 +173,7 @@ static enum renewal renew_lease(struct claim_state *c, struct storage *s)
     return RENEWAL_DONE;
 }
 
-/* The child. Its standard input is the pipe. */
+/* Runs in the child process, whose standard input is the pipe from its parent. */
 static void renew_until_released(struct claim_state *c, const char *name)
 {
     enum renewal renewal = RENEWAL_DONE;
@@ -180,7 +181,7 @@ static void renew_until_released(struct claim_state *c, const char *name)
     uint64_t pinned;
 
     if (storage_init(&s, name)) {
-        (void)claim_find_pins(&s, &pinned); /* for the storage's clock */
+        (void)claim_find_pins(&s, &pinned); /* called only to learn the storage's clock */
         while (renewal != RENEWAL_LOST && s.failure != STORAGE_EXPIRED &&
                poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1,
                     (int)(renewal == RENEWAL_DONE ? c->renew_ms : CLAIM_RENEW_MS_MIN)) <= 0) {
@@ -232,7 +233,8 @@ static bool begin(struct claim *claim, struct storage *s, const struct claim_sta
     return getentropy(&c->id, sizeof c->id) == 0 || storage_fail(s, "no random numbers: %s", strerror(errno));
 }
 
-/* A writer that has just been killed may still complete a renewal, so a renewed lease gets a moment to go away. */
+/* Waits until no other writer has a lease. A writer that has just been killed may still complete a renewal, so even a
+ * renewed lease gets a moment to go away. */
 static bool await_vacancy(const struct claim_state *c, struct storage *s)
 {
     uint64_t until_ms = now_ms() + 3 * CLAIM_RENEW_MS_MAX + SLACK_MS + CLOCK_ERROR_MS;
@@ -268,7 +270,7 @@ bool claim_lease(struct claim *claim, struct storage *s, uint64_t renew_ms)
     if (!begin(claim, s, &(struct claim_state){.is_lease = true, .renew_ms = renew_ms})) {
         return false;
     }
-    /* Two that start together both withdraw, and return after different times. */
+    /* Two writers that start together both withdraw, and retry after different delays. */
     for (uint64_t random = claim->state->id; random != 0 && await_vacancy(claim->state, s); random >>= 9) {
         renewal = renew_lease(claim->state, s);
         if (renewal != RENEWAL_LOST) {

@@ -20,7 +20,7 @@ static bool read_keys(struct storage *s, const char *file, struct keys *keys)
     return keys_init(keys, keys_path(), error) || storage_fail_file(s, STORAGE_KEY, file, error);
 }
 
-/* True for CIPHER_OK. */
+/* Returns true for CIPHER_OK, and reports any other status as the storage's error. */
 static bool check_cipher_status(struct storage *s, const char *file, enum cipher_status status)
 {
     char why[STORAGE_ERROR_MAX];
@@ -75,7 +75,7 @@ bool storage_check_key(struct storage *s, const char *file)
     return s->backend->peek(s, file, s->start, &len) && check(s, file, s->start, len);
 }
 
-/* `out` NULL: it could not be opened. */
+/* Decrypts `in` to `out`. Fails if `out` is NULL, which means that it could not be opened. */
 static bool decrypt(struct storage *s, const char *file, FILE *in, FILE *out)
 {
     struct keys keys;
@@ -100,7 +100,7 @@ static bool decrypt_and_close(struct storage *s, const char *file, FILE *in, FIL
     return ok;
 }
 
-/* `path` is what the backend's `get` has returned. */
+/* Opens `path`, which the backend's `get` has returned and which may be NULL. */
 static FILE *open_got(struct storage *s, const char *file, const char *path)
 {
     FILE *in = path != NULL ? fopen(path, "re") : NULL;
@@ -113,7 +113,7 @@ static FILE *open_got(struct storage *s, const char *file, const char *path)
     return in;
 }
 
-/* A download vanishes with the stream. */
+/* Opens a stored file for reading. A downloaded copy is unlinked at once, so it vanishes when the stream is closed. */
 static FILE *open_stored(struct storage *s, const char *file)
 {
     const char *path = s->backend->get(s, file);

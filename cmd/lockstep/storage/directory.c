@@ -42,7 +42,7 @@ static bool directory_list(struct storage *s, const char *folder, const char *st
     for (errno = 0; (file = readdir(dir)) != NULL; errno = 0) {
         if (strncmp(file->d_name, stem, strlen(stem)) == 0 && strcmp(file->d_name, ".") != 0 &&
             strcmp(file->d_name, "..") != 0) {
-            /* Whoever reads a file that can't be examined finds out why. */
+            /* A file that can't be examined is listed anyway. Reading it will report the error. */
             each(ctx, file->d_name + strlen(stem),
                  fstatat(dirfd(dir), file->d_name, &st, 0) == 0 ? fingerprint_of(&st) : 1);
         }
@@ -103,7 +103,7 @@ bool storage_hand_over(const struct storage *s, const char *path)
     return s->owner == 0 || lchown(path, s->owner, s->group) == 0 || errno == EPERM; /* NFS may squash root */
 }
 
-/* Leaves the file's path in s->path. */
+/* Creates the folders above the file, and leaves the file's path in s->path. */
 static bool make_folders(struct storage *s, const char *file)
 {
     char *path = storage_path(s, file);
@@ -165,7 +165,7 @@ static bool directory_put(struct storage *s, const char *file, const char *path,
     return make_folders(s, file) && move_in(s, file, path, mode, true);
 }
 
-/* Also deletes the file's unfinished copies: now that it exists, even a live writer can't complete one. */
+/* Syncs the file's folder, and deletes the file's unfinished copies, which no writer can complete any more. */
 static bool directory_make_durable(struct storage *s, const char *file)
 {
     const char *slash = strrchr(file, '/');

@@ -27,7 +27,7 @@ static bool fail(const char *path, const char *why, char error[KEYS_ERROR_MAX])
     return false;
 }
 
-/* Without a byte order mark. Returns what is wrong, or NULL. */
+/* Reads a key file, and strips its byte order mark. Returns what is wrong, or NULL. */
 static const char *text_read(struct text *text, const char *path)
 {
     const int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
@@ -64,7 +64,7 @@ static bool key_parse(struct key *key, const char *digits, size_t len)
     return ok;
 }
 
-/* Returns what the line has that is wrong, or NULL. Never quotes it: it may be most of a key. */
+/* Returns what is wrong with the line, or NULL. The message never quotes the line, which may be most of a key. */
 static const char *line_parse(struct keys *keys, const char *line, size_t len)
 {
     const char *comment = memchr(line, '#', len);
@@ -208,7 +208,7 @@ static bool write_rotated(int fd, const char *path, char error[KEYS_ERROR_MAX])
     return ok;
 }
 
-/* The unfinished file is also the lock: of two rotations at once, one would lose the other's key. */
+/* The temporary file also serves as a lock. Otherwise one of two concurrent rotations would lose the other's key. */
 bool keys_add(const char *path, char error[KEYS_ERROR_MAX])
 {
     char real[PATH_MAX], part[PATH_MAX + 8];

@@ -20,7 +20,7 @@ const char *scratch_location(const struct storage *s, char place[PATH_MAX])
     const bool is_relative = !storage_is_remote(s) && s->name[0] != '/' && getcwd(here, sizeof here) != NULL;
 
     (void)snprintf(place, PATH_MAX, "%s%s%s", is_relative ? here : "", is_relative ? "/" : "", s->name);
-    /* Not realpath: the place may be gone. */
+    /* Normalize the path by hand, since realpath fails if the location is gone. */
     for (char *at;
          !storage_is_remote(s) && ((at = strstr(place, "//")) != NULL || (at = strstr(place, "/./")) != NULL);) {
         const char *rest = strchr(at + 1, '/');
@@ -38,7 +38,7 @@ static int remove_cb(const char *path, const struct stat *st, int type, struct F
     return 0;
 }
 
-/* Spares the lock, and so its directory. */
+/* Removes everything in `dir` except the lock file, so the lock's directory stays too. */
 static void remove_tree(const char *dir)
 {
     (void)nftw(dir, remove_cb, 4, FTW_DEPTH | FTW_PHYS);
@@ -49,7 +49,7 @@ static bool make(struct storage *s, const char *dir)
     return mkdir(dir, 0700) == 0 || errno == EEXIST || storage_fail(s, "can't create %s: %s", dir, strerror(errno));
 }
 
-/* `is_public`: other users can create it first. */
+/* Creates and locks `dir`. With `is_public`, another user could have created it first, so its owner is checked. */
 static bool occupy(struct storage *s, const char *dir, bool is_public)
 {
     char path[PATH_MAX];

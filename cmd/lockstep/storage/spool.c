@@ -12,14 +12,14 @@
 
 #define SPOOLS_MAX 8u
 
-/* What a signal deletes; "": a free place. */
+/* The directories that the signal handler deletes. Unused elements are "". */
 static char open_dirs[SPOOLS_MAX][PATH_MAX / 2];
 static unsigned n_open;
 static volatile sig_atomic_t is_kept;
 
 static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGPIPE};
 
-/* Unlike readdir, this is safe in a signal handler. */
+/* Removes a directory with its files. It uses getdents64, which unlike readdir is safe in a signal handler. */
 static void remove_directory(const char *dir)
 {
     const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -51,7 +51,7 @@ static void signal_cb(int number)
     _exit(128 + number);
 }
 
-/* The handler must never see half a name. */
+/* Replaces an element of open_dirs with signals blocked, so that the handler never sees half a name. */
 static void replace_open(const char *old, const char *dir)
 {
     sigset_t all, before;

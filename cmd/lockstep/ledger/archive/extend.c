@@ -18,17 +18,17 @@
 struct extender {
     struct ledger_client *client;
     struct segments segments;
-    struct segment open;   /* being filled; its `last` is the end of the last whole transfer */
-    size_t whole_bytes;    /* of its content, up to there */
-    struct chain chain;    /* after entry `n` */
+    struct segment open;   /* the segment being filled; its `last` is the end of the last whole transfer */
+    size_t whole_bytes;    /* the length of its content up to that transfer's end */
+    struct chain chain;    /* the hash chain after entry `n` */
     struct record known;   /* the archive's last entry; borrows from `known_line` and `known_space` */
     uint64_t known_n, n;   /* its number, and that of the last entry that was taken from the input */
-    uint64_t month_end_ms; /* of the open segment */
+    uint64_t month_end_ms; /* when the month of the open segment ends */
     struct balances balances;
     struct lines known_line, known_space, room;
 };
 
-/* Reads the last segment, and begins its successor. That inherits the index, watermark and refusals of its header. */
+/* Reads the last segment, and begins its successor, which inherits the header's index, watermark and refusals. */
 static bool read_end(struct extender *x)
 {
     struct segments *s = &x->segments;
@@ -77,7 +77,7 @@ static bool store(struct extender *x)
     return true;
 }
 
-/* A table may lack the column for `reverses`. */
+/* Checks that `entry` equals the archive's last entry. A table may lack the column for `reverses`. */
 static bool meet_archive(struct extender *x, const struct record *entry)
 {
     static const char *const names[] = {STORE_LEDGER_FIELDS};
@@ -95,7 +95,8 @@ static bool meet_archive(struct extender *x, const struct record *entry)
     return true;
 }
 
-/* No hash vouches for a row, but an edited amount or account does not fit the balances of the rows around it. */
+/* Checks that the entry continues the known balances, and updates them. No hash covers a row, but an edited amount or
+ * account does not fit the balances of the rows around it. */
 static bool follow_balances(struct extender *x, const struct record *entry)
 {
     struct journal_leg leg;
@@ -124,7 +125,7 @@ static bool add_entry(struct extender *x, const struct record *entry)
             return false;
         }
     }
-    /* An archive without a hash chain gets the same check of the fields. */
+    /* The scratch chain validates the fields even if the archive has no hash chain. */
     struct chain scratch = {.exists = true, .n = x->n++};
     if (!chain_add(&scratch, entry) || !chain_add(&x->chain, entry)) {
         return ledger_client_fail(x->client, "entry %" PRIu64 " has an invalid or unknown field", x->n);
@@ -137,7 +138,7 @@ static bool add_entry(struct extender *x, const struct record *entry)
     return true;
 }
 
-/* `last` is the table's highest number. */
+/* Writes the last segment, and reports the result. `last` is the highest entry number in the table. */
 static int finish(struct extender *x, uint64_t last)
 {
     if (last <= x->known_n) {
@@ -165,7 +166,7 @@ static int finish(struct extender *x, uint64_t last)
     return x->open.last.n < last ? EXIT_PARTLY : EXIT_OK;
 }
 
-/* Entries before the archive's end, and those after a gap, are skipped. */
+/* Adds the entry if it is the next one. Entries before the archive's end, and those after a gap, are skipped. */
 static bool take_entry(struct extender *x, const struct record *entry)
 {
     const uint64_t n = record_number(entry, "n");

@@ -12,7 +12,7 @@ static uint64_t number_in(const char *link)
     return strtoull(link, NULL, 10);
 }
 
-/* "": the link is invalid. */
+/* Returns the digest in a link, or "" if the link is invalid. */
 static const char *digest_in(const char *link)
 {
     const char *colon = strchr(link, ':');
@@ -76,7 +76,7 @@ bool index_node_read(struct segments *s, const char *link, struct index_node *no
     return ok;
 }
 
-/* The oldest link comes first. */
+/* Reads the node's next link to an earlier node. The oldest link comes first. */
 static bool next_link(const struct index_node *node, size_t *at, char link[INDEX_LINK_MAX], uint64_t *ms)
 {
     struct lines room = {0};
@@ -101,7 +101,7 @@ static void add_link(struct lines *to, const char *link, uint64_t ms)
     record_to_json(to, &r);
 }
 
-/* For each power of two, a node links to the last one whose number is a multiple of it. */
+/* Writes an index node. For each power of two, it links to the last node whose number is a multiple of that power. */
 bool index_node_write(struct segments *s, struct index_node *node, const struct index_node *previous,
                       const struct lines *parts)
 {

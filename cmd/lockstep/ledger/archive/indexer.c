@@ -10,7 +10,7 @@
 /* A checkpoint is written each month, and when the segments since the last one have this many times its size. */
 #define CHECKPOINT_SPACING 16u
 
-/* Begins before the first segment from `number` on whose hash is known, or else after the last one. */
+/* Starts the index before the first segment, from `number` on, whose hash is known, or else after the last segment. */
 static bool find_start(struct indexer *x, const struct journal_info *info, uint64_t number)
 {
     struct segments *segments = x->segments;
@@ -56,7 +56,8 @@ static bool load_balances(struct indexer *x)
     return ok;
 }
 
-/* The last checkpoint may have been moved to cold storage. */
+/* Loads the balances from the last checkpoint. If that fails, as when the checkpoint was moved to cold storage, derives
+ * them by rewinding the ledger's current balances. */
 static bool find_balances(struct indexer *x)
 {
     struct segments *s = x->segments;

@@ -20,7 +20,7 @@ const char *const refusal_fields[REFUSAL_FIELDS] = {"id", "hash", "deadline", "r
 struct names {
     const char *suffix;
     uint64_t least;
-    void *tree; /* of struct named, with that number */
+    void *tree; /* a tree of struct named, each with a name and its number */
 };
 
 static void name_cb(void *ctx, const char *name, uint64_t stamp)
@@ -75,7 +75,7 @@ static bool read_file(struct segments *s, const char *name, bool (*each)(void *c
 
 struct walk {
     const struct refusals_reader *reader;
-    void *named; /* files that others name, and that have not been read */
+    void *named; /* the files that other files refer to, and that have not been read yet */
     void *read;
     bool has_stopped;
 };
@@ -165,7 +165,7 @@ static bool resume(struct refusals *r, struct segments *s)
 
 struct scan {
     char cursor[LEDGER_CLIENT_CURSOR_MAX];
-    uint64_t time_ms; /* of the first page */
+    uint64_t time_ms; /* the time of the scan's first page */
     struct lines lines;
     bool has_refusals, has_timed_ids;
 };
@@ -207,8 +207,8 @@ static bool read_page(struct scan *scan, struct ledger_client *client, uint64_t 
     return ok || ledger_client_malformed(client);
 }
 
-/* The name has the checksum of the refusals. So archivers that run side by side don't take each other's names, and a
- * scan of an idle ledger, which gives the refusals of its last millisecond again, writes nothing. */
+/* Writes the scanned refusals to a file whose name contains their checksum. So concurrent archivers don't take each
+ * other's names, and a scan of an idle ledger, which repeats the refusals of its last millisecond, writes nothing. */
 static bool write_file(struct refusals *r, struct segments *s, struct scan *scan, uint64_t until_ms)
 {
     char digits[2][RECORD_DIGITS_MAX], digest[TRAILER_DIGEST_MAX], name[STORAGE_FILE_MAX];
@@ -237,7 +237,8 @@ static bool write_file(struct refusals *r, struct segments *s, struct scan *scan
     return ok;
 }
 
-/* The watermark is read last: it has passed the refusals that the ledger forgot during the scan. */
+/* Completes the scan, and stores what is new. The watermark is read last, so that it covers the refusals that the
+ * ledger forgot during the scan. */
 static bool store(struct refusals *r, struct segments *s, struct scan *scan, uint64_t archived_watermark_ms)
 {
     struct journal_info info;

@@ -66,7 +66,7 @@ static bool is_first(void **seen, struct named key)
     return named_find(seen, key) == NULL && named_add(seen, key, sizeof key) != NULL;
 }
 
-/* The first later entry about an account or hold says what it was before. */
+/* Rewinds `b` by one entry. Only the first later entry about an account or hold shows its earlier state. */
 static void take_back(struct balances *b, struct balances *seen, const struct record *entry,
                       const struct journal_leg *leg)
 {

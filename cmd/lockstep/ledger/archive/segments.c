@@ -13,7 +13,7 @@
 #define FILE_DIGITS 9
 #define SUFFIX ".jsonl"
 
-/* Passes on an error of the storage that proves nothing about the archive. */
+/* Reports a storage error as transient, since it proves nothing about the archive. Returns false. */
 bool segments_fail_storage(struct segments *s)
 {
     ledger_client_fail(s->client, "%s", s->storage.error);
@@ -52,7 +52,7 @@ static bool create_file(struct segments *s, const char *name, const struct lines
     return storage_put_bytes(&s->storage, name, content->data, content->len) || segments_fail_storage(s);
 }
 
-/* A volume that is unmounted leaves nothing, or an empty directory. Neither is an archive without entries. */
+/* Fails if a local archive lacks its label: an unmounted volume must not pass for an archive without entries. */
 static bool check_mounted(struct segments *s)
 {
     return storage_is_remote(&s->storage) || storage_has(&s->storage, LABEL) || segments_fail_storage(s);
@@ -156,7 +156,7 @@ const char *segment_name(uint64_t number, char name[SEGMENT_NAME_MAX])
     return name;
 }
 
-/* Of the numbered names, the nearest from `from` on in the direction `step` (1 or -1). -1: there is none. */
+/* Returns the number in `names` that is nearest to `from` (inclusive) in direction `step` (1 or -1), or -1 if none. */
 static int64_t nearest(const struct lines *names, bool of_files, int64_t from, int step)
 {
     const size_t digits = of_files ? FILE_DIGITS : DIRECTORY_DIGITS;

@@ -6,7 +6,7 @@
 
 #define STEM "settings-"
 #define SUFFIX ".jsonl"
-#define NAMED_DIGITS 16 /* of the checksum, in the name */
+#define NAMED_DIGITS 16 /* how many digits of the checksum a file's name has */
 
 bool settings_fetch(struct ledger_client *client, struct lines *to)
 {
@@ -33,7 +33,7 @@ bool settings_fetch(struct ledger_client *client, struct lines *to)
 }
 
 struct newest {
-    uint64_t number; /* 0: there is no file */
+    uint64_t number; /* the newest file's number, or 0 if there is no file */
     char name[STORAGE_FILE_MAX];
 };
 

@@ -23,7 +23,7 @@ struct tally {
     money_t balance, reserved;
     money_t at_start; /* its balance when the chain started */
     uint64_t first_n; /* the entry at which it was first seen */
-    uint64_t stretch; /* in which the amounts were computed; 0: in none */
+    uint64_t stretch; /* the stretch in which the amounts were computed, or 0 if there is none */
     bool is_compared;
 };
 
@@ -34,7 +34,7 @@ struct audit {
     void *accounts;            /* a tree of tallies */
     struct balances open;      /* the holds of this stretch */
     struct sorter payments;    /* the entries that have moved money, by id */
-    struct matching *matching; /* NULL: the ledger is audited alone */
+    struct matching *matching; /* matches payments between ledgers; NULL if the ledger is audited alone */
     bool has_checkpoint;       /* the replay begins with a checkpoint */
     bool has_met_head;
     struct ledger_reader journal; /* reads only the journal, to check archived entries that no hash covers */
@@ -70,7 +70,7 @@ static void expect(struct audit *a, const char *what, struct iovec name, money_t
     }
 }
 
-/* Where no earlier entry gives the account's balance, the stated one has to be trusted. */
+/* Returns the account's tally. If no earlier entry gives its balance, the `stated` one has to be trusted. */
 static struct tally *account_of(struct audit *a, struct iovec name, money_t stated)
 {
     struct tally *account = named_add(&a->accounts, (struct named){name, 0}, sizeof *account);
@@ -159,7 +159,7 @@ static void compare_head(struct audit *a, const struct chain *chain)
     }
 }
 
-/* For an archived entry that no hash covers. */
+/* Compares the current archived entry, which no hash covers, with the same entry of the journal. */
 static void compare_with_journal(struct audit *a)
 {
     const struct ledger_reader *h = &a->reader;
@@ -231,7 +231,7 @@ static void check_paid_once_cb(void *audit, const struct sorter_item *payments, 
     }
 }
 
-/* `n` UINT64_MAX: to the end of the files. */
+/* Replays up to entry `n`, or to the end of the archive's files if `n` is UINT64_MAX. */
 static bool replay_until(struct audit *a, uint64_t n)
 {
     enum ledger_reader_status status = LEDGER_READER_ENTRY;
@@ -253,7 +253,7 @@ static bool replay_until(struct audit *a, uint64_t n)
     return status != LEDGER_READER_FAILED;
 }
 
-/* The page shows the accounts as they were after entry `n`. */
+/* Compares the replayed amounts with a page that shows the ledger's accounts as they were after entry `n`. */
 static bool compare_page(struct audit *a, struct reply_cursor page, uint64_t n)
 {
     while (page.at < page.end) {
@@ -288,7 +288,7 @@ static void check_listed_cb(void *ctx, void *item)
 static bool compare_accounts(struct audit *a)
 {
     char cursor[LEDGER_CLIENT_CURSOR_MAX] = "0";
-    struct lines copy = {0}; /* the replay uses the connection, too */
+    struct lines copy = {0}; /* the page is copied, since the replay uses the same connection */
     bool ok;
     a->listed_n = UINT64_MAX;
     do {
@@ -385,7 +385,7 @@ static void check_head(struct audit *a)
     }
 }
 
-/* Says what could not be checked. False: nothing. */
+/* Describes in `text` what could not be checked. Returns false if everything was checked. */
 static bool describe_unchecked(const struct audit *a, bool has_archive, char *text, size_t size)
 {
     const struct chain *head = &a->options->head;

@@ -18,14 +18,14 @@ struct pair {
 
 /* A sorter's value. */
 struct half {
-    money_t amount; /* by which the clearing account grows */
+    money_t amount; /* the amount by which the clearing account grows */
     uint64_t ms;
-    unsigned side; /* in `pair.ledgers` */
+    unsigned side; /* an index into `pair.ledgers` */
 };
 
 /* The two clearing accounts of a pair. */
 struct link {
-    struct named key;   /* the struct pair */
+    struct named key;   /* its name is the bytes of the struct pair */
     money_t paid[2];    /* the totals of whole payments, by payoff_is_forward */
     struct lines parts; /* a struct payoff_part for each other id; its owner is a struct finding */
 };
@@ -93,7 +93,7 @@ void matching_end_ledger(struct matching *m, uint64_t known_ms)
     m->ledgers[m->current++].known_ms = known_ms;
 }
 
-/* False: the other half may be newer or older than what was read of the partner. */
+/* True if the other half must lie within what was read of the partner's history, rather than before or after it. */
 static bool was_partner_read(const struct matching *m, const struct pair *pair, const struct half *half, uint64_t n)
 {
     const uint64_t known_ms = m->ledgers[pair->ledgers[1 - half->side]].known_ms;

@@ -9,7 +9,7 @@
 
 #define PENDING_BYTES ((size_t)128 << 10)
 
-/* In a partition: this, the key, and the value. */
+/* A record in a partition consists of this prefix, the key, and the value. */
 struct __attribute__((packed)) prefix {
     uint64_t n;
     uint8_t key_len, value_len;

@@ -60,7 +60,7 @@ static bool store_cb(void *ctx, struct store *store)
                                  e->client, "several groups have this key: give --backup the file or directory of one");
 }
 
-/* `backup` is "" for the running cluster. */
+/* Exports the ledger from `backup`, or from the running cluster if `backup` is "". */
 static bool read_group(struct exporter *e, const char *backup)
 {
     const struct target *target = e->client->target;

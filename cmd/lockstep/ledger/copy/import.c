@@ -12,7 +12,7 @@
 #include "cmd/lockstep/ledger/trailer.h"
 
 #define LINE_BYTES_MAX ((size_t)1 << 20)
-#define UNCHANGED "; nothing was imported" /* as the errors of LEDGER.IMPORT end */
+#define UNCHANGED "; nothing was imported" /* the errors of LEDGER.IMPORT end with this text */
 #define EDITED_ADVICE "If you wrote or changed it on purpose, add --edited"
 
 struct importer {
@@ -21,13 +21,13 @@ struct importer {
     FILE *file;
     char *text; /* the current line */
     size_t len;
-    uint64_t line; /* its number; 0: an error is about the whole file */
+    uint64_t line; /* the current line's number, or 0 if an error is about the whole file */
     struct lines room, spelled;
     EVP_MD_CTX *sum;
     struct upload upload;
 };
 
-/* A line ends with LF, CR LF or CR. False: the file has ended. */
+/* Reads the next line, which ends with LF, CR LF or CR. Returns false at the end of the file. */
 static bool read_line(struct importer *im)
 {
     int c = 0;

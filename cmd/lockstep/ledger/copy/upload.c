@@ -7,10 +7,11 @@
 
 #define HEAD_ARGS 7u
 #define TOKEN_BYTES 5u
-#define ONLY_RECORD "ERR record 1:" /* counts within one command, which would mislead beside a line number */
+/* This error prefix counts records within one command, which would mislead beside a line number. */
+#define ONLY_RECORD "ERR record 1:"
 
-/* Leaves out the chain, which an import starts if the file has none. Its fields come last. Also leaves
- * out the units of entries, which an export has only on request. */
+/* Hashes a record without the chain's fields, which come last: an import starts a chain if the file has none. The units
+ * of entries are left out too, since an export has them only on request. */
 static uint64_t hash_of(const struct record *record)
 {
     uint64_t hash = 0;
@@ -70,7 +71,7 @@ static void added_cb(void *ctx, uint64_t line, const struct reply_item *reply)
     }
 }
 
-/* One record for each command, so that an error names its line. */
+/* Sends each record in a command of its own, so that an error can name its line. */
 bool upload_add(struct upload *u, const struct record *record, uint64_t line)
 {
     struct ledger_client *client = u->client;

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Words beyond the bound are only counted. */
+/* Appends an argument. Beyond CHANGE_ARGS_MAX, arguments are counted but get no place in `argv`. */
 static void add(struct change *c, struct iovec word)
 {
     lines_add(&c->words, word.iov_base, word.iov_len);
@@ -31,7 +31,7 @@ static void add_option(struct change *c, const char *name, struct iovec value)
     }
 }
 
-/* A unit comes last, and may have blanks. */
+/* Appends the words of a setting as arguments. A unit comes last and stays one argument, even if it has blanks. */
 static void add_setting(struct change *c, struct iovec text)
 {
     for (bool is_unit = false; text.iov_len > 0;) {

@@ -11,7 +11,7 @@ struct counted {
     uint64_t n;
 };
 
-/* The account, and which of its settings. The text of a limit begins with its window. */
+/* Returns the account and the setting that the entry changes. A limit's text begins with its window. */
 static struct named subject_of(const struct record *entry)
 {
     return (struct named){record_get(entry, "from"), record_has(entry, "kind", "limit")

@@ -7,7 +7,7 @@
 #include "base/number.h"
 #include "cmd/lockstep/clock.h"
 
-/* The memory of an entry with a hash, beside its texts. */
+/* The bytes of memory that an entry with a hash needs in addition to its texts. */
 #define ENTRY_BYTES 80u
 
 struct comparison {
@@ -19,7 +19,7 @@ struct comparison {
     struct lines page, room;
     size_t at;
     uint64_t now_ms;
-    struct chain chain; /* the archive's, at the last common entry */
+    struct chain chain; /* the archive's hash chain at the last common entry */
     bool has_parted, has_met_head;
 };
 
@@ -33,7 +33,7 @@ static bool fail_foreign(struct comparison *c)
         c->base.n > 0 ? c->base.n : 1);
 }
 
-/* Compares the journal's next entry. */
+/* Compares the journal's next entry with the archived one, and sets `has_parted` if they differ. */
 static bool compare(struct comparison *c, const struct journal_position *archived)
 {
     struct journal_position live = {0};
@@ -135,7 +135,8 @@ static bool check_used(struct comparison *c, struct fork *f)
     return true;
 }
 
-/* A replay acknowledges files, but leaves the seal as the backup had it, until an archiver runs. */
+/* Sets `restored_ms`, the time from which the restore lost entries. The seal reveals it even after an earlier replay,
+ * which acknowledges files but leaves the seal as the backup had it, until an archiver runs. */
 static void find_restored_time(struct comparison *c, struct fork *f)
 {
     struct segments *segments = &c->archive.segments;

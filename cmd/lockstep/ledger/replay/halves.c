@@ -128,7 +128,7 @@ static bool take_entry(struct reader *rd)
     return true;
 }
 
-/* Reads the lost entries, and the earlier ones from this time on. */
+/* Reads the lost entries, and also the earlier ones from `from_ms` on. */
 static bool read_archive(struct replay *r, struct replay_ledger *l, uint64_t from_ms)
 {
     struct ledger_client offline = {.key = l->client.key, .database = l->client.database};
@@ -154,7 +154,7 @@ static int compare_pointers(const void *a, const void *b)
     return ((uintptr_t)a > (uintptr_t)b) - ((uintptr_t)a < (uintptr_t)b);
 }
 
-/* 0 if both have the same id and the same two ledgers. */
+/* Orders halves by their two ledgers and their id. Returns 0 if all of these are equal. */
 static int compare_payments(const struct replay *r, const struct half *a, const struct half *b)
 {
     char one[TIMED_ID_TEXT_MAX], other[TIMED_ID_TEXT_MAX];
@@ -173,7 +173,8 @@ static int compare_cb(const void *one, const void *other, void *replay)
     return order != 0 ? order : a->ms != b->ms ? (a->ms > b->ms) - (a->ms < b->ms) : compare_pointers(a, b);
 }
 
-/* Without TIMEDIDS, an id can pay again after DEDUP. The halves of each payment are then neighbours in time. */
+/* Links each half to its mate. Without TIMEDIDS, an id can pay again after DEDUP; the halves of each payment are then
+ * neighbours in time. */
 static void pair(struct replay *r)
 {
     struct lines array = {0};
@@ -204,7 +205,8 @@ static bool is_same_account(const struct replay *r, const struct half *a, const 
            record_compare(half_suffix(r, a), half_suffix(r, b)) == 0;
 }
 
-/* If the partner's archive ends before the half, or soon after, it may just lack the other half of a LEDGER.SEND. */
+/* True if the partner's archive extends well beyond the half. Otherwise that archive may merely lack the other half of
+ * a LEDGER.SEND. */
 static bool is_surely_manual(const struct half *half)
 {
     return half->ms + CLEARING_SKEW_MS < journal_id_ms(request_arg(half->partner->fork.end.id));

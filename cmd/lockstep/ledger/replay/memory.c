@@ -8,11 +8,11 @@
 #include "cmd/lockstep/ledger/replay/replay.h"
 
 #define POLL_MS 100u
-/* Consumers usually acknowledge each second. */
+/* A consumer counts as stalled after this time. Consumers usually acknowledge every second. */
 #define STALLED_MS 5000u
 #define ADVICE_MAX 600u
 
-/* Says what keeps the ledger from trimming, and what to do. False: no consumer does. */
+/* Writes advice on how to make room. Returns true if a lagging consumer keeps the ledger from trimming. */
 static bool advise_on_consumer(struct replay_ledger *l, uint64_t needed_n, char advice[ADVICE_MAX])
 {
     struct record info, consumer = {0};
@@ -43,7 +43,7 @@ static uint64_t info_number(struct iovec text, const char *field)
                       : 0;
 }
 
-/* UINT64_MAX: it is not known, since the user may not ask, or the node may be of another shard. */
+/* Returns the free memory, or UINT64_MAX if it is unknown: INFO may be denied, or describe another shard. */
 static uint64_t free_bytes(struct ledger_client *client)
 {
     const struct iovec argv[] = {request_arg("INFO")};

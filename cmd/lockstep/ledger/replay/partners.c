@@ -10,18 +10,19 @@
 struct partner {
     struct named key;
     bool is_known, can_answer;
-    enum half_answer answer; /* for all halves, if it can't answer */
-    uint64_t forgotten_ms;   /* it remembers all later payments */
+    enum half_answer answer; /* the answer for all halves if the partner can't be asked */
+    uint64_t forgotten_ms;   /* the partner remembers all payments after this time */
 };
 
 struct asker {
     struct replay *replay;
     struct replay_ledger *ledger;
     void *partners;
-    char denial[LEDGER_CLIENT_ERROR_MAX]; /* the first error; "": none */
+    char denial[LEDGER_CLIENT_ERROR_MAX]; /* the first error, or "" if there was none */
 };
 
-/* A ledger that is newer than the backup has an archive. That of a single ledger's partner is sought beside its own. */
+/* Looks for the partner's archive, which exists even if the partner is newer than the backup. If a single ledger is
+ * replayed, the partner's archive is sought beside that ledger's own. */
 static enum half_answer seek_archive(const struct asker *a, struct iovec partner)
 {
     const char *own = a->replay->options->keys[a->ledger - a->replay->ledgers], *pattern = a->replay->options->operand;
@@ -163,7 +164,8 @@ static bool ask(struct asker *a, struct half *half, uint64_t read_ms)
     return target_add(client->target, &request) || ledger_client_unreachable(client);
 }
 
-/* An unanswered question fails a replay of several ledgers, whose cutoff depends on it. A single ledger goes on. */
+/* Asks the partners about the halves that have no mate. If one can't be asked, a replay of several ledgers fails, since
+ * its cutoff depends on the answer. A replay of a single ledger continues. */
 bool partners_ask(struct replay *r, struct replay_ledger *l, uint64_t restored_ms, uint64_t read_ms)
 {
     struct asker a = {.replay = r, .ledger = l};

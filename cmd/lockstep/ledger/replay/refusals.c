@@ -16,13 +16,13 @@
 struct refuser {
     struct ledger_client *client;
     bool has_timed_ids;
-    uint64_t watermark_ms; /* the highest of the archive so far */
+    uint64_t watermark_ms; /* the highest watermark seen in the archive so far */
     struct lines words;
     struct iovec argv[FIRST_ARGS + BATCH_REFUSALS * REFUSAL_FIELDS];
     unsigned argc;
 };
 
-/* Sends the batch. No id was made after now, whatever an edited file says. */
+/* Sends the batch. The watermark is capped at a minute from now, in case a file was edited. */
 static bool flush(struct refuser *f, uint64_t watermark_ms)
 {
     const uint64_t latest_ms = wall_ms() + 60000;
@@ -63,7 +63,8 @@ static bool line_cb(void *ctx, const struct record *line)
     return f->argc < sizeof f->argv / sizeof f->argv[0] || flush(f, 0);
 }
 
-/* Refusals in older files are forgotten: the watermark has passed their ids, or without TIMEDIDS ten minutes have. */
+/* Sends the archived refusals that still matter at `forgotten_ms`. Those in older files have expired: the watermark has
+ * passed their ids, or, without TIMEDIDS, ten minutes have passed. */
 static bool send_refusals(struct refuser *f, const struct replay_ledger *l, uint64_t forgotten_ms)
 {
     struct segments segments;

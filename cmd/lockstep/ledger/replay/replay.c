@@ -23,7 +23,7 @@ static bool find_fork(struct replay *r, struct replay_ledger *l, const struct ch
     return fork_find(&l->client, l->place, head, fork) || replay_fail(r, l);
 }
 
-/* Changes nothing. `used` (may be NULL) is a ledger that has refused an exact change. */
+/* Plans the replay without changing any ledger. `used`, unless NULL, is a ledger that has refused an exact change. */
 static bool plan(struct replay *r, const struct replay_ledger *used, const struct chain *head)
 {
     bool appends = r->options->append;
@@ -96,7 +96,8 @@ static bool send_all(struct replay *r)
     return true;
 }
 
-/* After an incomplete replay, the operator has a choice that a client's first transfer would take away. */
+/* Resumes the ledger if the replay is complete. Otherwise it stays suspended, since a client's first transfer would
+ * take away the operator's choice of how to continue. */
 static bool resume(struct replay *r, struct replay_ledger *l, bool is_complete)
 {
     struct journal_info info;

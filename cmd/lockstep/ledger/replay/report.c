@@ -6,7 +6,7 @@
 #include "cmd/files/point.h"
 #include "cmd/lockstep/ledger/replay/replay.h"
 
-/* The first one is only for several ledgers. */
+/* The first column is printed only if several ledgers are replayed. */
 static const struct listing_column columns[] = {{"ledger", LISTING_TEXT},   {"n", LISTING_COUNT},
                                                 {"kind", LISTING_TEXT},     {"id", LISTING_TEXT},
                                                 {"from", LISTING_TEXT},     {"to", LISTING_TEXT},

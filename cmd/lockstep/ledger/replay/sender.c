@@ -32,14 +32,15 @@ struct sender {
     struct ledger_reader reader;
     struct conflicts conflicts;
     struct progress progress;
-    struct lines sent, room; /* the entries of the current file; a command's tag is where its own begin */
+    /* `sent` has the entries of the current file. A command's tag gives the offset of its entries there. */
+    struct lines sent, room;
     /* The current change */
     struct change change;
     size_t change_at;
     uint64_t change_n;
     bool is_transfer, is_timeout;
     enum conflict conflict;
-    bool has_change; /* false: the archive has no more */
+    bool has_change; /* false once the archive has no more changes */
     bool has_failed;
 };
 
@@ -67,7 +68,7 @@ static void note_left_out(struct sender *s, size_t at, struct iovec error)
     }
 }
 
-/* Other errors are not about the change, and would hit the next ones too. */
+/* True if the error is about this change only. Any other error would hit the following changes too. */
 static bool is_refusal(const struct reply_item *reply)
 {
     static const char *const codes[] = {"NOACCOUNT", "NOTSAMEUNIT", "NOFUNDS",     "OVERFLOW",   "FROZEN",
@@ -80,7 +81,8 @@ static bool is_refusal(const struct reply_item *reply)
     return found;
 }
 
-/* A client may have acted on the earlier outcome, for example by paying under another id. */
+/* Warns that a replayed change has overruled a refusal or a timeout. A client may have acted on the earlier outcome,
+ * for example by paying under another id. */
 static void note_overruled(struct sender *s, size_t at)
 {
     struct record entry;
@@ -96,7 +98,7 @@ static void note_overruled(struct sender *s, size_t at)
     }
 }
 
-/* `map` is the reply of WITHSTATUS, or null. */
+/* Records the outcome of an accepted change. `map` is the reply of WITHSTATUS, or null. */
 static void note_made(struct sender *s, size_t at, struct iovec map)
 {
     struct record status = {0};
@@ -112,7 +114,7 @@ static void note_made(struct sender *s, size_t at, struct iovec map)
     }
 }
 
-/* A tag is twice the position of the entries, plus 1 if the change is exact. */
+/* Handles the reply to a change. `tag` is twice the offset of its entries in `sent`, plus 1 if the change is exact. */
 static void answered_cb(void *ctx, uint64_t tag, const struct reply_item *reply)
 {
     struct sender *s = ctx;
@@ -133,7 +135,8 @@ static bool finish(struct sender *s)
 
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
 
-/* The acknowledgement compares the hashes, and lets the ledger trim during a long replay. */
+/* Awaits the replies for the current file, and acknowledges it if it was replayed exactly. The acknowledgement compares
+ * the hashes, and lets the ledger trim during a long replay. */
 static bool end_file(struct sender *s)
 {
     struct replay_ledger *l = s->ledger;
@@ -272,7 +275,7 @@ static bool send_change(struct sender *s)
     return target_add(client->target, &request) || ledger_client_unreachable(client);
 }
 
-/* Gives NULL, or why the change must not be sent. A timeout after the cut is sent, so that its hold stays expired. */
+/* Returns why the change must not be sent, or NULL. A timeout after the cut is sent, so that its hold stays expired. */
 static const char *reason_to_skip(const struct sender *s, char text[LEDGER_CLIENT_ERROR_MAX])
 {
     struct half *first;
@@ -349,7 +352,7 @@ static bool send_pair(struct sender *const pair[2])
     return true;
 }
 
-/* The half for whose mate the change waits; NULL: it can go on. */
+/* Returns the partner's half that the current change waits for, or NULL if the change can proceed. */
 static const struct half *awaited(const struct sender *s)
 {
     char text[LEDGER_CLIENT_ERROR_MAX];
@@ -379,7 +382,8 @@ static bool run_until_blocked(struct sender *senders, struct sender *s, bool *ha
     return finish(s) || replay_fail(s->replay, s->ledger);
 }
 
-/* Runs the senders in turn. If all wait for each other, as halves that clients made can cause, the oldest goes on. */
+/* Runs the senders in turn. If they all wait for each other, which halves made by clients can cause, the sender with
+ * the oldest change proceeds. */
 static bool send_side_by_side(struct replay *r, struct sender *senders)
 {
     for (struct sender *waiting = senders; waiting != NULL;) {

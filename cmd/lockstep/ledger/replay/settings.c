@@ -34,7 +34,7 @@ static bool create(struct replay_ledger *l, const struct chain *chain)
                   ledger_client_call(&l->client, LEDGER_ARGS("LEDGER.CONFIG", ledger_key_arg, "SUSPEND"), NULL));
 }
 
-/* Only an archive that begins with the ledger's first entry can rebuild it. */
+/* Creates a missing ledger, provided that the archive begins with the ledger's first entry. */
 static bool rebuild(struct replay *r, struct replay_ledger *l, struct segments *segments)
 {
     struct segment first = {0};
@@ -64,7 +64,7 @@ bool replay_prepare(struct replay *r, struct replay_ledger *l)
 
 /* --- Settings and consumers --------------------------------------------------------------------------------------- */
 
-/* TIMEDIDS and WIDE can't be undone, so they are always newer. */
+/* Applies the archived settings. TIMEDIDS and WIDE can't be turned off, so they are applied even if not `is_newer`. */
 static bool configure(struct replay *r, struct replay_ledger *l, const struct record *wanted, bool is_newer)
 {
     char keep[RECORD_DIGITS_MAX], dedup[RECORD_DIGITS_MAX], text[120] = "";
@@ -120,7 +120,7 @@ static bool has_line(const struct lines *lines, struct iovec wanted)
     return has;
 }
 
-/* Consumers come first, so that a shorter KEEP trims nothing that they need. */
+/* Restores the consumers before the settings, so that a shorter KEEP trims nothing that they need. */
 bool replay_settings(struct replay *r, struct replay_ledger *l)
 {
     struct lines live = {0}, room = {0};

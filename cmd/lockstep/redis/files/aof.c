@@ -26,7 +26,7 @@ struct aof {
     struct import *import;
     struct scratch *scratch;
     struct target target; /* executes in `scratch` */
-    bool is_listed;       /* by a manifest */
+    bool is_listed;       /* a manifest lists the files */
 };
 
 static bool execute(void *owner, const struct target_request *request)
@@ -62,7 +62,7 @@ static bool load_items(struct aof *aof, struct rdb_file *file, const char *path)
     return ok;
 }
 
-/* Moves `commands` past the RDB file with which the file may begin. */
+/* Loads the RDB preamble, if the file has one, and moves `commands` past it. */
 static bool load_snapshot(struct aof *aof, struct command_file *commands, uint64_t bytes, const char *path)
 {
     struct rdb_file file;
@@ -157,7 +157,8 @@ static const char *value_of(const struct split_args *words, const char *name)
     return "";
 }
 
-/* A line is like "file appendonly.aof.1.base.rdb seq 1 type b". The types are base, history and incremental. */
+/* Replays the file that a manifest line names, if its type is `wanted`. A line is like "file appendonly.aof.1.base.rdb
+ * seq 1 type b". The types are base, history and incremental. */
 static bool replay_line(struct aof *aof, const char *manifest, const char *line, char wanted, unsigned *files)
 {
     const char *slash = strrchr(manifest, '/');

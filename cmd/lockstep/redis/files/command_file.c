@@ -11,7 +11,7 @@
 #define READ_BYTES ((size_t)256 * 1024)
 #define DIGITS_MAX 10u
 
-/* A line such as "*3\r\n". Moves `*at` past it. */
+/* Parses a line such as "*3\r\n", and moves `*at` past it. */
 static enum command_file_next take_count(char **at, const char *end, char mark, uint64_t *count)
 {
     char *digit = *at + 1;
@@ -57,7 +57,7 @@ static void consume(struct command_file *file, const char *up_to)
     file->at += n;
 }
 
-/* From the bytes that are in memory. */
+/* Parses the next command from the bytes that are already in memory. */
 static enum command_file_next take_command(struct command_file *file)
 {
     if (file->begin == file->len) {

@@ -16,7 +16,7 @@
 #define CHECKSUM_BYTES 8u
 #define CHECK_BYTES ((size_t)4 << 20)
 
-/* In place of the type of a value: */
+/* These opcodes can stand where the type of a value is expected. */
 enum {
     OP_SLOT_IMPORT = 243,
     OP_SLOT_INFO = 244,
@@ -108,7 +108,8 @@ static bool check_sum(struct rdb_file *file, void (*progress)(void *ctx, uint64_
     }
     const uint8_t *end = file->data + file->bytes - CHECKSUM_BYTES;
     memcpy(&expected, end, sizeof expected);
-    for (const uint8_t *at = file->data; at < end && expected != 0; at += CHECK_BYTES) { /* 0: there is none */
+    /* 0 means that there is no checksum. */
+    for (const uint8_t *at = file->data; at < end && expected != 0; at += CHECK_BYTES) {
         crc = rdb_crc64(crc, at, (size_t)(end - at) < CHECK_BYTES ? (size_t)(end - at) : CHECK_BYTES);
         if (progress != NULL) {
             progress(ctx, (uint64_t)(at - file->data));
@@ -117,7 +118,7 @@ static bool check_sum(struct rdb_file *file, void (*progress)(void *ctx, uint64_
     return crc == expected || fail(file, "the checksum is wrong: the file is damaged. Copy it again");
 }
 
-/* Reads all items, and goes back. `*end`: where the last one ends. */
+/* Reads all items, sets `*end` to where they end, and rewinds the file. */
 static bool walk(struct rdb_file *file, uint64_t *end)
 {
     enum rdb_item_kind kind = RDB_ITEM_KEY;
@@ -185,7 +186,7 @@ const char rdb_file_is_base[] =
     "the file is the base of an append-only file, and lacks all later writes: import its folder";
 static const char part_of_cluster[] = "the file is from one node of a Redis Cluster: import the file of each primary";
 
-/* A name and a value that describe the file. */
+/* Reads an auxiliary field: a name and a value that describe the file. */
 static bool take_aux(struct rdb_file *file, struct rdb_reader *r)
 {
     struct rdb_text name, value;
@@ -201,7 +202,7 @@ static bool take_aux(struct rdb_file *file, struct rdb_reader *r)
             file->is_preamble = text_is(&value, "1");
         } else if (text_is(&name, "repl-stream-db") && arg_integer(value.bytes, &number) && number >= 0) {
             file->stream_database = (unsigned)number;
-        } else if (text_is(&name, "slot-info")) { /* Valkey's OP_SLOT_INFO */
+        } else if (text_is(&name, "slot-info")) { /* Valkey writes this in place of OP_SLOT_INFO */
             file->part = part_of_cluster;
         }
         rdb_text_free(&value);
@@ -210,8 +211,8 @@ static bool take_aux(struct rdb_file *file, struct rdb_reader *r)
     return ok;
 }
 
-/* What stands before a key and is not its type. False: `op` is the type of a value, or unknown. `*ok`: the bytes are
- * good. */
+/* Reads the data of an opcode that precedes a key. Returns false if `op` is the type of a value, or unknown. `*ok`
+ * tells whether the data was well-formed. */
 static bool take_op(struct rdb_file *file, struct rdb_reader *r, uint64_t op, struct rdb_item *item, bool *ok)
 {
     uint64_t value = 0;
@@ -258,7 +259,7 @@ static enum rdb_item_kind take_function(struct rdb_reader *r, struct rdb_item *i
     return RDB_ITEM_FUNCTION;
 }
 
-/* Name and value; `op` is the type. */
+/* Reads a key's name and value. `op` is the value's type. */
 static enum rdb_item_kind take_key(struct rdb_reader *r, uint64_t op, struct rdb_item *item)
 {
     uint64_t bytes;

@@ -22,8 +22,9 @@ static bool changes_no_data(struct iovec name)
     return found;
 }
 
-/* Redis has made the trimming exact, so LIMIT no longer counts. With IDMP it has put in the id, unless it has detected
- * a retry. Returns how many arguments there are now; 0: the command has added nothing. */
+/* Adapts the options of a replicated stream command. Redis has made the trimming exact, so LIMIT no longer matters.
+ * With IDMP it has filled in the id, unless it detected a retry. Returns the new number of arguments, or 0 if the
+ * command added nothing. */
 static unsigned adapt_stream_options(struct iovec *argv, unsigned argc)
 {
     bool is_idempotent = false;

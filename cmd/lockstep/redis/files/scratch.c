@@ -20,7 +20,7 @@ struct scratch {
     struct store_scripts *scripts;
     struct store_batch batch;
     struct reply_record reply;
-    uint64_t time_ms; /* of the command that is being executed */
+    uint64_t time_ms; /* the time of the command that is being executed */
     int fd;
     bool has_saved;
 };
@@ -78,7 +78,8 @@ static bool has_option(const struct store_request *request, unsigned from, const
     return found;
 }
 
-/* Consumer groups note when they deliver, and old versions of Redis log lifetimes instead of deadlines. */
+/* True if the command depends on the clock: consumer groups record delivery times, and old versions of Redis log
+ * lifetimes instead of deadlines. */
 static bool needs_clock(const struct store_request *request)
 {
     static const char *const names[] = {"XCLAIM", "XGROUP", "EXPIRE", "PEXPIRE", "SETEX", "PSETEX"};

@@ -25,7 +25,7 @@ static bool next(struct reply_cursor *array, struct element *e)
     return ok;
 }
 
-/* In an array of names and values. */
+/* Finds the value of `name` in an array of alternating names and values. */
 static bool find(struct reply_cursor pairs, const char *name, struct element *value)
 {
     struct element key;
@@ -52,7 +52,8 @@ static void add_number(struct index_command *c, int64_t number)
     }
 }
 
-/* The keyword, unless it is NULL, and the value of `name`; of a list also its length. False: there is no such name. */
+/* Appends `keyword`, unless it is NULL, and the value of `name`. A list is preceded by its length. Returns false if
+ * `pairs` lacks that name. */
 static bool add_option(struct index_command *c, const char *keyword, struct reply_cursor pairs, const char *name)
 {
     struct element value, item;
@@ -91,7 +92,7 @@ static bool add_vector(struct index_command *c, struct reply_cursor field)
     return ok;
 }
 
-/* Names with values come first, and then flags. */
+/* Appends a field of the schema. In FT.INFO, its names with values come first, and then its flags. */
 static bool add_field(struct index_command *c, struct reply_cursor field)
 {
     static const char *const flags[] = {"CASESENSITIVE", "SORTABLE",       "UNF",        "NOSTEM",

@@ -16,11 +16,11 @@
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/progress.h"
 
-/* Without --follow: clients may change keys faster than they can be copied. */
+/* The most catch-up rounds without --follow, since clients may change keys faster than they can be copied. */
 #define ROUNDS_MAX 20u
 #define ROUND_MS 50u
 #define NAMES_AT_ONCE 1000u
-/* PTTL gives a lifetime as of a moment that is not known exactly. */
+/* The tolerance for comparing deadlines, since PTTL gives a lifetime as of a moment that is not known exactly. */
 #define DEADLINE_SLACK_MS 5000
 
 static volatile sig_atomic_t stopped;
@@ -84,7 +84,7 @@ static bool check_key(void *ctx, const struct rdb_item *item, unsigned version)
     return import_check_key(live->import, item, version);
 }
 
-/* Adds to live->changed. With `all`, every change before this call is among them. */
+/* Adds the names of changed keys to live->changed. With `all`, no change before this call is missed. */
 static bool collect_changes(struct live *live, bool all)
 {
     bool ok = live->mode == LIVE_TRACKING || live_replica_advance(live, all);
@@ -112,7 +112,7 @@ static bool read_owned(struct live *live, unsigned server, const struct names *n
     return ok;
 }
 
-/* Keys of any databases and servers. */
+/* Reads the named keys, which may be in any database of any server, and calls `each` for them. */
 static bool read_names(struct live *live, const struct names *names,
                        bool (*each)(void *, const struct rdb_item *, unsigned))
 {
@@ -204,7 +204,7 @@ static bool copy_changed(struct live *live)
     return ok;
 }
 
-/* Until nothing has changed, or for a number of rounds. */
+/* Copies changed keys until none is left, for at most ROUNDS_MAX rounds. */
 static bool catch_up(struct live *live)
 {
     import_copy_begin(live->import);
@@ -255,7 +255,7 @@ static bool follow(struct live *live)
 
 /* --- Comparing ---------------------------------------------------------------------------------------------------- */
 
-/* Keys that differ are copied again, and then compared again: a client may have changed them between the two looks. */
+/* Copies and compares the differing keys again: a client may have changed them between copy and comparison. */
 static bool check_again(struct live *live, struct names *differing, bool last)
 {
     struct names names = *differing;
@@ -335,7 +335,7 @@ static bool check_all(struct live *live)
 
 /* --- The whole ---------------------------------------------------------------------------------------------------- */
 
-/* In a Redis Cluster each primary has libraries of its own, which are usually the same. */
+/* Copies the function libraries of all servers. In a Redis Cluster each primary has its own, usually equal ones. */
 bool live_copy_functions(struct live *live)
 {
     struct names before = live->libraries;
@@ -470,7 +470,7 @@ static bool open_servers(struct live *live)
     return note_parts(live);
 }
 
-/* A replay needs the comparison, which mends what it got wrong. */
+/* Chooses between replaying and tracking. Replaying requires the final comparison, which repairs its mistakes. */
 static bool choose_mode(struct live *live)
 {
     const struct import *import = live->import;
@@ -497,7 +497,7 @@ static bool choose_mode(struct live *live)
     return true;
 }
 
-/* Without --users they are only counted, if the server allows that. */
+/* Reads the servers' users. Without --users they are only counted, and a refusal is ignored. */
 static bool read_users(struct live *live, struct names *users)
 {
     static const char *const list[] = {"ACL", "LIST", NULL};
@@ -519,7 +519,7 @@ static bool read_users(struct live *live, struct names *users)
     return ok || !live->import->copies_users;
 }
 
-/* Returns false. */
+/* Prints the error of the first failed server, or else that of the cluster. Returns false. */
 static bool print_error(const struct live *live, const char *advice)
 {
     for (unsigned i = 0; i < live->topology.n; i++) {
@@ -533,7 +533,7 @@ static bool print_error(const struct live *live, const char *advice)
     return false;
 }
 
-/* False: a message was printed. Users come last, since they may lock this command out. */
+/* Runs the import, or prints an error and returns false. Users come last, since they may lock this command out. */
 static bool run(struct live *live, struct names *users)
 {
     static const char again[] =

@@ -60,7 +60,7 @@ static bool copy_aliases(struct live *live, const struct index_command *command)
     return ok;
 }
 
-/* The aliases that the cluster's index of this name has. */
+/* Reads the aliases of the cluster's index of this name. */
 static bool read_aliases(struct live *live, struct iovec name, struct names *to)
 {
     struct index_command *own = malloc(sizeof *own);
@@ -95,7 +95,7 @@ static bool replace(struct live *live, const struct index_command *command)
     return ok;
 }
 
-/* An index of that name is replaced, unless this import has created it with the same definition. */
+/* Creates the index. An existing one is replaced, unless this import has created it with the same definition. */
 static bool create(struct live *live, const struct index_command *command)
 {
     struct store_index *parsed = store_index_parse(command->argv, command->argc);
@@ -119,7 +119,7 @@ static bool create(struct live *live, const struct index_command *command)
            copy_aliases(live, command);
 }
 
-/* The last scalar in a reply that is an array. False: it has none, or the server refuses the command. */
+/* Sends a command, and stores the last scalar of its array reply. Returns false if there is none, or on a refusal. */
 static bool ask_last(struct source *source, const char *const *words, struct reply_item *last)
 {
     struct reply_cursor reply;
@@ -161,7 +161,7 @@ static bool copy_index(struct live *live, struct source *source, struct iovec na
     return ok;
 }
 
-/* A refusal of FT._LIST does no harm if the server has no search. */
+/* Warns that FT._LIST was refused, unless the server has no search module. */
 static void note_refusal(struct import *import, struct source *source)
 {
     char refusal[SOURCE_ERROR_MAX];
@@ -202,7 +202,7 @@ static bool read_own_search(struct live *live, const struct names *copied, struc
     return ok;
 }
 
-/* Queries that the cluster serves already must keep their meaning. */
+/* Sets the cluster's default dialect, unless that could change the meaning of queries that it already serves. */
 static bool set_dialect(struct live *live, const struct names *copied, struct iovec dialect)
 {
     const struct iovec argv[] = {arg_of("CONFIG"), arg_of("SET"), arg_of(STORE_SEARCH_DIALECT), dialect};
@@ -236,7 +236,7 @@ static bool set_dialect(struct live *live, const struct names *copied, struct io
     return true;
 }
 
-/* Redis 8 has moved the setting from FT.CONFIG to CONFIG. */
+/* Copies the default dialect. Redis 8 has moved that setting from FT.CONFIG to CONFIG, so both are tried. */
 static bool copy_dialect(struct live *live, struct source *source, const struct names *copied)
 {
     struct reply_item dialect, reply;
@@ -256,7 +256,7 @@ static bool copy_dialect(struct live *live, struct source *source, const struct 
     return set_dialect(live, copied, reply_item_bytes(&dialect));
 }
 
-/* All primaries of a Redis Cluster have the same indexes. */
+/* Copies the indexes of the first server, since all primaries of a Redis Cluster have the same ones. */
 bool live_copy_indexes(struct live *live)
 {
     struct source *source = &live->servers[0].source;

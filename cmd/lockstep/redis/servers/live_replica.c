@@ -17,7 +17,7 @@
 
 /* --- Snapshots ---------------------------------------------------------------------------------------------------- */
 
-/* Gives NULL, or why there is none. */
+/* Waits for the server's snapshot, and checks it. Returns NULL on success, or else the error. */
 static const char *await_snapshot(struct live_server *server)
 {
     struct psync_state state;
@@ -66,7 +66,7 @@ void live_replica_close(struct live *live)
     }
 }
 
-/* Its libraries of functions are not needed: live_copy_functions asks the server. */
+/* Copies the snapshot's keys. Its function libraries are skipped, since live_copy_functions asks the server. */
 static bool load_snapshot(struct live *live, struct live_server *server)
 {
     struct rdb_file *file = &server->snapshot;
@@ -147,7 +147,7 @@ static void note_key(void *ctx, struct iovec name, unsigned use)
                          (!keys->is_of_group || names_add(&live->streams, keys->database, name));
 }
 
-/* Where MOVE and COPY put their key. */
+/* Returns the destination database of MOVE or COPY, and for other commands their own database. */
 static unsigned other_database(const struct target_request *write)
 {
     unsigned database = write->database;
@@ -198,7 +198,7 @@ static bool replay_functions(struct live *live)
     return ok;
 }
 
-/* NULL: it is no write that Lockstep has. Nothing else is sent, whatever the server says. */
+/* Returns the command's row, or NULL unless it is a write that Lockstep supports. Only such writes are replayed. */
 static const struct store_command *row_of(const struct target_request *write)
 {
     const struct store_command *row = store_command_find(write->argv[0].iov_base, write->argv[0].iov_len);
@@ -230,7 +230,8 @@ static bool is_deletion(const struct store_command *row)
     return strcmp(row->name, "del") == 0 || strcmp(row->name, "unlink") == 0;
 }
 
-/* One command over several shards would need their coordinator. `step`: so many words belong to each key. */
+/* Replays a multi-key command key by key, since one command over several shards would need their coordinator. `step` is
+ * the number of arguments per key. */
 static bool replay_by_key(struct live *live, const struct target_request *write, unsigned step)
 {
     bool ok = true;

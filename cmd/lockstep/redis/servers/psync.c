@@ -24,7 +24,7 @@
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/redis/files/temporary.h"
 
-#define MARK_BYTES 40u /* also of a replication id */
+#define MARK_BYTES 40u /* the length of an EOF mark, and of a replication id */
 #define LINE_BYTES 300u
 #define POLL_MS 50u
 #define ACK_MS 250u
@@ -37,19 +37,19 @@ struct psync {
     pthread_t thread;
     int snapshot_fd, stream_fd;
     uint64_t released;
-    /* Between the threads */
+    /* Both threads use these fields. */
     atomic_bool is_closing, has_snapshot, has_failed;
     atomic_uint_least64_t stream_bytes;
     uint64_t snapshot_bytes, offset; /* constant after has_snapshot */
     char error[SOURCE_ERROR_MAX];    /* constant after has_failed */
-    /* Of the receiving thread */
+    /* Only the receiving thread uses these fields. */
     struct connection *connection;
     const char *unread;
     size_t unread_len;
     char id[MARK_BYTES + 1];
     bool acknowledges;
     uint64_t acknowledged_ms;
-    bool is_lost; /* the failure is one of the connection, and may pass */
+    bool is_lost; /* the failure is a lost connection, which may be transient */
 };
 
 static bool fail(struct psync *r, const char *what, const char *why)
@@ -70,7 +70,8 @@ static bool lose(struct psync *r, const char *why)
 
 /* --- Bytes -------------------------------------------------------------------------------------------------------- */
 
-/* The offset is always 0. So WAIT does not count this replica, and FAILOVER does not choose it. */
+/* Sends REPLCONF ACK if it is due. Its offset is always 0, so WAIT does not count this replica, and FAILOVER does not
+ * choose it. */
 static bool acknowledge(struct psync *r)
 {
     static const char *const ack[] = {"REPLCONF", "ACK", "0"};
@@ -81,7 +82,7 @@ static bool acknowledge(struct psync *r)
     return connection_send(r->connection, 3, ack, NULL) || lose(r, connection_error(r->connection));
 }
 
-/* Until there are unread bytes. */
+/* Waits until there are unread bytes. */
 static bool receive(struct psync *r)
 {
     const uint64_t since_ms = now_ms();
@@ -103,7 +104,7 @@ static bool receive(struct psync *r)
     return true;
 }
 
-/* The next line that is not empty, cut to its capacity. */
+/* Reads the next non-empty line, truncated to fit `line`. */
 static bool take_line(struct psync *r, char line[LINE_BYTES])
 {
     for (size_t len = 0; receive(r);) {
@@ -133,7 +134,7 @@ static bool spool(struct psync *r, int fd, size_t len)
 
 /* --- Stages ------------------------------------------------------------------------------------------------------- */
 
-/* Gives the reply to PSYNC. */
+/* Connects, sends REPLCONF and PSYNC, and stores the reply to PSYNC in `line`. */
 static bool handshake(struct psync *r, const char *id, const char *offset, char line[LINE_BYTES])
 {
     /* Without `eof` the server would overwrite its dump.rdb. Without `version`, Valkey writes an old format, and gives
@@ -178,7 +179,8 @@ static bool receive_counted(struct psync *r, uint64_t bytes)
     return true;
 }
 
-/* Nothing follows the mark before the first acknowledgement, so it is at the end of what was received. */
+/* Receives a snapshot that ends with `mark`. Nothing follows the mark before the first acknowledgement, so only the end
+ * of the received bytes has to be checked. */
 static bool receive_marked(struct psync *r, const char *mark)
 {
     char last[MARK_BYTES];
@@ -216,7 +218,7 @@ static bool receive_snapshot(struct psync *r)
     return sscanf(line, "$%" SCNu64, &bytes) == 1 ? receive_counted(r, bytes) : fail(r, "PSYNC", line + 1);
 }
 
-/* Returns when it fails. */
+/* Spools the replication stream until an error occurs. */
 static void receive_stream(struct psync *r)
 {
     r->acknowledges = true;
@@ -245,7 +247,7 @@ static bool resume(struct psync *r)
         return fail(r, "the connection was lost, and replication can't resume",
                     line[0] == '+' ? "the server has restarted, or repl-backlog-size is too small" : line + 1);
     }
-    (void)sscanf(line, "+CONTINUE %40s", r->id); /* another one after a failover */
+    (void)sscanf(line, "+CONTINUE %40s", r->id); /* the id changes after a failover */
     return true;
 }
 
@@ -320,7 +322,7 @@ struct psync_state psync_state(const struct psync *r)
     return state;
 }
 
-/* A file system that can't do this keeps the bytes until the end. */
+/* Frees the disk space of consumed bytes. A file system that can't punch holes keeps them until the end. */
 void psync_release(struct psync *r, uint64_t stream_bytes)
 {
     if (stream_bytes == 0) {

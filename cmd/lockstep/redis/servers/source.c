@@ -10,10 +10,10 @@
 #include "cmd/lockstep/format.h"
 #include "store/store.h"
 
-/* Keys that are asked for at once: the server keeps the replies in its memory. */
+/* How many keys are requested at once. The server keeps their replies in its memory. */
 #define READ_KEYS 64u
 #define ANSWER_MS 60000u
-/* The server's `timeout` for idle clients is a second or more. */
+/* The interval of pings. It is below a second, the shortest `timeout` that a server can have for idle clients. */
 #define PING_MS 250u
 
 bool source_fail(struct source *s, const char *format, ...)
@@ -136,7 +136,7 @@ char *source_ask_text(struct source *s, const char *command, const char *section
     return text;
 }
 
-/* Also notes if the server lacks data, which a later comparison with that server could not reveal. */
+/* Finds the kind of server. Also notes if it lacks data, which a later comparison with it could not reveal. */
 bool source_describe(struct source *s)
 {
     char *info = source_ask_text(s, "INFO", "default");
@@ -280,7 +280,7 @@ bool source_scan(struct source *s, unsigned database, char cursor[SOURCE_CURSOR_
     return ok || source_fail(s, "not enough memory");
 }
 
-/* Two commands for each key: first the lifetime, then the value. */
+/* Sends two commands for each key: first for its lifetime, then for its value. */
 static bool request_keys(struct source *s, const struct name *names, size_t n)
 {
     s->requests.len = 0;
@@ -295,7 +295,7 @@ static bool request_keys(struct source *s, const struct name *names, size_t n)
            source_fail(s, "%s", connection_error(s->data));
 }
 
-/* The replies for one key. */
+/* Reads the two replies for one key. */
 static bool read_key(struct source *s, const struct name *name, const struct source_reader *reader)
 {
     struct rdb_item key = {.name = name->text, .database = name->database};
@@ -384,13 +384,13 @@ bool source_functions(struct source *s, struct iovec *payload)
 
 /* --- Changes ------------------------------------------------------------------------------------------------------ */
 
-/* A push ["invalidate", [name, ...]]; null instead of the names: everything was removed. */
+/* Handles the push ["invalidate", [name, ...]]. Null in place of the names means that all keys were removed. */
 static bool take_push(struct source *s, struct reply_cursor *cursor, struct names *changed)
 {
     struct reply_item item, name;
     bool ok = reply_read(cursor, &item) && reply_read(cursor, &name);
     if (!ok || item.len != 10 || memcmp(item.text, "invalidate", 10) != 0) {
-        return true; /* something else */
+        return true; /* other messages are ignored */
     }
     if (name.is_null) {
         return source_fail_finally(s, "all keys were removed there during the import (FLUSHALL or FLUSHDB): "
@@ -417,7 +417,7 @@ bool source_track(struct source *s)
     return s->changes != NULL;
 }
 
-/* A failure shows when the reply is read. */
+/* Sends a PING. A failure to send is noticed when the reply is read. */
 static void ping(struct source *s)
 {
     (void)connection_send(s->changes, 1, (const char *const[]){"PING"}, NULL);

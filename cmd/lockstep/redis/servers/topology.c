@@ -22,7 +22,7 @@ static bool add_server(struct topology *t, struct source *s, const struct addres
 
 /* --- Sentinel ----------------------------------------------------------------------------------------------------- */
 
-/* One element of the reply to SENTINEL MASTERS: names and values in turn. */
+/* Parses one element of the reply to SENTINEL MASTERS, which has alternating names and values. */
 static bool take_monitored(struct reply_cursor *reply, struct reply_item *name, struct address *address)
 {
     struct reply_item fields, field, value;
@@ -63,7 +63,7 @@ static bool ask_sentinel(struct topology *t, struct source *s, const char *wante
 
 /* --- Redis Cluster ------------------------------------------------------------------------------------------------ */
 
-/* "10.0.0.1:6379@16379,name". A node that has met no other one does not know its own address. */
+/* Parses an address like "10.0.0.1:6379@16379,name". A node that has met no other one does not know its own host. */
 static bool take_node_address(char *text, const struct source_access *given, struct address *address)
 {
     char *name = strchr(text, ',');
@@ -75,14 +75,15 @@ static bool take_node_address(char *text, const struct source_access *given, str
     *colon = '\0';
     name = name != NULL ? name + 1 : colon;
     name[strcspn(name, ",")] = '\0';
-    /* A certificate is for the announced name. */
+    /* With TLS, prefer the announced name, which the certificate is for. */
     const char *host = given->uses_tls && name[0] != '\0' ? name : text[0] != '\0' ? text : given->address.host;
     snprintf(address->host, sizeof address->host, "%s", host);
     address->port = (unsigned)strtoul(colon + 1, NULL, 10);
     return true;
 }
 
-/* "5", "0-5460", or "[77->-ID]" for a slot that is being migrated. Returns how many it has given to the last server. */
+/* Assigns the slots in `word` to the last server, and returns their number. A word is like "5" or "0-5460", or
+ * "[77->-ID]" for a slot that is being migrated. */
 static unsigned take_slots(struct topology *t, const char *word)
 {
     unsigned first, last;
@@ -98,7 +99,7 @@ static unsigned take_slots(struct topology *t, const char *word)
     return last - first + 1;
 }
 
-/* A line of CLUSTER NODES: id, address, flags, five more fields, and the slots. */
+/* Parses a line of CLUSTER NODES: id, address, flags, five more fields, and the slots. */
 static bool take_node(struct topology *t, struct source *s, char *line, unsigned *slots)
 {
     char *fields[8];
@@ -115,7 +116,7 @@ static bool take_node(struct topology *t, struct source *s, char *line, unsigned
     if (!take_node_address(fields[1], s->access, &address)) {
         return source_fail(s, "the reply to CLUSTER NODES can't be read");
     }
-    /* The given address is known to work, also through a tunnel. */
+    /* For the node itself, use the given address, which is known to work, even through a tunnel. */
     const bool ok = add_server(t, s, strstr(fields[2], "myself") != NULL ? &s->access->address : &address);
     while (ok && line != NULL) {
         *slots += take_slots(t, strsep(&line, " "));
@@ -128,7 +129,7 @@ static int compare_lines(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-/* The lines come in any order: they are sorted by the ids with which they begin. */
+/* Reads CLUSTER NODES. Its lines come in any order, so they are sorted by node id. */
 static bool ask_cluster(struct topology *t, struct source *s)
 {
     char *text = source_ask_text(s, "CLUSTER", "NODES"), *lines[SERVERS_MAX];
@@ -151,7 +152,7 @@ static bool ask_cluster(struct topology *t, struct source *s)
 
 /* --- Interface ---------------------------------------------------------------------------------------------------- */
 
-/* A Sentinel may have another password than its servers, or none. */
+/* Connects to the given server. On failure, retries as for a Sentinel, which may have another password, or none. */
 static bool open_first(struct source *s, struct source_access *access, unsigned timeout_ms, char *error)
 {
     if (source_open(s, access, timeout_ms)) {

@@ -9,7 +9,8 @@
 #define CAPACITY_FIRST 1024u
 #define IS_IN UINT64_C(1)
 
-/* Never 0, also without IS_IN. The database is no seed: short names that differ like their seeds have the same hash. */
+/* Hashes a key. The result is never 0, even without the bit IS_IN. The database is not used as a seed, since short
+ * names that differ in the same way as their seeds would collide. */
 static uint64_t hash_of(const struct unconfirmed *set, unsigned database, struct iovec name)
 {
     const uint64_t both[] = {XXH3_64bits(name.iov_base, name.iov_len),
@@ -17,7 +18,7 @@ static uint64_t hash_of(const struct unconfirmed *set, unsigned database, struct
     return XXH3_64bits(both, sizeof both) | 2 | IS_IN;
 }
 
-/* Where the hash is, or a free place for it. */
+/* Returns the table cell that holds the hash, or the free cell where it belongs. */
 static uint64_t *find(const struct unconfirmed *set, uint64_t hash)
 {
     size_t place = (hash >> 2) & (set->capacity - 1);

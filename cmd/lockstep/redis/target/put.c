@@ -9,7 +9,7 @@
 #include "base/array.h"
 #include "base/error.h"
 
-/* Most arguments of a command for a chunk. */
+/* The most arguments that the command for one chunk may have. */
 #define CHUNK_ARGUMENTS 4096u
 #define NUMBER_BYTES 40u
 
@@ -52,7 +52,7 @@ struct put_chunk {
     const struct rdb_item *key;
     struct iovec argv[CHUNK_ARGUMENTS + 4];
     unsigned argc;
-    uint64_t bytes, elements; /* elements: that were sent before this chunk */
+    uint64_t bytes, elements; /* `elements` counts those that were sent before this chunk */
 };
 
 static bool send(struct target *target, const struct rdb_item *key, const struct iovec *argv, unsigned argc)
@@ -179,7 +179,7 @@ static bool put_string(struct target *target, const struct rdb_item *key, struct
 struct module_value {
     struct target *target;
     unsigned database;
-    bool is_sent; /* the last command */
+    bool is_sent; /* the last command has been sent */
 };
 
 static bool command_cb(void *ctx, const struct iovec *argv, unsigned argc, bool is_joined)

@@ -20,7 +20,7 @@ bool put_deleted_has(const struct put_deleted *deleted, const uint8_t *id)
 
 /* --- Which ones --------------------------------------------------------------------------------------------------- */
 
-/* Go on to the groups. Entries that exist are taken out of `deleted`. */
+/* Advances the reader to the consumer groups, and removes from `deleted` the entries that still exist. */
 static bool walk_entries(struct rdb_reader *r, unsigned form, struct put_deleted *deleted)
 {
     struct rdb_entries entries;
@@ -43,7 +43,7 @@ static bool walk_entries(struct rdb_reader *r, unsigned form, struct put_deleted
     return next == RDB_END && rdb_skip_lengths(r, form >= 2 ? 8 : 3);
 }
 
-/* The ids of a group's pending entries. */
+/* Appends the ids of a group's pending entries to `deleted`. */
 static bool add_pending(struct rdb_reader *r, struct put_deleted *deleted)
 {
     uint64_t n;

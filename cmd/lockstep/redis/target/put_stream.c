@@ -15,7 +15,7 @@ struct stream {
     struct target *target;
     const struct rdb_item *key;
     struct rdb_reader reader;
-    unsigned form; /* see rdb_stream_form */
+    unsigned form; /* the version of the stream's encoding (rdb_stream_form) */
     struct put_deleted deleted;
 };
 
@@ -45,7 +45,7 @@ static bool take_id(struct stream *s, char text[ID_BYTES])
     return ok;
 }
 
-/* 16 bytes, the highest first. */
+/* Reads an id of 16 big-endian bytes, and formats it as text. */
 static bool take_raw_id(struct stream *s, char text[ID_BYTES])
 {
     uint64_t ms, seq;
@@ -138,7 +138,7 @@ static int compare_pending(const void *id, const void *pending)
     return memcmp(id, ((const struct pending *)pending)->raw, PUT_ID_BYTES);
 }
 
-/* Reads an id. NULL: it is not pending in the group. */
+/* Reads an id, and returns the group's pending entry with that id, or NULL if there is none. */
 static const struct pending *take_pending_id(struct stream *s, const struct group *group)
 {
     const uint8_t *raw = s->reader.at;
@@ -189,7 +189,7 @@ static bool put_consumer(struct stream *s, const struct group *group)
     return ok;
 }
 
-/* Entries that XNACK has released, in their order. Those that were deleted are there already: they only move. */
+/* Sends the entries that XNACK has released, in their order. Deleted ones are pending already, and only move. */
 static bool put_released(struct stream *s, const struct group *group)
 {
     char deliveries[NUMBER_BYTES];

@@ -7,13 +7,13 @@
 #include "base/error.h"
 #include "cmd/lockstep/clock.h"
 
-/* A batch is sent when it has so many commands or bytes. */
+/* A batch is sent when it reaches this many commands or bytes. */
 #define BATCH_COMMANDS 1000u
 #define BATCH_BYTES ((size_t)1 << 20)
 #define PAUSE_MS 100u
-/* A node that is silent for so long is given up. */
+/* The connection to a node is dropped if the node is silent for this long. */
 #define ANSWER_MS 30000u
-/* For the first answer of all: later ones show that the addresses are right. */
+/* The timeout until the very first reply. It is short, since the addresses may be wrong. */
 #define FIRST_TIMEOUT_MS 3000u
 
 #define SELECT_ERROR "SELECT: "
@@ -24,7 +24,7 @@ struct target_command {
     uint64_t tag;
     unsigned database;
     bool joined;
-    bool silent; /* a SELECT of our own */
+    bool silent; /* the command is a SELECT that this file has inserted */
 };
 
 void target_init(struct target *t)
@@ -73,7 +73,7 @@ static bool batch_select(struct target_batch *batch, unsigned database)
 
 /* --- Connections -------------------------------------------------------------------------------------------------- */
 
-/* An error that passes: the command was not executed, or executing it again does no harm. */
+/* True if the error is transient: the command was not executed, or executing it again does no harm. */
 static bool passes(const struct reply_item *reply)
 {
     static const char *const codes[] = {"TRYAGAIN", "SKIPPED",    "CLUSTERDOWN", "LOADING",
@@ -87,7 +87,7 @@ static bool passes(const struct reply_item *reply)
     return false;
 }
 
-/* -MOVED SLOT HOST:PORT: that node becomes the only seed. */
+/* If the reply is -MOVED SLOT HOST:PORT, makes that node the only seed, and returns true. */
 static bool follow_move(struct target *t, const struct reply_item *reply)
 {
     char text[ADDRESS_HOST_MAX + 64], host[ADDRESS_HOST_MAX + 16];
@@ -110,8 +110,8 @@ static void disconnect(struct target *t)
     t->seed = (t->seed + 1) % t->seeds.n;
 }
 
-/* Without its database a command would change another key, and without its read mode it might read stale data. Returns
- * false. */
+/* Reports that the setup of a connection was refused, and returns false. Without its database a command would change
+ * another key, and without its read mode it might read stale data. */
 static bool setup_refused(struct target *t, const char *label, const struct reply_item *reply)
 {
     t->refused = !passes(reply);
@@ -130,7 +130,7 @@ static bool order_slots(struct target *t)
     return t->orders_slots;
 }
 
-/* HELLO needs no permission, unlike the command READMODE. */
+/* Requests linearizable reads through HELLO, which needs no permission, unlike the command READMODE. */
 static bool set_read_mode(struct target *t)
 {
     static const char *const words[] = {"HELLO", "2", "READMODE", "LINEARIZABLE"};
@@ -142,7 +142,7 @@ static bool set_read_mode(struct target *t)
     return !reply_is_error(&item) || setup_refused(t, READMODE_ERROR, &item);
 }
 
-/* Send the flying batch from its first unanswered command on. */
+/* Sends the batch in flight, from its first unanswered command on. */
 static bool batch_send(struct target *t)
 {
     struct target_batch *batch = t->flying;
@@ -157,7 +157,7 @@ static bool batch_send(struct target *t)
         while (batch->answered > 0 && batch->answered < batch->n && batch->commands[batch->answered].joined) {
             batch->answered--;
         }
-        /* The database that was selected on the old connection. */
+        /* Select the database that was selected on the old connection. */
         const unsigned database = batch->commands[batch->answered].database;
         struct reply_cursor cursor;
         struct reply_item item = {0};
@@ -200,7 +200,7 @@ static bool await_reply(struct target *t)
     return FAIL(t->error, "no answer within %u ms", ANSWER_MS);
 }
 
-/* False: the rest must be sent again. */
+/* Reads the replies to the batch in flight. Returns false if the rest of it must be sent again. */
 static bool batch_receive(struct target *t)
 {
     struct target_batch *batch = t->flying;
@@ -264,7 +264,7 @@ static bool flying_finish(struct target *t)
     return true;
 }
 
-/* The batch that is being filled is sent, when the one before it is answered. */
+/* Waits for the replies to the batch in flight, and then sends the batch that was being filled. */
 static bool filling_send(struct target *t)
 {
     struct target_batch *filled = t->filling;
@@ -337,14 +337,15 @@ bool target_drop_unselected(struct target *t)
     return true;
 }
 
-/* The number after `name` in a reply to INFO; 0: there is none. */
+/* Returns the number after `name` in a reply to INFO, or 0 if there is none. */
 static uint64_t info_number(const struct reply_item *reply, const char *name)
 {
     const char *at = reply->type == '$' && !reply->is_null ? memmem(reply->text, reply->len, name, strlen(name)) : NULL;
     return at != NULL ? strtoull(at + strlen(name), NULL, 10) : 0;
 }
 
-/* Without the right to ask, the cluster counts as not sharded: its keys can't be counted then anyway. */
+/* Finds out whether the cluster is sharded. If INFO is denied, it counts as unsharded: its keys can't be counted then
+ * anyway. */
 bool target_find_shards(struct target *target)
 {
     const struct iovec argv[] = {{"INFO", 4}, {"server", 6}, {"cluster", 7}};

@@ -4,12 +4,13 @@
 
 #include "cmd/lockstep/clock.h"
 
-#define MARGIN_MS UINT64_C(300000) /* before the expiry */
-#define REREAD_MS 60000u           /* files name no expiry */
+#define MARGIN_MS UINT64_C(300000) /* credentials are renewed this long before they expire */
+#define REREAD_MS 60000u           /* files name no expiry, so they are reread at this interval */
 #define BACKOFF_MS_MIN 1000u
 #define BACKOFF_MS_MAX 16000u
 #define TIMEOUT_MS 30000u
-#define EARLY_TIMEOUT_MS 5000u /* a source that hangs must not hold up for long a request that would succeed */
+/* The timeout of an early renewal. A source that hangs must not delay for long a request that would succeed. */
+#define EARLY_TIMEOUT_MS 5000u
 
 static void schedule(struct aws_cache *c)
 {
@@ -38,7 +39,8 @@ bool aws_cache_load(struct aws_cache *c, char error[S3_ERROR_MAX])
     return true;
 }
 
-/* The backoff grows until the storage accepts renewed credentials. Credentials from files need no backoff. */
+/* Fetches credentials again. The backoff grows until the storage accepts renewed credentials. Credentials from files
+ * need no backoff. */
 static bool renew(struct aws_cache *c, unsigned timeout_ms)
 {
     struct aws_keys keys;
@@ -87,7 +89,7 @@ bool aws_cache_refused(struct aws_cache *c)
     return renew(c, TIMEOUT_MS);
 }
 
-/* Not all servers say "expired". Some just no longer know a temporary key. */
+/* True if credentials from the environment have expired. Some servers just report a temporary key as unknown. */
 bool aws_cache_is_spent(const struct aws_cache *c, enum aws_rejection verdict)
 {
     if (c->source.kind != AWS_ENVIRONMENT || verdict == AWS_NOT_REJECTED) {

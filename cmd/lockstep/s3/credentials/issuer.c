@@ -18,11 +18,11 @@
 #define PAUSE_MS 200u
 
 struct exchange {
-    const char *form; /* NULL: a GET to a container's endpoint */
+    const char *form; /* the body for STS, or NULL for a GET to a container's endpoint */
     struct curl_slist *headers;
     const char *token; /* the secret inside `form` or `headers` */
     long status;
-    char code[80]; /* of an error of STS */
+    char code[80]; /* the error code from STS */
     char text[AWS_DOCUMENT_MAX];
     size_t len;
 };
@@ -112,7 +112,7 @@ static bool ask(const struct aws_issuer *issuer, struct exchange *x, struct aws_
     }
 }
 
-/* Gives the parameters of AssumeRoleWithWebIdentity (free). NULL: they are too long. */
+/* Returns the parameters of AssumeRoleWithWebIdentity (free), or NULL if they are too long. */
 static char *form_of(const struct aws_issuer *issuer, const char *token)
 {
     char role[S3_URL_MAX], session[256], encoded[AWS_DOCUMENT_MAX], *form = NULL;
@@ -127,7 +127,8 @@ static char *form_of(const struct aws_issuer *issuer, const char *token)
     return ok ? form : NULL;
 }
 
-/* Gives the token from the file or the variable (free), without blanks and quotes around it. "": there is none. */
+/* Returns the token from the file or the variable (free), without blanks and quotes around it, or "" if there is
+ * none. */
 static char *token_of(const struct aws_issuer *issuer, char *error)
 {
     char *text = NULL;
@@ -186,7 +187,7 @@ bool aws_issuer_ask_container(const struct aws_issuer *issuer, struct aws_keys *
     return ok;
 }
 
-/* libcurl has normalized the address, and resolves "localhost" itself. */
+/* True for a loopback host or a container agent. libcurl has normalized `host`, and resolves "localhost" itself. */
 static bool is_local(const char *host)
 {
     static const char *const hosts[] = {"localhost", "[::1]", ECS_AGENT, EKS_AGENT, EKS_AGENT_V6};

@@ -61,7 +61,7 @@ const char *aws_profile_name(void)
     return name != NULL ? name : "default";
 }
 
-/* `heading` follows a "[". The config file writes [profile NAME], except for [default]. */
+/* True if `heading`, the text after a "[", names this profile. The config file has [profile NAME], except [default]. */
 static bool is_section_of(char *heading, const char *name, bool is_config)
 {
     heading[strcspn(heading, "]")] = '\0';
@@ -75,7 +75,7 @@ static bool is_section_of(char *heading, const char *name, bool is_config)
     return strcmp(heading, name) == 0;
 }
 
-/* Returns the value. NULL: the line is no setting. */
+/* Adds a line's setting to the profile, and returns its value, or NULL if the line is not a setting. */
 static const char *add_setting(json_t *profile, char *line)
 {
     char *value = line;
@@ -88,7 +88,7 @@ static const char *add_setting(json_t *profile, char *line)
         *at = (char)tolower((unsigned char)*at);
     }
     value = trim(value);
-    if (strcmp(line, "credential_process") != 0) { /* the shell finds the comment of a command */
+    if (strcmp(line, "credential_process") != 0) { /* in a command, comments are left to the shell */
         for (char *at = value; *at != '\0'; at++) {
             if (isblank((unsigned char)at[0]) && (at[1] == '#' || at[1] == ';')) {
                 at[1] = '\0';
@@ -104,7 +104,8 @@ static const char *add_setting(json_t *profile, char *line)
 unsigned aws_profile_parse(json_t *profile, const char *name, char *text, bool is_config)
 {
     const char *newline = strchr(text, '\n') != NULL ? "\n" : "\r";
-    size_t parent_indent = SIZE_MAX; /* of a line like "s3 =", whose nested settings are not the profile's */
+    /* The indent of a line like "s3 =", whose nested settings are not the profile's. */
+    size_t parent_indent = SIZE_MAX;
     bool is_inside = false;
 
     for (unsigned number = 1; text != NULL; number++) {

@@ -10,8 +10,8 @@
 #define RELATIVE_URI "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"
 #define FULL_URI "AWS_CONTAINER_CREDENTIALS_FULL_URI"
 
-/* From a variable, or else from the profile; without blanks and quotes around it. The profile keeps the text under the
- * variable's name, until the next call for that variable. */
+/* Returns a setting from a variable, or else from the profile, without blanks and quotes around it. The profile keeps
+ * the text under the variable's name, until the next call for that variable. */
 static const char *setting(const struct aws_source *s, const char *variable, const char *other, const char *name)
 {
     const char *value = aws_variable(variable, other);
@@ -47,7 +47,7 @@ static bool is_supported(const struct aws_source *s, char *error)
     return true;
 }
 
-/* For an environment without keys. */
+/* Chooses the source of credentials when the environment has no keys. */
 static bool choose(struct aws_source *s, char *error)
 {
     if (json_object_size(s->profile) == 0 && strcmp(aws_profile_name(), "default") != 0) {
