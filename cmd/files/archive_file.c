@@ -161,8 +161,8 @@ static enum archive_end unreadable(struct archive_reader *r, const char *why)
     return r->end = ARCHIVE_DAMAGED;
 }
 
-/* Classifies what follows the last good record. Nothing, or the rest of a torn write, is fine. A whole record means
- * that something before it is damaged. */
+/* Classifies what follows the last good record. The end of the file, or the rest of a torn write, is fine. A whole
+ * record means that something before it is damaged. */
 static enum archive_end classify_end(struct archive_reader *r)
 {
     uint8_t *buf = malloc(READ_BYTES);
@@ -294,7 +294,7 @@ struct archive_writer {
     FILE *file;
     char path[PATH_MAX];
     uint64_t seed, prev;
-    uint64_t index, term; /* of the last entry */
+    uint64_t index, term; /* the index and term of the last entry */
     uint64_t bytes;
 };
 
@@ -316,7 +316,8 @@ static struct archive_writer *writer_new(const char *dir, uint64_t first_index)
     return w;
 }
 
-/* The file gets its name when its header is on stable storage: without a header it would end the archive for ever. */
+/* Creates a file, and names it only once its header is durable. A file without a header would end the archive for
+ * ever. */
 static bool file_begin(struct archive_writer *w, const struct header *h)
 {
     char fresh[PATH_MAX + sizeof tmp_suffix];

@@ -10,13 +10,15 @@
 
 #define PATH_BYTES 4096u
 
-/* The limit if a file can't be opened. A process that is out of descriptors must not conclude that it has no limit. */
+/* Returns the limit to assume if a file can't be opened. A process that is out of descriptors must not conclude that it
+ * has no limit. */
 static uint64_t unopened(void)
 {
     return errno == EMFILE || errno == ENFILE || errno == ENOMEM ? 0 : UINT64_MAX;
 }
 
-/* Read the first or second token of a file as a number. UINT64_MAX if it is none: "max" and -1 mean no limit. */
+/* Reads the first or second token of a file as a number. Returns UINT64_MAX if the token is not a limit, as "max" and
+ * -1 are not. */
 static uint64_t read_number(const char *directory, const char *name, unsigned word)
 {
     char path[PATH_BYTES + 64], words[2][24] = {"", ""};
@@ -33,9 +35,9 @@ static uint64_t read_number(const char *directory, const char *name, unsigned wo
 
 static uint64_t memory_of(const char *directory)
 {
-    const uint64_t high = read_number(directory, "memory.high", 0); /* above it the process is slowed down */
+    const uint64_t high = read_number(directory, "memory.high", 0); /* the kernel throttles above this limit */
     return min_u64(min_u64(read_number(directory, "memory.max", 0), high),
-                   read_number(directory, "memory.limit_in_bytes", 0)); /* version 1 */
+                   read_number(directory, "memory.limit_in_bytes", 0)); /* cgroup v1 */
 }
 
 static uint64_t cores_of(const char *directory)
@@ -61,8 +63,8 @@ static bool is_listed(const char *list, const char *name)
     return false;
 }
 
-/* The smallest limit of the group and of those above it. A process in a container may see the path of its group from
- * outside, where the files of that path don't exist; then those of the root are its own. */
+/* Returns the smallest limit of the cgroup and its ancestors. A process in a container may see the host's path of its
+ * cgroup, which does not exist in the container. The root's files then hold the process's own limits. */
 static uint64_t limit_of_group(const char *mount, const char *group, uint64_t (*limit_of)(const char *directory))
 {
     char path[PATH_BYTES];

@@ -12,7 +12,7 @@ static bool is_none(struct store_batch_id id)
     return is_same(id, (struct store_batch_id){0});
 }
 
-/* False: the source has more of them than there are shards. */
+/* Records a batch as committed. Returns false if its source already has STORE_SHARDS_MAX committed batches. */
 static bool add_committed(struct commits *c, struct store_batch_id id)
 {
     struct store_batch_id *ids = c->committed[store_batch_source(id)];

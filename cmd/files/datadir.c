@@ -22,7 +22,7 @@ static void explain_no_group(const char *path, char error[DATADIR_ERROR_MAX])
                                            : "no node has run here yet");
 }
 
-/* Which group, if there are several. */
+/* Writes the error for a data directory with several groups, which asks the user to choose one. */
 static void explain_groups(const unsigned *numbers, unsigned n, char error[DATADIR_ERROR_MAX])
 {
     int len = snprintf(error, DATADIR_ERROR_MAX, "it has the groups");

@@ -134,7 +134,7 @@ static void done_cb(void *ctx, enum snapshot_status status, const char *error)
     struct reading *r = ctx;
     r->done = true;
     if (status != SNAPSHOT_OK) {
-        /* The advice is for the owner of a node, but this may be a backup. */
+        /* Cut off the error's advice: it is meant for the operator of a node, but this file may be a backup. */
         const char *advice = strstr(error, snapshot_advice);
         size_t len = advice != NULL ? (size_t)(advice - error) : strlen(error);
         while (len > 0 && (error[len - 1] == ' ' || error[len - 1] == '.')) {

@@ -99,7 +99,7 @@ static bool rename_locked(const char *from, const char *to)
     return close(fd) == 0 && ok;
 }
 
-/* NFS has no flags for rename, and FAT has no links. */
+/* This needs fallbacks, because NFS supports no flags for rename, and FAT has no hard links. */
 bool rename_unsynced_new(const char *from, const char *to, bool may_lock)
 {
     if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0) {

@@ -283,7 +283,7 @@ static enum entries_state next_file(struct entries *e)
     return ENTRIES_MORE;
 }
 
-/* A file of the archive has ended: goes on with the next one, if there is one. */
+/* Handles the end of an archive file, and continues with the next file if there is one. */
 static enum entries_state file_end(struct entries *e, enum archive_end end)
 {
     const bool last = e->at_file + 1 >= e->n_firsts;

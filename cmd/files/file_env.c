@@ -19,14 +19,14 @@
 #define ZEROS_BYTES ((size_t)1 << 16)
 
 struct env_file {
-    int fd; /* -1: created in a frozen directory; reads as zeros */
+    int fd; /* -1 if the file was created in a frozen directory; such a file reads as zeros */
     bool bulk;
 };
 
 struct timer_impl {
     struct env_timer *timer;
     struct timer_impl *next;
-    uint64_t at_us; /* UINT64_MAX: not set */
+    uint64_t at_us; /* when the timer fires, or UINT64_MAX if it is not set */
 };
 
 struct file_env {
@@ -38,7 +38,7 @@ struct file_env {
     struct timer_impl *timers;
 };
 
-/* Gives the path of a name, relative to dir_fd. False: the path is too long. */
+/* Gives the path of a name, relative to dir_fd. Returns false if the path is too long. */
 static bool path_of(const struct file_env *env, const char *name, char path[PATH_MAX])
 {
     const char *dot = env->config.ignores_endings ? NULL : strrchr(name, '.');
@@ -444,13 +444,13 @@ static const struct env_ops file_env_ops = {
     .fail_stop = fail_stop,
 };
 
-/* A running node keeps its data directory locked. */
+/* Locks the data directory. This fails while a node runs there, because the node holds the lock. */
 static bool lock_take(struct file_env *env, char error[FILE_ENV_ERROR_MAX])
 {
     char holder[DATA_DIR_NAME_BYTES];
     env->lock_fd = data_dir_lock(env->dir, frozen(env) ? DATA_DIR_READ : DATA_DIR_WRITE, holder);
     if (env->lock_fd >= 0 || (errno == ENOENT && frozen(env))) {
-        return true; /* without the file `lock` it is a copy of a directory */
+        return true; /* a directory without the file `lock` is a copy, which no node uses */
     }
     if (errno != EWOULDBLOCK) {
         snprintf(error, FILE_ENV_ERROR_MAX, "%s: can't lock it: %s", env->dir, strerror(errno));

@@ -44,7 +44,7 @@ void mirror_format_sum(const char *bytes, size_t len, char sum[MIRROR_SUM_BYTES 
 }
 
 struct text {
-    char *bytes; /* with a NUL after them */
+    char *bytes; /* NUL-terminated */
     size_t len;
     time_t modified_s;
     int error;

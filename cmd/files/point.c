@@ -28,9 +28,9 @@ struct search {
     void (*progress)(uint64_t done, uint64_t of);
     struct base bases[BASES_MAX]; /* newest first */
     unsigned n_bases;
-    uint64_t index_max;      /* entries after this one are left out */
-    uint64_t next_time_ms;   /* time of the first entry that was left out; 0: none was */
-    struct datadir *datadir; /* NULL: the source is no data directory */
+    uint64_t index_max;      /* entries after this index are not applied */
+    uint64_t next_time_ms;   /* the time of the first entry that was left out, or 0 if none was */
+    struct datadir *datadir; /* NULL unless the source is a data directory */
     bool is_damaged;         /* the log or a snapshot is damaged */
     bool is_unreadable;      /* a snapshot is unreadable for another reason; it may hold what seems lost */
 };
@@ -264,7 +264,8 @@ static bool from_log(struct search *s, struct datadir *d)
     return ok;
 }
 
-/* Unless there is a new reason, a failure leaves the error of from_log. */
+/* Loads the dataset from what can be salvaged of a damaged log. A failure keeps the error that from_log has set, unless
+ * there is a new reason. */
 static bool from_salvage(struct search *s, struct datadir *d)
 {
     const struct snapshot_meta *meta = &s->dataset->meta;

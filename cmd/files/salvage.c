@@ -8,7 +8,8 @@
 
 #define READ_ENTRIES_MAX 1024u
 
-/* Finds the next step from `salvage->at` towards the most up-to-date log in the files. False: there is none. */
+/* Finds the next step from `salvage->at` towards the most up-to-date log in the files. Returns false if there is
+ * none. */
 static bool plan(const struct salvage *salvage, struct repair_step *step)
 {
     const struct log_range at = {salvage->at.term, salvage->at.index, salvage->at.index, 0};
@@ -18,7 +19,8 @@ static bool plan(const struct salvage *salvage, struct repair_step *step)
     return repair_next_step(&(struct repair_log){&at, at.last > 0}, &source, 1, step);
 }
 
-/* Without the file `state`, only the log itself tells where it ended. */
+/* Returns the position that the log must have reached. Without the file `state`, only the log itself tells where it
+ * ended. */
 static struct log_position floor_of(const struct datadir *d, const struct wal_config *config,
                                     const struct wal_last_entry *survey)
 {

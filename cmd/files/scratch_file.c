@@ -19,7 +19,7 @@
 
 #define NAME_PREFIX "lockstep-tier-"
 #define NAME_DIGITS 16u
-/* Freeing much space at once stalls the disk. */
+/* The most segments that one shrink frees. Freeing much space at once stalls the disk. */
 #define SHRINK_SEGMENTS 16u
 /* Some free segments keep their space, so that the file does not grow and shrink all the time: SPARE_SEGMENTS, and in
  * the middle of the file also one for each SPARE_PART segments in use. */
@@ -28,7 +28,7 @@
 
 /* --- The device --------------------------------------------------------------------------------------------------- */
 
-/* The lowest free segment, so that the file stays short. */
+/* Allocates the lowest free segment, so that the file stays short. */
 static bool allocate_cb(struct store_tier_device *device, uint32_t *segment)
 {
     struct scratch_file *file = (struct scratch_file *)device;
@@ -118,7 +118,7 @@ static int create(struct scratch_file *file, const char *dir)
     uint64_t number;
     struct stat status;
 
-    /* Another process that starts now may take the file for a dead one before it is locked, and remove it. */
+    /* Another process that starts now may mistake the file for an abandoned one before it is locked, and remove it. */
     do {
         if (file->fd >= 0) {
             (void)close(file->fd);
@@ -222,7 +222,7 @@ uint64_t scratch_file_usable_bytes(struct scratch_file *file)
     return bytes < most ? bytes : most;
 }
 
-/* With the mutex. */
+/* Records that a free segment has no disk space any more. The caller holds the mutex. */
 static void forget_space(struct scratch_file *file, uint32_t segment)
 {
     assert(!file->is_used[segment]);

@@ -13,14 +13,14 @@
 #include "cmd/files/scratch_file.h"
 
 /* Fractions of the process's memory. */
-#define RESERVE_PART 4u /* values leave so much to keys and buffers */
-#define WARM_PART 16u   /* for the values of a store, once the file is in use; the page cache keeps the hot ones */
-#define MARGIN_PART 32u /* with less left, spill_check fails; with half of that, the process ends */
+#define RESERVE_PART 4u /* the part that is reserved for keys and buffers */
+#define WARM_PART 16u   /* the part for a store's values once the file is in use; the page cache keeps the hot ones */
+#define MARGIN_PART 32u /* spill_check fails if less than this part is free; the process exits below half of it */
 #define MARGIN_BYTES_MIN ((uint64_t)10 << 20) /* a store maps up to 8 MiB at once */
 #define BUFFER_PART 32u
 #define BUFFER_BYTES_MIN ((uint64_t)2 << 20)
 #define BUFFER_BYTES_MAX ((uint64_t)32 << 20)
-/* The file may be so many times as large as memory. Each store has a table of its segments. */
+/* The file may be this many times as large as memory. Each store has a table of its segments. */
 #define FILE_TIMES 1024u
 #define MEASURE_US 1000u
 
@@ -30,12 +30,13 @@ static struct {
 } options = {.exit_code = 1};
 
 static struct {
-    pid_t pid;                       /* the process that all below belongs to */
+    pid_t pid;                       /* the process that owns the fields below */
     struct store_tier_device device; /* passes requests on to the file */
     struct scratch_file file;
     bool is_open;
-    int error; /* of the first failure to make or write the file, which then grows no more. EMEDIUMTYPE: it is in memory
-                */
+    /* The errno of the first failure to create or write the file, which then stops growing. EMEDIUMTYPE means that the
+     * file system is in memory. */
+    int error;
     uint64_t resident_bytes_max, limit_bytes, left_bytes;
     uint64_t measured_us;
 } spill;
@@ -63,7 +64,7 @@ static uint64_t rlimit_bytes(int resource)
     return getrlimit((__rlimit_resource_t)resource, &limit) == 0 ? limit.rlim_cur : UINT64_MAX;
 }
 
-/* Finds the limit that leaves the least. */
+/* Finds the memory limit that leaves the least memory free. */
 static void measure(void)
 {
     unsigned long long mapped = 0, resident = 0, of_files = 0, data = 0;
@@ -88,7 +89,7 @@ static void measure(void)
     }
 }
 
-/* False: the last measurement is recent, and stays. */
+/* Measures memory and returns true, unless the last measurement is less than MEASURE_US old. */
 static bool measure_if_due(void)
 {
     struct timespec now;

@@ -88,7 +88,8 @@ static bool interval_take(void *ctx, char *text)
     return strcmp(text, "never") == 0 || duration_take(ctx, text);
 }
 
-/* Unlike an option, the variable may also be given to an earlier release, which ignores it. */
+/* Reads the rehearsal setting from the environment. Unlike an option, the variable may also be given to an earlier
+ * release, which ignores it. */
 static bool read_rehearse_variable(struct service_options *o)
 {
     char *text = getenv(REHEARSE_VARIABLE);

@@ -7,7 +7,7 @@
 #define TAIL_WAIT_MS 600000u
 #define POLL_MS 20u
 
-/* Into the scratch directory. `head` gets the header and the trailer. */
+/* Fetches a snapshot into the scratch directory, and loads it. `head` receives its header and trailer. */
 static bool fetch_and_load(struct storage *r, const struct stream_task *task, struct dataset *head)
 {
     struct fetch fetch = {.group = task->name.group, .timeout_ms = task->timeout_ms};
@@ -55,7 +55,8 @@ static bool store(const struct log_files *f, const struct dataset *head, uint64_
     return ok;
 }
 
-/* Does what a restore of the points since the last base backup would do. An audit finds out which file is to blame. */
+/* Replays the archived log from the previous base backup, as a restore would, and compares the result with `head`.
+ * After a failure, an audit finds the damaged file. */
 static bool check_previous(struct storage *r, const struct stream_task *task, const struct dataset *head)
 {
     const uint64_t index = head->meta.index, until_ms = now_ms() + TAIL_WAIT_MS;

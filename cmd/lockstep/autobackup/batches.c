@@ -70,7 +70,7 @@ void batches_close(struct service *s)
     s->batch = NULL;
 }
 
-/* Removes the points whose entries are lost. False: some are still to come. */
+/* Removes the points whose entries are lost. Returns false if some entries are not stored yet, but still may be. */
 static bool drop_lost_points(struct service *s, json_t *batch)
 {
     struct log_name name;

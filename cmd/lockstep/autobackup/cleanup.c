@@ -13,7 +13,7 @@ struct cleanup {
     struct storage repository;
     struct repository_settings settings;
     struct claim lease;
-    json_t *status; /* NULL: it is lost */
+    json_t *status; /* NULL if the stored status is lost */
     struct catalog known;
     struct audit audit;
     struct prune prune;

@@ -26,7 +26,7 @@ static void add_log(struct cluster_logs *s, const struct cluster_view *view, con
             continue;
         }
         if (s->shards != 0 && strcmp(status.shard, name->shard) != 0) {
-            continue; /* it may have begun anew on an empty disk, and its log would displace that of the shard */
+            continue; /* this node may have restarted on an empty disk, and its log would displace the shard's */
         }
         const struct node_group *group = node_status_group(&status, name->group);
         if (group != NULL && merge_uuid_text_is_tombstone(group->successor.uuid)) {
@@ -42,7 +42,7 @@ static void add_log(struct cluster_logs *s, const struct cluster_view *view, con
             memcpy(log.name.uuid, status.cluster, sizeof log.name.uuid);
         }
     }
-    json_t *packed = log_name_pack(&log.name); /* the uuid becomes a path */
+    json_t *packed = log_name_pack(&log.name); /* the uuid will be used in a path */
     if (log_name_unpack(packed, &log.name) && s->n < CLUSTER_LOGS_LOGS_MAX) {
         s->logs[s->n++] = log;
     } else {
@@ -96,7 +96,8 @@ static void take_from(struct cluster_logs *s, const struct seeds *seeds)
     struct cluster_status cluster_status;
     const bool ok = cluster_status_get(&cluster_status, seeds, s->timeout_ms) && cluster_status.is_complete;
     const bool is_confirmed =
-        ok && cluster_status_confirm(&cluster_status, s->timeout_ms); /* else unseen logs would seem to have ended */
+        /* Otherwise unseen logs would seem to have ended. */
+        ok && cluster_status_confirm(&cluster_status, s->timeout_ms);
 
     s->n = 0;
     s->shards = 0;

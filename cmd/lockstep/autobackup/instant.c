@@ -70,7 +70,8 @@ static bool is_ordered(const struct cluster_logs *s, const struct cluster_log *l
     return s->shards != 0 || !group_merges(log->name.group);
 }
 
-/* Sends MARK, with `pause` unless NULL, to all leaders. A second round passes `is_still`, to learn if no log grew. */
+/* Sends MARK, with `pause` unless NULL, to all leaders. In a second round, `*is_still` reports whether all logs stayed
+ * the same. */
 static bool run_round(struct instant *instant, struct cluster_logs *s, const char *pause, bool *is_still)
 {
     const bool wants_digests = instant->has_digests && is_still != NULL;
@@ -126,7 +127,7 @@ static bool find_instant(struct instant *instant, struct cluster_logs *s)
     return is_still;
 }
 
-/* `*pending` gets a log whose entry is not committed yet, or NULL. */
+/* Runs one round of confirmations. Sets `*pending` to a log whose entry is not committed yet, or to NULL. */
 static bool confirm_round(const struct instant *instant, struct cluster_logs *s, const struct cluster_log **pending)
 {
     char error[CONNECTION_ERROR_MAX];

@@ -1,6 +1,6 @@
-/* Keeps the service's catalog true. Notes extend it, and from time to time an audit replaces it. The notes that arrive
- * during an audit are applied again to its result. The same worker then prunes, after the status has stopped offering
- * what it deletes. */
+/* Keeps the service's catalog up to date. Notes from the workers extend it, and from time to time an audit replaces it.
+ * The notes that arrive during an audit are applied again to its result. The same worker then prunes, after the status
+ * has stopped offering what it deletes. */
 #include "cmd/lockstep/autobackup/service.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/format.h"
@@ -14,7 +14,7 @@
 #define BACKUPS_WAIT_MS 60000u
 #define POLL_MS 5u
 
-/* Takes note->span.needs. */
+/* Applies a note to the catalog. Takes ownership of note->span.needs. */
 static void apply(struct catalog *catalog, const struct note *note)
 {
     if (note->kind == NOTE_POINTS) {
@@ -47,7 +47,7 @@ void keeper_note(struct service *s, const struct note *note)
     apply(&s->catalog, note);
 }
 
-/* `catalog` gets the notes; NULL: they are dropped. */
+/* Ends an audit. The notes that arrived during it are applied to `catalog`, or dropped if that is NULL. */
 static void end_audit(struct keeper *k, struct catalog *catalog)
 {
     for (size_t i = 0; i < k->n_notes; i++) {
@@ -73,11 +73,11 @@ void keeper_stop(struct service *s)
 
 /* --- In the worker --- */
 
-/* A copy: the service changes the original in shared memory. */
+/* The worker's task. It holds copies, because the service changes the originals in shared memory. */
 struct keeper_task {
     struct keeper *keeper;
     struct catalog known;
-    uint32_t keep; /* 0: it does not prune */
+    uint32_t keep; /* the number of backups to keep, or 0 if the worker does not prune */
     bool is_first, reads_all;
 };
 
@@ -168,7 +168,8 @@ static void publish_report(struct service *s)
     json_decref(report);
 }
 
-/* Also writes a lost marker again, but not into a place that has been emptied. */
+/* Saves the repository's settings if they have changed. This also rewrites a lost marker, unless the location has been
+ * emptied. */
 static void save_settings(struct service *s)
 {
     struct repository_settings stored, *own = &s->settings;

@@ -1,4 +1,4 @@
-/* One node suffices, since it informs the others. So a notice usually takes one connection, and one login. */
+/* A notice is sent to only one node, which informs the others. So it usually takes one connection and one login. */
 #include "cmd/lockstep/autobackup/notice.h"
 
 #include <inttypes.h>
@@ -12,7 +12,7 @@
 
 #define RETRY_MS 200u
 
-/* In the order of how much they say. */
+/* The outcomes of asking a node, from the least to the most informative. */
 enum outcome { FAILED, UNSUPPORTED, NOT_READY, REFUSED, ANSWERED };
 
 struct question {
@@ -43,7 +43,7 @@ static enum outcome read_reply(struct question *q, struct reply_cursor cursor)
     return ANSWERED;
 }
 
-/* Sets `address` to the leader's if the node refers to that. */
+/* Asks one node. If it redirects to the leader, sets `address` to the leader's address. */
 static enum outcome ask_node(struct question *q, struct address *address)
 {
     struct ask ask = {.argc = q->n_words, .argv = q->words, .timeout_ms = q->timeout_ms};

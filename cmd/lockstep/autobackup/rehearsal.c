@@ -77,7 +77,7 @@ static bool restore_task(struct storage *own, void *ctx)
     return storage_fail(own, "can't run lockstep restore: %s", strerror(errno));
 }
 
-/* UINT64_MAX: the file system does not report its free space. */
+/* Returns the free disk space, or UINT64_MAX if the file system does not report it. */
 static uint64_t free_bytes(const struct storage *repository)
 {
     struct statvfs fs;

@@ -1,5 +1,6 @@
-/* When restores are rehearsed. A rehearsal and a base backup never run together, since each needs a node's memory. No
- * backup is recorded meanwhile either, so the point of a rehearsal is newer than all that pruning may delete. */
+/* Schedules the rehearsals of restores. A rehearsal and a base backup never run together, since each needs a node's
+ * memory. No backup is recorded meanwhile either, so the point of a rehearsal is newer than all that pruning may
+ * delete. */
 #include "cmd/files/point.h"
 #include "cmd/lockstep/autobackup/service.h"
 #include "cmd/lockstep/clock.h"
@@ -7,15 +8,16 @@
 
 #define RETRY_MS_MAX 900000u
 #define GRACE_MS UINT64_C(3600000)
-#define RUN_MS_MAX UINT64_C(86400000) /* scheduled backups wait for one that hangs */
+#define RUN_MS_MAX UINT64_C(86400000) /* a time limit, since a rehearsal that hangs blocks backups */
 
 static uint64_t deadline_after(const struct service *s, uint64_t time_ms)
 {
     return time_ms + 2 * s->options.rehearse_ms + GRACE_MS;
 }
 
-/* A rehearsal that takes the service with it, as for lack of memory in a container, must leave time for uploads. One
- * death may have any cause, such as a power cut. */
+/* Records that the service died during a rehearsal, for example of lack of memory in a container, and delays the next
+ * rehearsal to leave time for uploads. The first death is only a warning, since it may have any cause, such as a power
+ * cut. */
 static void note_interruption(struct service *s)
 {
     static const char why[] = "the service has died during a rehearsal: see whether it had enough memory";
@@ -130,7 +132,8 @@ static void note_result(struct service *s, uint64_t point_ms)
     announce(s);
 }
 
-/* A point is dropped if its entries are lost. One that may take long to be stored must not hold up the backups. */
+/* Starts the rehearsal once its restore point is stored. Cancels it if the point was dropped because its entries are
+ * lost, or may take long to be stored, since a waiting rehearsal blocks backups. */
 static void start_if_stored(struct service *s)
 {
     struct rehearsals *r = &s->rehearsals;

@@ -100,7 +100,7 @@ static void write_status(struct service *s, bool runs_on)
                                            "rehearsals_interrupted", (json_int_t)s->rehearsals.interrupted));
     const bool ok = audit_write_status(&s->repository, status, &s->settings, &s->catalog);
     (void)snprintf(s->problems[PROBLEM_STATUS], STORAGE_ERROR_MAX, "%s", ok ? "" : s->repository.error);
-    s->status_at_ms = now_ms() + 2 * o->upload_ms; /* unless new points or problems come first */
+    s->status_at_ms = now_ms() + 2 * o->upload_ms; /* new points or problems cause an earlier write */
 }
 
 static bool has(const json_t *array, const json_t *element)

@@ -13,7 +13,8 @@ static uint64_t period_of(const struct service *s, uint64_t time_ms)
     return (time_ms + every - s->options.offset_ms % every) / every;
 }
 
-/* Also true of a later period: a clock that was wrong once must not end the backups. */
+/* True if `time_ms` is outside the current period. A future period counts too, so that a clock that was wrong once does
+ * not stop the backups. */
 static bool is_of_another_period(const struct service *s, uint64_t time_ms)
 {
     return period_of(s, time_ms) != period_of(s, wall_ms());
@@ -89,7 +90,8 @@ static bool is_urgent(const struct service *s, const struct stream *stream)
     return stream->has_loss || !streams_can_restore(s, stream);
 }
 
-/* Restore points wait for a stream without a base backup. Otherwise the one that has waited longest is next. */
+/* Returns the stream to back up next. One without a base backup comes first, since restore points wait for it.
+ * Otherwise this is the stream that has waited longest. */
 static struct stream *next_backup(struct service *s)
 {
     struct stream *next = NULL;

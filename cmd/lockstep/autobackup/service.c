@@ -12,7 +12,8 @@
 #define STOP_MS 20000u
 
 static volatile sig_atomic_t stopping;
-/* The start may wait for the cluster or a lease, and has nothing to finish. -1 afterwards. */
+/* The code with which a signal exits at once during startup, which may wait for the cluster or a lease and has nothing
+ * to finish. It is -1 after startup. */
 static volatile sig_atomic_t early_exit_code;
 
 static void stop_cb(int number)
@@ -29,7 +30,7 @@ static bool goes_on(struct service *s)
     return !stopping && claim_is_valid(&s->lease, &s->repository);
 }
 
-/* True: a backup, an audit or a rehearsal runs. */
+/* Runs one iteration of the service. Returns true if a backup, an audit or a rehearsal is running. */
 static bool tick(struct service *s, bool takes_points)
 {
     if (now_ms() >= s->poll_at_ms) {
@@ -48,7 +49,8 @@ static bool tick(struct service *s, bool takes_points)
     return schedule_tick(s);
 }
 
-/* An audit, the backup if one is due, one restore point, then the pruning and the rehearsal if one is due. */
+/* Implements --once: runs an audit, takes a backup if one is due and one restore point, then prunes, and rehearses if
+ * that is due. */
 static bool run_once(struct service *s)
 {
     const uint64_t point_ms = s->newest_point_ms;

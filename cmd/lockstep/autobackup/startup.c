@@ -8,7 +8,8 @@
 
 #define LOOKUP_RETRY_MS 500u
 
-/* An empty place may be a volume that is not mounted. Only the cluster knows whether it has had a repository. */
+/* True if a new repository may be created. An empty location may be an unmounted volume, so this asks the cluster
+ * whether it has had a repository there. */
 static bool may_create(struct service *s)
 {
     const struct service_options *o = &s->options;
@@ -40,8 +41,9 @@ static bool may_create(struct service *s)
     return true;
 }
 
-/* Nothing is written before the place has been examined, and only what is read under the lease counts. The settings of
- * a place with base backups stay as they are until the cluster has been found to be theirs (keeper.c). */
+/* Examines the location and takes its lease. Nothing is written before the examination, and only what is read under the
+ * lease is trusted. If there are base backups, the settings stay unchanged until they are known to be of this cluster
+ * (keeper.c). */
 static bool occupy(struct service *s)
 {
     struct storage *r = &s->repository;
@@ -84,7 +86,8 @@ static bool read_catalog(struct service *s)
     return ok;
 }
 
-/* A file that can't be opened may be encrypted. */
+/* True if `file` matches the configured encryption key. An unreadable file may be encrypted, so it passes only if the
+ * repository has its settings, or the service encrypts. */
 static bool fits_key(struct service *s, const char *file)
 {
     struct storage *r = &s->repository;
@@ -101,8 +104,8 @@ static bool fits_key(struct service *s, const char *file)
                          r->error));
 }
 
-/* Plain files, or files under another key, would have to be restored together with the old ones. The settings may be
- * lost, so the files decide. */
+/* True if the configured key matches the existing base backups. Otherwise a restore would need old and new files that
+ * are encrypted differently. This checks the files, since the settings may be lost. */
 static bool has_keys(struct service *s)
 {
     const struct span *newest = catalog_newest(&s->catalog);

@@ -77,8 +77,8 @@ static bool was_pruned_since(struct storage *r, const struct catalog *known)
     return was;
 }
 
-/* Replaces what the report offers, and tries the steps of a restore. False: the result may be due to a pruning that has
- * begun meanwhile. */
+/* Audits the files, replaces the report's restorable ranges with the result, and tries the steps of a restore. Returns
+ * false if the result may be due to a pruning that has begun meanwhile. */
 static bool compare_files(struct storage *r, json_t *status, const struct catalog *known, bool reads_all)
 {
     char refusal[STORAGE_ERROR_MAX], denied[STORAGE_ERROR_MAX] = "";

@@ -19,7 +19,7 @@ struct stream *streams_find(struct service *s, const char *folder)
     return NULL;
 }
 
-/* The repository's log with the same uuid and history, or else the first one with that uuid; NULL: there is none. */
+/* Returns the repository's log with the same uuid and history, or else the first one with that uuid, or else NULL. */
 static const struct catalog_log *find_stored(const struct service *s, const struct log_name *name,
                                              char own[LOG_FOLDER_MAX])
 {
@@ -29,8 +29,9 @@ static const struct catalog_log *find_stored(const struct service *s, const stru
     return stored != NULL ? stored : catalog_find(&s->catalog, name->uuid);
 }
 
-/* Another cluster would prune this one's backups. When a shard or region is recovered, or returns after its removal,
- * some other log goes on. Only equal ids prove that. Without an id, the log's tail decides. */
+/* Assigns each log its folder in the repository, and refuses another cluster, which would prune this one's backups. In
+ * the same cluster, some other log continues when a shard or region is recovered, or returns after its removal. Only
+ * equal history ids prove that. For a log without an id, its tail decides. */
 static bool assign_folders(struct service *s)
 {
     struct cluster_logs *cluster_logs = &s->cluster_logs;
@@ -59,7 +60,7 @@ static bool assign_folders(struct service *s)
 }
 
 /* True if the log may join restore points. A shard that has lost its disks differs from a new one only in its slots, so
- * a new log is accepted only while each slot has one owner. A known log also is during a slot migration. */
+ * a new log is accepted only while each slot has one owner. A known log is also accepted during a slot migration. */
 static bool is_vouched_for(struct service *s, const struct log_name *name)
 {
     char title[LOG_TITLE_MAX];
@@ -81,7 +82,7 @@ static bool may_follow(const struct service *s, const struct log_name *name)
            catalog_find(&s->catalog, name->folder) != NULL;
 }
 
-/* False: ended streams have taken all places. */
+/* Creates or updates the stream of a log. Returns false if ended streams occupy all entries of the table. */
 static bool follow(struct service *s, const struct cluster_log *log)
 {
     struct stream *stream = streams_find(s, log->name.folder);
@@ -203,7 +204,7 @@ unsigned streams_supervise(struct service *s, bool restarts)
             stream->is_confirmed = stream->is_confirmed && stream->name.history != 0;
         }
         if (stream->state != STREAM_LED && stream->tail.pid == 0 && stream->stored < stream->base_goal) {
-            worker_kill(&stream->backup, &s->repository); /* it would wait in vain, and hold up the other backups */
+            worker_kill(&stream->backup, &s->repository); /* the backup would wait in vain, and block the others */
         }
         if (!restarts || stream->state == STREAM_ENDED) {
             stream->stops = true;

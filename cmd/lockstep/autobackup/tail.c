@@ -1,6 +1,6 @@
-/* Entries are stored when somebody waits for them, or they are old. A new tail continues after the last stored file. If
- * the leader has dropped that entry, a new run begins at once: waiting for its base backup would lose further entries.
- */
+/* Entries are stored when a restore point or base backup waits for them, or when they are old. A new tail continues
+ * after the last stored file. If the leader has dropped that entry, a new run begins at once: waiting for its base
+ * backup would lose further entries. */
 #include <inttypes.h>
 
 #include "cmd/lockstep/autobackup/stream.h"
@@ -16,7 +16,7 @@ struct tail {
     struct storage *repository;
     struct log_files files;
     struct log_tailer tailer;
-    struct node_status status; /* of the leader, as of the last confirm_cb */
+    struct node_status status; /* the leader's status at the last confirm_cb */
     uint64_t stored;
 };
 
@@ -59,7 +59,8 @@ static void note_position(struct tail *t)
     send_note(t, NOTE_RESUMED, (struct span){.end = t->stored});
 }
 
-/* Begins a new run of archived entries after the commit index. `why` explains the gap; NULL: this is the first run. */
+/* Begins a new run of archived entries after the commit index. `why` explains the gap, and is NULL for the first
+ * run. */
 static bool begin_run(struct tail *t, const char *why)
 {
     struct archive_head *next = &t->tailer.next;
@@ -85,7 +86,7 @@ static bool begin_run(struct tail *t, const char *why)
     return true;
 }
 
-/* For a log whose newest run has no entry that can be read. */
+/* Reads where the newest base backup ends. This is used if the log's newest run has no readable entry. */
 static bool read_end_of_base(const struct log_files *f, struct log_end *end)
 {
     struct dataset base;
@@ -96,8 +97,9 @@ static bool read_end_of_base(const struct log_files *f, struct log_end *end)
     return ok;
 }
 
-/* A cluster that begins anew with the same configuration has the same uuid. It must not displace the backups of the
- * lost one. A log without any entry or base backup has nothing to lose. */
+/* Checks that the leader continues the stored history. A cluster that begins anew with the same configuration has the
+ * same uuid. It must not displace the backups of the lost one. A log without any entry or base backup has nothing to
+ * lose. */
 static bool check_history_id(struct tail *t, const struct log_end *end)
 {
     const struct stream_task *task = t->task;

@@ -20,7 +20,8 @@ bool worker_may_start(const struct worker *w)
     return w->pid == 0 && (w->failures == 0 || now_ms() >= w->retry_ms);
 }
 
-/* The service tells its workers when to stop, also if a signal goes to all of them. */
+/* Sets up a forked worker. It ignores SIGINT and SIGTERM, because the service decides when its workers stop, even if
+ * the whole process group gets the signal. */
 static bool become_worker(struct storage *own, const struct storage *of_service, pid_t service)
 {
     (void)signal(SIGINT, SIG_IGN);
@@ -34,7 +35,8 @@ static bool become_worker(struct storage *own, const struct storage *of_service,
     return true;
 }
 
-/* A full disk may have no room for the scratch directory, and pruning needs none. */
+/* Runs the task, even if the scratch directory can't be created: the disk may be full, and pruning needs no scratch
+ * space. */
 static bool work(struct storage *own, const struct storage *of_service, bool (*task)(struct storage *, void *),
                  void *ctx)
 {
@@ -54,7 +56,8 @@ void worker_fail(struct worker *w, const char *why, unsigned retry_ms_max)
     w->retry_ms = now_ms() + (wait_ms < retry_ms_max ? wait_ms : retry_ms_max);
 }
 
-/* Unlike a file in the scratch directory, these take the message that the disk is full. False: errno says why. */
+/* Creates in-memory files for the worker's output, so that even a message about a full disk can be captured. Returns
+ * false and sets errno on failure. */
 static bool open_capture(struct worker *w)
 {
     w->output = memfd_create("output", MFD_CLOEXEC);

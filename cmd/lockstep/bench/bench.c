@@ -68,7 +68,7 @@ static const char usage_text[] =
     "  2  wrong command line\n"
     "  3  done, with error replies, or the server did not keep up with --rate\n";
 
-/* --mix and --command; they are read when keys and sizes are known. */
+/* The values of --mix and --command. They are parsed once the keys and sizes are known. */
 struct operations {
     char *mix;
     const char *commands[WORKLOAD_OPS_MAX];
@@ -266,7 +266,8 @@ static void sleep_until(uint64_t when_ns)
     clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &when, NULL); /* a signal may end the sleep early, as it should */
 }
 
-/* After the workers are done: a fixed number of requests ends with the last reply. */
+/* Returns when the measurement ended. Call it after the workers are done: a run with a fixed number of requests ends
+ * with the last reply. */
 static uint64_t measured_until_ns(const struct bench *bench)
 {
     uint64_t end_ns = bench_now_ns();

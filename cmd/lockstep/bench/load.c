@@ -39,7 +39,7 @@
 #define CONNECT_MS 5000
 #define RECONNECT_EVERY_NS UINT64_C(50000000)
 #define RECONNECT_NS UINT64_C(10000000000)
-#define DRAIN_NS UINT64_C(2000000000)    /* how long after the end replies are waited for; they count as latencies */
+#define DRAIN_NS UINT64_C(2000000000)    /* how long to await replies after the end; their latency counts */
 #define LAST_NS UINT64_C(100000000)      /* a final backlog this short still counts as keeping up with --rate */
 #define SILENCE_NS UINT64_C(30000000000) /* with --requests: how long without any reply ends the run */
 #define WAIT_BYTES_MAX 64
@@ -57,7 +57,7 @@ enum conn_state { CONN_CLOSED, CONN_CONNECTING, CONN_OPEN };
 
 struct load_conn {
     int fd;
-    struct tls *tls; /* NULL: without TLS, or not connected */
+    struct tls *tls; /* NULL without TLS, or while disconnected */
     bool is_secured; /* the handshake is complete; until then requests wait in `out` */
     enum conn_state state;
     unsigned address;
@@ -86,7 +86,7 @@ struct bench_load {
     unsigned n_servers; /* the spares are the last ones */
     char wait_request[WAIT_BYTES_MAX];
     size_t wait_len, op_len_max;
-    struct requests auth; /* the first request of each connection; empty: there is no password */
+    struct requests auth; /* the first request of each connection; empty without a password */
     uint64_t budget;      /* requests left to send in the measured phase */
     uint64_t paced;       /* fixed rate: requests given to a connection so far */
     uint64_t
@@ -96,7 +96,7 @@ struct bench_load {
     uint64_t last_open_ns; /* when a connection was last open */
     uint64_t last_reply_ns;
     char *buffer;
-    struct tls_keys *keys; /* NULL, as is `plain`: without TLS */
+    struct tls_keys *keys; /* NULL without TLS, as is `plain` */
     char *plain;           /* what was decrypted */
 };
 
@@ -148,7 +148,7 @@ static int conn_watch(struct bench_load *load, struct load_conn *conn, int opera
     return epoll_ctl(load->epoll_fd, operation, conn->fd, &event);
 }
 
-/* Begins to connect. False: that failed at once; errno says why. */
+/* Begins to connect. Returns false and sets errno if that fails at once. */
 static bool conn_begin(struct bench_load *load, struct load_conn *conn)
 {
     const struct addrinfo *to = load->resolved[conn->address];
@@ -177,7 +177,7 @@ static int conn_socket_error(const struct load_conn *conn)
     return getsockopt(conn->fd, SOL_SOCKET, SO_ERROR, &error, &len) == 0 ? error : errno;
 }
 
-/* False: the connection was closed. */
+/* Advances the TLS handshake. Returns false if the connection was closed. */
 static bool conn_secure(struct bench_load *load, struct load_conn *conn);
 static void conn_flush(struct bench_load *load, struct load_conn *conn);
 
@@ -426,7 +426,7 @@ static void load_answer(struct bench_load *load, struct load_conn *conn, uint64_
     }
 }
 
-/* Handles the bytes that were read. False: the connection was closed. */
+/* Handles the bytes that were read. Returns false if the connection was closed. */
 static bool conn_take(struct bench_load *load, struct load_conn *conn, const char *data, size_t len)
 {
     uint64_t now_ns = bench_now_ns();
@@ -481,7 +481,7 @@ static bool conn_secure(struct bench_load *load, struct load_conn *conn)
     return false;
 }
 
-/* Handles the encrypted bytes that were read. False: the connection was closed. */
+/* Handles the encrypted bytes that were read. Returns false if the connection was closed. */
 static bool conn_decrypt(struct bench_load *load, struct load_conn *conn, const char *data, size_t len)
 {
     tls_feed(conn->tls, data, len);
@@ -569,7 +569,7 @@ static uint64_t load_due_ns(const struct bench_load *load, uint64_t number)
     return load->worker->bench->start_ns + (uint64_t)((double)number * load->period_ns);
 }
 
-/* Returns the next connection that can take a request, round-robin. NULL: none can. */
+/* Returns the next connection that can take a request, round-robin, or NULL if none can. */
 static struct load_conn *load_conn_with_capacity(struct bench_load *load)
 {
     uint32_t room_below = load->options->depth;
@@ -811,7 +811,7 @@ static void load_divide(struct bench_load *load)
     }
 }
 
-/* False: a message says why. */
+/* Sets up TLS. On failure, prints why and returns false. */
 static bool load_prepare_tls(struct bench_load *load)
 {
     char error[TLS_ERROR_MAX];

@@ -10,7 +10,7 @@
 #define COUNTER_PREFIX "ctr:" /* must be as long as KEY_PREFIX */
 #define KEY_PREFIX_LEN 4u
 #define ID_BYTES 16u
-#define VALUE_POOL_EXTRA 65536u /* values begin at this many different places of the pool */
+#define VALUE_POOL_EXTRA 65536u /* values begin at this many different offsets in the pool */
 #define TEMPLATE_BYTES_MAX 4096u
 
 static const struct {

@@ -39,14 +39,14 @@ static void path_of(char path[PATH_BYTES], const char *dir, const char *name, co
 
 /* --- Files -------------------------------------------------------------------------------------------------------- */
 
-/* One of them is set. */
+/* The content of a PEM file. Exactly one field is set. */
 struct pem {
     X509 *cert;
     EVP_PKEY *key;
     X509_CRL *list;
 };
 
-/* Whoever reads the file sees the old one or the new one. */
+/* Writes a PEM file atomically: a reader sees either the old file or the new one. */
 static bool write_pem(const char *path, struct pem pem, char *error)
 {
     struct staged_file file;
@@ -82,7 +82,7 @@ static X509 *read_cert(const char *path)
     return cert;
 }
 
-/* An empty one if there is no file. NULL: it can't be read. */
+/* Returns the revocation list, an empty list if there is no file, or NULL if the file can't be read. */
 static X509_CRL *read_list(const char *dir)
 {
     char path[PATH_BYTES];
@@ -129,7 +129,7 @@ static bool add_entry(X509_CRL *list, X509 *cert, ASN1_TIME *now)
     return false;
 }
 
-/* The list is valid for as long as the authority is. */
+/* Adds `cert` to the revocation list, and signs the list. It stays valid for as long as the authority does. */
 static bool extend_list(X509_CRL *list, X509 *cert, X509 *issuer, EVP_PKEY *issuer_key)
 {
     ASN1_TIME *now = X509_gmtime_adj(NULL, 0);
@@ -192,13 +192,13 @@ static bool add_extension(X509 *cert, X509 *issuer, int kind, const char *value)
     return ok;
 }
 
-/* What all certificates have. `issuer` is NULL for the authority's own one. */
+/* Creates a certificate with the fields that all have in common. `issuer` is NULL for the authority's own. */
 static X509 *new_cert(const char *name, EVP_PKEY *key, X509 *issuer, int days)
 {
     X509 *cert = X509_new();
     X509_NAME *subject = cert != NULL ? X509_get_subject_name(cert) : NULL;
 
-    /* It is valid from yesterday on: clocks differ. */
+    /* The certificate is valid from yesterday on, because clocks differ. */
     if (subject == NULL || X509_set_version(cert, X509_VERSION_3) != 1 || !set_serial(cert) ||
         X509_gmtime_adj(X509_getm_notBefore(cert), (days < 0 ? days - 1 : -1) * DAY_S) == NULL ||
         X509_gmtime_adj(X509_getm_notAfter(cert), days * DAY_S) == NULL || X509_set_pubkey(cert, key) != 1 ||
@@ -217,7 +217,8 @@ static bool is_name(const char *text, size_t len_max)
            text[strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._")] == '\0';
 }
 
-/* "DNS:node-1,IP:10.0.0.1". A host can't have a comma: it is a name or an address. */
+/* Formats the subject alternative names, such as "DNS:node-1,IP:10.0.0.1". A host is a name or an address, so it can't
+ * contain a comma. */
 static bool names_format(const struct certificate_request *request, char *text, size_t capacity, char *error)
 {
     unsigned char address[16];
@@ -309,7 +310,7 @@ static bool issue(const char *dir, const struct certificate_request *request, X5
     return ok;
 }
 
-/* The caller frees both, also after a failure. */
+/* Reads the authority's certificate and key. The caller frees both, even after a failure. */
 static bool read_authority(const char *dir, X509 **issuer, EVP_PKEY **issuer_key, char *error)
 {
     char cert_path[PATH_BYTES], key_path[PATH_BYTES];

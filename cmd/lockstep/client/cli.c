@@ -22,7 +22,7 @@
 #include "cmd/lockstep/client/split_args.h"
 #include "cmd/lockstep/terminal.h"
 
-#define CONNECT_TIMEOUT_MS 5000 /* until a node has said hello */
+#define CONNECT_TIMEOUT_MS 5000 /* covers connecting and the reply to HELLO */
 #define HISTORY_ENTRIES_MAX 5000
 #define NAMES_MAX 1024
 #define PATH_BYTES_MAX 4096
@@ -65,14 +65,14 @@ struct cli {
     uint32_t proto, timeout_ms, database;
     bool raw;
     FILE *out;                     /* for raw values */
-    struct connection *connection; /* NULL: not connected */
+    struct connection *connection; /* NULL while disconnected */
     bool transaction;              /* between MULTI and EXEC; shown in the prompt */
     bool error_seen;
 };
 
 /* --- the connection ---------------------------------------------------------------------------------------------- */
 
-/* False: the connection is lost. */
+/* Sends HELLO to switch to RESP3. Returns false if the connection is lost. */
 static bool cli_hello(struct cli *cli)
 {
     const char *const words[] = {"HELLO", "3"};
@@ -86,7 +86,7 @@ static bool cli_hello(struct cli *cli)
     return !reply_has_code(&item, "ERR max number of clients reached");
 }
 
-/* False: `error` says why. */
+/* Selects the protocol and database on a new connection. Returns false and sets `error` on failure. */
 static bool cli_prepare(struct cli *cli, char error[CONNECTION_ERROR_MAX])
 {
     char digits[16];
@@ -121,7 +121,8 @@ static bool cli_connect(struct cli *cli)
     cli->transaction = false;
     cli_open(cli, error);
     if (cli->connection == NULL && cli->proto != proto) {
-        cli_open(cli, error); /* a full node refuses HELLO, but takes an administrative command in RESP2 */
+        /* A node at its client limit refuses HELLO, but accepts an administrative command in RESP2. */
+        cli_open(cli, error);
     }
     if (cli->connection == NULL) {
         fprintf(stderr, "lockstep: %s:%u: %s\n", cli->address.host, cli->address.port, error);
@@ -190,7 +191,7 @@ static bool cli_execute(struct cli *cli, size_t n, const char *const *text, cons
     return true;
 }
 
-/* Runs the command on one line of input. False: there is no connection. */
+/* Runs the command on one line of input. Returns false if there is no connection. */
 static bool cli_line(struct cli *cli, const char *line)
 {
     struct split_args words;
@@ -329,7 +330,8 @@ static bool line_ends(const char *line)
            (strncasecmp(line, "exit", len) == 0 || strncasecmp(line, "quit", len) == 0);
 }
 
-/* The line editor drops the characters that its locale lacks. False: no locale has more than ASCII. */
+/* Selects a locale with more than ASCII, since the line editor drops the characters that its locale lacks. Returns
+ * false if there is none. */
 static bool choose_locale(void)
 {
     const char *name = setlocale(LC_CTYPE, "");
@@ -337,7 +339,7 @@ static bool choose_locale(void)
     return (name != NULL && strcmp(name, "C") != 0) || setlocale(LC_CTYPE, "C.UTF-8") != NULL;
 }
 
-/* As readline, but with only the terminal's own editing. */
+/* Reads a line like readline, but with only the terminal's own editing. */
 static char *read_plain_line(const char *prompt)
 {
     char *line = NULL;

@@ -22,12 +22,12 @@
 
 struct connection {
     redisContext *redis;
-    struct tls_keys *keys; /* NULL, as is `tls`: without TLS */
+    struct tls_keys *keys; /* NULL without TLS, as is `tls` */
     struct tls_client *tls;
     struct resp_scan_stream skip;
     char *data; /* bytes received; those from reply_end on are not scanned yet */
     size_t capacity, received, reply_end;
-    unsigned answer_ms; /* 0: no limits */
+    unsigned answer_ms; /* the timeout for a reply, or 0 for no limits */
     size_t bytes_max;
     bool has_answered;   /* the server has sent a byte */
     char complaint[150]; /* the last reply, if it was an error: a server that closes the connection has said why */
@@ -49,7 +49,7 @@ const char *connection_user(void)
     return user != NULL && user[0] != '\0' ? user : "default";
 }
 
-/* The password is in the environment: arguments can be seen by everybody on the machine. */
+/* Returns the password from the environment. It is not an argument, since every user of the machine can see those. */
 static const char *given_password(void)
 {
     return uses_other_login ? other_login.password : getenv(CONNECTION_PASSWORD_VARIABLE);
@@ -71,7 +71,7 @@ void connection_login_failure(const char *reply, size_t len, char error[CONNECTI
 }
 
 /* Sends AUTH without the password's trailing line break, as nodes drop it from password files, too. If that is
- * rejected, tries again with it, for a password that really ends so. False: there is no reply. */
+ * rejected, tries again with it, for a password that really ends so. Returns false if there is no reply. */
 static bool send_auth(struct connection *connection, const char *password, struct reply_item *reply)
 {
     size_t len = strlen(password);
@@ -147,7 +147,7 @@ struct tls_keys *connection_tls_keys(char error[TLS_ERROR_MAX])
     return tls_keys_new(&settings, error);
 }
 
-/* Takes the keys. If they are NULL, `why` says why. */
+/* Runs the TLS handshake, and takes ownership of `keys`. If `keys` is NULL, fails with the reason that is in `why`. */
 static bool tls_begin(struct connection *connection, struct tls_keys *keys, const char *host, unsigned timeout_ms,
                       char why[TLS_ERROR_MAX], char error[CONNECTION_ERROR_MAX])
 {
@@ -303,7 +303,7 @@ bool connection_write(struct connection *connection, const char *data, size_t le
     return true;
 }
 
-/* Waits until the socket has bytes, or an error for recv to report. False: `until_ms` was reached. */
+/* Waits until the socket has bytes, or an error for recv to report. Returns false at `until_ms`. */
 static bool wait_until(const struct connection *connection, uint64_t until_ms)
 {
     struct pollfd fd = {.fd = connection->redis->fd, .events = POLLIN};
@@ -324,7 +324,7 @@ bool connection_has_answer(struct connection *connection, unsigned ms)
     return connection->received > connection->reply_end || wait_until(connection, now_ms() + ms);
 }
 
-/* Waits for more of a reply that has been awaited since `since_ms`. False: the reply exceeds its limits. */
+/* Waits for more of a reply that has been awaited since `since_ms`. Returns false if the reply exceeds its limits. */
 static bool connection_wait(struct connection *connection, uint64_t since_ms)
 {
     const uint64_t ms = connection->answer_ms + connection->received / SLOWEST_BYTES_PER_MS;
@@ -338,7 +338,7 @@ static bool connection_wait(struct connection *connection, uint64_t since_ms)
     return true;
 }
 
-/* `since_ms`: when the answer was first waited for. */
+/* Receives more of a reply. `since_ms` is when the wait for that reply began. */
 static bool connection_receive(struct connection *connection, uint64_t since_ms)
 {
     if (connection->capacity - connection->received < READ_BYTES &&

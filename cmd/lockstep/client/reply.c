@@ -163,7 +163,7 @@ void reply_print_quoted(FILE *out, const char *text, size_t len)
 /* An aggregate that is being printed. */
 struct frame {
     int64_t items, done;
-    int width;  /* of the numbers in front of its items */
+    int width;  /* the width of the numbers in front of the items */
     int indent; /* columns in front of the numbers */
     char type;
 };

@@ -5,7 +5,7 @@
 
 #include "base/array.h"
 
-#define HEAD_BYTES 32u /* of a command, or of an argument */
+#define HEAD_BYTES 32u /* the space for the RESP header of a command or an argument */
 #define GROWTH_BYTES ((size_t)64 * 1024)
 
 static bool reserve(struct requests *requests, size_t more)
@@ -14,7 +14,7 @@ static bool reserve(struct requests *requests, size_t more)
            ARRAY_RESIZE(requests->data, requests->capacity, 2 * requests->capacity + more + GROWTH_BYTES);
 }
 
-/* Returns the end. For short arguments, sprintf would take most of the time. */
+/* Writes a RESP header such as "$5\r\n", and returns its end. With sprintf, this would dominate for short arguments. */
 static char *put_head(char *to, char type, size_t number)
 {
     char digits[HEAD_BYTES];

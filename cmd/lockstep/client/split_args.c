@@ -22,7 +22,7 @@ static char escape_take(const char **at)
     return letter != NULL ? bytes[letter - letters] : p[0];
 }
 
-/* Copies a quoted text from after its opening quote, and consumes the closing one. False: there is none. */
+/* Copies a quoted text from after its opening quote, and consumes the closing one. Returns false if that is missing. */
 static bool quoted_take(const char **at, char quote, char *out, size_t *len)
 {
     while (**at != '\0') {
@@ -40,7 +40,7 @@ static bool quoted_take(const char **at, char quote, char *out, size_t *len)
     return false;
 }
 
-/* Copies one argument to `out`, which can hold the rest of the line. False: its quotes are not balanced. */
+/* Copies one argument to `out`, which can hold the rest of the line. Returns false for unbalanced quotes. */
 static bool arg_take(const char **at, char *out, size_t *len)
 {
     *len = 0;

@@ -34,7 +34,7 @@ static bool set_decoded(const char *variable, char *text)
     return setenv(variable, text, 1) == 0;
 }
 
-/* USER:PASSWORD, or a password alone, as for redis-cli. */
+/* Parses USER:PASSWORD, or a password alone, as for redis-cli. */
 static bool take_login(char *login)
 {
     char *password = split_at(strchr(login, ':'));

@@ -20,7 +20,7 @@
 #define TIMEOUT_MS_DEFAULT 2000
 #define WAIT_S_DEFAULT 2
 #define ATTEMPTS 12u
-#define TIMEOUTS_MAX 4u /* after this many times --timeout-ms, an incomplete result will do */
+#define TIMEOUTS_MAX 4u /* after this many times --timeout-ms, an incomplete result is accepted */
 #define LEAD_MIN 2u
 #define DIGEST_MAX 20
 #define OWNERS_PAUSE_MS 50u
@@ -62,13 +62,14 @@ struct replica_check {
     struct connection *connection;
     enum outcome outcome;
     char digest[DIGEST_MAX];
-    int64_t formula; /* of the digest: nodes of different versions may have different ones, which can't be compared */
+    /* The digest's formula, which may differ between versions. Only digests of one formula can be compared. */
+    int64_t formula;
     char error[CONNECTION_ERROR_MAX];
 };
 
 struct check {
-    const char *group; /* the group that is being checked; "": the cluster has no regions */
-    const char *shard; /* the shard that is being checked; NULL: the cluster has only one */
+    const char *group; /* the group that is being checked, or "" without regions */
+    const char *shard; /* the shard that is being checked, or NULL if the cluster has only one */
     char groups[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX]; /* the names of all groups */
     unsigned n_groups;
     struct seeds seeds;
@@ -146,7 +147,7 @@ static void hear(struct replica_check *r)
     r->connection = NULL;
 }
 
-/* False: no leader was found. */
+/* Makes one attempt to get the digests of all nodes. Returns false if no leader was found. */
 static bool attempt(struct check *c, unsigned lead, char error[CONNECTION_ERROR_MAX])
 {
     free(c->replicas);
@@ -182,7 +183,7 @@ static unsigned count(const struct check *c, enum outcome outcome)
 }
 
 /* Retries until all nodes report a digest for the chosen entry. `lead` grows if a node was past the entry already, and
- * drops to 0 if none reached it. False: `error` says why no node was asked. */
+ * drops to 0 if none reached it. Returns false and sets `error` if no node was asked. */
 static bool attempts_run(struct check *c, char error[CONNECTION_ERROR_MAX])
 {
     const uint64_t until_ms = now_ms() + (uint64_t)TIMEOUTS_MAX * c->timeout_ms;
@@ -235,8 +236,8 @@ static bool differs_from_any(const struct check *c, const struct replica_check *
     return found;
 }
 
-/* A node with the data that more than half of all nodes have; NULL: there are no such data. Nodes that are down count,
- * since they may have the same data as any other. */
+/* Returns a node whose dataset more than half of all nodes share, or NULL if there is none. Nodes that are down count
+ * towards the total, since they may have the same data as any other. */
 static const struct replica_check *find_majority(const struct check *c)
 {
     for (unsigned i = 0; i < c->view.n; i++) {
@@ -365,7 +366,7 @@ static int worse(int code, int other)
     return other == EXIT_FAILED || code == EXIT_OK ? other : code;
 }
 
-/* Each group has keys of its own. Adds to `results`. The exit code is that of the worst result. */
+/* Checks each group, and appends to `results`. Returns the exit code of the worst result. */
 static int each_group_run(struct check *c, json_t *results)
 {
     int worst = EXIT_OK;
@@ -426,8 +427,8 @@ static bool covers_slots(const struct check *c, const json_t *status)
     return covers;
 }
 
-/* The leaders don't answer at one instant, so a move can make a slot seem to have no owner or two: only what lasts
- * counts. */
+/* Polls the cluster status until each slot has one owner, or time runs out. The leaders answer at different times, so a
+ * migration can make a slot briefly seem to have no owner, or two. */
 static void await_cluster_status(const struct check *c, struct cluster_status *cluster_status)
 {
     const uint64_t until_ms = now_ms() + (uint64_t)TIMEOUTS_MAX * c->timeout_ms;

@@ -69,7 +69,8 @@ static bool write_text(FILE *out, const char *text, size_t len)
     return fwrite(text, 1, len, out) == len && fflush(out) == 0;
 }
 
-/* The command may end before it has read everything. It begins with the usual SIGPIPE itself. */
+/* Pipes the changes to the user's command. SIGPIPE is ignored meanwhile, since the command may exit before it has read
+ * everything. The command itself starts with the usual handling of SIGPIPE. */
 static bool run_command(struct feed *f, const char *text, size_t len)
 {
     const struct sigaction ignore = {.sa_handler = SIG_IGN};
@@ -89,7 +90,7 @@ static bool run_command(struct feed *f, const char *text, size_t len)
     return succeeded && written;
 }
 
-/* True: the changes are where they belong. */
+/* Delivers the changes to the user's command, or to standard output. Returns true on success. */
 static bool hand_over(struct feed *f, const char *text, size_t len)
 {
     if (f->command != NULL) {
@@ -104,7 +105,7 @@ static bool save(struct feed *f)
            FAIL(f->error, "can't write %.200s: %s", f->file, strerror(errno));
 }
 
-/* Prints the entries of a reply, up to a move that has to wait. False: the reply is something else. */
+/* Prints the entries of a reply, up to a move that has to wait. Returns false if the reply is malformed. */
 static bool entries_print(struct feed *f, FILE *out)
 {
     struct feed_reader *reader = &f->reader;

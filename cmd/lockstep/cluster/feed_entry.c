@@ -25,7 +25,7 @@ int64_t feed_entries_begin(struct reply_cursor *cursor)
     return ok && item.type == '*' ? item.integer : -1;
 }
 
-/* An empty text if there is no such field. */
+/* Returns the value of a field, or an empty text if the entry has no such field. */
 static struct reply_item field(const struct feed_entry *entry, const char *wanted)
 {
     struct reply_cursor cursor = entry->fields;
@@ -95,7 +95,7 @@ bool feed_flush_has(const struct feed_flush *flush, struct iovec key)
 
 /* --- Printing ----------------------------------------------------------------------------------------------------- */
 
-/* The words of a command, which comes as clients send it. */
+/* Converts a RESP-encoded command to a JSON array of its words. */
 static json_t *command_json(const struct reply_item *bytes, bool *binary)
 {
     struct reply_cursor cursor;

@@ -39,8 +39,8 @@ bool feed_positions_need(const struct feed_positions *positions, unsigned shard)
     return need;
 }
 
-/* A source begins its next move only after the target has opened the last. So a `give` that waits for that `open`
- * waits for an earlier event, as an `open` does, and no circle can form. */
+/* A source begins its next move only after the target has opened the last. So a `give` that waits for that `open` waits
+ * for an earlier event, as an `open` does, and no cycle can form. */
 bool feed_positions_pass(struct feed_positions *positions, const struct feed_move *move)
 {
     struct feed_shard_position *source = &positions->at[move->source];
@@ -85,7 +85,7 @@ static bool shards_read(struct feed_positions *positions, FILE *file)
     return n > 0 && (is_moving ? slots < KEY_SLOTS : slots == KEY_SLOTS);
 }
 
-/* Up to the end of the file. */
+/* Reads the history ids of the shards, which fill the rest of the file. */
 static bool histories_read(struct feed_positions *positions, FILE *file)
 {
     char word[sizeof HISTORY_ID_LABEL + 1], id[HISTORY_TEXT_BYTES + 1];

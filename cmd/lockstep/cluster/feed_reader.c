@@ -20,7 +20,7 @@
 #define MEASURE_MS 500u
 #define HISTORY_POLL_MS 10000u /* a position without a history id gets one with the next connection */
 
-/* The changes of a shard can't be read any more. */
+/* Fails the reader because a shard was removed before all its changes were read. */
 static enum feed_outcome give_up_shard(struct feed_reader *f, unsigned shard)
 {
     (void)FAIL(f->error, "shard number %u was removed before all its changes were read", shard);
@@ -30,7 +30,7 @@ static enum feed_outcome give_up_shard(struct feed_reader *f, unsigned shard)
 
 /* --- Finding the shards ------------------------------------------------------------------------------------------- */
 
-/* NULL: there is none. */
+/* Returns the shard with this number in `status`, or NULL if there is none. */
 static const json_t *shard_of(const json_t *status, unsigned number)
 {
     const json_t *shards = json_object_get(status, "shards");
@@ -62,7 +62,7 @@ static bool is_outside(const struct cluster_view *view)
     return is;
 }
 
-/* NULL, or why the prefix of this owner can't be followed with these options. */
+/* Returns why the prefix of this owner can't be followed with these options, or NULL if it can. */
 static const char *check_region(const struct feed_reader *f, const char *owner)
 {
     if (group_merges(owner) == (f->region != NULL)) {
@@ -83,7 +83,7 @@ static bool has_group(const struct cluster_view *view, const char *name)
     return has;
 }
 
-/* NULL: `error` says why there is none. */
+/* Fetches the list of shards. Returns NULL and sets `error` on failure. */
 static json_t *list_get(struct feed_reader *f, const struct cluster_view *view, char error[CONNECTION_ERROR_MAX])
 {
     if (f->group[0] == '\0' &&
@@ -103,8 +103,8 @@ static bool expects_shards(const struct feed_reader *f)
     return f->shards != NULL || f->positions.at[0].slots < KEY_SLOTS;
 }
 
-/* Renews f->shards. The first shard is asked first: that of --addr may be removed. `view` is to be freed in any case.
- * False: f->shards is as it was. */
+/* Refreshes f->shards, or returns false and leaves it unchanged. It asks the first shard first, since the shard of
+ * --addr may have been removed. The caller frees `view` in either case. */
 static bool refresh_shards(struct feed_reader *f, struct cluster_view *view)
 {
     char error[CONNECTION_ERROR_MAX];
@@ -148,7 +148,7 @@ static bool confirms_slots(const struct feed_reader *f, struct feed_source *sour
     return !object_is(f->shards, "state", "unknown") || feed_source_owns(source, object_text(shard, "ranges"));
 }
 
-/* The present position of a shard, from its leader. */
+/* Fetches the current position of a shard, from its leader. */
 static enum feed_outcome fetch_position(struct feed_reader *f, const json_t *shard, struct feed_shard_position *place)
 {
     struct feed_source source = {
@@ -185,7 +185,8 @@ static bool have_same_slots(const json_t *one, const json_t *other)
     return same && shard_list_covers_slots(one);
 }
 
-/* No slots may change hands meanwhile: the positions must have both the `give` and the `open` of a move, or neither. */
+/* Finds the starting position in each shard. No slot may migrate meanwhile, because the positions must include both the
+ * `give` and the `open` of a move, or neither. */
 static enum feed_outcome begin_in_shards(struct feed_reader *f)
 {
     struct feed_positions positions;
@@ -221,9 +222,9 @@ static enum feed_outcome begin_in_shards(struct feed_reader *f)
 
 /* --- Following ---------------------------------------------------------------------------------------------------- */
 
-/* A prefix may have changed its group, so any group of the node can vouch for the position. After a restore or a
- * recovery, the node itself knows whether changes were lost. A further shard without slots may be a new one with this
- * number. */
+/* Checks that the stored position belongs to the node's history. A prefix may have changed its group, so any group of
+ * the node can vouch for the position. After a restore or a recovery, the node itself knows whether changes were lost.
+ * A further shard without slots may be a new one with this number. */
 static enum feed_outcome check_history_id(struct feed_reader *f, unsigned number)
 {
     struct feed_source *source = &f->at[number].source;
@@ -323,7 +324,7 @@ static enum feed_outcome connect_only(struct feed_reader *f, struct cluster_view
     return outcome == FEED_SOME ? check_history_id(f, 0) : outcome;
 }
 
-/* FEED_SOME: it is connected, or the positions were just found. */
+/* Connects to the next node of a shard. Returns FEED_SOME if it is connected, or the positions were just found. */
 static enum feed_outcome connect_next(struct feed_reader *f, unsigned number)
 {
     struct cluster_view view;
@@ -348,7 +349,7 @@ static enum feed_outcome connect_next(struct feed_reader *f, unsigned number)
     return outcome;
 }
 
-/* Gives the outcome, or FEED_FAILED if no other node can help. */
+/* Records the outcome of a request and returns it, or returns FEED_FAILED if no other node can help. */
 static enum feed_outcome note_outcome(struct feed_reader *f, unsigned number, enum feed_outcome outcome)
 {
     struct feed_shard *at = &f->at[number];
@@ -430,7 +431,8 @@ enum feed_outcome feed_reader_begin(struct feed_reader *f)
     return note_outcome(f, 0, outcome);
 }
 
-/* FEED_NONE: it is asked. FEED_SOME: the positions were just found. */
+/* Asks a shard for changes. Returns FEED_NONE if the request was sent, or FEED_SOME if the positions were just
+ * found. */
 static enum feed_outcome ask(struct feed_reader *f, unsigned number)
 {
     struct feed_shard *at = &f->at[number];
@@ -486,7 +488,7 @@ void feed_reader_pass(struct feed_reader *f, const struct feed_entry *entry, con
         f->round++;
         f->stuck_ms = 0;
     } else if (entry->kind == FEED_ENTRY_JOIN) {
-        place->since_ms = entry->joined_ms; /* the node may have lacked it when it was first asked */
+        place->since_ms = entry->joined_ms; /* the node may not have known this when first asked */
     }
     memcpy(place->position, entry->id, sizeof entry->id);
     f->entries = *after;
@@ -511,7 +513,8 @@ static struct counts count_shards(const struct feed_reader *f)
     return n;
 }
 
-/* A move waits for an event that no shard has. False: the reader fails. */
+/* Detects that a slot move has waited too long for its other half, which no shard has. Returns false if the reader must
+ * fail. */
 static bool note_stuck(struct feed_reader *f, const struct counts *n)
 {
     if (n->held == 0 || n->held + n->at_end < n->all) {
@@ -533,7 +536,7 @@ static bool note_stuck(struct feed_reader *f, const struct counts *n)
     return true;
 }
 
-/* The shards take turns. Only a single one is waited for; several are polled. */
+/* The shards are read round-robin. The reader blocks only if there is a single shard, and otherwise polls. */
 enum feed_outcome feed_reader_poll(struct feed_reader *f, unsigned wait_ms)
 {
     const struct counts n = count_shards(f);

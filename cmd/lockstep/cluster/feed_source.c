@@ -15,7 +15,7 @@
 #define GIVE_UP_MS 30000u
 #define ANSWER_BYTES_MAX ((size_t)256 * 1024 * 1024)
 
-/* Returns false. */
+/* Sets s->error to the node's address and `why`, and returns false. */
 static bool fail(struct feed_source *s, const char *why, size_t len)
 {
     (void)snprintf(s->error, sizeof s->error, "%s:%u: %.*s", s->address.host, s->address.port,
@@ -61,7 +61,7 @@ static const struct cluster_node *choose(struct feed_source *s, const struct clu
     return stands_still && view->leader != NULL && !is_gone_at(s, view->leader->member.id) ? view->leader : node;
 }
 
-/* 0: it is not known. */
+/* Returns the redirect port of node `id`, or 0 if it is unknown. */
 static unsigned redirect_port_of(const json_t *shard, uint64_t id)
 {
     const json_t *nodes = json_object_get(shard, "nodes");

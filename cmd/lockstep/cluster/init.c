@@ -47,10 +47,10 @@ struct init {
     uint32_t wait_s, timeout_ms, n_shards;
     bool if_new, json;
     struct node_status founded;
-    struct node_founding plan; /* as the first node that answers has it */
+    struct node_founding plan; /* the plan as reported by the first node that answers */
     char cluster[33];
     enum finding finding;
-    char why[1024]; /* unless the finding is FINDING_READY */
+    char why[1024]; /* the reason, unless the finding is FINDING_READY */
 };
 
 static void find(struct init *init, enum finding finding, const char *format, ...)

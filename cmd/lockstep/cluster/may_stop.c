@@ -10,10 +10,10 @@
 #include "cmd/lockstep/parallel.h"
 #include "consensus/health/stop.h"
 
-/* A follower that seems to lag gets so long to store what the leader had committed. A number of entries would be no
- * measure: a few may stand for a whole snapshot. */
+/* How long a follower that seems to lag gets to store what the leader had committed. Lag is not measured in entries,
+ * since a few entries may require a whole snapshot. */
 #define CATCH_UP_MS 300u
-/* A node asks its peers for the permit for so long at most. */
+/* The longest that a node spends asking its peers for the permit to stop. */
 #define PERMIT_MS 4000u
 
 static bool is_linked(const struct cluster_view *view, uint64_t id)
@@ -62,7 +62,8 @@ struct holding {
     unsigned timeout_ms;
 };
 
-/* A node that gives no promise counts as restarting. Versions before 0.6.0 can't give one, and count as they are. */
+/* Asks another node to promise not to stop (STATUS HOLD). One that does not promise counts as restarting. Versions
+ * before 0.6.0 can't promise, so their status stays unchanged. */
 static void hold_cb(void *ctx, unsigned index)
 {
     static const char *const words[] = {"LOCKSTEP", "STATUS", "HOLD"};

@@ -63,9 +63,9 @@ struct member_options {
     const char *words[ARGS_MAX]; /* the command for the leader: LOCKSTEP MEMBER ... */
     int n_words;
     struct node_name name;
-    char id[24];       /* in `words` */
+    char id[24];       /* the id as text; `words` points to it */
     const char *typed; /* the name, as on the command line */
-    const char *risk;  /* see locate.h */
+    const char *risk;  /* the `risk` of the node search (locate.h) */
     bool json, all;
     char with_port[300]; /* the address in `words`, when the port for nodes was added */
 };
@@ -126,7 +126,7 @@ static bool address_check(struct member_options *o, const struct node_status *le
         return true; /* the leader will say what is wrong with the address */
     }
     if (!node_status_fetch(&address, TIMEOUT_MS, &there, error)) {
-        if (!connection_is_loading(&address, TIMEOUT_MS)) { /* else it waits to be added */
+        if (!connection_is_loading(&address, TIMEOUT_MS)) { /* a loading node is waiting to be added */
             fprintf(stderr, "lockstep member: note: %s: %s: start node %s there%s\n", text, error,
                     NODE_NAME(o->name.id, o->name.shard),
                     strcmp(o->words[2], "add") == 0 ? ", with --join, unless a spare waits there" : "");
@@ -180,7 +180,7 @@ static int change(struct member_options *o)
     char error[CONNECTION_ERROR_MAX] = "";
     struct node_status status;
     struct address address;
-    const uint64_t until_ms = now_ms() + (o->wait_s + UINT64_C(1)) * 1000; /* --wait 0 has time for an attempt */
+    const uint64_t until_ms = now_ms() + (o->wait_s + UINT64_C(1)) * 1000; /* even --wait 0 has time for an attempt */
     bool proposed = false, refused = false, checked = o->n_words < 5;
 
     for (; now_ms() < until_ms; pause_ms(100)) {

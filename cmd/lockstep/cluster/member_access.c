@@ -16,7 +16,7 @@
 #define DAY_S 86400u
 #define YEAR_S (365u * DAY_S)
 
-/* All these commands may be repeated. False: it has printed why. */
+/* Sends one command, which is safe to retry. On failure, prints why and returns false. */
 static bool ask(const struct access_request *r, int argc, const char *const *words)
 {
     const struct leader_search search = {r->seeds, r->node.shard, TIMEOUT_MS};

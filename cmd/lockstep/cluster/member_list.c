@@ -14,7 +14,7 @@
 struct listing {
     uint64_t until_ms;
     bool all;
-    json_t *shards; /* gets a JSON object for each shard; NULL: text is printed */
+    json_t *shards; /* receives a JSON object for each shard, or is NULL for text output */
 };
 
 static json_t *shard_json(const struct node_status *status)

@@ -21,10 +21,10 @@ struct replacing {
     const struct replace_request *request;
     struct seeds seeds;
     uint64_t reported_ms;
-    bool has_begun;  /* the leader has shown it as running */
+    bool has_begun;  /* the leader has reported the replacement as running */
     uint64_t old_id; /* the requested node, or a successor that has failed in turn */
     uint64_t new_id;
-    char why[CONNECTION_ERROR_MAX + LEADER_REPLY_MAX]; /* it waits, or has failed */
+    char why[CONNECTION_ERROR_MAX + LEADER_REPLY_MAX]; /* why it is waiting, or has failed */
 };
 
 static enum follow_state because(struct replacing *r, enum follow_state outcome, const char *why)
@@ -119,7 +119,7 @@ static void print_done(const struct replace_request *request, uint64_t new_id)
     }
 }
 
-/* The seeds may name only the node that is being removed. */
+/* Prepends the members other than `without` to the seeds, which may name only the node that is being removed. */
 static void take_seeds(struct seeds *seeds, const struct node_status *status, uint64_t without)
 {
     struct seeds others = {0};

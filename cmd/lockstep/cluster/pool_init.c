@@ -18,7 +18,7 @@
 #define HOST_NODES_MAX 256u
 #define REGION_MEMBERS 3u
 #define POLL_MS 200u
-/* Longer than the cluster waits for a new shard. */
+/* This is longer than the cluster waits for a new shard. */
 #define SHARD_WAIT_S 150u
 #define WHY_BYTES 700u
 
@@ -138,7 +138,8 @@ static void add_node(struct fleet *p, const struct pool_notice *notice)
     }
 }
 
-/* Commands that name the same hosts in another order choose the same nodes. */
+/* Sorts by region (the first one first), host and port, so that the order of the hosts on the command line does not
+ * affect which nodes are chosen. */
 static int compare_notices(const void *one, const void *other, void *first_region)
 {
     const struct pool_address *a = &((const struct pool_notice *)one)->address;
@@ -228,7 +229,8 @@ static bool give_orders(struct pool_init *init, const struct pool_nodes *c, stru
     return true;
 }
 
-/* Each command gives its orders first and looks afterwards, so of two that share a host, one sees the other. */
+/* True if no concurrent `lockstep init` has chosen nodes of these hosts. Each command claims its nodes before it
+ * checks, so of two commands that share a host, one sees the other. */
 static bool is_only_init(const struct pool_init *init, struct pool_nodes *c, char why[WHY_BYTES])
 {
     if (!await_nodes(init, c, why)) {

@@ -16,7 +16,7 @@
 #include "cmd/topology/answer.h"
 #include "store/merge.h"
 
-/* The node answers when the other group has opened the prefix: after 10 s at most. */
+/* The timeout for PREFIX GIVE. The node answers when the other group has opened the prefix, after at most 10 s. */
 #define TIMEOUT_MS 15000
 #define STATUS_TIMEOUT_MS 1000
 
@@ -76,7 +76,7 @@ static bool next_row(struct reply_cursor *cursor, struct row *row)
            row->prefix.text != NULL && row->group.text != NULL && row->state.text != NULL;
 }
 
-/* 0: it is no merge prefix. */
+/* Returns the merge rules of a prefix, or 0 if it is not a merge prefix. */
 static unsigned rules_of(const struct row *row)
 {
     return store_merge_rules_of(reply_item_bytes(&row->group));
@@ -284,7 +284,7 @@ static int merge(const struct prefix_options *o, int n, char **operands)
         fputs("lockstep prefix: nothing was changed. --yes skips this question\n", stderr);
         return EXIT_FAILED;
     }
-    for (int i = 1; i < n; i++) { /* an empty word is no rule, and must not pass for none */
+    for (int i = 1; i < n; i++) { /* an empty word is invalid, and must not be taken for "no rules" */
         (void)snprintf(p.job.request.rules[i - 1], JOB_NAME_BYTES, "%s", operands[i][0] != '\0' ? operands[i] : "''");
     }
     if (!job_client_run(&p)) {

@@ -71,7 +71,8 @@ static void list_nodes(const struct job *job, const struct cluster_status *clust
     } while (rest.sweep.host[0] != '\0');
 }
 
-/* Call before the restarts: a node that has just started has not heard from the spares. The longest list counts. */
+/* Lists the spares. Call before the restarts: a node that has just started has not heard from the spares. The longest
+ * list counts. */
 static void list_spares(const struct cluster_status *cluster_status, json_t *addresses)
 {
     for (unsigned i = 0; i < cluster_status->n; i++) {
@@ -86,7 +87,8 @@ static void list_spares(const struct cluster_status *cluster_status, json_t *add
     }
 }
 
-/* Call before the restarts: a new leader has not heard from the free nodes. 0 if the cluster does not answer. */
+/* Returns the number of free nodes, or 0 if the cluster does not answer. Call it before the restarts, since a new
+ * leader has not heard from the free nodes. */
 static uint64_t count_free_nodes(const struct job_client *p, const struct cluster_status *cluster_status)
 {
     struct shard_asker asker = {.seeds = p->seeds, .timeout_ms = (uint32_t)p->job.timeout_ms};

@@ -143,7 +143,7 @@ static bool is_below_level(const struct seeds *seeds)
     return node_status_first(seeds, STATUS_TIMEOUT_MS, &status, &at, error) && status.feature_level < LEVEL_TOGETHER;
 }
 
-/* The second shard fixes the prefixes that stay together. */
+/* Asks the user to confirm a second shard, since adding it makes the prefixes of --together permanent. */
 static bool is_agreed(const struct shard_options *o)
 {
     if (shard_check(&o->asker.seeds, 0, false) == EXIT_FAILED) {
@@ -252,7 +252,8 @@ static void advise_group(const struct node_group *old, const struct node_group *
     }
 }
 
-/* The groups of a new shard begin with the default settings. */
+/* Prints advice for groups whose settings differ from the cluster's. The groups of a new shard begin with the default
+ * settings. */
 static void advise_groups(const struct seeds *cluster, const struct seeds *newcomer)
 {
     struct node_status old, added;
@@ -282,7 +283,8 @@ static bool waits_for_init(const struct address *node, const char *text)
     return true;
 }
 
-/* Without a pool, the address is a required operand. No pool gives a shard of this name, so nothing changes. */
+/* True if the cluster has no pool, so that the address is a required operand. The probe changes nothing, since no pool
+ * provides a shard with the first shard's name. */
 static bool lacks_pool(struct shard_asker *asker)
 {
     json_decref(shard_ask(asker, (const char *[]){"TAKE", SHARD_FIRST_NAME}, 2));
@@ -413,7 +415,8 @@ static const struct action {
      1, 1, RECOVERY | DRY_RUN | YES | JSON, run_recover},
 };
 
-/* An option that is ignored could do harm: `remove --dry-run`. */
+/* Runs an action, after rejecting the options that it does not support. Ignoring one could do harm, as in `remove
+ * --dry-run`. */
 static int run(const struct action *action, struct shard_options *o)
 {
     const struct shard_recover_options *r = &o->recovery;

@@ -103,7 +103,7 @@ json_t *shard_ask(struct shard_asker *asker, const char *const *words, unsigned 
     return ask_seeds(asker, "SHARD", words, n);
 }
 
-/* The second form needs only the permission for LOCKSTEP STATUS, but 0.3.0 lacks it. */
+/* Falls back to LOCKSTEP STATUS SHARDS, which needs only the permission for LOCKSTEP STATUS, but which 0.3.0 lacks. */
 json_t *shard_ask_status(struct shard_asker *asker)
 {
     static atomic_bool is_forbidden; /* services ask often, and each refusal is a line in the node's audit log */

@@ -23,7 +23,7 @@ static void interrupted_cb(int number)
     is_interrupted = 1;
 }
 
-/* NULL: the reason has been printed. */
+/* Sends a command to one node, and returns the reply. On failure, prints why and returns NULL. */
 static json_t *ask(const struct cluster_cursor *at, const char *const *words, unsigned n)
 {
     const struct cluster_node *node = at->node;

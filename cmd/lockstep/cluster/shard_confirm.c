@@ -8,7 +8,7 @@
 
 #define RETRY_MS 100u
 
-/* One confirmation is enough, since the node passes it on. False: `askers` have the errors. */
+/* One confirmation is enough, since the node passes it on. If all fail, returns false, with the errors in `askers`. */
 static bool ask_each(struct shard_asker *askers, unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {
@@ -21,7 +21,7 @@ static bool ask_each(struct shard_asker *askers, unsigned n)
     return false;
 }
 
-/* Nodes that are down are worth waiting for only while none has given a final answer. */
+/* True if a retry may help: some node gave a transient error, or all nodes are down. */
 static bool may_change(const struct shard_asker *askers, unsigned n)
 {
     unsigned later = 0, down = 0;

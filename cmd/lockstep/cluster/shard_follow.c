@@ -10,7 +10,7 @@
 #include "cmd/lockstep/command.h"
 #include "cmd/topology/report/object.h"
 
-#define LINE_MS 10000u /* between lines of progress, if they go to no terminal */
+#define LINE_MS 10000u /* the time between progress lines if the output is not a terminal */
 #define GOES_ON "`lockstep shard status` shows the progress, and `lockstep shard stop` ends the work.\n"
 
 struct balancer_watch {
@@ -27,7 +27,7 @@ int shard_fail(const struct shard_asker *asker)
     return EXIT_FAILED;
 }
 
-/* Nothing is to be cleaned up, and a call to a node may take long. */
+/* Exits at once: there is nothing to clean up, and a call to a node may take long. */
 static void interrupted_cb(int number)
 {
     static const char text[] =
@@ -109,7 +109,8 @@ static int follow(struct shard_asker *asker, json_t **done)
     return code;
 }
 
-/* The given nodes may be of a shard that is being removed, or fail meanwhile. The first shard stays. */
+/* Adds the first shard's nodes to the seeds. That shard is permanent, while the given nodes may fail, or belong to a
+ * shard that is being removed. */
 static void add_first_shard(struct shard_asker *asker)
 {
     json_t *status = shard_ask_status(asker);

@@ -44,7 +44,7 @@ static struct cell full_cell(const json_t *shard)
     return cell;
 }
 
-/* The address of the node `leader`, or else of one that is linked, or else of any. */
+/* Returns the address of the node `leader`, or else of one that is linked, or else of any. */
 static const char *address_of(const json_t *nodes, uint64_t leader, unsigned *n_linked)
 {
     const json_t *chosen = json_array_get(nodes, 0);
@@ -60,7 +60,7 @@ static const char *address_of(const json_t *nodes, uint64_t leader, unsigned *n_
     return object_text(chosen, "address");
 }
 
-/* A shard, or one of its groups. */
+/* Prints the row of a shard, or of one of its groups. */
 static void print_row(const json_t *row, const json_t *shard, int width)
 {
     const bool is_group = row != shard, has_groups = json_object_get(row, "groups") != NULL;

@@ -12,7 +12,8 @@
 /* In ascending order of precedence. */
 enum retired_state { UNREACHED, UNSURE, IN_USE, EMPTY };
 
-/* SELF is linearizable, so one node speaks for its shard. */
+/* Asks a node for the state of its shard. SHARD SELF is linearizable, so one node's answer holds for the whole
+ * shard. */
 static enum retired_state ask_node(const struct address *node)
 {
     struct shard_asker asker = {.seeds = {.at = {*node}, .n = 1}, .timeout_ms = TIMEOUT_MS};

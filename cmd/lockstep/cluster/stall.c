@@ -46,7 +46,7 @@ static bool is_behind(struct stall *stall, const struct cluster_view *view, cons
     for (unsigned g = 0; g < n; g++) {
         const uint64_t applied = progress_of(node, names[g]).applied;
         if (applied == 0 || (stall->group[0] != '\0' && strcmp(names[g], stall->group) != 0)) {
-            continue; /* it does not have this group, or needs none of its entries */
+            continue; /* the node does not have this group, or needs none of its entries */
         }
         behind = behind || applied < stall->committed[g];
         for (unsigned i = 0; i < view->n; i++) {

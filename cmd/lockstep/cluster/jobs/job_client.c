@@ -16,9 +16,9 @@
 #include "cmd/topology/record.h"
 #include "cmd/topology/report/object.h"
 
-/* A node answers SUBMIT and CANCEL when they are committed. */
+/* The timeout for SUBMIT and CANCEL, which a node answers only once they are committed. */
 #define COMMIT_MS 10000u
-/* The timeouts of its actions bound a round. */
+/* The longest that one round of a job takes, given the timeouts of its actions. */
 #define ROUND_MS 30000u
 
 static struct plan plan; /* too large for the stack */
@@ -72,7 +72,7 @@ static void print_headings(struct job_client *p)
 
 struct polling {
     struct job_client *client;
-    bool (*step)(struct job_client *p, void *arg); /* false: it was the last one */
+    bool (*step)(struct job_client *p, void *arg); /* returns false after the last step */
     void *arg;
     uint64_t round_end_ms; /* a job has no reason during the first round of a phase */
 };
@@ -102,7 +102,8 @@ static void repeat(struct job_client *p, bool (*step)(struct job_client *p, void
     }
 }
 
-/* The given nodes may restart, or be removed. So the leader's members take their place. */
+/* Refreshes the view, and replaces the seeds with the leader's members, since the given nodes may restart or be
+ * removed. */
 static bool refresh_view(struct job_client *p, struct seeds *seeds, struct cluster_view *view)
 {
     char error[CONNECTION_ERROR_MAX];
@@ -135,8 +136,8 @@ static void run_round(struct job_client *p, const struct plan_input *input)
     p->job = plan.job;
 }
 
-/* The cluster's jobs know nothing of a rolling restart in this process, so that one yields to those that have begun.
- * NULL, or the reason, which lasts until the next call. */
+/* Returns why a rolling restart in this process must yield to a job that has begun, or NULL. It yields because the
+ * cluster's jobs don't know of it. The text is valid until the next call. */
 static const char *find_job_in_the_way(const struct job_client *p, const struct cluster_view *view)
 {
     static struct job_records records;
@@ -194,7 +195,8 @@ static void interrupted_cb(int number)
     (void)raise(number);
 }
 
-/* Only a restart can do without regions. */
+/* True if this node supports the job, and each group that it leads has the job's feature level. All jobs except a
+ * restart also need regions. */
 static bool has_level(const struct node_status *status, const struct job *job)
 {
     bool has = status->process != 0 && (status->n_groups > 0 || job->request.kind == JOB_RESTART) &&
@@ -219,7 +221,8 @@ static bool have_level(const struct cluster_status *cluster_status, const struct
     return have;
 }
 
-/* The group that is to run the job: the first one, or for a recovery the first that lives. NULL: it has no leader. */
+/* Returns the group that is to run the job: the first one, or for a recovery the first that survives. Returns NULL if
+ * that group has no leader. */
 static const struct region_group *choose_group(const struct job_client *p, const struct job *running)
 {
     const struct region_group *chosen = NULL;

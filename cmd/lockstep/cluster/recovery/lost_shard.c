@@ -16,7 +16,7 @@
 #include "store/succession.h"
 
 #define TIMEOUT_MS 5000u
-/* Links notice within 10 s that a host is gone. */
+/* Peer links detect a dead host within 10 s, so this is a little longer. */
 #define SILENCE_MS 12000u
 #define POLL_MS 200u
 
@@ -50,7 +50,8 @@ bool listed_shard_parse(struct iovec row, struct listed_shard *shard, struct new
     return ok;
 }
 
-/* While a group is being added, only some nodes have it. The recovered shard gets the groups of the witness. */
+/* True if this node should become the witness, whose groups the recovered shard gets. The newest shard list wins, and
+ * then the most groups, since only some nodes have a group that is being added. */
 static bool is_better_witness(struct lost_shard *lost, const struct address *node, const char *list)
 {
     static struct node_status status; /* too large for the stack */
@@ -64,7 +65,8 @@ static bool is_better_witness(struct lost_shard *lost, const struct address *nod
     return true;
 }
 
-/* Keeps the node's list, unless that is older. Returns the node's feature level; 0: `error` says why it has no list. */
+/* Keeps the node's list, unless that is older. Returns the node's feature level, or 0 with `error` set if the node gave
+ * no list. */
 static uint64_t ask_list(struct lost_shard *lost, const struct address *node)
 {
     struct shard_asker asker = {.seeds = {.at = {*node}, .n = 1}, .timeout_ms = TIMEOUT_MS};
@@ -100,7 +102,8 @@ static uint64_t ask_list(struct lost_shard *lost, const struct address *node)
     return found;
 }
 
-/* Any node may know of a change that the others have missed. The first shard's nodes come last, and know best. */
+/* Asks the nodes of all other shards for their shard list, since any may know of a change that the others have missed.
+ * The first shard's nodes are the most authoritative, and are asked last. */
 static bool ask_all(struct lost_shard *lost, const char *name)
 {
     for (unsigned number = STORE_SHARDS_MAX; number-- > 0;) {

@@ -23,7 +23,8 @@
 #include "store/settings.h"
 #include "store/succession.h"
 
-/* Followers without entries don't get a snapshot that ends with entry 1. */
+/* The index of a new snapshot. It is above 1, since a follower with an empty log is not sent a snapshot that ends with
+ * entry 1. */
 #define FIRST_INDEX 8u
 
 /* --- Whose data are these? ---------------------------------------------------------------------------------------- */
@@ -51,8 +52,8 @@ static bool check_history_id(const struct shard_copy *copy, struct lost_shard *l
            FAIL(lost->error, "%s", stored.message);
 }
 
-/* Clusters with the same name and ids share the first half of their uuids. Only the first group has the list, and the
- * uuid of the cluster. */
+/* Checks that the backup is of this cluster. Clusters with the same name and ids share the first half of their uuids.
+ * Only the first group has the list, and the uuid of the cluster. */
 static bool check_cluster(const struct shard_copy *copy, struct lost_shard *lost, const struct dataset *dataset)
 {
     struct listed_shard first = lost->first;
@@ -88,7 +89,7 @@ static bool check_shard(const struct shard_copy *copy, struct lost_shard *lost)
 
 /* --- The shard's own copy ----------------------------------------------------------------------------------------- */
 
-/* By the file `groups` of a data directory; 0: it does not name the group. */
+/* Returns the group's folder number from the file `groups` of a data directory, or 0 if the group is not listed. */
 static uint32_t folder_number(const char *dir, const char *group)
 {
     char path[DATADIR_PATH_MAX], name[REGION_NAME_MAX + 1], number[16];
@@ -164,7 +165,7 @@ static void sort_slots(struct shard_copy *copy, const struct lost_shard *lost)
 
 /* --- Slots that came after the backup ----------------------------------------------------------------------------- */
 
-/* False: it is no complete backup of all shards. */
+/* Reads the source as a backup set. Returns false unless it is a complete backup of all shards. */
 static bool read_set(const struct shard_copy *copy, struct backup_set *set)
 {
     static char path[PATH_MAX]; /* the set borrows it */
@@ -202,7 +203,7 @@ static bool widen(struct shard_copy *copy, struct lost_shard *lost, struct store
 {
     struct dataset *own = &copy->group->dataset;
     struct slot_set held = copy->kept;
-    /* Another hash seed than the sources': a table grows slowly if its keys come in its own order. */
+    /* Use a different hash seed than the sources: a table grows slowly if keys are inserted in its own hash order. */
     uint8_t seed[16];
     const bool merges = store_is_merge_group(copy->group->name); /* merge state depends on the hash seed */
     struct store *store = new_group_uuid(seed) ? dataset_store_new(merges ? copy->group->uuid : seed) : NULL;
@@ -282,7 +283,7 @@ struct donors {
     struct backup_set set;
     bool is_set;
     struct storage repository;
-    json_t *points; /* the batch with its newest restore point; NULL: there is none */
+    json_t *points; /* the batch with the repository's newest restore point, or NULL */
     size_t point;
     struct dataset unsharded;
 };
@@ -307,7 +308,8 @@ static bool add_from_point(struct shard_copy *copy, struct lost_shard *lost, str
     return ok;
 }
 
-/* A slot without an owner at a restore point is ready at the target of its move. */
+/* Adds the missing slots from the donors. A slot without an owner at a restore point is ready at the target of its
+ * move. */
 static bool add_missing(struct shard_copy *copy, struct lost_shard *lost, struct donors *d)
 {
     bool ok = d->unsharded.store == NULL || add_from(copy, lost, &d->unsharded, false);
@@ -337,7 +339,7 @@ static bool adapt_prefixes(const struct shard_copy *copy, struct lost_shard *los
     return store_succession_freeze(store) || FAIL(lost->error, "there are too many prefixes");
 }
 
-/* A shard that is younger than a backup of the whole cluster begins empty. */
+/* Loads the lost shard's own data. A shard that was added after a backup of the whole cluster begins empty. */
 static bool load_base(const struct shard_copy *copy, struct lost_shard *lost, struct donors *d)
 {
     struct dataset *dataset = &copy->group->dataset;

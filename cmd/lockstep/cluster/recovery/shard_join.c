@@ -17,7 +17,7 @@
 
 struct joining {
     struct shard_recover_options *options;
-    struct address node; /* --join */
+    struct address node; /* the address given with --join */
     struct node_status status;
     struct new_cluster shard;
     char answer[ANSWER_BYTES]; /* the reply to LOCKSTEP JOIN */
@@ -34,7 +34,7 @@ static bool knows_members(const struct node_status *status)
     return knows;
 }
 
-/* With regions, a node is a learner for good in the groups of other regions. */
+/* True if the node votes in any group. With regions, a node is a permanent learner in the groups of other regions. */
 static bool votes_in_a_group(const struct node_status *status, uint64_t id)
 {
     bool votes = false;

@@ -44,7 +44,7 @@ static bool others_are_aligned(const struct lost_shard *lost)
     return are;
 }
 
-/* Waits for elections and slot migrations among the surviving shards to end. False: timeout. */
+/* Waits for elections and slot migrations among the surviving shards to end. Returns false on a timeout. */
 static bool await_alignment(const struct lost_shard *lost)
 {
     for (const uint64_t until_ms = now_ms() + WAIT_MS; !others_are_aligned(lost); pause_ms(POLL_MS)) {

@@ -24,7 +24,7 @@ struct recovery {
     struct shard_recover_options *options;
     struct lost_shard lost;
     struct new_cluster nodes;
-    unsigned self; /* among them */
+    unsigned self; /* this node's index in `nodes` */
     struct new_cluster_group groups[NEW_CLUSTER_GROUPS_MAX];
     struct shard_copy copies[NEW_CLUSTER_GROUPS_MAX];
     unsigned n;
@@ -69,7 +69,8 @@ static bool choose_nodes(struct recovery *r)
                 r->lost.row.name);
 }
 
-/* The groups of one name hash keys alike in all shards, by the first half of their uuids. */
+/* Chooses the uuid of group `i`. Groups of the same name must hash keys alike in all shards, so they share the first
+ * half of their uuids. */
 static bool choose_uuid(struct recovery *r, unsigned i)
 {
     uint8_t *uuid = r->groups[i].uuid, drawn[16];
@@ -91,7 +92,7 @@ static bool choose_uuid(struct recovery *r, unsigned i)
     return true;
 }
 
-/* Homes, the feature level, and the timeouts that no copy gives, are those of a living shard. */
+/* Copies from a surviving shard the group's home, its feature level, and the timeouts that no backup provides. */
 static void choose_settings(struct recovery *r, unsigned i)
 {
     const struct node_status *model = &r->lost.status;

@@ -138,7 +138,7 @@ static bool ask_region(const struct cluster_view *view, const char *group, unsig
 
 enum round { ROUND_BEFORE, ROUND_SUMS, ROUND_AFTER };
 
-/* False: `why` is set. */
+/* Runs one round of requests. Returns false and sets `why` on failure. */
 static bool round_run(struct merge_check *check, const struct cluster_view *view, unsigned timeout_ms, enum round round)
 {
     for (struct merge_check_group *g = check->groups; g < check->groups + check->n; g++) {

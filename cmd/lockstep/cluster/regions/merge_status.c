@@ -7,7 +7,7 @@
 #include "cmd/lockstep/format.h"
 #include "store/merge.h"
 
-/* As in the warnings of the server. */
+/* These thresholds match those of the server's warnings. */
 #define LAG_MS_MAX 10000u
 #define SKEW_MS_MAX 1000
 
@@ -36,7 +36,7 @@ static void lag_print(const struct region_group *group, const struct region_grou
     printf("  %12s", text);
 }
 
-/* A row for each merge group, and a column for each that it merges from. */
+/* Prints the lags, with a row for each merge group, and a column for each that it merges from. */
 static void lags_print(const struct region_group *const *groups, unsigned n)
 {
     printf("\n%-16s  %-7s", "merge lag in ms", "leader");

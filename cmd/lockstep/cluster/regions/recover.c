@@ -18,7 +18,8 @@
 /* Nodes forget a leader that is silent for two election timeouts. */
 #define SILENCE_S 15
 
-/* A node that has restarted does not know the cluster time until it learns the commit index. */
+/* Formats the cluster time at which a copy ends, or "" if it is unknown. A node that has restarted does not know that
+ * time until it learns the commit index. */
 static void format_end(const struct node_group *copy, char *text, size_t size)
 {
     const time_t at = copy != NULL ? (time_t)(copy->time_ms / 1000) : 0;
@@ -93,7 +94,7 @@ static bool refresh_view(const struct job_client *client, struct cluster_view *v
     return true;
 }
 
-/* Polls until it is clear which groups are lost. False: it has not become clear. */
+/* Polls until it is clear which groups are lost. Returns false if that stays unclear. */
 static bool poll_losses(const struct job_client *client, struct cluster_view *view, struct plan *p)
 {
     const uint64_t begin_ms = now_ms();
@@ -144,7 +145,7 @@ static int ask_operator(struct plan *p, bool yes)
     return !begins || yes || confirm() ? EXIT_OK : fail("nothing was changed");
 }
 
-/* A running recovery keeps its losses, unless the operator names further nodes. */
+/* Chooses the lost groups to recover. A running recovery keeps its choice, unless the operator names further nodes. */
 static int choose(struct recover_options *o, struct cluster_view *view)
 {
     static struct plan plan; /* too large for the stack */

@@ -119,8 +119,8 @@ struct region_options {
     char *home, *without, *to;
 };
 
-/* Returns 1: `view` and `regions` are filled in, 0: not now, -1: never, since the cluster has no regions. `error` says
- * why. */
+/* Fills in `view` and `regions`, and returns 1. Otherwise sets `error`, and returns 0 if a retry may help, or -1 if the
+ * cluster has no regions. */
 static int regions_get(const struct region_options *o, struct cluster_view *view, struct regions *regions,
                        char error[CONNECTION_ERROR_MAX])
 {
@@ -143,10 +143,10 @@ static int regions_get(const struct region_options *o, struct cluster_view *view
 
 struct status_output {
     const struct region_options *options;
-    json_t *json; /* NULL: text is printed */
+    json_t *json; /* NULL for text output */
 };
 
-/* With shards, the object is {"shards": [...]}, each as that of a cluster without them. */
+/* With shards, the object is {"shards": [...]}, where each element has the format of an unsharded cluster. */
 static int status_cb(const void *ctx, const struct seeds *seeds, const char *shard)
 {
     static struct regions regions; /* too large for the stack */
@@ -261,7 +261,8 @@ static bool is_too_short(const struct regions *regions, const struct region_grou
     return true;
 }
 
-/* Send the setting. Returns 0: look again, -1: refused. `text` says why. */
+/* Sends the setting to the leader. Returns 0 if the caller should poll again, or -1 if the setting was refused. `text`
+ * receives the reason. */
 static int send_setting(const struct address *leader, const struct region_options *o, const char *group,
                         const struct setting *s, char text[LEADER_REPLY_MAX])
 {
@@ -276,7 +277,8 @@ static int send_setting(const struct address *leader, const struct region_option
     return answer_is_transient(error) ? 0 : -1;
 }
 
-/* One step towards the setting. Returns 1: done, 0: not yet, and `text` says why; -1: refused, the same. */
+/* Takes one step towards the setting. Returns 1 if it is in effect, 0 if not yet, or -1 if it was refused. In the last
+ * two cases, `text` receives the reason. */
 static int change_step(const struct region_options *o, const struct setting *s, char text[LEADER_REPLY_MAX])
 {
     static struct regions regions;
@@ -477,7 +479,7 @@ static int group_repair(const struct region_options *o, const char *group, uint6
     return EXIT_OK;
 }
 
-/* Nodes with commas between them. False: the reason has been printed. */
+/* Parses a comma-separated list of nodes. On failure, prints why and returns false. */
 static bool read_without(const char *text, struct node_set *without, struct node_name *name)
 {
     char word[sizeof(struct node_name_text) + 1];
@@ -551,7 +553,7 @@ static int thaw(const struct region_options *o, const char *whose)
                                               .yes = o->yes});
 }
 
-/* `nodes` NULL: the first region is named. */
+/* Adds a region of `nodes` nodes. If `nodes` is NULL, names the first region instead. */
 static int grow(const struct region_options *o, const char *region, const char *nodes)
 {
     uint64_t n = 0;
@@ -621,7 +623,7 @@ int command_region(int argc, char **argv)
                  "status, name REGION, add REGION NODES, move GROUP REGION, recover, remove REGION, or thaw [WHOSE]");
 }
 
-/* Without regions there is no status of groups. */
+/* Sets the election timeout of a cluster without regions, which has no status of groups to print. */
 static int timeout_set(const struct region_options *o, const struct setting *s)
 {
     const int code = change("group", o, s);

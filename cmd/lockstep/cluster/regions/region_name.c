@@ -15,7 +15,7 @@ struct naming {
     char text[LEADER_REPLY_MAX];
 };
 
-/* DONE: the node does not block the naming. */
+/* Returns DONE if the node does not block the naming. */
 static enum plan_result check_node(struct naming *n, const struct cluster_node *node)
 {
     const struct node_status *status = &node->status;

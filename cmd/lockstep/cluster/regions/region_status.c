@@ -8,13 +8,14 @@
 #include "cmd/lockstep/format.h"
 #include "store/merge.h"
 
-/* Merge groups have tables of their own. */
+/* True for a merge group. Merge groups are printed in separate tables. */
 static bool merges(const struct region_group *group)
 {
     return store_is_merge_group(group->state->name);
 }
 
-/* What goes wrong in merging comes before advice about voters, unless there is no leader. */
+/* Writes the group's warning. Problems with merging take precedence over advice about voters, unless there is no
+ * leader. */
 static void warn(const struct regions *regions, const struct region_group *group, char text[REGION_WARNING_MAX])
 {
     text[0] = '\0';
@@ -36,7 +37,7 @@ static void warn_region(const struct regions *regions, const struct region *regi
     }
 }
 
-/* "3 eu 1 us" */
+/* Formats the number of voters per region, such as "3 eu 1 us". */
 static void voters_format(const struct regions *regions, const struct region_group *group, char *text, size_t size)
 {
     size_t len = 0;
@@ -91,7 +92,7 @@ static void groups_print(const struct regions *regions)
     }
 }
 
-/* One column for each region. */
+/* Prints the lag of each group, with one column for each region. */
 static void ages_print(const struct regions *regions)
 {
     printf("\n%-16s", "lag in ms");

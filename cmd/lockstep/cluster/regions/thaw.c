@@ -29,7 +29,7 @@ struct holders {
 struct thaw {
     const struct thaw_options *options;
     const struct seeds *seeds; /* of the shard that is being visited */
-    struct holders sums;       /* over the shards */
+    struct holders sums;       /* the totals over all shards */
     struct cluster_view view;
     struct regions regions;
     struct address node;    /* the node that answered last */
