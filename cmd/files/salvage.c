@@ -19,8 +19,8 @@ static bool plan(const struct salvage *salvage, struct repair_step *step)
     return repair_next_step(&(struct repair_log){&at, at.last > 0}, &source, 1, step);
 }
 
-/* Returns the position that the log must have reached. Without the file `state`, only the log itself tells where it
- * ended. */
+/* Returns the vote floor of a damaged log (wal_evidence_floor). Without the file `state`, only the log itself tells
+ * where it ended. */
 static struct log_position floor_of(const struct datadir *d, const struct wal_config *config,
                                     const struct wal_last_entry *survey)
 {

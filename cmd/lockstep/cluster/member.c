@@ -65,7 +65,7 @@ struct member_options {
     struct node_name name;
     char id[24];       /* the id as text; `words` points to it */
     const char *typed; /* the name, as on the command line */
-    const char *risk;  /* the `risk` of the node search (locate.h) */
+    const char *risk;  /* what a destructive command does to the node, such as "remove" */
     bool json, all;
     char with_port[300]; /* the address in `words`, when the port for nodes was added */
 };

@@ -16,7 +16,8 @@
 #include "cmd/topology/answer.h"
 #include "store/merge.h"
 
-/* The timeout for PREFIX GIVE. The node answers when the other group has opened the prefix, after at most 10 s. */
+/* The timeout for LOCKSTEP PREFIX. A node answers GIVE when the other group has opened the prefix, after at most 10
+ * s. */
 #define TIMEOUT_MS 15000
 #define STATUS_TIMEOUT_MS 1000
 

@@ -29,7 +29,7 @@ static const char usage_text[] = "Usage: lockstep transfer [NODE] [OPTION]...\n"
 struct transfer_options {
     struct seeds seeds;
     uint32_t timeout_ms;
-    struct node_name node; /* id 0: any */
+    struct node_name node; /* the new leader; id 0 means any node */
     bool json;
 };
 

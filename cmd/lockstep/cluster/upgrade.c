@@ -33,13 +33,13 @@ static const char usage_text[] =
     "  0  all nodes use the level\n" EXIT_CHANGE_TEXT;
 
 struct upgrade {
-    char group[NODE_GROUP_NAME_MAX]; /* whose level is being raised; "": the cluster has only one */
+    char group[NODE_GROUP_NAME_MAX]; /* the group being upgraded, or "" if the cluster has only one */
     char label[64];                  /* that group or shard, for the beginning of messages */
     struct seeds seeds;
     uint32_t timeout_ms, wait_s;
-    uint64_t level;  /* 0: the highest that any node understands */
-    uint64_t from;   /* the group's level before; 0: not known yet */
-    json_t *results; /* for --json, one for each group that is done; NULL: text is printed */
+    uint64_t level;  /* the target level, or 0 for the highest that any node understands */
+    uint64_t from;   /* the group's previous level, or 0 while it is unknown */
+    json_t *results; /* with --json, a result for each finished group; otherwise NULL */
     char text[LEADER_REPLY_MAX];
 };
 
@@ -105,7 +105,7 @@ static bool step(struct upgrade *u, const struct cluster_view *view, int *code)
     return !leader->change_pending && !ask(u, &view->leader->member.address) && !answer_is_transient(u->text);
 }
 
-/* A node that answers, but lacks the group; 0: none. The leader takes it for one that is down. */
+/* Returns a node that answers but lacks the group, or 0 if there is none. The leader considers such a node down. */
 static uint64_t find_lacking(const struct cluster_view *view, const char *group)
 {
     for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {
@@ -155,7 +155,7 @@ static int group_run(struct upgrade *u, uint64_t until_ms)
     return code;
 }
 
-/* Each group has a level of its own. */
+/* Upgrades each group in turn, since each has its own feature level. */
 static int groups_run(struct upgrade *u, const struct cluster_view *view, uint64_t until_ms)
 {
     const char *shard = view->shard;
@@ -172,7 +172,8 @@ static int groups_run(struct upgrade *u, const struct cluster_view *view, uint64
     return code;
 }
 
-/* A leader checks only its own members, and a raised level can't be taken back when a later shard refuses. */
+/* True if all nodes of all shards are up and understand `level`. A leader checks only its own members, and a raised
+ * level can't be lowered if a later shard refuses. */
 static bool all_are_ready(const struct cluster_status *cluster_status, uint64_t level)
 {
     bool ready = true;
@@ -211,7 +212,7 @@ static int shards_run(struct upgrade *u, const struct cluster_status *cluster_st
     return code;
 }
 
-/* Only a leader knows the level and the groups of its shard. */
+/* True if each shard has a leader. Only a leader knows the level and the groups of its shard. */
 static bool all_are_led(struct cluster_status *cluster_status)
 {
     for (unsigned i = 0; i < cluster_status->n; i++) {

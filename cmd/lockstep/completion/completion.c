@@ -17,7 +17,7 @@ struct request {
     char **words; /* the command's words, up to the one that is being typed */
     int n_words;
     const char *word;    /* the word that is being typed */
-    const char *partial; /* its end that is completed: after "--option=" or a comma */
+    const char *partial; /* the part of `word` to complete: what follows "--option=" or a comma */
     const struct command_line *line;
     const char *operands[OPERANDS_MAX];
     int n_operands;
@@ -35,7 +35,7 @@ static bool is(const char *a, const char *b)
     return strcmp(a, b) == 0;
 }
 
-/* Words from servers go into a shell's command line, so only plain ones pass. */
+/* Offers a word as a completion. Words from servers go into a shell's command line, so only plain ones pass. */
 static void offer(const struct request *r, const char *word, size_t len)
 {
     const size_t typed = strlen(r->partial);
@@ -139,7 +139,8 @@ static void offer_operands(struct request *r)
     } else if (r->n_operands == 0) {
         offer_items(r, HELP_TEXT_ACTIONS, NULL);
     } else {
-        r->is_offline = r->is_offline || (is(r->operands[0], "add") && r->n_operands == 1); /* a new name */
+        /* The name is new, so no cluster knows it. */
+        r->is_offline = r->is_offline || (is(r->operands[0], "add") && r->n_operands == 1);
         for (const char *item = help_text_next_item(actions); item != NULL && word[0] == '\0';
              item = help_text_next_item(item)) {
             help_text_word(item, 0, name);
@@ -158,7 +159,7 @@ static void offer_option_values(struct request *r, const struct option_rule *rul
         const char *item = strstr(r->line->usage, text);
         help_text_word(item != NULL ? item + 3 : "", 1, text);
     }
-    r->is_offline = r->is_offline || is(text, "COMMAND"); /* of a shell */
+    r->is_offline = r->is_offline || is(text, "COMMAND"); /* COMMAND is a shell command */
     r->partial = strrchr(r->partial, ',') != NULL ? strrchr(r->partial, ',') + 1 : r->partial;
     offer_values(r, text, rule != NULL ? rule->name : "");
 }
@@ -196,7 +197,7 @@ static bool is_for_connecting(const char *word)
     return false;
 }
 
-/* Sorts the finished words. Returns the option whose value is being typed, or NULL. */
+/* Classifies the finished words. Returns the option whose value is being typed, or NULL. */
 static const char *words_read(struct request *r)
 {
     r->connect[r->n_connect++] = r->words[0];

@@ -1,4 +1,4 @@
-/* continuity_ask. It reads log entries, so it stands apart from what the connector links. */
+/* Implements continuity_ask. It reads log entries, so it is kept apart from the files that the connector links. */
 #include <inttypes.h>
 
 #include "base/text.h"

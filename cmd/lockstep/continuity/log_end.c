@@ -58,8 +58,8 @@ static enum log_end_match read_entry(struct connection *c, const char *group, ui
                : LOG_END_FAILED;
 }
 
-/* Terms and indexes repeat in a cluster that was set up anew, but times don't. A snapshot has the time of its last
- * command. */
+/* Checks whether the node's log contains the end of a snapshot, by comparing times: terms and indexes repeat in a
+ * cluster that was set up anew. A snapshot has the time of its last command. */
 static enum log_end_match find_snapshot(const struct log_end *end, struct connection *c, const char *group,
                                         char error[CONNECTION_ERROR_MAX])
 {

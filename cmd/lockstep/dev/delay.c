@@ -18,13 +18,13 @@ struct chunk {
     struct end *from;
     uint64_t due_ms;
     uv_write_t write;
-    size_t len; /* 0: the stream has ended */
+    size_t len; /* 0 marks the end of the stream */
     char bytes[];
 };
 
 struct end {
     uv_tcp_t tcp;
-    uv_timer_t timer; /* for the first chunk */
+    uv_timer_t timer; /* fires when the first chunk is due */
     struct chunk *first, **last;
     size_t queued; /* bytes read, and not written to the other end yet */
     bool reads;
@@ -121,7 +121,7 @@ static void all_written_cb(uv_shutdown_t *shutdown, int status)
     pipe_close(shutdown->data);
 }
 
-/* The stream that `end` reads has ended. */
+/* Handles the end of the stream that `end` reads. */
 static void finish(struct end *end)
 {
     struct pipe *pipe = end->pipe;

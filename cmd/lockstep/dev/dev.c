@@ -33,12 +33,12 @@
 #include "cmd/lockstep/dev/internal.h"
 #include "cmd/lockstep/server_program.h"
 
-#define NODES_MAX 9u /* without regions */
+#define NODES_MAX 9u /* the limit for a cluster without regions */
 #define RTT_MS_DEFAULT 50u
 #define TIMEOUT_MS_DEFAULT 300u /* the option election-timeout-ms of lockstepd */
 #define READY_TIMEOUT_MS 60000
 #define READY_POLL_MS 50
-#define IDLE_POLL_MS 1000 /* it may have come back from the background */
+#define IDLE_POLL_MS 1000 /* polls, since the process may have returned to the foreground */
 #define STATUS_TIMEOUT_MS 500
 #define STOP_TIMEOUT_MS 10000
 
@@ -105,7 +105,7 @@ static bool dev_find_lockstepd(struct dev *dev)
     return true;
 }
 
-/* Returns 0, or why nothing can listen there. */
+/* Returns 0 if the port is free, or else the errno that prevents listening on it. */
 static int port_try(unsigned port)
 {
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -119,7 +119,7 @@ static int port_try(unsigned port)
     return error;
 }
 
-/* Port 0 stands for none. `flag` is the one that moves the port. */
+/* True if the port is free, or is 0, which means none. `flag` is the option that changes the port. */
 static bool port_is_free(unsigned port, const char *flag)
 {
     const int error = port != 0 ? port_try(port) : 0;
@@ -132,7 +132,8 @@ static bool port_is_free(unsigned port, const char *flag)
     return error == 0;
 }
 
-/* Without its flag, the nodes do without a console or Sentinel rather than fail. */
+/* Returns the first port for the console or Sentinel. If no flag gave one and a default port is in use, returns 0, so
+ * that the nodes run without that service rather than fail. */
 static uint32_t choose_port(const struct dev *dev, uint32_t given, uint32_t offset, const char *what)
 {
     for (uint32_t i = 0; i < dev->n_nodes && given == UINT32_MAX; i++) {
@@ -220,7 +221,8 @@ static bool dev_prepare(struct dev *dev)
 
 /* --- deaths and signals ------------------------------------------------------------------------------------------ */
 
-/* Says how to start it again. Nothing is restarted by itself, so that one can see how the others do without it. */
+/* Prints how to restart a node. Nodes don't restart automatically, so that the user can watch the cluster without
+ * them. */
 static void node_offer(const struct dev *dev, const struct dev_node *node)
 {
     if (!dev->stopping && dev->has_input) {
@@ -291,7 +293,7 @@ static bool dev_any_died(const struct dev *dev)
     return false;
 }
 
-/* A line of input: the number of a node that is to be started again, the name of a region, or a cut. */
+/* Handles a line of input: the number of a node to restart, the name of a region, or a network partition. */
 static void dev_command(struct dev *dev, const char *line)
 {
     char *end;
@@ -331,13 +333,13 @@ static void dev_input(struct dev *dev)
     }
 }
 
-/* What is typed is for this program, and not for a shell that has put it into the background. */
+/* True if standard input may be read. It may not while this process is in the background of a terminal. */
 static bool dev_listens(const struct dev *dev)
 {
     return dev->has_input && (isatty(STDIN_FILENO) != 1 || tcgetpgrp(STDIN_FILENO) == getpgrp());
 }
 
-/* Wait for something to happen, at most timeout_ms. True: asked to end. */
+/* Waits for an event for at most `timeout_ms`. Returns true if the program was asked to stop. */
 static bool dev_poll(struct dev *dev, int timeout_ms)
 {
     struct pollfd fds[DEV_NODES_MAX + 2] = {{.fd = dev->signal_fd, .events = POLLIN},
@@ -454,8 +456,8 @@ static uint64_t dev_leader(const struct dev *dev)
     return leader;
 }
 
-/* Waits until clients can connect, and returns the leader's id. 0: a node failed and a message says why, or the user
- * pressed Ctrl-C. */
+/* Waits until clients can connect, and returns the leader's id. Returns 0 if a node failed, which is reported, or if
+ * the user pressed Ctrl-C. */
 static uint64_t dev_wait_ready(struct dev *dev, bool *interrupted)
 {
     uint64_t deadline_ms = now_ms() + (uint64_t)READY_TIMEOUT_MS * dev->n_shards;
@@ -485,7 +487,8 @@ static void ports_explain(const struct dev *dev, const char *protocol, uint32_t 
     }
 }
 
-/* The cluster decides which nodes serve, so this names none but the first. */
+/* Founds the cluster from the pool, and prints commands to try. They name only the first node, since the cluster
+ * decides which others serve. */
 static bool dev_found_pool(const struct dev *dev)
 {
     struct seeds hosts = {.n = dev->n_hosts};
@@ -558,7 +561,7 @@ static bool lockstepd_take(void *ctx, char *text)
     return true;
 }
 
-/* Fill in what follows from other options. */
+/* Fills in what follows from other options. */
 static bool options_finish(struct dev *dev)
 {
     static char directory[] = "./data", directory_of_regions[] = "./data-regions",

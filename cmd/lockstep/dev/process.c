@@ -129,10 +129,10 @@ void dev_child_begins(pid_t parent)
     sigset_t none;
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
-    setsid(); /* Linux divides the processor among sessions first: nodes should compete as if each had its own host */
+    setsid(); /* Linux divides CPU time among sessions first, so nodes compete as if each had its own host */
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (getppid() != parent) {
-        _exit(EXIT_FAILED); /* the parent died before the line above */
+        _exit(EXIT_FAILED); /* the parent died before PR_SET_PDEATHSIG took effect */
     }
 }
 

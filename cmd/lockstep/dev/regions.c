@@ -101,7 +101,7 @@ bool dev_delay_start(struct dev *dev)
 
 /* --- Cuts --------------------------------------------------------------------------------------------------------- */
 
-/* The regions that a word stands for, one bit each. 0: none. */
+/* Returns the regions that a word names as a bit mask, which is 0 if it names none. */
 static unsigned regions_named(const struct dev *dev, const char *word)
 {
     unsigned region;
@@ -184,7 +184,7 @@ void dev_regions_explain(const struct dev *dev)
                               : "");
 }
 
-/* A killed node may have ended, or be about to, before this program has noticed. */
+/* Reaps a node that was killed. It may have exited, or be about to, without this program having noticed. */
 static void await_killed(struct dev_node *node)
 {
     if (node->asked && node->pid != 0 && waitpid(node->pid, NULL, 0) == node->pid) {

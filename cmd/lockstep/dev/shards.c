@@ -77,7 +77,7 @@ static void admit(struct dev *dev, unsigned shard, const char *name)
     json_decref(self);
 }
 
-/* Takes the next step, if there is one. True: there is none. */
+/* Takes the next step of dividing the slots. Returns true if no step is left. */
 static bool divide(struct dev *dev, const json_t *status)
 {
     char name[NAME_BYTES], slots[24];
@@ -124,7 +124,7 @@ bool dev_shards_step(struct dev *dev)
     }
     json_decref(status);
     FILE *file = is_ready && !dev->is_divided ? open_marker(dev, "we") : NULL;
-    if (file != NULL) { /* without it, the next start divides the slots again */
+    if (file != NULL) { /* without the marker, the next start divides the slots again */
         (void)fprintf(file, "%" PRIu32 "\n", dev->n_shards);
         (void)fclose(file);
     }

@@ -79,17 +79,17 @@ static const char usage_text[] =
 
 struct archive {
     const char *dir;
-    char *group; /* "": the only one */
+    char *group; /* "" if the cluster has only one group */
     struct seeds seeds;
     uint32_t timeout_ms, sync_ms;
     bool once, base, quiet, json, one_shard;
 
-    struct storage storage; /* has the error */
+    struct storage storage; /* also holds the last error */
     struct claim lease;
-    struct log_files files; /* as of the start */
+    struct log_files files; /* the files that existed at the start */
     struct log_tailer tailer;
     struct tally tally;
-    uint64_t tally_at_ms; /* when it is saved next */
+    uint64_t tally_at_ms; /* when `tally` is saved next */
     struct env *env; /* receives base backups: the archive's directory if the follower appends, or else the scratch */
     struct continuity history;
     bool is_adopted; /* the adoption of the archive was reported */
@@ -98,11 +98,11 @@ struct archive {
     uint64_t goal;   /* with --once: stop when this entry is archived */
     bool is_sharded; /* a node or an entry has said so, and no later entry has ended that */
     struct address address;
-    uint64_t id; /* of the node at `address` */
+    uint64_t id; /* the id of the node at `address` */
     struct stall stall;
-    unsigned node;    /* number of the next node to try; 0: the most suitable */
-    unsigned n_nodes; /* nodes of the cluster when it was last looked at */
-    uint64_t lost_us; /* when the last answer was lost; 0: a node answers */
+    unsigned node;    /* the number of the next node to try, or 0 for the most suitable */
+    unsigned n_nodes; /* the number of nodes at the last poll */
+    uint64_t lost_us; /* when the last answer was lost; 0 while a node answers */
     unsigned gone;    /* how many nodes in a row had dropped the next entry */
 };
 
@@ -134,7 +134,8 @@ static void found_cb(void *ctx, const char *name, uint64_t size)
     }
 }
 
-/* Of the newest base backup. With `jump` the archive continues after it, even if that leaves a gap. */
+/* Records the history and the end of the newest base backup. With `jump` the archive continues after it, even if that
+ * leaves a gap. */
 static void note_base(struct archive *a, const struct dataset *base, bool jump)
 {
     struct archive_head *next = &a->tailer.next;
@@ -192,7 +193,7 @@ static enum continuity_result check_history_id(struct archive *a, const struct a
 
 /* --- Shards ------------------------------------------------------------------------------------------------------ */
 
-/* False: the cluster is sharded, and the operator may think that all keys are recorded. */
+/* Fails if the cluster is sharded and --one-shard was not given: the operator may think that all keys are archived. */
 static bool covers_enough(struct archive *a)
 {
     return a->one_shard || !a->is_sharded ||
@@ -214,7 +215,7 @@ static bool covers_enough_at(struct archive *a, const struct seeds *seeds)
     return covers_enough(a);
 }
 
-/* An entry of a newer version is archived unread. False: out of memory. */
+/* Updates `is_sharded` from an entry, unless a newer version wrote it. Returns false if memory is exhausted. */
 static bool shards_note(struct archive *a, const struct wal_entry *entry)
 {
     struct store_entry_reader reader;
@@ -287,7 +288,8 @@ static bool take_base(struct archive *a, const struct found *found, bool jump)
 
 /* --- Entries ----------------------------------------------------------------------------------------------------- */
 
-/* A leader that was deposed, or has just been elected, may not know of all commits. False: `error` says why. */
+/* Sets `goal` to the commit index of a confirmed leader: one that was deposed, or has just been elected, may not know
+ * of all commits. Returns false and sets `error` on failure. */
 static bool goal_find(struct archive *a, const struct cluster_view *view, char error[CONNECTION_ERROR_MAX])
 {
     struct node_status leader;
@@ -302,7 +304,8 @@ static bool goal_find(struct archive *a, const struct cluster_view *view, char e
     return a->goal != 0;
 }
 
-/* The connection is opened first: it breaks if the node is replaced after the check. */
+/* Connects to the node, and then checks its history. In that order, the connection breaks if the node is replaced after
+ * the check. */
 static bool connect_to(struct archive *a, bool leads)
 {
     if (!log_tailer_connect(&a->tailer, &a->address)) {
@@ -397,7 +400,8 @@ static bool bridge_gap(struct archive *a)
     return true;
 }
 
-/* With --once somebody waits for the end, so it gives up when no node has answered for a while. */
+/* True if the archiver gives up. It does so with --once, where somebody is waiting, if no node has answered for a
+ * while. */
 static bool lost_for_good(struct archive *a)
 {
     const uint64_t now_us = a->env->ops->now_us(a->env);
@@ -405,7 +409,7 @@ static bool lost_for_good(struct archive *a)
     return now_us - a->lost_us > ONCE_TIMEOUT_S * UINT64_C(1000000);
 }
 
-/* A failure is no reason to stop: the next connection tries again. */
+/* Takes a new base backup to give the archive a history id. After a failure, the next connection tries again. */
 static void adopt(struct archive *a)
 {
     a->lacks_id = false;
@@ -414,7 +418,8 @@ static void adopt(struct archive *a)
     }
 }
 
-/* Pulls entries once, and handles whatever went wrong. False: a->storage.error says why the archive can't go on. */
+/* Pulls entries once, and handles whatever went wrong. Returns false, with a->storage.error set, if it can't
+ * continue. */
 static bool round_run(struct archive *a)
 {
     enum log_tailer_result pulled = LOG_TAILER_LOST;
@@ -482,7 +487,7 @@ static bool archive_loop(struct archive *a)
     return true;
 }
 
-/* The directory's own lock keeps out earlier releases, which know no lease. */
+/* Takes exclusive use of the archive. The directory's own lock keeps out earlier releases, which know no lease. */
 static bool occupy(struct archive *a, struct found *found)
 {
     struct storage *s = &a->storage;

@@ -72,20 +72,20 @@ static const char usage_text[] =
     "See also: lockstep verify, lockstep restore, lockstep autobackup\n";
 
 struct backup {
-    const char *name; /* as it was given */
+    const char *name; /* the destination, as the user gave it */
     struct seeds seeds;
     struct fetch fetch;
     bool exactly, one_shard, json, adopts;
-    const char *shard;       /* its name, in a set of shards; else NULL */
+    const char *shard;       /* the shard's name in a set of shards, or else NULL */
     bool is_cut;             /* `fetch` names the snapshot already */
-    json_t *results;         /* of the groups of a set; NULL: this backup stands alone */
-    json_t *saved, *missing; /* of a set, for backup_set_end_partial */
-    uint64_t owners;         /* see owners_have_changed */
+    json_t *results;         /* the results of a set's groups, or NULL for a single backup */
+    json_t *saved, *missing; /* the saved and missing parts of a set, for backup_set_end_partial */
+    uint64_t owners;         /* the last result of hash_owners */
     bool is_overtaken;       /* prefixes have changed their groups during this attempt */
     bool is_unchecked;       /* the user may not list the owners */
 };
 
-/* Reads index and term of the snapshot in FILE.part. False: the file has no complete header. */
+/* Reads index and term of the snapshot in FILE.part. Returns false if its header is incomplete. */
 static bool part_of(const char *path, uint64_t *index, uint64_t *term)
 {
     struct snapshot_meta meta;
@@ -135,7 +135,8 @@ static void done_print(const struct backup *b, const struct dataset *head)
     }
 }
 
-/* A shard that was removed, or has lost its disks, names no other shards. */
+/* True if the node's shard is not part of its cluster. Such a shard was removed or has lost its disks, and names no
+ * other shards. */
 static bool is_outside(const struct fetch *f)
 {
     char error[CONNECTION_ERROR_MAX];
@@ -152,8 +153,8 @@ static bool is_outside(const struct fetch *f)
     return is;
 }
 
-/* Chooses the node and its snapshot: that of the partial file `part` (may be NULL), if a node still has it. False:
- * b->fetch.error says why not. */
+/* Chooses the node and its snapshot: that of the partial file `part` (may be NULL), if a node still has it. Returns
+ * false and sets b->fetch.error on failure. */
 static bool snapshot_choose(struct backup *b, const char *part)
 {
     struct fetch *f = &b->fetch;
@@ -227,7 +228,8 @@ static bool stream_cb(struct storage *storage, const char *file, void *ctx, FILE
            storage_fail(storage, "%s", f->error);
 }
 
-/* No plain data reach any disk. What earlier attempts have left is deleted. */
+/* Streams the backup encrypted, so that no plaintext reaches a disk. Then deletes the partial file of earlier
+ * attempts. */
 static bool copy_encrypted(struct copy *c)
 {
     struct storage *storage = &c->storage;
@@ -240,7 +242,7 @@ static bool copy_encrypted(struct copy *c)
     return ok;
 }
 
-/* Checks the destination before the node takes a snapshot. False: the reason was printed. */
+/* Checks the destination before the node takes a snapshot. On failure, prints why and returns false. */
 static bool copy_begin(struct copy *c)
 {
     struct storage *storage = &c->storage;
@@ -278,7 +280,7 @@ static int group_run(struct backup *b)
     return ok ? EXIT_OK : EXIT_FAILED;
 }
 
-/* `what` is "" for all of the shard or group that `b` is about. */
+/* Records what the backup lacks. `what` is "" if the whole shard or group of `b` is missing. */
 static void note_missing(const struct backup *b, const char *what)
 {
     const bool has_shard = b->shard != NULL, has_group = b->fetch.group[0] != '\0';
@@ -288,8 +290,8 @@ static void note_missing(const struct backup *b, const char *what)
                                                          has_group ? "group " : "", b->fetch.group));
 }
 
-/* What an earlier attempt has finished may be of any age, so a new copy replaces it. `b` is a copy for this member.
- * False: it is missing or stale. */
+/* Backs up member `i` of a set, and replaces any copy from an earlier attempt, which may be of any age. `b` is a copy
+ * for this member. Returns false if the member is missing or stale. */
 static bool member_run(struct backup *b, const struct backup_set *set, unsigned i)
 {
     const char *top = b->name;
@@ -314,7 +316,7 @@ static bool set_fail(const struct backup_set *set, const char *error)
     return false;
 }
 
-/* The shards have no common instant: saves each by itself. */
+/* Saves each shard separately, for when no common instant of all shards can be found. */
 static void salvage_run(const struct backup *all, struct backup_set *set)
 {
     struct cluster_status cluster_status;
@@ -336,7 +338,7 @@ static void salvage_run(const struct backup *all, struct backup_set *set)
     cluster_status_free(&cluster_status);
 }
 
-/* A hash of the prefixes that groups own; 0: no node says. */
+/* Returns a hash of the prefixes that the groups own, or 0 if no node reports them. */
 static uint64_t hash_owners(struct backup *b)
 {
     struct ask ask = {
@@ -368,7 +370,7 @@ static bool owners_have_changed(struct backup *b)
     return b->is_overtaken;
 }
 
-/* A set of files. */
+/* Saves a set that has one file for each member. */
 static bool files_run(struct backup *all, struct backup_set *set)
 {
     struct shard_snapshot cuts[STORE_SHARDS_MAX] = {0};
@@ -401,7 +403,7 @@ static bool files_run(struct backup *all, struct backup_set *set)
            (backup_set_end(set, error) || set_fail(set, error));
 }
 
-/* A set of all shards for each group. */
+/* Saves a set of all shards for each group. */
 static bool sets_run(struct backup *b, const struct backup_set *groups)
 {
     char path[PATH_MAX], error[S3_ERROR_MAX];
@@ -474,8 +476,8 @@ static int set_run(struct backup *b, struct backup_set *set)
     return is_whole ? EXIT_OK : EXIT_FAILED;
 }
 
-/* The keys of a prefix that becomes a merge prefix meanwhile leave their group only after the merge groups have them.
- */
+/* Orders the merge groups last. If a prefix becomes a merge prefix during the backup, its keys leave their old group
+ * only after the merge groups have them. */
 static void put_merge_groups_last(struct backup_set *set)
 {
     char name[sizeof set->groups[0]];
@@ -489,7 +491,8 @@ static void put_merge_groups_last(struct backup_set *set)
     }
 }
 
-/* If no node answers, there are none: the backup of a single group then waits for one, or says why it can't. */
+/* Lists the cluster's groups in `set`. If no node answers, it lists none, and the backup of a single group then waits
+ * for a node or reports the error. */
 static void find_groups(const struct backup *b, struct backup_set *set)
 {
     struct cluster_view view;

@@ -37,7 +37,8 @@ static bool read_file(const char *path, struct continuity *stored)
     return ok;
 }
 
-/* Also keeps an encrypted set from being completed in plain. */
+/* Fails if an existing file can't be read, unless it is absent or damaged. This also keeps an encrypted set from being
+ * completed in plaintext. */
 static bool key_cb(void *ctx, struct storage *storage, const char *file, bool is_readable)
 {
     const bool ok = is_readable || storage->failure == STORAGE_ABSENT || storage->failure == STORAGE_DAMAGED;
@@ -49,7 +50,8 @@ static bool key_cb(void *ctx, struct storage *storage, const char *file, bool is
     return ok;
 }
 
-/* False: the file may be of use, but can't be decrypted now. The reason was printed. */
+/* Reads the history of an existing member. Prints why and returns false if the file may be usable, but can't be
+ * decrypted now. */
 static bool read_member(const char *path, struct continuity *stored, bool *is_of_use)
 {
     struct source source;
@@ -60,7 +62,7 @@ static bool read_member(const char *path, struct continuity *stored, bool *is_of
     return ok;
 }
 
-/* The node that has applied most of the group's log; NULL: none answers. */
+/* Returns the node that has applied most of the group's log, or NULL if none answers. */
 static const struct cluster_node *choose_node(const struct cluster_view *view, const char *group)
 {
     const struct cluster_node *best = NULL;

@@ -13,7 +13,7 @@
 #include "cmd/lockstep/files/source.h"
 #include "consensus/members/region.h"
 
-/* Marks a directory as this command's, and becomes the list. */
+/* This file marks a directory as an unfinished backup. At the end it becomes the list of the set's members. */
 #define UNFINISHED_LIST BACKUP_SET_LIST ".part"
 #define VERSION_GROUPS 1u
 #define VERSION_SHARDS 2u
@@ -124,7 +124,7 @@ static bool list_parse(FILE *list, struct backup_set *set)
     return ok && fgetc(list) == EOF && (!set->is_sharded || backup_set_covers_slots(set));
 }
 
-/* Gives the account of a partial backup (json_decref). NULL: it is none. */
+/* Gives the description of a partial backup (json_decref), or NULL if `name` is not one. */
 static json_t *partial_read(const char *name)
 {
     struct storage folder;
@@ -134,7 +134,7 @@ static json_t *partial_read(const char *name)
     return partial;
 }
 
-/* Leaves `error` alone unless the backup is a partial one. */
+/* If the backup is partial, replaces `error` with an explanation of that. */
 static void partial_explain(const char *name, char error[S3_ERROR_MAX])
 {
     json_t *partial = partial_read(name);
@@ -265,14 +265,15 @@ static bool list_write(const struct backup_set *set, const char *path, char erro
     return ok;
 }
 
-/* The file that a backup writes before all others. */
+/* Formats the path of the file that a backup writes before all others. */
 static void first_file(const struct backup_set *set, char path[PATH_MAX])
 {
     path_in(set->name, set->is_sharded ? FIRST_SHARD : set->groups[0],
             set->has_sets ? "/" FIRST_SHARD ".snap" : ".snap", path);
 }
 
-/* Objects are never replaced, and those of an earlier attempt may be of any age. So it can't be continued. */
+/* Begins a set in an object storage. An earlier attempt can't be continued, since its objects may be of any age, and
+ * objects are never replaced. */
 static bool objects_begin(const struct backup_set *set, char error[S3_ERROR_MAX])
 {
     char path[PATH_MAX];

@@ -11,18 +11,18 @@
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 
-/* Attempts that fail at once are repeated for so long; and while a leader takes another snapshot, for so long. */
+/* How long attempts are retried if they fail at once, and how long while a leader is busy with another snapshot. */
 #define RETRY_MS 60000u
 #define RETRY_BUSY_MS 3600000u
 #define PAUSE_MS_MIN 50u
 #define PAUSE_MS_MAX 2000u
-/* A caller that can do without a leader waits for one during so many timeouts. */
+/* A caller that can do without a leader waits for one for this many timeouts. */
 #define LEADER_TIMEOUTS 3u
-/* Attempts in which snapshots were taken in vain. */
+/* The limit on failed attempts that have taken snapshots. */
 #define ATTEMPTS_MAX 5u
 
 struct leader {
-    unsigned number; /* of its shard */
+    unsigned number; /* the number of the leader's shard */
     struct connection *connection;
     struct slot_set given, ready;
 };
@@ -67,8 +67,8 @@ static bool slots_read(struct reply_cursor *cursor, struct slot_set *slots)
 
 /* --- The leaders -------------------------------------------------------------------------------------------------- */
 
-/* Asks the seeds in turn, and returns the number of shards, after which `ask->reply` stands. A seed that knows none may
- * lag, or be partitioned, so the result is 0 only if no seed names a shard. The caller calls ask_fini. */
+/* Asks the seeds in turn, and returns the number of shards, leaving `ask->reply` positioned after it. A seed that knows
+ * none may lag, or be partitioned, so the result is 0 only if no seed names a shard. The caller calls ask_fini. */
 static int64_t ask_for_shards(struct ask *ask, const struct seeds *seeds, const char *group, unsigned timeout_ms)
 {
     const char *words[5] = {"LOCKSTEP", "SNAPSHOT", "SHARDS"};
@@ -184,7 +184,7 @@ static bool pause_all(struct attempt *a)
     return ok;
 }
 
-/* The last element of a reply to CUT, if there is one: a list of ids, or an array of three. */
+/* Reads the optional last element of a reply to CUT: a list of batch ids, or an array of three such lists. */
 static bool batches_read(struct attempt *a, unsigned i, struct reply_cursor *cursor)
 {
     struct iovec lists[3] = {{0}};
@@ -226,7 +226,8 @@ static bool snapshot_all(struct attempt *a)
     return ok;
 }
 
-/* A slot that its source has given, and its target has not opened yet, is in the target's file. */
+/* Assigns each slot in transit (given by its source, but not opened yet) to its target's file. Returns false unless
+ * each slot then has one owner. */
 static bool assign_slots(struct attempt *a)
 {
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
@@ -246,7 +247,8 @@ static bool assign_slots(struct attempt *a)
     return backup_set_covers_slots(a->set);
 }
 
-/* A leader that gets no RELEASE goes on by itself. */
+/* Closes the connections, after sending RELEASE if the attempt failed. A leader that gets no RELEASE resumes by
+ * itself. */
 static void attempt_end(struct attempt *a, bool ok)
 {
     const char *words[5] = {"LOCKSTEP", "SNAPSHOT", "RELEASE"};
@@ -259,7 +261,8 @@ static void attempt_end(struct attempt *a, bool ok)
     }
 }
 
-/* Without a name, the nodes would take the first group for all. If none answers, the attempts say so. */
+/* Checks the choice of the group: without a name, the first group would be mistaken for the whole cluster. If no node
+ * answers, this passes, and the attempts report the error. */
 static bool group_is_right(struct fetch *fetch, const struct seeds *seeds)
 {
     struct cluster_view view;

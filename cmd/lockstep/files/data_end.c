@@ -39,7 +39,8 @@ bool data_ends_take(void *ctx, char *text)
     return ends->n > 0;
 }
 
-/* Builds of one version differ while it is developed. Those that make other data have another feature level. */
+/* Formats this build's version and feature level. Development builds share a version, but those that produce different
+ * data have different levels. */
 static void own_version(char text[DATA_ENDS_VERSION_MAX])
 {
     (void)snprintf(text, DATA_ENDS_VERSION_MAX, "%s-level%" PRIu32, LOCKSTEP_VERSION, feature_level_max);

@@ -18,8 +18,8 @@ static const char *const ignored_names[] = {"lockstep-scratch", "lost+found", "*
 
 struct search {
     struct storage storage;
-    json_t *queue; /* of [path, is it known to be a file?, is_in_datadir] */
-    json_t *seen;  /* directories, which symbolic links may lead to again */
+    json_t *queue; /* each element is [path, whether it is known to be a file, is_in_datadir] */
+    json_t *seen;  /* the visited directories, since symbolic links may lead to one again */
     const char *folder;
     size_t listed;
     bool is_in_datadir; /* in a data directory, or what looks like one: only encrypted files count there */
@@ -56,7 +56,7 @@ static void name_cb(void *ctx, const char *name, uint64_t stamp)
     }
 }
 
-/* A single backup may have any name. */
+/* True if the file holds Lockstep data. This checks the first bytes, since a single backup may have any name. */
 static bool is_data(const struct storage *storage, const char *name)
 {
     const char *start = storage->start;

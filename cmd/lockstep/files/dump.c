@@ -54,7 +54,7 @@ struct dump {
     uint64_t from, to;
     bool keys, json;
     const struct backup_shard *shard; /* what the list of a backup of all shards says of the file; else NULL */
-    const struct source *source;      /* that is being printed; NULL: none */
+    const struct source *source;      /* the source that is being printed, or NULL */
     int code;                         /* exit code so far */
 };
 
@@ -165,7 +165,7 @@ static void commands_json(const struct wal_entry *entry, json_t *object)
     }
 }
 
-/* The members and settings in a configuration entry as JSON. NULL: this version can't read the entry. */
+/* Returns the members and settings of a configuration entry as JSON, or NULL if this version can't read the entry. */
 static json_t *configuration_json(const void *data, size_t len)
 {
     struct configuration_server servers[REPLICA_SERVERS_MAX];
@@ -314,7 +314,7 @@ static void header_print(const struct dump *d, const struct dataset *dataset, co
     }
 }
 
-/* Prints nothing unless it is a merge group's. */
+/* Prints the origins of a merge group's store, and nothing for any other store. */
 static void origins_print(const struct dump *d, const struct store *store)
 {
     struct store_merge_info info;

@@ -17,7 +17,7 @@ struct sink {
     struct iovec *items; /* malloc'd copies */
     size_t n, cap;
     size_t filled;   /* bytes of the last string that have come */
-    int64_t integer; /* the last one */
+    int64_t integer; /* the last integer reply */
     bool no_memory;
 };
 
@@ -29,7 +29,7 @@ static void sink_clear(struct sink *s)
     s->n = 0;
 }
 
-/* A new string of `len` bytes, which may come in chunks. */
+/* Begins a string of `len` bytes, which may come in chunks. */
 static void sink_bulk_begin(struct store_reply *r, size_t len)
 {
     struct sink *s = (struct sink *)r;
@@ -130,7 +130,7 @@ static const struct {
     {"ReJSON-RL", "json.get", {NULL}}, {"MBbloom--", "bf.debug", {NULL}},
 };
 
-/* The strings of the value; a collection has any number of them. */
+/* Reads the strings of a value into the sink. A collection has any number of them. */
 static void ask_value(struct store *store, struct sink *sink, const struct iovec *key, const char *type)
 {
     struct iovec words[4] = {*key};
@@ -146,7 +146,7 @@ static void ask_value(struct store *store, struct sink *sink, const struct iovec
     }
 }
 
-/* A string as text, a collection as an array of its names, values and scores. */
+/* Converts a value to JSON: a string to text, and a collection to an array of its names, values and scores. */
 static json_t *value_json(const struct sink *sink, bool is_string, bool *binary)
 {
     if (is_string) {
@@ -159,7 +159,7 @@ static json_t *value_json(const struct sink *sink, bool is_string, bool *binary)
     return array;
 }
 
-/* Of the selected database, which is `database`. */
+/* Prints a key of the selected database, whose number is `database`. */
 static void key_print(struct store *store, struct sink *sink, const struct iovec *key, unsigned database, bool json)
 {
     const uint64_t revision = store_key_revision(store, *key);
@@ -173,7 +173,7 @@ static void key_print(struct store *store, struct sink *sink, const struct iovec
         snprintf(type, sizeof type, "%s", (const char *)sink->items[0].iov_base);
     }
     ask(store, sink, "pexpiretime", key, 1);
-    const int64_t deadline = sink->integer; /* below 0: none */
+    const int64_t deadline = sink->integer; /* negative if the key does not expire */
     ask_value(store, sink, key, type);
     if (json) {
         json_t *name = json_bytes(key->iov_base, key->iov_len, &binary);

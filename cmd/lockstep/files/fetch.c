@@ -19,8 +19,8 @@
 
 #define WINDOW_BYTES ((uint64_t)1 << 20)
 #define ATTEMPTS 5u
-#define ASK_AGAIN_MS 1000u   /* while the node takes a snapshot */
-#define TAKE_MS_MAX 3600000u /* for a snapshot of all data */
+#define ASK_AGAIN_MS 1000u   /* the polling interval while the node takes a snapshot */
+#define TAKE_MS_MAX 3600000u /* the time limit for taking a snapshot */
 #define CATCH_UP_S 30
 #define LEADER_S 10
 
@@ -48,8 +48,8 @@ static bool catch_up(struct fetch *f, uint64_t commit)
                         f->address.host, f->address.port, commit, CATCH_UP_S);
 }
 
-/* Only a current leader knows which writes were acknowledged. So an election is waited for. False: `f->error` says why.
- */
+/* Gets a view with a current leader, since only that knows which writes were acknowledged. Waits for an election if
+ * necessary. Returns false and sets `f->error` on failure. */
 static bool view_with_leader(struct fetch *f, const struct seeds *seeds, struct cluster_view *view, uint64_t *commit)
 {
     struct node_status leader;
@@ -76,7 +76,8 @@ static bool view_with_leader(struct fetch *f, const struct seeds *seeds, struct 
     return FAIL(f->error, "%s", error);
 }
 
-/* False: f->error stays as it is. */
+/* Chooses a node whose data may be stale, for when there is no leader. Returns false, with f->error unchanged, if there
+ * is none. */
 static bool choose_stale(struct fetch *f, const struct seeds *seeds, bool exactly)
 {
     char error[CONNECTION_ERROR_MAX];
@@ -116,7 +117,7 @@ static bool numbers_read(struct reply_cursor *cursor, uint64_t *values, unsigned
     return true;
 }
 
-/* A snapshot of much data takes long. So its time is only limited roughly, but the node has to answer other questions
+/* A large snapshot takes long, so its time limit is generous. But the node must keep answering other requests
  * meanwhile. */
 bool fetch_wait(struct fetch *f, struct connection *c)
 {
@@ -137,7 +138,7 @@ bool fetch_wait(struct fetch *f, struct connection *c)
 
 enum taken { TAKEN, TAKEN_NOT, TAKEN_NOT_YET };
 
-/* TAKEN_NOT_YET: the node answers that it is loading. */
+/* Asks the node to take a snapshot. Returns TAKEN_NOT_YET if the node is still loading. */
 static enum taken take(struct fetch *f, struct connection *c)
 {
     const char *words[5] = {"LOCKSTEP", "SNAPSHOT", "TAKE"};
@@ -225,11 +226,11 @@ bool fetch_find(struct fetch *f, const struct seeds *seeds, uint64_t index, uint
 
 /* --- Pulling ----------------------------------------------------------------------------------------------------- */
 
-/* Outlasts a broken connection. */
+/* The state of a streamed copy, which survives a broken connection. */
 struct stream {
     FILE *out;
     struct dataset *head;
-    struct snapshot_position next; /* offset 0: nothing is written yet */
+    struct snapshot_position next; /* the offset is 0 while nothing is written yet */
 };
 
 struct pull {
@@ -342,7 +343,7 @@ static size_t chunk_in_window(const struct pull *p, const struct snapshot_positi
     return *from + len <= p->window_offset + p->window_len ? len : 0;
 }
 
-/* Borrows the block or the trailer at `at` from the window. NULL: it can't be read. */
+/* Borrows the block or the trailer at `at` from the window. Returns NULL if it can't be read. */
 static const uint8_t *chunk_read(struct pull *p, struct snapshot_position at, size_t *piece_len)
 {
     uint64_t from;

@@ -8,7 +8,7 @@
 #include "cmd/lockstep/progress.h"
 #include "store/division.h"
 
-/* Returns false. */
+/* Sets d->error, and returns false. */
 static bool refuse(struct group_data *d, const char *path, const char *what)
 {
     snprintf(d->error, sizeof d->error, "%.4000s%s%s", path, path[0] != '\0' ? ": " : "", what);
@@ -20,7 +20,7 @@ static bool is_wanted(const struct group_data *d, unsigned i)
     return !d->set.is_sharded || d->key.iov_base == NULL || slot_set_has(&d->set.shards[i].slots, d->slot);
 }
 
-/* Where snapshot `i` is while it is copied from the cluster. */
+/* Formats the path that snapshot `i` has while it is copied from the cluster. */
 static void snapshot_path(const struct group_data *d, unsigned i, const char *ending, char path[PATH_MAX])
 {
     snprintf(path, PATH_MAX, "%s.snapshot-%u%s", d->beside, i, ending);

@@ -43,9 +43,9 @@ static const char usage_text[] =
 struct key_scan {
     struct keys keys;
     bool rewraps, json;
-    json_t *counts; /* of files, by the id of their key */
+    json_t *counts; /* the number of files for each key id */
     json_int_t found, rewrapped, failed;
-    char dir[PATH_MAX];  /* of the last local file that was rewrapped */
+    char dir[PATH_MAX];  /* the directory of the last local file that was rewrapped */
     json_t *interrupted; /* its keys name the files in `dir` that have unfinished copies */
 };
 
@@ -82,7 +82,8 @@ static void unfinished_cb(void *interrupted, const char *name, uint64_t stamp)
     }
 }
 
-/* storage_make_durable reads the whole directory, which is too slow for each file of a long log. */
+/* Removes the unfinished copies of a file. This lists each directory once, since storage_make_durable reads the whole
+ * directory, which is too slow to do for each file of a long log. */
 static bool remove_unfinished(struct key_scan *s, struct storage *storage, const char *dir, const char *file)
 {
     if (strcmp(dir, s->dir) != 0) {
@@ -95,7 +96,8 @@ static bool remove_unfinished(struct key_scan *s, struct storage *storage, const
     return json_object_get(s->interrupted, artifact_basename(file)) == NULL || storage_make_durable(storage, file);
 }
 
-/* An archiver without a key would go on appending to a file that has been replaced. `*lock` is -1 if none is needed. */
+/* Locks an archive's directory, since an archiver without a key would keep appending to a file that has been replaced.
+ * `*lock` is -1 if no lock is needed. */
 static bool exclude_archiver(struct storage *storage, const char *dir, const char *name, int *lock)
 {
     char holder[DATA_DIR_NAME_BYTES];
@@ -113,7 +115,7 @@ static bool exclude_archiver(struct storage *storage, const char *dir, const cha
                : storage_fail(storage, "can't lock its directory: %s", strerror(errno));
 }
 
-/* Of a symbolic link, the target is replaced. */
+/* Rewraps a local file. For a symbolic link, this replaces the link's target. */
 static bool rewrap_local(struct key_scan *s, struct storage *storage, const char *file)
 {
     char real[PATH_MAX], parent[PATH_MAX];
@@ -157,7 +159,7 @@ static bool file_cb(void *ctx, struct storage *storage, const char *file, bool i
     return ok || storage->failure != STORAGE_EXPIRED;
 }
 
-/* False: there is a key file, and it does not open all files. */
+/* Prints the result. Returns false if there is a key file that does not open all files. */
 static bool key_scan_print(const struct key_scan *s)
 {
     struct table table = {.headings = (const char *const[]){"key", "state", "files"}, .n_columns = 3, .n_left = 2};

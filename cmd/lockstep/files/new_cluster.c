@@ -20,7 +20,7 @@
 #define PEER_PORT_DISTANCE 10000u
 #define JOINED_BYTES (256 + NEW_CLUSTER_GROUPS_MAX * 64)
 
-/* Takes "/REGION" from the end of a node. NULL: a message was printed. */
+/* Removes "/REGION" from the end of a node, and returns the region. On failure, prints why and returns NULL. */
 static const char *region_take(char *text)
 {
     char *slash = strrchr(text, '/');
@@ -37,8 +37,8 @@ static const char *region_take(char *text)
     return slash + 1;
 }
 
-/* Takes ":PEERPORT" from the end of HOST:PORT:PEERPORT. Without it, `*port` stays as it is. False: a message was
- * printed. */
+/* Removes ":PEERPORT" from the end of HOST:PORT:PEERPORT, and stores it in `*port`, which is otherwise unchanged. On
+ * failure, prints why and returns false. */
 static bool peer_port_take(char *address, uint32_t *port)
 {
     const char *host_end = address[0] == '[' ? strstr(address, "]:") : address; /* IPv6 addresses have colons */
@@ -92,7 +92,8 @@ static bool node_add(struct new_cluster *c, char *text)
     return n < (int)sizeof c->nodes[0].address;
 }
 
-/* Those at home vote: all, if there are no regions. */
+/* Fills in the members of a group. The nodes in its home region vote, which without regions are all. With
+ * `votes_alone`, only this node votes. */
 static unsigned servers_of(const struct new_cluster *c, const struct placement *placement,
                            struct configuration_server servers[REPLICA_SERVERS_MAX])
 {
@@ -177,7 +178,7 @@ static bool text_write(const char *dir, const char *name, const char *text, char
     return ok;
 }
 
-/* docs/internals/FORMATS.md, section Joining. */
+/* Formats the file `joined` (docs/internals/FORMATS.md, section Joining). */
 static void joined_format(const struct new_cluster_group *groups, unsigned n, char joined[JOINED_BYTES])
 {
     const struct configuration_settings *settings = &groups[0].settings;
@@ -229,11 +230,11 @@ static bool members_write(const struct new_cluster *c, const char *dir, char err
 struct node_files {
     const struct new_cluster *cluster;
     const char *joined;
-    struct new_cluster_group *groups; /* NULL: there is no data, and only the first group gets a folder */
+    struct new_cluster_group *groups; /* NULL if there is no data; only the first group then gets a folder */
     unsigned n;
 };
 
-/* Snapshot and `state`: creating the latter syncs the folder, and so the names of all its files. */
+/* Writes a group's snapshot and `state`. Creating the latter syncs the folder, and so the names of all its files. */
 static bool group_write(const struct node_files *f, unsigned i, struct env *env, char error[NEW_CLUSTER_ERROR_MAX])
 {
     const struct new_cluster *c = f->cluster;

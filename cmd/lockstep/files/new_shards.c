@@ -16,12 +16,12 @@
 #include "store/prefixes.h"
 #include "store/settings.h"
 
-/* What the shards of the old cluster have noted about each other. */
+/* The settings in which the shards of the old cluster have recorded facts about each other. */
 static const char *const old_settings[] = {"balance-goal", "shared-version"};
 
 /* --- --nodes ------------------------------------------------------------------------------------------------------ */
 
-/* shards->n: there is none. */
+/* Returns the number of the shard with this name, or shards->n if there is none. */
 static unsigned number_of(const struct new_shards *shards, const char *name)
 {
     unsigned i = 0;
@@ -32,7 +32,7 @@ static unsigned number_of(const struct new_shards *shards, const char *name)
     return i;
 }
 
-/* `text` is one node, and is overwritten. */
+/* Parses and adds one node. Overwrites `text`. */
 static bool node_add(struct new_shards *shards, char *text)
 {
     char name[SHARD_NAME_MAX + 1] = SHARD_FIRST_NAME;
@@ -84,7 +84,7 @@ static bool has_regions_of(const struct new_cluster *a, const struct new_cluster
     return has_all;
 }
 
-/* NULL, or why these nodes can't be several shards. */
+/* Returns why these nodes can't form several shards, or NULL if they can. */
 static const char *check_shards(const struct new_shards *shards)
 {
     const struct new_cluster *first = &shards->at[0].members;
@@ -146,7 +146,7 @@ static const char *table_name(const char *group)
     return store_is_merge_group(group) ? "+" : group;
 }
 
-/* shards->n_tables: there is none. */
+/* Returns the index of the group's slot table, or shards->n_tables if there is none. */
 static unsigned find_table(const struct new_shards *shards, const char *group)
 {
     unsigned i = 0;
@@ -220,7 +220,7 @@ bool new_shards_were_there(const struct store *store)
     return store_is_sharded(store) || store_setting_find(store, SHARD_LIST_SETTING, &setting);
 }
 
-/* NULL, or why the source can't give the keys of these slots. */
+/* Returns why the source can't provide the keys of these slots, or NULL if it can. */
 static const char *check_source(const struct new_shards *shards, const struct dataset *dataset,
                                 const struct dataset *source, const struct slot_set *slots)
 {
@@ -245,7 +245,7 @@ bool new_shards_take(struct new_shards *shards, struct dataset *dataset, struct 
 {
     const bool is_first = dataset->store == NULL;
     const char *why = check_source(shards, dataset, source, slots);
-    /* Another hash seed than the source's: a table grows slowly if its keys come in its own order. */
+    /* Use a different hash seed than the source: a table grows slowly if keys are inserted in its own hash order. */
     const uint8_t seed[16] = {(uint8_t)~source->meta.cluster[0]};
     const bool merges = store_merge_origin(source->store) != 0; /* merge state depends on the hash seed */
     struct store *store =
@@ -288,7 +288,7 @@ static void uuid_of(const uint8_t first[16], unsigned number, unsigned place, ui
     }
 }
 
-/* "": the row is empty. */
+/* Formats the row of shard `number` in the list of shards. It is "" if there is no such shard, or only one shard. */
 static void row_format(const struct new_shards *shards, unsigned number, const uint8_t first[16],
                        char row[STORE_SETTING_VALUE_MAX])
 {
@@ -311,7 +311,7 @@ static void row_format(const struct new_shards *shards, unsigned number, const u
     }
 }
 
-/* Replaces the old cluster's list of shards. False: the list does not fit into the settings. */
+/* Replaces the old cluster's list of shards. Returns false if the list does not fit into the settings. */
 static bool list_write(const struct new_shards *shards, const uint8_t first[16], struct store *store)
 {
     char name[24], text[STORE_SETTING_VALUE_MAX], uuid[33];

@@ -33,7 +33,7 @@
 #include "consensus/env/data_dir.h"
 #include "store/merge.h"
 
-/* As for the server's option. */
+/* These limits match those of the server's option. */
 #define ELECTION_TIMEOUT_MS_MIN 20u
 #define ELECTION_TIMEOUT_MS_MAX 60000u
 
@@ -135,10 +135,10 @@ static const char recover_usage[] =
 
 struct restore {
     bool recover;
-    const char *from;              /* as it was given ... */
-    uint32_t group;                /* of a data directory */
-    const struct backup_set *set;  /* `from` is a backup of all shards; else NULL */
-    struct restore_point *instant; /* `from` is a repository; else NULL */
+    const char *from;              /* the source, as the user gave it */
+    uint32_t group;                /* the number of the group, if `from` is a data directory */
+    const struct backup_set *set;  /* NULL unless `from` is a backup of all shards */
+    struct restore_point *instant; /* NULL unless `from` is a repository */
     struct target_dir to;
     char *uuid, *shard;
     char *node_list;
@@ -151,7 +151,7 @@ struct restore {
     bool accept, json;
 };
 
-/* Says what the node that is left has, and what is lost. */
+/* Prints what the surviving node has, and what is lost. */
 static void loss_print(const struct restore *r, const struct dataset *dataset)
 {
     FILE *out = r->json ? stderr : stdout; /* with --json only the object goes to standard output */
@@ -281,7 +281,7 @@ static bool is_inside(const char *dir, const char *of)
     return strncmp(parent, outer, len) == 0 && (parent[len] == '\0' || parent[len] == '/');
 }
 
-/* False: the reason has been printed. */
+/* True if the target directory may be written. Otherwise prints why not. */
 static bool target_is_ready(const struct restore *r)
 {
     char why[TARGET_DIR_ERROR_MAX];
@@ -294,7 +294,7 @@ static bool target_is_ready(const struct restore *r)
     return true;
 }
 
-/* False: the reason has been printed. */
+/* True if the target lies outside the source. Otherwise prints why not. */
 static bool target_is_outside(const struct restore *r)
 {
     if (!is_inside(r->to.path, r->from)) {
@@ -305,8 +305,8 @@ static bool target_is_outside(const struct restore *r)
     return false;
 }
 
-/* Checks that the data can be read from one path, and written to the other. `source` gets the path of the group's data.
- * False: the reason has been printed. */
+/* Checks that the data can be read from one path, and written to the other. `source` receives the path of the group's
+ * data. On failure, prints why and returns false. */
 static bool paths_are_right(const struct restore *r, char source[DATADIR_PATH_MAX])
 {
     char no_group[DATADIR_ERROR_MAX];
@@ -382,7 +382,8 @@ static bool load(struct restore *r, const char *source, struct dataset *dataset,
     return ok && data_ends_check(&r->wanted, &r->loaded, r->from, r->recover, error);
 }
 
-/* The report names the revision of the old cluster, which suspending a ledger would raise. */
+/* Writes the node's directory. Suspending a ledger raises the revision, so this resets it afterwards: the report names
+ * the old cluster's revision. */
 static bool write_node(struct restore *r, struct dataset *dataset, char error[NEW_CLUSTER_ERROR_MAX])
 {
     const uint64_t revision = store_revision(dataset->store);
@@ -428,7 +429,7 @@ static int restore_run(struct restore *r)
     return ok ? EXIT_OK : EXIT_FAILED;
 }
 
-/* False: a message was printed. */
+/* Checks the arguments. On failure, prints why and returns false. */
 static bool arguments_ok(struct restore *r, const char *name)
 {
     bool member = false;
@@ -457,7 +458,8 @@ static bool arguments_ok(struct restore *r, const char *name)
     return member;
 }
 
-/* Nodes with and without suspended ledgers would answer differently. False: a message was printed. */
+/* Checks that this node suspends ledgers if and only if the first one did, or they would answer differently. On
+ * failure, prints why and returns false. */
 static bool suspension_agrees(const struct restore *r)
 {
     const bool suspends = r->findings.ledgers.suspends;
@@ -568,7 +570,7 @@ static int shards_run(struct restore *r, const struct backup_set *set)
     return code;
 }
 
-/* A backup of all groups stands for GROUP=FILE of each. */
+/* Restores a backup of all groups, as if GROUP=FILE had been given for each. */
 static int set_run(struct restore *r)
 {
     static char texts[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX + PATH_MAX];

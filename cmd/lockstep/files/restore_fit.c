@@ -9,9 +9,9 @@
 #include "cmd/lockstep/format.h"
 #include "store/settings.h"
 
-/* The most of its memory that a node gives to data by default (cmd/lockstepd/node/limits/memory_budget.h). */
+/* The largest share of its memory that a node uses for data by default (cmd/lockstepd/node/limits/memory_budget.h). */
 #define HOST_DATA_PERCENT 70u
-/* A cache that evicts stays near its limit, and may be above it by this part. */
+/* A cache that evicts stays near its limit, and may be above it by this fraction. */
 #define EVICTION_SLACK_PART 16u
 
 struct size_text {
@@ -47,7 +47,7 @@ void restore_fit_add(struct restore_fit *fit, const struct store *store, const c
     fit->all_bytes += store_memory(store);
 }
 
-/* "": the option has no value in the data. */
+/* Returns the value of an option that is stored in the dataset, or "" if it has none. */
 static const char *option_text(const struct store *store, const char *name, char text[STORE_SETTING_VALUE_MAX + 1])
 {
     struct store_setting setting;
@@ -75,7 +75,7 @@ static void read_database_limits(const struct store *first, uint64_t limits[STOR
     }
 }
 
-/* A `limit` of 0 is none. */
+/* True if `bytes` exceeds `limit`. A limit of 0 means no limit. */
 static bool exceeds(uint64_t bytes, uint64_t limit, bool evicts)
 {
     return limit != 0 && bytes > limit + (evicts ? limit / EVICTION_SLACK_PART : 0);

@@ -33,8 +33,8 @@ static const char added[] = "group-";
 struct work {
     const struct restore_groups *r;
     struct new_cluster_group groups[NEW_CLUSTER_GROUPS_MAX];
-    unsigned n;              /* of `groups` */
-    struct data_ends loaded; /* as the data ended before keys were divided, or moved between the groups */
+    unsigned n;              /* the number of `groups` */
+    struct data_ends loaded; /* where the data ended, before keys were divided or moved between groups */
     char error[POINT_ERROR_MAX];
 };
 
@@ -60,8 +60,8 @@ static bool has_group(const struct work *w, struct iovec name)
     return false;
 }
 
-/* A group that was added, and has no data yet. Followers without entries don't get a snapshot that ends with entry 1.
- */
+/* Initializes the dataset of a group that was added, and has no data yet. Its index must be above 1, since a follower
+ * with an empty log is not sent a snapshot that ends with entry 1. */
 static void begin_empty(struct dataset *dataset)
 {
     dataset->meta.index = 8;
@@ -82,7 +82,7 @@ static bool load_empty(struct work *w, unsigned i)
     return true;
 }
 
-/* `path` is a backup of the group in all shards. */
+/* Loads group `i` from `path`, which is a backup of that group in all shards. */
 static bool load_set(struct work *w, unsigned i, const char *path)
 {
     static struct backup_set set; /* too large for the stack */
@@ -168,7 +168,8 @@ static bool load(struct work *w, unsigned i)
            (backup_set_is_named(path) ? load_set(w, i, path) : load_file(w, i, path));
 }
 
-/* The cells of a merge group are of no use in a group of another kind, and ordinary keys of none in a merge group. */
+/* Checks that the backup is of the right kind: a merge group can't use ordinary keys, and no other group can use a
+ * merge group's cells. */
 static bool is_of_its_kind(struct work *w, unsigned i)
 {
     const struct new_cluster_group *group = &w->groups[i];
@@ -181,7 +182,8 @@ static bool is_of_its_kind(struct work *w, unsigned i)
 
 /* --- Which keys belong to which group ----------------------------------------------------------------------------- */
 
-/* The group was being added at the restore point, or when the other nodes were lost: it begins without keys. */
+/* Adds a group without keys, because it was still being added at the restore point, or when the other nodes were
+ * lost. */
 static bool add_empty(struct work *w, struct iovec name)
 {
     struct new_cluster_group *group = &w->groups[w->n];
@@ -292,8 +294,9 @@ static void warn_of_later_gifts(const struct work *w, unsigned i)
     }
 }
 
-/* The backups may be of different times. What a group has opened is its own, also if the backup of the group that gave
- * it away is older than that. If the backup of the receiver is the older one, it opens the prefix when it runs. */
+/* Reconciles which group owns which prefix, since the backups may be of different times. A group keeps a prefix that it
+ * has opened, even if the giver's backup predates the transfer. If the receiver's backup is the older one, the receiver
+ * opens the prefix when it runs. */
 static bool share_keys(struct work *w, unsigned i)
 {
     struct store *store = w->groups[i].dataset.store;
@@ -321,7 +324,8 @@ static bool share_keys(struct work *w, unsigned i)
 
 /* --- The new cluster ---------------------------------------------------------------------------------------------- */
 
-/* All nodes come to the same uuids: that of the first group is the cluster's, which is given to the command. */
+/* Chooses a group's uuid, identically on all nodes. The first group gets the cluster's uuid, as given to the
+ * command. */
 static void choose_uuid(struct work *w, unsigned i)
 {
     memcpy(w->groups[i].uuid, w->r->cluster->uuid, sizeof w->groups[i].uuid);
@@ -366,7 +370,8 @@ static void choose_settings(struct work *w, unsigned i)
     w->groups[i].settings.rho_ppm = w->groups[0].settings.rho_ppm;
 }
 
-/* `lockstep recover` says first what the node has. */
+/* For `lockstep recover`, prints what the node has, and returns false without --accept-data-loss. A restore always
+ * passes. */
 static bool accepts_loss(struct work *w)
 {
     FILE *out = w->r->json ? stderr : stdout; /* with --json only the object goes to standard output */
@@ -394,7 +399,7 @@ static bool is_same_data(struct work *w)
                            w->r->old_dir != NULL, w->error);
 }
 
-/* A merge group has no ledgers. */
+/* Adds a group's size and ledgers to the findings. A merge group has no ledgers. */
 static bool examine(struct work *w, struct new_cluster_group *group)
 {
     const struct restore_groups *r = w->r;

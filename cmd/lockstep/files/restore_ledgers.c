@@ -52,7 +52,8 @@ static int compare(const void *left, const void *right)
     return order != 0 ? order : (a_len > b_len) - (a_len < b_len);
 }
 
-/* Each suspension takes a revision, so all nodes need the same order. That of the search may differ between them. */
+/* Finds all ledgers, and sorts them. Each suspension takes a revision, so all nodes need the same order, which the
+ * search does not guarantee. */
 static bool find_sorted(struct finding *f, struct store *store)
 {
     struct store_ledger_search search = {.each = found_cb, .ctx = f};

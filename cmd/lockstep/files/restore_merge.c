@@ -14,18 +14,19 @@
 /* The time, the version and the variant of a uuid (RFC 9562) are in its first bytes. */
 #define UUID_TIME_BYTES 9u
 #define COMMAND_BYTES ((size_t)1 << 20)
-/* The merger may wait a while before it compares. Its clock moves on by so much each time it is idle, and so often. */
+/* The merger may wait a while before it compares. Its clock moves on by IDLE_MS each time it is idle, at most IDLE_MAX
+ * times. */
 #define IDLE_MS 100u
 #define IDLE_MAX 100u
 
 struct merge_work {
     const struct new_cluster *cluster;
-    struct new_cluster_group *groups; /* of the new cluster; the merge groups come last, from `first` on */
+    struct new_cluster_group *groups; /* the new cluster's groups; the merge groups come last, from `first` on */
     unsigned n, first, shard;
     struct new_cluster_group old[NEW_CLUSTER_GROUPS_MAX]; /* a dataset that was moved to `groups` has no store */
     unsigned n_old;
-    uint32_t origins[NEW_CLUSTER_GROUPS_MAX]; /* of `old`; 0: it never had data */
-    unsigned base;                            /* in `old`: the newest backup */
+    uint32_t origins[NEW_CLUSTER_GROUPS_MAX]; /* the origin of each of `old`, or 0 if it never had data */
+    unsigned base;                            /* the index in `old` of the newest backup */
     char *error;
 };
 
@@ -71,7 +72,7 @@ static void take_old(struct merge_work *w, unsigned n)
     w->first = w->n;
 }
 
-/* The backup with data of the group of this name; n_old: there is none. */
+/* Returns the index in `old` of this group's backup with data, or n_old if there is none. */
 static unsigned find_old(const struct merge_work *w, const char *name)
 {
     unsigned i = 0;
@@ -92,7 +93,7 @@ static const struct new_cluster_group *find_new(const struct merge_work *w, cons
     return NULL;
 }
 
-/* Contexts are ranges of hashes, so the group keeps the hash seed of the old ones. */
+/* Adds the merge group of a region. It keeps the hash seed of the old groups, since contexts are ranges of hashes. */
 static bool add_group(struct merge_work *w, const char *region)
 {
     const struct new_cluster_group *base = &w->old[w->base];
@@ -342,7 +343,7 @@ bool restore_merge_groups(const struct new_cluster *cluster, unsigned shard, str
 
 /* --- A recovered shard -------------------------------------------------------------------------------------------- */
 
-/* The copy of the first group may name merge groups that have ended since. */
+/* Records the end of each merge group that the first group's backup names, but the new cluster lacks. */
 static bool record_endings(struct merge_work *w)
 {
     struct store_setting setting;

@@ -10,7 +10,7 @@
 #include "cmd/lockstep/repository/audit.h"
 
 #define PIN_ATTEMPTS 5u
-#define PROBE_FILES 128u /* of entries, in all logs together */
+#define PROBE_FILES 128u /* the limit on files of log entries, in all logs together */
 
 struct gathering {
     struct restore_point *point;
@@ -87,7 +87,7 @@ void restore_point_fini(struct restore_point *p)
     storage_fini(&p->repository);
 }
 
-/* After a failure, `dataset` has been freed. */
+/* Loads one log up to the restore point. On failure, frees `dataset`. */
 static bool load_log(struct restore_point *p, size_t log, struct dataset *dataset)
 {
     struct log_files files;
@@ -118,7 +118,8 @@ bool restore_point_probe(const char *repository, char *denied, char error[STORAG
         ok = load_log(&p, log, &dataset);
     }
     ok = ok || log_files_excuse(&p.repository, denied);
-    if (denied != NULL && denied[0] != '\0' && p.repository.has_opened_data) { /* so this user is no mere monitor */
+    /* This user can read data, so is not just a monitor. */
+    if (denied != NULL && denied[0] != '\0' && p.repository.has_opened_data) {
         ok = storage_fail(&p.repository, "%s", denied);
     }
     memcpy(error, p.repository.error, STORAGE_ERROR_MAX);
@@ -131,7 +132,7 @@ uint64_t restore_point_digest(uint64_t so_far, unsigned position, uint64_t diges
     return position == 0 ? digest : XXH3_64bits_withSeed(&digest, sizeof digest, so_far);
 }
 
-/* Frees `source`. */
+/* Adds the keys of `slots` to the restored dataset. Takes ownership of `source`, even on failure. */
 static bool take(struct gathering *g, struct dataset *source, const struct slot_set *slots)
 {
     char error[POINT_ERROR_MAX];
@@ -155,7 +156,8 @@ static bool take(struct gathering *g, struct dataset *source, const struct slot_
            storage_fail(&g->point->repository, "%s", error);
 }
 
-/* Without a table of slots, the first shard has all of them, and a further one has not joined yet. */
+/* Takes the keys of the slots that an old shard owns. Without a table of slots, the first shard has all of them, and a
+ * further one has not joined yet. */
 static bool take_owned(struct gathering *g, struct old_shard *old)
 {
     const enum store_slot_state without_table = old == g->old ? STORE_SLOT_OPEN : STORE_SLOT_AWAY;

@@ -7,7 +7,8 @@
 #include "cmd/lockstep/repository/audit.h"
 #include "cmd/lockstep/repository/points.h"
 
-/* A shard that was recovered before has had several logs. `newest` stays empty if it has none. */
+/* Finds the shard's newest log, since a shard that was recovered has had several. `newest` stays empty if it has
+ * none. */
 static bool find_newest_log(struct storage *r, const struct shard_wanted *wanted, struct log_files *newest)
 {
     struct catalog known;
@@ -117,7 +118,8 @@ bool shard_backup_load(const char *source, const struct shard_wanted *wanted, st
                                          : source_load(source, &(struct point){0}, dataset, error);
 }
 
-/* A restore point proves that the repository has had all groups. Logs may have been added after the last one. */
+/* True if the repository predates the group: its newest restore point lacks the group, and so do its base backups,
+ * which may be newer than that point. */
 static bool repository_predates(const char *source, const char *group)
 {
     struct storage r;

@@ -19,7 +19,8 @@ static bool find_row(const struct store *store, unsigned number, struct listed_s
     return store_setting_find(store, setting, &found) && listed_shard_parse(found.value, row, NULL);
 }
 
-/* The slots don't tell: a node that lagged may have missed the first move. */
+/* Warns if the list of shards names other shards, whose keys will be missing. The slots can't show that, since a node
+ * that lagged may have missed the first move. */
 static void warn_of_other_shards(const char *name, const struct store *store)
 {
     char own[SHARD_NAME_MAX + 1] = "NAME", others[STORE_SHARDS_MAX * (SHARD_NAME_MAX + 1) + 1] = "";
@@ -72,7 +73,7 @@ bool shard_source_divide(struct new_shards *shards, const char *name, struct dat
     return new_shards_take(shards, dataset, &whole, &slots, error);
 }
 
-/* After a failure, `shard` has been freed. */
+/* Loads member `i` of a set. On failure, frees `shard`. */
 static bool load_member(const struct backup_set *set, unsigned i, struct dataset *shard, char error[POINT_ERROR_MAX])
 {
     char path[PATH_MAX], why[S3_ERROR_MAX];

@@ -61,7 +61,8 @@ bool source_is_remote_archive(const char *name)
     return is;
 }
 
-/* A file that stays where it is may be absent or unreadable: its reader says so, if it needs the file. */
+/* Copies a file if the source needs a copy, or else only checks its key. A file that is read in place may be absent or
+ * unreadable: its reader reports that if it needs the file. */
 static bool take_file(struct source *s, const char *file, const char *copy)
 {
     struct storage *storage = &s->storage;

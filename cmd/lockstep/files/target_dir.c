@@ -32,16 +32,16 @@
 #include "cmd/lockstep/repository/repository.h"
 #include "consensus/env/data_dir.h"
 
-#define SERVICE_USER "lockstep" /* of the Debian package and the container image */
+#define SERVICE_USER "lockstep" /* the user of the Debian package and the container image */
 #define ASIDE_PREFIX "old-"
 
 struct work {
     const struct target_dir *target;
     int dir_fd, lock_fd;
-    char aside[TARGET_DIR_ASIDE_BYTES]; /* "": nothing is set aside */
+    char aside[TARGET_DIR_ASIDE_BYTES]; /* the folder for the old files, or "" if nothing is set aside */
     unsigned last_aside;                /* the highest number of such a folder */
     int to_fd;                          /* the folder to which files are being moved */
-    struct stat owner;                  /* of the new files */
+    struct stat owner;                  /* the owner of the new files */
     struct timespec begun;              /* when the run that is undone wrote its marker */
     char name[NAME_MAX + 1];            /* the entry at which each_entry has stopped */
     char *error;
@@ -55,7 +55,7 @@ static int errno_unless(bool ok)
     return ok ? 0 : errno;
 }
 
-/* True if `why` is 0. */
+/* Returns true if the errno `why` is 0. Otherwise writes the error message for `action`. */
 static bool explain(struct work *w, int why, const char *action)
 {
     if (why != 0) {
@@ -123,7 +123,8 @@ static bool is_aside_name(const char *name)
            name[len + strspn(name + len, "0123456789")] == '\0';
 }
 
-/* Other files, such as the configuration, certificates and backups, stay where they are. */
+/* True for a node's own files. Other files, such as the configuration, certificates and backups, stay where they
+ * are. */
 static bool is_of_node(const char *name)
 {
     return node_file_kind(name) != NODE_FILE_NONE;
@@ -134,7 +135,8 @@ static bool is_mark(const struct work *w, const char *name)
     return strcmp(name, "state") == 0 && data_dir_is_marked(w->target->path);
 }
 
-/* A file system has `lost+found`. A node that has not got as far as writing data leaves its lock and the mark. */
+/* True for an entry that an otherwise empty directory may have: a file system has `lost+found`, and a node that has not
+ * written data yet leaves its lock and the mark. */
 static bool is_harmless(const struct work *w, const char *name)
 {
     return strcmp(name, "lost+found") == 0 || is_aside_name(name) || strcmp(name, "lock") == 0 ||
@@ -154,8 +156,8 @@ static int stop_at_node_file(struct work *w, int dir_fd, const char *name)
 
 /* --- The owner ---------------------------------------------------------------------------------------------------- */
 
-/* A volume of root may be open to the node through its group or mode. Then the old node's files show its user, except
- * in a sticky directory such as /tmp, where they could be anybody's. */
+/* Finds who should own the new files. A volume of root may be open to the node through its group or mode. Then the old
+ * node's files show its user, except in a sticky directory such as /tmp, where they could be anybody's. */
 static bool find_owner(struct work *w)
 {
     static const char *const names[] = {RESTORED_FIRST_GROUP, "lock"};
@@ -188,8 +190,9 @@ static void warn_of_owner(const struct work *w)
     }
 }
 
-/* Only root can give files away, and not even root without CAP_CHOWN, on NFS with root_squash, or to an id outside its
- * user namespace: see warn_of_owner. A second hard link may be a file elsewhere. */
+/* Changes a file's owner. Only root can do that, and not even root without CAP_CHOWN, on NFS with root_squash, or to an
+ * id outside its user namespace: see warn_of_owner. A file with a second hard link is refused, since the link may be a
+ * file elsewhere. */
 static int give_fd(const struct stat *owner, int fd)
 {
     struct stat st;
@@ -221,7 +224,7 @@ static int give(struct work *w, int dir_fd, const char *name)
     return why;
 }
 
-/* A folder comes after its files, since its new owner could replace them. */
+/* Changes the owner of a new entry. A folder is changed after its files, since its new owner could replace them. */
 static int give_if_new(struct work *w, int dir_fd, const char *name)
 {
     const int why = data_dir_group_number(name) != 0 ? each_entry(w, dir_fd, name, give) : 0;
@@ -320,7 +323,7 @@ static int marker_read(struct work *w, const char *marker)
 enum marker_step {
     MARKER_TO_WRITING,
     MARKER_TO_MOVING,
-    MARKER_REMOVE /* from the group's folder */
+    MARKER_REMOVE /* removes the marker from the group's folder */
 };
 
 static int marker_step(struct work *w, enum marker_step step)
@@ -349,8 +352,9 @@ static bool has_marker(const struct work *w)
 
 /* --- Undoing ------------------------------------------------------------------------------------------------------ */
 
-/* A run writes only a few names, and all after its marker. A file that was moved or put back is older than that, and a
- * node that has ever started has a log. */
+/* Returns 0 if the run that is being undone wrote this file, and otherwise an errno. A run writes only a few names, all
+ * after its marker. A file that was moved or put back is older than that, and a node that has ever started has a
+ * log. */
 static int stop_unless_written(struct work *w, int dir_fd, const char *name, bool has_our_name)
 {
     struct stat st;
@@ -446,7 +450,8 @@ static int undo_writing(struct work *w)
     return why != 0 ? why : marker_step(w, MARKER_TO_MOVING);
 }
 
-/* The marker stays if no node's files are left, so that no empty cluster starts. ENODATA: it had set some aside. */
+/* Moves the old files back. If no node's files are left, the marker stays, so that no empty cluster starts; this then
+ * returns ENODATA if the run had set files aside. */
 static int undo_moving(struct work *w)
 {
     int why = marker_read(w, RESTORED_MARKER_MOVING);
@@ -512,7 +517,7 @@ static bool lock(struct work *w, enum data_dir_use use)
     return use == DATA_DIR_READ || explain(w, give_fd(&w->owner, w->lock_fd), "change the owner of the lock file in");
 }
 
-/* Call work_close in any case. */
+/* Opens and locks the directory. The caller calls work_close even after a failure. */
 static bool work_open(struct work *w, const struct target_dir *target, enum data_dir_use use, char *error)
 {
     *w = (struct work){.target = target, .lock_fd = -1, .error = error};
@@ -588,7 +593,7 @@ static int note_aside(struct work *w, int dir_fd, const char *name)
     return 0;
 }
 
-/* The newest folder has the highest number. */
+/* Chooses the folder for the old files. The newest folder has the highest number. */
 static int choose_aside(struct work *w)
 {
     int why = each_entry(w, w->dir_fd, ".", stop_at_node_file);

@@ -81,10 +81,10 @@ struct verify {
     uint32_t group;
     json_t *rows;
     enum result worst;
-    /* The set whose member is being checked; NULL: none. */
+    /* The set whose member is being checked, or NULL. */
     const struct backup_set *set;
     unsigned member;
-    const struct source *source; /* that is being checked; NULL: none */
+    const struct source *source; /* the source that is being checked, or NULL */
 };
 
 static void row(struct verify *v, enum result result, enum artifact kind, const char *path, const char *format, ...)
@@ -116,7 +116,8 @@ static enum result result_of_dataset(const struct dataset *dataset)
                                                                                         : RESULT_DAMAGED;
 }
 
-/* A single segment of a newer version has the same error as such a file of an archive. */
+/* Classifies an error in reading entries. A single segment from a newer version gives the same error as an archive file
+ * from one. */
 static enum result result_of_entries(const struct entries *entries)
 {
     return entries->no_memory || archive_error_is_newer(entries->error) ? RESULT_UNREADABLE : RESULT_DAMAGED;
@@ -184,7 +185,7 @@ struct walk {
     uint64_t replayed; /* entries applied to the dataset */
 };
 
-/* Unless the result is RESULT_OK, `why` explains it. */
+/* Checks one entry. Unless the result is RESULT_OK, `why` explains it. */
 static enum result entry_verify(const struct wal_entry *entry, char why[200])
 {
     struct configuration_settings settings;
@@ -206,7 +207,7 @@ static enum result entry_verify(const struct wal_entry *entry, char why[200])
 }
 
 /* Checks all entries, and applies those that follow `dataset` (may be NULL). Calls `passed` after each applied entry,
- * to compare snapshots. False: something is wrong, and was reported. */
+ * to compare snapshots. Returns false if it has reported a problem. */
 static bool walk_entries(struct verify *v, struct entries *entries, enum artifact kind, const char *path,
                          struct walk *walk, struct dataset *dataset,
                          bool (*passed)(void *ctx, const struct dataset *dataset), void *ctx)
@@ -283,10 +284,10 @@ static void single_file(struct verify *v, enum artifact kind, const char *path)
 struct known {
     struct {
         uint64_t index, term, digest;
-        uint32_t formula; /* of the digest: another version's can't be compared */
-    } at[SNAPSHOTS_MAX];  /* good ones, ascending */
+        uint32_t formula; /* the digest's formula; digests of different formulas can't be compared */
+    } at[SNAPSHOTS_MAX];  /* the intact snapshots, in ascending order */
     unsigned n, compared;
-    uint64_t newer_index, newer_term; /* of the last snapshot that a newer version wrote; 0: there is none */
+    uint64_t newer_index, newer_term; /* the end of the last snapshot from a newer version, or 0 */
     struct verify *v;
     const char *path;
 };
@@ -311,7 +312,7 @@ static bool passed_cb(void *ctx, const struct dataset *dataset)
     return true;
 }
 
-/* A snapshot that can't be read only for its version still explains why the log begins after it. */
+/* Records a snapshot that is unreadable only because of its version. It still explains why the log begins after it. */
 static void known_add_failed(struct known *known, const struct dataset *dataset, uint64_t index, uint64_t term)
 {
     if (dataset->status == SNAPSHOT_VERSION && index > known->newer_index) {
@@ -331,8 +332,8 @@ static void known_add(struct known *known, const struct dataset *dataset)
     }
 }
 
-/* Loads the oldest good snapshot that the entries continue, or begins without data at entry 1. False: there is nothing
- * to begin with. */
+/* Loads the oldest good snapshot that the entries continue, or begins without data at entry 1. Returns false if neither
+ * is possible. */
 static bool replay_base(struct verify *v, struct dataset *dataset, struct env *env, const struct known *known,
                         uint64_t first)
 {
@@ -434,7 +435,7 @@ static void nodes_row(struct verify *v, const char *file)
     row(v, RESULT_OK, ARTIFACT_NODES, file, "%u nodes", n);
 }
 
-/* These files get a row only if something is wrong, or if `is_named`. */
+/* Checks a mirrored file. It gets a row only if something is wrong, or if `is_named`. */
 static void mirror_row(struct verify *v, const char *dir, const struct mirrored_file *file, bool is_named)
 {
     char name[64], mirror[4200], own[4200];
@@ -485,7 +486,7 @@ static void checkpoint_row(struct verify *v, const struct datadir *d, const char
     }
 }
 
-/* All snapshots, oldest first. */
+/* Checks all snapshots, oldest first. */
 static void snapshots_rows(struct verify *v, struct datadir *d, const char *path, struct known *known)
 {
     size_t n = 0;

@@ -33,7 +33,7 @@ struct add {
     json_t *checks;  /* what the check has reported of each of those */
     bool is_first;   /* the directory had no hosts */
     struct bundle programs;
-    char hashes[2][BUNDLE_HASH_BYTES]; /* of `programs` */
+    char hashes[2][BUNDLE_HASH_BYTES]; /* the hashes of `programs` */
 };
 
 struct files {
@@ -44,7 +44,7 @@ struct files {
 
 /* --- The command line --------------------------------------------------------------------------------------------- */
 
-/* Such a word is no option of ssh, and needs no quotes in a configuration file. */
+/* True if ssh can't mistake `text` for an option, and it needs no quotes in a configuration file. */
 static bool is_word(const char *text, size_t len_max)
 {
     return text[0] != '\0' && text[0] != '-' && text[0] != '.' && strlen(text) <= len_max &&
@@ -86,7 +86,8 @@ static bool take_join(struct add *add)
     return ok;
 }
 
-/* Members have their addresses and regions for good. */
+/* Applies the options to a host's entry. Refuses another port or region, or fewer nodes, since a member's address and
+ * region are permanent. */
 static bool apply_options(const struct host_options *o, json_t *host)
 {
     if ((o->port != 0 && o->port != object_number(host, "port")) ||
@@ -205,7 +206,7 @@ static void append_seeds(const json_t *cluster, char text[CONFIG_BYTES])
     }
 }
 
-/* The seeds are left out: a further host is no reason to restart the others. */
+/* Computes a host's digest. It leaves out the seeds, so that adding a host does not restart the others. */
 static void make_digest(const struct add *add, struct files *files)
 {
     char hashes[3 + BUNDLE_FILES_MAX][BUNDLE_HASH_BYTES] = {""};
@@ -218,8 +219,8 @@ static void make_digest(const struct add *add, struct files *files)
     bundle_hash(hashes, sizeof hashes, files->digest);
 }
 
-/* Until the directory is saved, it may lack the CA, the password and the host's certificate. The key is left out then,
- * since the host has not passed its check. */
+/* Builds the files for a host. Until the directory is saved, it may lack the CA, the password and the host's
+ * certificate. The key is left out then, since the host has not passed its check. */
 static bool make_files(const struct add *add, const json_t *host, bool is_saved, struct files *files)
 {
     const char *certificate = object_text(host, "certificate");
@@ -427,8 +428,7 @@ int host_add(const struct host_options *options, char **targets, unsigned n)
     if (add.cluster == NULL) {
         return EXIT_FAILED;
     }
-    if (strcmp(connection_user(), "default") ==
-        0) { /* the hosts get the directory's password, so that is to be tried */
+    if (strcmp(connection_user(), "default") == 0) { /* the hosts get the directory's password, so try that one */
         (void)unsetenv(CONNECTION_PASSWORD_VARIABLE);
     }
     add.is_first = json_array_size(json_object_get(add.cluster, "hosts")) == 0;

@@ -25,7 +25,8 @@
 #define OUTPUT_BYTES 16384u
 #define SSH_FAILED 255
 
-/* One line without nested single quotes, so that every login shell passes it on as it is. */
+/* The command that runs on the host. It is one line without nested single quotes, so that every login shell passes it
+ * on unchanged. */
 static const char remote_command[] =
     "sh -c 'umask 077; d=$(mktemp -d) || exit; end() { rm -rf \"$d\"; }; trap end EXIT; "
     "trap exit HUP PIPE TERM; cd \"$d\" && tar -xmf - && sh remote.sh'";
@@ -163,7 +164,7 @@ static int run_ssh(const json_t *host, int input, int output)
     return !has_run ? -1 : WIFEXITED(status) ? WEXITSTATUS(status) : SSH_FAILED;
 }
 
-/* Lines of a login script or a banner are among the output, so those of remote.sh have a mark. */
+/* Parses the output of remote.sh. Its lines are marked, to tell them from those of a login script or a banner. */
 static json_t *read_output(int fd, const char *host, int status)
 {
     static const char mark[] = "lockstep ";

@@ -112,7 +112,7 @@ static bool make_certificate(const char *name, const char *host, char error[AUTH
 static bool make_certificates(json_t *hosts, char error[AUTHORITY_ERROR_MAX])
 {
     if (!has("ca", ".crt") && !has("hosts", ".json")) {
-        (void)unlink(directory_path("ca", ".key").text); /* of an interrupted command: it has signed nothing */
+        (void)unlink(directory_path("ca", ".key").text); /* left by an interrupted command, and never used to sign */
         if (!authority_init(directory_path(".", "").text, error)) {
             return false;
         }
@@ -180,7 +180,7 @@ bool directory_password(char password[DIRECTORY_PASSWORD_BYTES])
     return password[0] != '\0';
 }
 
-/* Adds those of HOST:PORT[,...] that fit. False: one of them is no address. */
+/* Adds as many addresses of HOST:PORT[,...] as fit. Returns false if one of them is malformed. */
 static bool add_seeds(const char *list, struct seeds *seeds)
 {
     for (const char *at = list; *at != '\0' && seeds->n < SEEDS_MAX; at += strspn(at, ",")) {
@@ -209,7 +209,8 @@ void directory_seeds(const json_t *cluster, struct seeds *seeds)
     }
 }
 
-/* A host may be down, and a node that waits in the pool has its client port closed. */
+/* Returns the index of the first seed that accepts a connection, or else 0. A host may be down, and a node that waits
+ * in the pool has its client port closed. */
 static unsigned first_that_listens(const struct seeds *seeds)
 {
     char error[CONNECTION_ERROR_MAX];
@@ -224,7 +225,8 @@ static unsigned first_that_listens(const struct seeds *seeds)
     return 0;
 }
 
-/* Some nodes of `lockstep dev` may be stopped. On a host of the pool, a local node is one of the listed ones. */
+/* This tries several ports, since some nodes of `lockstep dev` may be stopped. On a host of the pool, a local node is
+ * one of the listed ones, and so shadows nothing. */
 bool directory_is_shadowed(void)
 {
     struct connection *connection = NULL;

@@ -16,9 +16,9 @@
 
 #define ASK_S 15u
 #define POLL_MS 250u
-/* The cluster has noticed by then that stopped nodes have left the pool. */
+/* The time within which the cluster notices that stopped nodes have left the pool. */
 #define LEAVE_MS 30000u
-/* Removed members have returned to the pool by then. */
+/* The time within which removed members return to the pool. */
 #define RELEASE_MS 90000u
 #define STOP_POLL_MS 2000u
 
@@ -50,13 +50,13 @@ static bool mark(struct shard_asker *asker, const char *name, bool drains)
     return ok;
 }
 
-/* Borrowed from the reply. NULL: the cluster does not know the host. */
+/* Returns the host's row, borrowed from the reply, or NULL if the cluster does not know the host. */
 static const json_t *row_of(const json_t *reply, const char *name)
 {
     return object_find(json_object_get(reply, "hosts"), "name", name);
 }
 
-/* The name of a shard whose members may be others than the reply says. NULL: there is none. */
+/* Returns the name of a shard whose members may differ from what the reply says, or NULL if there is none. */
 static const char *unknown_shard(const json_t *reply)
 {
     const json_t *silent = json_array_get(json_object_get(reply, "silent"), 0);
@@ -91,7 +91,8 @@ static void print_hosts(const json_t *hosts)
     }
 }
 
-/* The cluster forgets a dead host when it has replaced its members, but the operator's directory does not. */
+/* Prints the hosts that are in the operator's directory, but unknown to the cluster, which forgets a dead host once it
+ * has replaced its members. */
 static void print_absent(const json_t *reply)
 {
     json_t *cluster = directory_load();
@@ -212,7 +213,8 @@ int host_drain(const struct host_options *options, const char *name)
 
 enum stop { STOP_DONE, STOP_UNREACHED, STOP_REFUSED };
 
-/* The host has the last word, since the cluster that was asked may be another one, or know it by another name. */
+/* Stops the host's nodes, unless the host itself reports that some are members. The cluster that was asked may be
+ * another one, or know the host by another name. */
 static enum stop stop_nodes(const json_t *host, unsigned wait_ms)
 {
     for (const uint64_t until_ms = now_ms() + wait_ms;; pause_ms(STOP_POLL_MS)) {
@@ -235,7 +237,8 @@ static enum stop stop_nodes(const json_t *host, unsigned wait_ms)
     }
 }
 
-/* Without the mark, the cluster would fill those nodes of the host that it still takes to be in the pool. */
+/* Waits until the cluster lists no free node of the host. Without the drain mark, the cluster would assign members to
+ * nodes that it still believes to be in the pool. */
 static bool has_left_pool(struct shard_asker *asker, const char *name, unsigned wait_ms)
 {
     for (const uint64_t until_ms = now_ms() + wait_ms;; pause_ms(POLL_MS)) {
@@ -248,7 +251,7 @@ static bool has_left_pool(struct shard_asker *asker, const char *name, unsigned 
     }
 }
 
-/* `host` is its entry in the operator's directory, or NULL. */
+/* `host` is the host's entry in the operator's directory, or NULL. */
 static int take_out(const struct host_options *options, const char *name, const json_t *host)
 {
     struct shard_asker asker = asker_of(options);

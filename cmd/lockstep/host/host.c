@@ -46,7 +46,7 @@ static const char usage[] = "Usage: lockstep host add [USER@HOST]... [OPTION]...
                             "Exit codes:\n"
                             "  0  done\n" EXIT_CHANGE_TEXT;
 
-/* The action to which one of the given options belongs, if that is not `action`. NULL: there is none. */
+/* Returns the action to which a given option belongs if that is not `action`, and otherwise NULL. */
 static const char *other_action(const struct host_options *o, const char *action)
 {
     const bool adds =

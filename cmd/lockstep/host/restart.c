@@ -29,7 +29,7 @@ struct restart {
     unsigned n;
     enum stage stages[HOST_NODES_MAX];
     char why[WHY_BYTES]; /* what the command waits for */
-    bool is_silent;      /* that node does not answer */
+    bool is_silent;      /* the awaited node does not answer */
 };
 
 static unsigned count(const struct restart *r, enum stage stage)
@@ -114,7 +114,7 @@ static bool restart_round(struct restart *r)
     return run_action(r->host, "restart", arguments);
 }
 
-/* Members return to the pool, and free nodes become members, at any time. */
+/* Updates which nodes are members, since members return to the pool, and free nodes become members, at any time. */
 static void take_members(struct restart *r, const char *members)
 {
     bool is_member[HOST_NODES_MAX] = {false};

@@ -23,8 +23,8 @@
 #include "store/settings.h"
 #include "store/succession.h"
 
-/* The index of a new snapshot. It is above 1, since a follower with an empty log is not sent a snapshot that ends with
- * entry 1. */
+/* The lowest index of a new snapshot. It is above 1, since a follower with an empty log is not sent a snapshot that
+ * ends with entry 1. */
 #define FIRST_INDEX 8u
 
 /* --- Whose data are these? ---------------------------------------------------------------------------------------- */

@@ -4,11 +4,12 @@
 
 #include "cmd/lockstep/format.h"
 
-/* In a minute, at all nodes together. A few long waits have another cause than the order of pipelines. */
+/* These thresholds apply to one minute, summed over all nodes. A few long waits have another cause than the order of
+ * pipelines. */
 #define LOST_US_MIN 1000000u
 #define PIPELINE_WAITS_MIN 100u
 
-/* Takes `title`. `setting` is for CONFIG SET. */
+/* Creates a piece of advice, and takes ownership of `title`. `setting` is the argument for CONFIG SET. */
 static json_t *advice_new(const struct cluster_status *cluster_status, const char *code, json_t *title,
                           const char *text, const char *setting)
 {

@@ -6,12 +6,12 @@
 #include "cmd/files/shard_text.h"
 
 struct crossing {
-    uint64_t routed, crossing;       /* sums */
-    uint64_t locked_slots, locked_s; /* maximums */
-    const char *locked_by;           /* of the oldest lock */
+    uint64_t routed, crossing;       /* summed over the nodes */
+    uint64_t locked_slots, locked_s; /* the maximum over the nodes */
+    const char *locked_by;           /* the shard for which the oldest lock waits */
 };
 
-/* `shard` NULL: of all shards. */
+/* Sums the cross-shard metrics of `shard`, or of all shards if it is NULL. */
 static struct crossing sum_crossing(const struct cluster_status *cluster_status, const struct cluster_view *shard)
 {
     struct crossing c = {.locked_by = SHARD_FIRST_NAME};

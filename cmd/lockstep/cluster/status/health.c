@@ -175,7 +175,7 @@ json_t *health_problems(const struct cluster_status *cluster_status)
     return problems;
 }
 
-/* 0 stands for a level that is not known. */
+/* Returns the lower of two feature levels, ignoring 0, which means unknown. */
 static uint64_t lower(uint64_t a, uint64_t b)
 {
     return a == 0 || (b != 0 && b < a) ? b : a;

@@ -9,7 +9,7 @@ struct host {
     const struct cluster_node *first;
     unsigned nodes, answering;
     unsigned claimants;            /* the nodes that report a claim */
-    uint64_t claimed_bytes, bytes; /* of memory */
+    uint64_t claimed_bytes, bytes; /* amounts of memory */
 };
 
 static struct host host_of(const struct cluster_status *cluster_status, const struct cluster_node *node)

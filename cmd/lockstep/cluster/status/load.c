@@ -12,7 +12,7 @@
 #define DATABASE_PREFIX "database_"
 #define USER_PREFIX "userstat_"
 
-/* The fields of INFO, or a string that says why they are missing. */
+/* Returns the fields of INFO, or a string that says why they are missing. */
 static json_t *sample_cb(const struct cluster_cursor *at, unsigned timeout_ms)
 {
     char error[CONNECTION_ERROR_MAX];
@@ -42,7 +42,7 @@ static void add(json_t *object, const char *name, double value)
     (void)json_object_set_new(object, name, json_real(number(object, name) + value));
 }
 
-/* Takes `row`. */
+/* Inserts `row` into `rows`, which is sorted by the field `order`. Takes ownership of `row`. */
 static void insert_sorted(json_t *rows, json_t *row, const char *order)
 {
     size_t at = json_array_size(rows);
@@ -59,7 +59,7 @@ static bool is_monitoring(const char *command)
     return strcmp(command, "info") == 0 || strcmp(command, "auth") == 0 || strncmp(command, "lockstep", 8) == 0;
 }
 
-/* What follows the prefix in the name of a field. NULL: the field has another prefix. */
+/* Returns the rest of a field's name after `prefix`, or NULL if the name does not begin with it. */
 static const char *after(const char *field, const char *prefix)
 {
     return strncmp(field, prefix, strlen(prefix)) == 0 ? field + strlen(prefix) : NULL;
@@ -95,7 +95,7 @@ static void rates_add(json_t *row, json_t *commands, const json_t *before, json_
     }
 }
 
-/* Adds the databases of one shard to their rows. `before` NULL: rates are not known. */
+/* Adds the databases of one shard to their rows. If `before` is NULL, the rates are unknown. */
 static void databases_add(json_t *databases, const json_t *before, json_t *now)
 {
     const char *field;
@@ -123,12 +123,12 @@ static void databases_add(json_t *databases, const json_t *before, json_t *now)
     }
 }
 
-/* Adds the users of one node to their rows. `before` NULL: rates are not known. */
+/* Adds the users of one node to their rows. If `before` is NULL, the rates are unknown. */
 static void users_add(json_t *users, const json_t *before, json_t *now)
 {
     static const struct {
         const char *counter, *rate;
-        double factor; /* from the counter's growth per millisecond */
+        double factor; /* converts the counter's growth per millisecond to the rate */
     } rates[] = {{"requests", "requests_per_s", 1000},
                  {"cpu_usec", "cpu_ms_per_s", 1},
                  {"work_usec", "work_ms_per_s", 1},
@@ -172,7 +172,7 @@ static json_t *sorted_rows(json_t *rows, const char *order)
     return sorted;
 }
 
-/* A restart and CONFIG RESETSTAT both reset the counters. */
+/* True if the counters were not reset between two samples, by a restart or by CONFIG RESETSTAT. */
 static bool are_comparable(const json_t *before, const json_t *now)
 {
     return json_is_object(before) && growth(before, now, "sampled_ms") > 0 &&

@@ -9,7 +9,7 @@
 
 #define REDACTED "(redacted)"
 #define ERROR_PREFIX "errorstat_"
-#define USER_PREFIX "userstat_" /* before the name of a user */
+#define USER_PREFIX "userstat_" /* followed by the name of a user */
 #define CLIENTS_SHOWN 20u
 
 static const char harmless_fields[] =
@@ -30,7 +30,7 @@ static const char harmless_fields[] =
     "pipeline-order read-grants read-mode "
     "shard-balance shard-of tls-auth-clients tls-protocols";
 
-/* A script can reply with any other code. */
+/* The error codes that are not redacted. Any other code may come from a script. */
 static const char error_codes[] =
     "ASK BUSY BUSYGROUP BUSYKEY CLUSTERDOWN CROSSSLOT ERR EXECABORT LOADING MISCONF MOVED NOAUTH NOGROUP NOPERM "
     "NOSCRIPT NOTLEADER OOM READONLY TRYAGAIN UNKNOWN WRONGPASS WRONGTYPE";
@@ -164,7 +164,7 @@ json_t *redact_clients(json_t *reply)
     return clients;
 }
 
-/* The first word or two, if they name a command. */
+/* Returns the first word or two, if they name a command. */
 static json_t *command_of(const json_t *words, const json_t *info)
 {
     char field[128] = "cmdstat_";

@@ -6,8 +6,9 @@
 #include "cmd/lockstep/cluster/status/warnings.h"
 #include "cmd/topology/report/object.h"
 
-/* A shard that has lost data no longer names itself, and would pass for a healthy cluster without shards. One that
- * waits to be added has the same warning, but no slots. */
+/* Reports a problem if the nodes are outside their cluster although their shard owns slots. Such a shard has lost its
+ * data and its name, and would look like a healthy unsharded cluster. A shard that waits to be added has the same
+ * warning, but no slots. */
 static void outside_check(const struct status_report *report, unsigned timeout_ms)
 {
     struct shard_asker asker = {.timeout_ms = timeout_ms};

@@ -208,7 +208,7 @@ static uint64_t unscrubbed_s(const struct node_status *status)
     return status->damage.is_scrubbed ? status->damage.scrub_age_s : status->uptime_ms / 1000;
 }
 
-/* If all files were just read and are intact, there is nothing to say. */
+/* Prints the state of the scrubs, unless all files were just read and are intact. */
 static void scrub_print(const struct cluster_status *cluster_status)
 {
     struct cluster_cursor oldest = {0};

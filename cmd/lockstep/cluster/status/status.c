@@ -61,7 +61,7 @@ static const char usage_text[] =
 struct status_options {
     struct seeds seeds;
     uint32_t timeout_ms, list_ms;
-    struct node_name may_stop; /* id 0: not asked */
+    struct node_name may_stop; /* the node of --may-stop; its id is 0 without that option */
     bool json, watch, permit;
 };
 
@@ -113,7 +113,7 @@ static int show_cluster_status(const struct status_options *options, const struc
     return well ? EXIT_OK : EXIT_PARTLY;
 }
 
-/* Only its own shard needs a node for a majority, so --may-stop must not wait for any other. */
+/* A node counts only towards its own shard's majority, so --may-stop must not wait for any other shard. */
 static int status_show(const struct status_options *options)
 {
     const struct node_search search = {.command = "status", .timeout_ms = options->timeout_ms};

@@ -36,7 +36,8 @@ struct node_query {
     json_t *missing;
 };
 
-/* Of an error only the code is kept, since its text may name the user. */
+/* Returns `reply`. If that is NULL, records the command as missing, with only the error's code, since its text may name
+ * the user. */
 static json_t *noted(const struct node_query *node, json_t *reply, const char *command, const char *error)
 {
     const int len = reply == NULL ? (int)strspn(error, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") : 0;
@@ -118,7 +119,7 @@ static json_t *bundle_collect(const struct cluster_status *cluster_status, const
     return redact_texts(bundle);
 }
 
-/* False: see errno. */
+/* Writes the bundle to `path`. Returns false and sets errno on failure. */
 static bool bundle_write(const json_t *bundle, const char *path)
 {
     const bool is_file = strcmp(path, "-") != 0;

@@ -1,4 +1,4 @@
-/* `lockstep top`: shows the load of all nodes, again and again. */
+/* `lockstep top`: shows the load of all nodes, and refreshes it periodically. */
 #include <stdio.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -13,8 +13,8 @@
 
 #define COMMANDS_SHOWN 5u
 #define PROBLEMS_SHOWN 3u
-#define TENANTS_SHOWN 5u                                   /* databases, and users */
-#define OTHER_LINES (COMMANDS_SHOWN + PROBLEMS_SHOWN + 7u) /* of a screen, besides the nodes */
+#define TENANTS_SHOWN 5u                                   /* rows of databases, and rows of users */
+#define OTHER_LINES (COMMANDS_SHOWN + PROBLEMS_SHOWN + 7u) /* screen lines besides the nodes */
 
 static const char usage_text[] = "Usage: lockstep top [OPTION]...\n"
                                  "Show the load of all nodes, and the most frequent commands. If there are\n"
@@ -70,7 +70,7 @@ static void number_add(struct table *table, const json_t *row, const char *name,
     }
 }
 
-/* `more_lines`: beside OTHER_LINES. */
+/* Returns how many nodes fit on the screen, if `more_lines` are needed in addition to OTHER_LINES. */
 static size_t nodes_that_fit(size_t more_lines)
 {
     struct winsize size = {0};
@@ -130,8 +130,8 @@ static void commands_print(const json_t *commands)
     }
 }
 
-/* The lines of a table of databases or users, with the empty one before it. A single row says nothing that the table of
- * nodes doesn't, unless it `is_notable`. */
+/* Counts the lines of a table of databases or users, including the empty line before it. A single row says nothing that
+ * the table of nodes doesn't, unless it `is_notable`. */
 static size_t lines_of(const json_t *rows, bool is_notable)
 {
     const size_t n = json_array_size(rows);
@@ -200,7 +200,7 @@ static void load_print(const json_t *load)
     }
 }
 
-/* The node of --addr, or its whole shard, may fail while the user watches. */
+/* Refreshes the seeds, since the node of --addr, or its whole shard, may fail while the user watches. */
 static void seeds_renew(struct seeds *seeds, const struct cluster_status *cluster_status)
 {
     struct seeds up = {.n = 0};
@@ -215,7 +215,7 @@ static void seeds_renew(struct seeds *seeds, const struct cluster_status *cluste
     }
 }
 
-/* The first sample is only the base for the second. Returns the exit code. */
+/* Takes a sample and shows it. The first one is only the baseline for the second. Returns the exit code. */
 static int sample_show(struct top *top)
 {
     struct cluster_status cluster_status;

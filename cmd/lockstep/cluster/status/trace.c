@@ -66,7 +66,7 @@ static json_t *ask_cb(const struct cluster_cursor *at, unsigned timeout_ms)
     return requests;
 }
 
-/* `slowest` stays sorted, and no longer than --count. */
+/* Merges a node's requests into `slowest`, which stays sorted, and no longer than --count. */
 static void merge(const struct trace_options *o, json_t *slowest, const char *node, const json_t *requests)
 {
     for (size_t i = 0; i < json_array_size(requests); i++) {

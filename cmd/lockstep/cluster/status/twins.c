@@ -91,8 +91,8 @@ static bool are_of_one_cluster(const struct node_status *a, const struct node_st
     return strncmp(a->cluster, b->cluster, 2 * SHARD_CLUSTER_BYTES) == 0;
 }
 
-/* The second half of a uuid is random if a single node has founded the cluster, and changes when a shard is recovered.
- */
+/* True if both nodes claim to be of the same shard. Their uuids may still differ: the second half is random if a single
+ * node has founded the cluster, and changes when a shard is recovered. */
 static bool are_of_one_shard(const struct node_status *a, const struct node_status *b)
 {
     if (strcmp(a->cluster, b->cluster) == 0 || (!is_further_shard(a->cluster) && !is_further_shard(b->cluster))) {
@@ -130,7 +130,7 @@ static bool are_akin(const struct node_status *a, const struct node_status *b)
     return (are_of_one_cluster(a, b) && are_of_one_shard(a, b)) || are_forks(a, b);
 }
 
-/* Its term, if the node leads the group; otherwise 0. */
+/* Returns the node's term if it leads the group, and otherwise 0. */
 static uint64_t reign_of(const struct node_status *status, const char *name)
 {
     const struct node_group *group = node_status_group(status, name);
@@ -141,14 +141,15 @@ static uint64_t reign_of(const struct node_status *status, const char *name)
     return name[0] == '\0' && strcmp(status->role, "leader") == 0 ? status->term : 0;
 }
 
-/* A deposed leader may not know it yet. But no quorum confirms it once a later term has a leader. */
+/* True if both nodes lead the group, each with a quorum. The one with the earlier term may be deposed without knowing
+ * it, so it must confirm its leadership, which fails once a later term has a leader. */
 static bool both_lead(const struct search *s, const struct cluster_node *a, const struct cluster_node *b,
                       const char *group)
 {
     const uint64_t term_a = reign_of(&a->status, group), term_b = reign_of(&b->status, group);
     const struct cluster_node *earlier = term_a < term_b ? a : b;
     const bool is_one_process = a->status.id == b->status.id && a->status.pid == b->status.pid &&
-                                strcmp(a->status.cluster, b->status.cluster) == 0; /* at two addresses */
+                                strcmp(a->status.cluster, b->status.cluster) == 0; /* one node at two addresses */
     char error[CONNECTION_ERROR_MAX];
     struct node_status now;
 
@@ -159,7 +160,7 @@ static bool both_lead(const struct search *s, const struct cluster_node *a, cons
            reign_of(&now, group) == reign_of(&earlier->status, group);
 }
 
-/* `a` is a member. True: they belong to two clusters, and `found` says so. */
+/* Returns true, and reports it in `found`, if the member `a` and the node `b` belong to two different clusters. */
 static bool compare(const struct search *s, const struct cluster_view *view, const struct cluster_node *a,
                     const struct cluster_node *b, bool is_stray)
 {
@@ -191,7 +192,7 @@ static bool compare(const struct search *s, const struct cluster_view *view, con
     return true;
 }
 
-/* One sentence for a shard is enough. */
+/* Searches a shard for twins, and reports only the first pair. */
 static void search_shard(const struct search *s, const struct cluster_view *view)
 {
     for (const struct cluster_node *a = view->nodes; a < view->nodes + view->n; a++) {

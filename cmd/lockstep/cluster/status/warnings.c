@@ -45,7 +45,7 @@ static json_t *ask_warnings(const struct cluster_node *node, unsigned timeout_ms
 struct inquiry {
     const struct cluster_status *cluster_status;
     unsigned timeout_ms;
-    json_t **replies; /* of each shard; NULL: none */
+    json_t **replies; /* each shard's reply, or NULL if it gave none */
 };
 
 /* Adds the warnings that only a follower itself knows of: it has an option that the cluster's level does not allow, or
@@ -128,7 +128,7 @@ static void merge(const struct inquiry *inquiry, bool own, json_t *all)
     }
 }
 
-/* Nodes of version 0.3 don't warn of this. */
+/* Adds the warning that an upgrade is unfinished, which nodes of version 0.3 don't give themselves. */
 static void upgrade_warn(const struct cluster_status *cluster_status, json_t *all)
 {
     const struct levels levels = health_levels(cluster_status);

@@ -32,7 +32,7 @@ static void shard_ask_cb(void *ctx, unsigned index)
     cluster_view_seeds(&shard->view, &shard->seeds);
 }
 
-/* Takes the list. */
+/* Asks each shard of `list` for its status. Takes ownership of `list`. */
 static bool shards_ask(struct cluster_status *cluster_status, json_t *list, unsigned timeout_ms)
 {
     const json_t *rows = json_object_get(list, "shards"), *own = shard_find(list, cluster_status->own->view.shard);
@@ -97,7 +97,8 @@ bool cluster_status_get(struct cluster_status *cluster_status, const struct seed
     return true;
 }
 
-/* The seeds may be cut off from the first shard, which this machine reaches. */
+/* True if the list of shards is confirmed. An unconfirmed one is fetched again from the first shard's leader, which
+ * this machine may reach although the seeds are cut off from it. */
 static bool list_confirm(struct cluster_status *cluster_status, unsigned timeout_ms)
 {
     const struct cluster_node *leader = cluster_status->shards[0].view.leader;

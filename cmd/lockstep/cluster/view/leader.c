@@ -5,7 +5,7 @@
 
 #include "cmd/lockstep/client/ask.h"
 
-/* What to say of a node that names no leader. */
+/* Returns the explanation for a node that names no leader. */
 static const char *why_no_leader(const struct node_status *status)
 {
     if (status->n_members == 0) {
@@ -14,7 +14,7 @@ static const char *why_no_leader(const struct node_status *status)
     return strcmp(status->role, "removed") == 0 ? "was removed from its cluster: ask a member" : "knows no leader";
 }
 
-/* The leader as the node `status` at the address `at` sees it. */
+/* Fetches the status and address of the leader, according to the `status` of the node at `at`. */
 static bool leader_of(const struct node_status *status, const struct address *at, unsigned timeout_ms,
                       struct node_status *leader, struct address *address, char error[CONNECTION_ERROR_MAX])
 {

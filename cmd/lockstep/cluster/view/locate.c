@@ -61,7 +61,7 @@ static bool is_ambiguous(const struct cluster_status *cluster_status, uint64_t i
     return is;
 }
 
-/* There is no default: a habitual "y" or Enter must not choose a node. */
+/* Asks the user which shard's node is meant. There is no default: a habitual "y" or Enter must not choose a node. */
 static const struct cluster_status_shard *choose(const struct node_search *search,
                                                  const struct cluster_status *cluster_status, uint64_t id)
 {
@@ -94,7 +94,8 @@ static const struct cluster_status_shard *choose(const struct node_search *searc
     return NULL;
 }
 
-/* Nodes that name no shard are the first one, unless they are a further shard outside its cluster. */
+/* Finds the shard `name` if the nodes report no shard name. They are then the first shard, unless they are a further
+ * shard outside its cluster. */
 static const struct cluster_status_shard *find_unnamed(const struct node_search *search,
                                                        const struct cluster_status *cluster_status, const char *name)
 {

@@ -7,7 +7,7 @@
 #include "cmd/lockstep/client/ask.h"
 #include "cmd/topology/answer.h"
 
-/* `group` NULL: the reply need not be current. */
+/* Fetches a node's status. It is linearizable for `group`, or may be stale if `group` is NULL. */
 static bool fetch(const struct address *address, const char *group, unsigned timeout_ms, struct node_status *status,
                   char error[CONNECTION_ERROR_MAX])
 {

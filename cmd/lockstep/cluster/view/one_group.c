@@ -125,7 +125,8 @@ static void owner_read(struct reply_cursor cursor, const char *key, bool must_co
     }
 }
 
-/* A node that has restarted without the first group learns them when its merge group has applied its log. */
+/* True if the node may not know the merge prefixes yet. After a restart without the first group, it learns them only
+ * when its merge group has applied its log. */
 static bool may_lack_merge_prefixes(const struct node_status *status)
 {
     bool has_merge_groups = false, has_applied = false;

@@ -85,7 +85,8 @@ bool shard_list_covers_slots(const json_t *status)
     return sum == KEY_SLOTS && slot_set_count(&all) == KEY_SLOTS;
 }
 
-/* Merge groups follow the moves of one another, and one that has ended has no slots. */
+/* True if every slot has an owner in each group. Merge groups are exempt: they follow each other's slot moves, and one
+ * that has ended has no slots. */
 static bool covers_all_groups(const json_t *status)
 {
     const json_t *groups = json_object_get(json_array_get(json_object_get(status, "shards"), 0), "groups");

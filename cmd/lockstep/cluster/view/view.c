@@ -62,7 +62,8 @@ static void seed_note(struct cluster_node *node, const struct node_status *seed,
     }
 }
 
-/* A twin must not pass for a member: it would be taken for the leader, or its data be backed up. */
+/* Rejects a node with another history than the seed's. Such a twin might otherwise be taken for the leader, or be
+ * backed up. */
 static void check_history_id(struct cluster_node *node, const struct node_status *seed)
 {
     if (node->up && node_status_histories_differ(&node->status, seed)) {
@@ -76,7 +77,7 @@ static void check_history_id(struct cluster_node *node, const struct node_status
     }
 }
 
-/* `seed` may be NULL. */
+/* Asks all nodes of the view for their status. `seed` may be NULL. */
 static void nodes_ask(struct cluster_view *view, const struct node_status *seed, const struct address *at,
                       unsigned timeout_ms)
 {
@@ -122,7 +123,7 @@ static bool members_update(struct cluster_view *view, const struct cluster_node 
     return same || members_ask(view, status, &authority->member.address, timeout_ms);
 }
 
-/* The first seed that answers and knows the members. A node that waits for its first entries knows none. */
+/* Finds the first seed that answers and knows the members. A node that waits for its first entries knows none. */
 static bool first_seed(const struct seeds *seeds, unsigned timeout_ms, struct node_status *seed, unsigned *at,
                        char error[CONNECTION_ERROR_MAX])
 {
@@ -145,7 +146,8 @@ static bool first_seed(const struct seeds *seeds, unsigned timeout_ms, struct no
     return node_status_fetch(&seeds->at[first], timeout_ms, seed, error);
 }
 
-/* False: the seed is not in the region of this merge group, and its members stay as they are. */
+/* Reduces the seed's members to the leader and the nodes in the region of this merge group. Returns false, and changes
+ * nothing, if the seed is not in that region. */
 static bool keep_region(struct node_status *seed, const char *group)
 {
     unsigned n = 0;

@@ -22,21 +22,21 @@
 #define INTERVAL_S_DEFAULT 60u
 #define POLL_MS 200u
 #define RETRY_MS 1000u
-#define OUTAGE_MS 10000u /* until an unavailable cluster is reported */
+#define OUTAGE_MS 10000u /* how long a cluster is unavailable before that is reported */
 
 struct archiver {
     struct ledger_client *client;
     const struct ledger_options *options;
     struct seeds seeds; /* as given: a redirection replaces those of the target */
     struct segments segments;
-    struct segment open;              /* being filled */
-    uint64_t stored_number, stored_n; /* the last segment and entry before it */
+    struct segment open;              /* the segment that is being filled */
+    uint64_t stored_number, stored_n; /* the last segment and entry before `open` */
     uint64_t due_ms;                  /* when the open segment is written even if it is not full */
     uint64_t refusals_due_ms;         /* when refusals are stored even without a segment */
     bool is_registered;               /* the consumer is registered only once, so an operator can destroy it */
     bool is_new;                      /* this process registers the consumer, and has not seen a file yet */
     bool reindexes;                   /* --reindex; cleared when the ledger has the new seal */
-    struct journal_month month;       /* of the open segment */
+    struct journal_month month;       /* the month of the open segment */
     struct indexer indexer;
     struct owner owner;
     struct refusals refusals;
@@ -119,7 +119,8 @@ static enum step acknowledge(struct archiver *a)
     return a->reindexes ? STEP_RESUME : STEP_CONTINUE;
 }
 
-/* Another archiver stores before it acknowledges, so the consumer is always read before the archive. */
+/* Labels the archive with its consumer. This reads the consumer before the archive, because another archiver stores
+ * before it acknowledges. */
 static bool claim(struct archiver *a)
 {
     const char *given = a->options->consumer, *name = given != NULL ? given : "archive",
@@ -167,8 +168,9 @@ static enum step check_page(struct archiver *a, enum journal_status status)
     return status == JOURNAL_OK ? STEP_CONTINUE : STEP_FAILED;
 }
 
-/* Two archives that shared a consumer would let the journal be trimmed under each other. An archive that has lost all
- * its files must not begin again with the first number. A new consumer stands after what is trimmed. */
+/* Fails if the consumer has acknowledged entries that the archive lacks. Two archives that shared a consumer would let
+ * the journal be trimmed under each other, and an archive that has lost all its files must not begin again with the
+ * first number. A new consumer starts after the trimmed entries. */
 static enum step check_consumer(struct archiver *a)
 {
     if (!read_info(a, a->segments.consumer)) {
@@ -300,7 +302,8 @@ static enum step store(struct archiver *a)
     return step;
 }
 
-/* A ledger can refuse payments, forget ids and change its settings without adding an entry. */
+/* Stores what has changed besides the entries: a ledger can refuse payments, forget ids and change its settings without
+ * adding an entry. */
 static enum step store_refusals(struct archiver *a)
 {
     a->refusals_due_ms = now_ms() + interval_ms(a);
@@ -354,7 +357,7 @@ static bool run(struct archiver *a)
     return step == STEP_DONE;
 }
 
-/* What is not in a file yet stays in the journal. */
+/* Stopping loses nothing, since entries that are not in a file yet stay in the journal. */
 static void stop_cb(int number)
 {
     (void)number;

@@ -108,7 +108,7 @@ static bool read_part(struct segments *s, struct iovec text, struct balances *ba
     return ok;
 }
 
-/* `near` NULL: all parts of this type. */
+/* Reads the part of this type that covers the name `near`, or all parts of this type if `near` is NULL. */
 static bool read_parts(struct segments *s, const struct index_node *node, const char *type, const struct iovec *near,
                        struct balances *balances)
 {
