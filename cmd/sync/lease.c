@@ -14,12 +14,12 @@
 #define RETRY_MS 50u
 
 struct lease {
-    /* While the thread runs, these are its own. */
-    struct sync_settings settings; /* with a timeout that leaves time to try another node */
+    /* While the renewal thread runs, only that thread uses these fields. */
+    struct sync_settings settings; /* a copy, with a timeout that leaves time to try another node */
     struct sync sync;
     struct link link;
-    bool has_failed; /* the last call */
-    char token[24];  /* "": it is released */
+    bool has_failed; /* the last call has failed */
+    char token[24];  /* "" once the lease is released */
     char px[16];
 
     uv_thread_t thread;
@@ -42,7 +42,7 @@ static enum sync_status call(struct lease *lease, int argc, const char *const *a
     return status;
 }
 
-/* False: the lease is to be released. */
+/* Waits up to `ms` for the next renewal. Returns false if the lease is to be released. */
 static bool renew_wait(struct lease *lease, unsigned ms)
 {
     uv_mutex_lock(&lease->mutex);
@@ -58,7 +58,7 @@ static void renew_run(void *ctx)
 {
     struct lease *lease = ctx;
     const char *key = lease->sync.lease_key;
-    /* After SET the key would be a plain string, which can be evicted. */
+    /* Renew with PEXPIRE: SET would make the key a plain string, which can be evicted. */
     const char *const argv[] = {"CHECK", "FENCE", key, lease->token, "PEXPIRE", key, lease->px};
     enum sync_status status = SYNC_OK;
 

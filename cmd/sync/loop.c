@@ -11,14 +11,14 @@
 
 #define BATCH_BYTES ((size_t)1024 * 1024)
 #define READ_WAIT_MS 100u
-#define IDLE_WRITE_MS 1000u /* between batches without changes */
-#define STEADY_MS 1000u     /* an attempt that has worked for so long has recovered, even without changes */
+#define IDLE_WRITE_MS 1000u /* the interval between batches without changes */
+#define STEADY_MS 1000u     /* an attempt that has worked this long has recovered, even without changes */
 #define PROGRESS_MS 5000u
 #define BACKOFF_MS_MIN 25u
 #define BACKOFF_MS_MAX 2000u
 #define COPY_PAUSE_MS_MAX 600000u
 #define STANDBY_CHECK_MS 60000u
-#define ONCE_TIMEOUTS 3u /* --once retries for so many times --timeout-ms */
+#define ONCE_TIMEOUTS 3u /* --once retries for this multiple of --timeout-ms */
 #define MESSAGES_MAX 8u
 #define FINGERPRINT_BYTES 17u /* 16 digits and a slash, before the source's position */
 
@@ -28,21 +28,21 @@ struct loop {
     struct sync_metrics metrics;
     char fingerprint[FINGERPRINT_BYTES + 1];
     bool is_done;
-    unsigned copy_pause_ms; /* after the next copy that fails */
-    /* Since the last recovery. */
+    unsigned copy_pause_ms; /* the pause after the next initial copy that fails */
+    /* These fields describe the failures since the last recovery. */
     uint64_t failed_ms; /* when the first failure was */
     unsigned backoff_ms;
-    uint64_t messages[MESSAGES_MAX]; /* hashes of the last ones in the log */
+    uint64_t messages[MESSAGES_MAX]; /* hashes of the last messages that were logged */
     unsigned n_messages;
 };
 
-/* What lasts as long as one token of the lease. */
+/* The state that lasts as long as one token of the lease. */
 struct attempt {
     void *source, *sink;
     size_t bytes_max;
     struct batch batch;
-    char *position; /* the newest one, with the fingerprint */
-    bool is_stored; /* the sink has it */
+    char *position; /* the newest position, with the fingerprint */
+    bool is_stored; /* the sink has stored `position` */
     uint64_t opened_ms, written_ms, progress_ms;
 };
 
@@ -51,10 +51,11 @@ static uint64_t hash_text(const char *text, uint64_t seed)
     return text == NULL ? XXH64("", 1, seed) : XXH64(text, strlen(text), seed);
 }
 
-/* Of the settings that give a position its meaning. It is stored: a change here stops every running connector. */
+/* Hashes the settings that give a position its meaning. The hash is stored with the position, so changing this function
+ * stops every running connector. */
 static uint64_t fingerprint_of(const struct sync_settings *settings)
 {
-    uint64_t maps = 0; /* their order does not matter */
+    uint64_t maps = 0; /* a sum, so that the order of the maps does not matter */
 
     for (unsigned i = 0; i < settings->n_maps; i++) {
         maps += hash_text(settings->maps[i].key, hash_text(settings->maps[i].name, 0));
@@ -136,7 +137,7 @@ static void failure_log(struct loop *loop)
     sync_log("retrying: %s", loop->sync->error);
 }
 
-/* False: --once gives up. */
+/* Pauses after a failure. Returns false if --once gives up instead. */
 static bool back_off(struct loop *loop)
 {
     struct sync *sync = loop->sync;
@@ -159,7 +160,7 @@ static bool back_off(struct loop *loop)
     return true;
 }
 
-/* Each copy reads whole tables, so one that keeps failing must become rare. */
+/* Pauses after a failed initial copy. Each copy reads whole tables, so one that keeps failing must become rare. */
 static void back_off_copy(struct loop *loop)
 {
     const unsigned ms = loop->copy_pause_ms;
@@ -185,7 +186,8 @@ static enum sync_status standby_check(struct loop *loop)
     return is_ready ? SYNC_OK : sync_fail(sync, SYNC_AGAIN, "this standby could not take over: %s", sync->error);
 }
 
-/* --once and --reset wait only for the lease of a dead copy: a standby would reset at some later failover. */
+/* Waits for the lease. --once and --reset wait only until a dead copy's lease would expire: as a standby, --reset would
+ * take effect at some later failover. */
 static enum sync_status lease_await(struct loop *loop)
 {
     struct sync *sync = loop->sync;
@@ -284,7 +286,7 @@ static enum sync_status attempt_open(struct loop *loop, struct attempt *attempt)
     return status;
 }
 
-/* Repeats the batch until it fits, with the source closed: that must hold no lock and no snapshot meanwhile. */
+/* Retries the batch until it fits in memory. The source is closed first, so that it holds no lock or snapshot. */
 static enum sync_status await_memory(struct loop *loop, struct attempt *attempt)
 {
     struct sync *sync = loop->sync;
@@ -382,7 +384,7 @@ static enum sync_status attempt_step(struct loop *loop, struct attempt *attempt)
     return status;
 }
 
-/* Ends with the lease released: a write that is still in flight must be fenced by the next token. */
+/* Runs one attempt, and releases the lease at its end, so that the next token fences any write still in flight. */
 static enum sync_status attempt_run(struct loop *loop)
 {
     struct attempt attempt = {.bytes_max = BATCH_BYTES, .is_stored = true};
@@ -398,7 +400,7 @@ static enum sync_status attempt_run(struct loop *loop)
     if (status == SYNC_STOP && attempt.sink != NULL && loop->parts->lease_ops->is_lost(loop->parts->lease)) {
         status = SYNC_AGAIN; /* the lease is lost, so the new active copy may have caused the error */
     }
-    char error[sizeof loop->sync->error]; /* closing may fail, too */
+    char error[sizeof loop->sync->error]; /* save the error, since closing may fail too */
     memcpy(error, loop->sync->error, sizeof error);
     if (attempt.source != NULL) {
         loop->parts->source->close(attempt.source);

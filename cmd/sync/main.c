@@ -24,7 +24,7 @@ static void signal_cb(int number)
     sync_stop();
 }
 
-/* The same signal a second time ends the process at once, which loses nothing either. */
+/* Catches SIGTERM and SIGINT once. A second one ends the process at once, which loses no data either. */
 static void signals_catch(void)
 {
     const struct sigaction action = {.sa_handler = signal_cb, .sa_flags = (int)(SA_RESETHAND | SA_RESTART)};

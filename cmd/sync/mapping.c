@@ -11,7 +11,7 @@
 #define SHOWN_BYTES_MAX 100u
 #define STATE_OF_OTHERS "lockstep-sync:"
 
-/* literals[0] columns[0] literals[1] ... columns[n - 1] literals[n] */
+/* A parsed key template: literals[0] columns[0] literals[1] ... columns[n - 1] literals[n]. */
 struct pattern {
     const char *literals[TEMPLATE_COLUMNS_MAX + 1], *columns[TEMPLATE_COLUMNS_MAX];
     unsigned n;
@@ -98,7 +98,7 @@ static bool begins_with(const char *text, const char *prefix)
     return text != NULL && strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
-/* A template owns all keys with its prefix, since CHANGE_CLEAR removes them. */
+/* Checks that the template's prefix covers only its own keys, since CHANGE_CLEAR removes all keys with that prefix. */
 static enum sync_status check_prefix(const struct mapping *mapping)
 {
     struct sync *sync = mapping->sync;
@@ -187,7 +187,8 @@ static bool has_value(const struct column *column)
     return column != NULL && (column->type == COLUMN_TEXT || column->type == COLUMN_JSON);
 }
 
-/* For an unchanged column, takes the value in `before`, unless NULL: PostgreSQL sends that outside the identity. */
+/* Returns the column, or for an unchanged one its value in `before`, if it has one there. PostgreSQL sends NULL for old
+ * values outside the replica identity. */
 static const struct column *column_resolve(const struct column *column, const struct row *before)
 {
     const struct column *old =
@@ -195,9 +196,9 @@ static const struct column *column_resolve(const struct column *column, const st
     return has_value(old) ? old : column;
 }
 
-/* Each column but the last ends at the first separator, so two rows never get one key. Values are not escaped, because
- * applications build the same keys. Invalidation needs no such rule: it may delete a key for several rows.
- * The key is empty if the row has none. */
+/* Builds the row's key, which is empty if the row has none. Each column but the last ends at the first separator, so
+ * two rows never get one key. Values are not escaped, because applications build the same keys. Invalidation needs no
+ * such rule: it may delete a key for several rows. */
 static enum sync_status key_build(const struct mapping *mapping, const struct row *row, const struct row *before,
                                   struct resp_buffer *key)
 {

@@ -16,7 +16,7 @@
 #include "cmd/sync/postgres/conninfo.h"
 #include "cmd/sync/settings_file.h"
 
-#define NAME_BYTES_MAX 40u /* names in PostgreSQL have 63 */
+#define NAME_BYTES_MAX 40u /* PostgreSQL limits names to 63 bytes */
 #define VALUES_MAX 256u
 #define DIRECTIONS 4u
 #define DIGITS "0123456789"
@@ -47,10 +47,10 @@ enum option_scope { ANYWHERE, REPEATED, LINE_ONLY, FILE_ONLY };
 
 static const struct rule {
     const char *name;
-    const char *value; /* what the help calls it; NULL: a flag */
+    const char *value; /* the value's name in the help, or NULL for a flag */
     unsigned directions;
     enum option_scope place;
-    const char *variable; /* of the environment, which gets the value */
+    const char *variable; /* the environment variable that gets the value */
     const char *help;
 } rules[] = {
     {"postgres", "CONNINFO", POSTGRES, ANYWHERE, NULL, "the database: a connection string or URI of libpq"},
@@ -94,9 +94,9 @@ static const struct rule {
 
 struct given {
     struct value {
-        const struct rule *rule; /* the first one with that name */
-        char *text;              /* of a flag: "yes" or "no" */
-        unsigned line;           /* in the file; 0: on the command line */
+        const struct rule *rule; /* the first rule with the option's name */
+        char *text;              /* for a flag, "yes" or "no" */
+        unsigned line;           /* the line in the file, or 0 for the command line */
     } values[VALUES_MAX];
     unsigned n;
     const char *path;
@@ -200,7 +200,7 @@ static bool flag_of(const struct given *given, const char *name)
     return text != NULL && strcmp(text, "yes") == 0;
 }
 
-/* `text` NULL: there is none. The command line comes first. */
+/* Records an option's value, which is NULL if none was given. The command line overrides the file. */
 static bool value_add(struct given *given, const struct rule *rule, char *text, unsigned line)
 {
     static char yes[] = "yes", no[] = "no";
@@ -259,7 +259,7 @@ static bool line_read(struct given *given, int argc, char **argv)
 
 static bool file_read(struct given *given)
 {
-    static char text[SETTINGS_FILE_BYTES_MAX + 1]; /* the settings point into it */
+    static char text[SETTINGS_FILE_BYTES_MAX + 1]; /* static, since the settings point into it */
     struct settings_file file;
     FILE *stream = fopen(given->path, "rb");
     char *value = NULL;
@@ -363,7 +363,7 @@ static bool values_take(const struct given *given, struct sync_settings *setting
     return true;
 }
 
-/* Without suffixes: 10m would be read as millions, not as minutes. */
+/* Parses a number. Suffixes are refused, since 10m would be read as millions, not as minutes. */
 static bool number_take(const struct given *given, const char *name, unsigned min, unsigned max, uint32_t *number)
 {
     const struct value *value = value_of(given, name);

@@ -8,7 +8,7 @@
 #define BOM "\xEF\xBB\xBF"
 #define NO_BREAK_SPACE "\xC2\xA0"
 
-/* Bytes of the blank at `at`; 0: it is none. Text from a web page may have no-break spaces. */
+/* Returns the length of the blank at `at`, or 0 if it is not one. Text from a web page may have no-break spaces. */
 static size_t blank_len(const char *at)
 {
     return *at == ' ' || *at == '\t' || *at == '\x1A' ? 1 : text_starts_with(at, NO_BREAK_SPACE) ? 2 : 0;

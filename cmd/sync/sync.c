@@ -10,11 +10,11 @@
 #include "cmd/lockstep/clock.h"
 
 #define WARNINGS_MAX 256u
-#define SKIPS_PER_MINUTE 10u /* in the log */
+#define SKIPS_PER_MINUTE 10u /* the most skips that are logged per minute */
 
 static atomic_bool is_stopping;
 
-/* A key or a server's message must not forge lines. */
+/* Replaces control characters with blanks, so that a key or a server's message can't forge log lines. */
 static void blank_controls(char *text)
 {
     for (; *text != '\0'; text++) {
@@ -26,7 +26,7 @@ static void blank_controls(char *text)
 
 enum sync_status sync_fail(struct sync *sync, enum sync_status status, const char *format, ...)
 {
-    char text[sizeof sync->error]; /* an argument may be the last message */
+    char text[sizeof sync->error]; /* a copy, since an argument may be sync->error itself */
     va_list args;
 
     va_start(args, format);

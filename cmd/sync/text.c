@@ -12,7 +12,7 @@ bool text_is(struct iovec bytes, const char *text)
     return bytes.iov_base != NULL && bytes.iov_len == strlen(text) && memcmp(bytes.iov_base, text, bytes.iov_len) == 0;
 }
 
-/* The length of the character at `at`, whose first byte is not ASCII; 0: there is none. */
+/* Returns the length of the non-ASCII UTF-8 character at `at`, or 0 if it is invalid. */
 static size_t character_len(const uint8_t *at, size_t left)
 {
     static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};

@@ -6,8 +6,8 @@
 
 #include "base/text.h"
 
-/* The first row that matches counts. A reply begins with `skipped` and `shown`, and has `part` after the former.
- * Replies may repeat the words of users, so each row should have a beginning. */
+/* The first matching row classifies a reply. It matches if the reply begins with `skipped` and then `shown`, and
+ * contains `part` after `skipped`. Replies may quote user input, so each row should match a beginning. */
 static const struct row {
     const char *skipped, *shown, *part;
     enum answer_kind kind;

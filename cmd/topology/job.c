@@ -43,7 +43,8 @@ bool job_yields_to(const struct job *job, const struct job *other)
            (kind != JOB_GROUP_REPAIR || strcmp(job->request.group, other->request.group) == 0);
 }
 
-/* A shard has one recovery. A group that is being added may get another home, if the first is lost. */
+/* True if the request asks for this job. The region is ignored for a recovery, since a shard has only one, and for a
+ * new group, which may get another home if the first is lost. */
 bool job_has_request(const struct job *job, const struct job_request *b)
 {
     const struct job_request *a = &job->request;

@@ -9,10 +9,11 @@
 #include "cmd/topology/planners/rolling.h"
 
 #define PHASES_MAX 6u
-/* A transfer of leadership, a change of a prefix, or the check of a program, is answered when it has ended. */
+/* The timeout of actions that are answered only when they end: a leadership transfer, a prefix change, a program
+ * check. */
 #define LONG_ACTION_MS 15000u
 
-/* Records store the position in these rows. */
+/* The phases of jobs. A job's record stores its phase as a position in these rows. */
 static const struct phase {
     const char *name;
     planner *plan;
@@ -78,7 +79,8 @@ enum plan_result plan_refuse(struct plan *p, const char *format, ...)
     return REFUSED;
 }
 
-/* Once there is an action, the rest of this run of the planner is thrown away. */
+/* Returns the node's answer if an earlier run of the planner has already asked. Otherwise makes the query the plan's
+ * action, and the rest of this run is discarded. */
 const struct answer *plan_query(struct plan *p, uint64_t id, const char *const *words)
 {
     static const struct answer none = {.kind = ANSWER_RETRY, .text = "the node that must decide does not answer"};
@@ -149,7 +151,7 @@ bool plan_is_without(const struct plan *p, uint64_t node)
            (job_is_in_one_shard(&p->job) || strcmp(p->job.without_shard, p->view->shard) == 0);
 }
 
-/* The first six bytes of a uuid are the time of its making (cmd/files/new_group.h). */
+/* Derives a group's uuid from the job's token. The first six bytes are the creation time (cmd/files/new_group.h). */
 void plan_uuid(const struct plan *p, const char *group, char uuid[NODE_GROUP_UUID_BYTES])
 {
     const XXH128_hash_t hash =

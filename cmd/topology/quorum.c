@@ -2,8 +2,8 @@
 
 /* What a node reports of its replica in one group. Without regions, these fields are in the status itself. */
 struct replica_report {
-    const struct node_status *status; /* NULL: the node does not answer, or lacks the group */
-    const struct node_group *group;   /* NULL: the cluster has no regions */
+    const struct node_status *status; /* NULL if the node does not answer, or lacks the group */
+    const struct node_group *group;   /* NULL if the cluster has no regions */
     const char *role;
     uint64_t leader, term, commit, applied, last, age_ms, election_timeout_ms;
     enum replica_repair_state repair;
@@ -12,14 +12,14 @@ struct replica_report {
     bool change_pending;
 };
 
-/* `from` is a status or one of its groups. */
+/* Initializes the fields that a status and each of its groups both have. `from` is either of them. */
 #define SHARED_FIELDS(from)                                                                                            \
     .role = (from)->role, .leader = (from)->leader, .term = (from)->term, .commit = (from)->commit,                    \
     .applied = (from)->applied, .last = (from)->last, .age_ms = (from)->age_ms,                                        \
     .election_timeout_ms = (from)->election_timeout_ms, .n_members = (from)->n_members,                                \
     .change_pending = (from)->change_pending, .health = (from)->health
 
-/* `node` may be NULL. */
+/* Returns the node's report on the group. Its role is "down" if `node` is NULL, is silent, or lacks the group. */
 static struct replica_report report_of(const struct cluster_node *node, const char *name)
 {
     const struct node_status *s = node != NULL && node->up ? &node->status : NULL;
@@ -39,7 +39,7 @@ static bool has_role(const struct replica_report *r, const char *role)
     return strcmp(r->role, role) == 0;
 }
 
-/* The report of the group's leader. Without one, that with the highest term among those that know the members. */
+/* Returns the leader's report, or else the one with the highest term among those that list the members. */
 static struct replica_report best_report(const struct cluster_view *view, const char *name)
 {
     struct replica_report best = report_of(NULL, name);
@@ -71,11 +71,11 @@ static bool takes_part(const struct replica_report *r, const struct replica_repo
            has_reached(r, r->last, best);
 }
 
-/* True if this voter can help to commit now. While nobody writes, one that is cut off from the leader does not lag. One
- * with a vote floor may not help to elect the next leader. */
+/* True if this voter can help to commit now. While nobody writes, a voter that is cut off from the leader shows no lag.
+ * A voter with a vote floor may be unable to help elect the next leader. */
 static bool can_commit(const struct replica_report *r, const struct replica_report *best)
 {
-    const bool is_excused = r->health == HEALTH_LAGGING && !has_role(best, "leader"); /* then all lag */
+    const bool is_excused = r->health == HEALTH_LAGGING && !has_role(best, "leader"); /* without a leader, all lag */
 
     return takes_part(r, best) && (r->leader != 0 || !has_role(best, "leader")) &&
            (is_excused || !health_is_failed(r->health)) && !node_repair_has_vote_floor(r->repair) &&
@@ -89,7 +89,7 @@ static bool is_returning(const struct replica_report *r)
                                  (node_repair_has_vote_floor(r->repair) && r->repair < REPAIR_STUCK));
 }
 
-/* Without regions, a node has one group, named "". */
+/* Returns the name of the node's group `i`, or NULL after the last. Without regions, a node has one group, named "". */
 static const char *group_at(const struct node_status *status, unsigned i)
 {
     return i < status->n_groups ? status->groups[i].name : i == 0 ? "" : NULL;
@@ -163,11 +163,11 @@ static bool may_return(const struct quorum_question *q, const char *name, uint64
     return q->may_return == NULL || q->may_return(q->ctx, name, id);
 }
 
-/* The voters of a group, but for the one that is to stop. */
+/* Counts of a group's voters, without the one that is to stop. */
 struct tally {
     unsigned ready, hidden, returning;
-    unsigned expected; /* they can't help now, and may return */
-    uint64_t awaited;  /* one of those */
+    unsigned expected; /* voters that can't help now, but may return */
+    uint64_t awaited;  /* the id of one of those voters */
 };
 
 static struct tally count_others(const struct quorum_question *q, const char *name, const struct replica_report *best,
@@ -195,7 +195,7 @@ static struct tally count_others(const struct quorum_question *q, const char *na
     return t;
 }
 
-/* Only a leader's list of members is sure to be current. */
+/* Checks whether the group keeps its quorum without the node. Only a leader's list of members is sure to be current. */
 static struct quorum_answer check_group(const struct quorum_question *q, const char *name)
 {
     const struct cluster_node *node = cluster_view_node(q->view, q->id);

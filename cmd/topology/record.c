@@ -13,7 +13,7 @@ enum type { NUMBER, FLAG, TEXT, UUID, CHOICE, NODES };
 struct field {
     const char *name; /* NULL ends a table */
     enum type type;
-    size_t offset, size; /* of a CHOICE, the size is the number of its words */
+    size_t offset, size; /* for a CHOICE, `size` is the number of its words */
     const char *const *words;
 };
 static_assert(sizeof(enum job_kind) == sizeof(unsigned), "choices are read as unsigned");
@@ -84,10 +84,10 @@ static const struct field lost_fields[] = {
 static const struct field origin_fields[] = {
     FIELD(origin, "group", TEXT, name), FIELD(origin, "origin", TEXT, digits), {0}};
 
-/* A prefix need not be UTF-8, and a text may be cut inside a character. So both are percent-encoded. */
+/* Percent-encodes a text, since a prefix need not be UTF-8, and other texts may be cut inside a character. */
 static json_t *text_write(const char *text)
 {
-    char encoded[3 * JOB_PARKED_BYTES]; /* the longest text */
+    char encoded[3 * JOB_PARKED_BYTES]; /* enough for the longest text */
     size_t len = 0;
 
     for (const unsigned char *at = (const unsigned char *)text; *at != '\0'; at++) {
@@ -140,7 +140,7 @@ static json_t *nodes_write(const struct node_set *set)
     return array;
 }
 
-/* Zeros are left out. NULL: out of memory. */
+/* Returns the fields as a JSON object, without those that are zero, or NULL if memory is exhausted. */
 static json_t *fields_write(const struct field *f, const void *base)
 {
     json_t *object = json_object();

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define SEGMENT_BYTES "16777216" /* the newest segment is never compacted */
+#define SEGMENT_BYTES "16777216" /* small, since the newest segment is never compacted */
 
 struct request {
     rd_kafka_AdminOptions_t *options;
@@ -20,7 +20,7 @@ static struct request request_begin(struct kafka_client *client, rd_kafka_admin_
     return request;
 }
 
-/* A result comes at the latest when the request times out. */
+/* Waits for the result, which arrives at the latest when the request times out. */
 static rd_kafka_resp_err_t request_wait(struct request *request)
 {
     request->result = rd_kafka_queue_poll(request->queue, -1);

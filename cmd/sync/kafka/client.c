@@ -26,7 +26,7 @@ static const struct kafka_option consumer_options[] = {
     {0},
 };
 
-/* The errors among these lines also come to error_cb. Any thread. */
+/* Prints librdkafka's debug lines; errors also reach error_cb. It may be called from any thread. */
 static void log_cb(const rd_kafka_t *handle, int level, const char *facility, const char *text)
 {
     (void)handle;
@@ -83,7 +83,7 @@ static enum sync_status set_all(struct sync *sync, rd_kafka_conf_t *conf, const 
 
 static bool is_fixed(const struct kafka_option *options, const char *name)
 {
-    name += strncmp(name, "topic.", 6) == 0 ? 6 : 0; /* librdkafka's other spelling */
+    name += strncmp(name, "topic.", 6) == 0 ? 6 : 0; /* librdkafka also accepts topic properties with this prefix */
     while (options->name != NULL && strcmp(options->name, name) != 0) {
         options++;
     }
@@ -201,7 +201,7 @@ enum sync_status kafka_count_partitions(struct kafka_client *client, const char 
     if (error != RD_KAFKA_RESP_ERR_NO_ERROR && error != RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART) {
         return kafka_fail(client, error, "describing the topic", topic);
     }
-    (void)rd_kafka_poll(client->handle, 0); /* what went wrong before is over */
+    (void)rd_kafka_poll(client->handle, 0); /* drain the errors from before this call */
     client->trouble[0] = '\0';
     client->is_refused = false;
     return SYNC_OK;

@@ -11,7 +11,7 @@ struct scanner {
     char *at, *end;
 };
 
-/* The next byte that is not white space; 0 at the end. */
+/* Skips white space, and returns the next byte, or 0 at the end. */
 static char peek(struct scanner *s)
 {
     while (s->at < s->end && (*s->at == ' ' || *s->at == '\n' || *s->at == '\r' || *s->at == '\t')) {
@@ -60,7 +60,7 @@ static bool take_number(struct scanner *s)
     return true;
 }
 
-/* `decoded` NULL: only checks it. */
+/* Parses a string into `decoded`, or only validates it if `decoded` is NULL. */
 static bool take_string(struct scanner *s, struct iovec *decoded)
 {
     bool is_plain = true;
@@ -83,7 +83,7 @@ static bool take_string(struct scanner *s, struct iovec *decoded)
         if (string == NULL) {
             return false;
         }
-        len = json_string_length(string); /* never more than before */
+        len = json_string_length(string); /* decoding never makes a string longer */
         if (decoded != NULL) {
             memcpy(first, json_string_value(string), len);
         }

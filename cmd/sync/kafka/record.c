@@ -28,7 +28,7 @@ static bool is_object(const struct column *column)
     return column != NULL && column->type == COLUMN_JSON && *(const char *)column->value.iov_base == '{';
 }
 
-/* An array of any numeric type has an element for each byte of the placeholder. */
+/* True for the placeholder in an array of a numeric type, which has one element for each byte of UNAVAILABLE. */
 static bool is_numeric_placeholder(const struct column *column)
 {
     char *at = column->value.iov_base;
@@ -36,7 +36,7 @@ static bool is_numeric_placeholder(const struct column *column)
     if (column->type != COLUMN_JSON || *at != '[') {
         return false;
     }
-    for (const char *byte = UNAVAILABLE; *byte != '\0'; byte++) { /* the closing bracket ends every step */
+    for (const char *byte = UNAVAILABLE; *byte != '\0'; byte++) { /* strspn and strtod stop at the closing bracket */
         if (strtod(at + strspn(at, "[,\" "), &at) != *byte) {
             return false;
         }
@@ -60,7 +60,7 @@ static void mark_unchanged(struct members *row)
     }
 }
 
-/* For an old value that it does not know, Debezium writes null, or in a NOT NULL column the zero of its type. */
+/* True if the value may stand for an unknown old one: Debezium writes null, or in a NOT NULL column its type's zero. */
 static bool is_blank(const struct column *column)
 {
     static const char *const zeros[] = {"0",
@@ -80,7 +80,8 @@ static bool is_blank(const struct column *column)
     return is;
 }
 
-/* A blank must not replace a placeholder in the new row: a TOAST value is never blank. */
+/* Drops the old row's blank columns, except those in the template. A blank must not replace a placeholder in the new
+ * row, since a TOAST value is never blank. */
 static void keep_known(struct members *row, const struct mapping *mapping)
 {
     unsigned n = 0;
@@ -139,7 +140,8 @@ static bool is_text(struct iovec bytes)
     return true;
 }
 
-/* A column of the template that the record's key lacks, and that is blank in `old`, which may be NULL. */
+/* Returns a column of the template that the record's key lacks and that is blank in `old` (may be NULL), or else
+ * NULL. */
 static const char *unknown_column(const struct record_reader *reader, const struct mapping *mapping,
                                   const struct members *old)
 {
@@ -152,7 +154,8 @@ static const char *unknown_column(const struct record_reader *reader, const stru
     return NULL;
 }
 
-/* With the default replica identity, the old row has only the primary key, which is the record's key. */
+/* Warns if the old row lacks a column of the template. With the default replica identity, that row has only the primary
+ * key, which is the record's key. */
 static void check_old_row(struct record_reader *reader, const struct mapping *mapping, struct iovec key,
                           const struct members *old)
 {
@@ -213,7 +216,7 @@ static enum sync_status delete_by_key(struct record_reader *reader, struct mappi
     return mapping_row(mapping, &(struct row){&column, 1}, NULL, batch);
 }
 
-/* The envelope's op; NULL: `outer` is a plain row. */
+/* Returns the "op" of a Debezium envelope, or NULL if `outer` is a plain row. */
 static const struct column *find_op(const struct members *outer)
 {
     const struct column *op = members_find(outer, "op");

@@ -14,7 +14,7 @@
 #define OPENED_KEY "opened"
 #define PEEKING INT64_MAX
 #define LOOK_BACK_MIN 64
-#define MESSAGE_BYTES_MIN 1000 /* the range of librdkafka's message.max.bytes */
+#define MESSAGE_BYTES_MIN 1000 /* the least value of librdkafka's message.max.bytes */
 #define MESSAGE_BYTES_MAX 1000000000
 
 struct sink {
@@ -23,10 +23,10 @@ struct sink {
     char own[256];
     long long record_bytes_max;
     bool is_archive;                        /* check_archive has run */
-    struct kafka_client consumer, producer; /* the consumer only while opening */
-    int64_t opened_at;                      /* the offset of this copy's OPENED_KEY; PEEKING: it has none */
-    rd_kafka_topic_t *handle;               /* the producer's, of `topic` */
-    struct resp_buffer text;                /* of one record */
+    struct kafka_client consumer, producer; /* the consumer is used only while the sink opens */
+    int64_t opened_at;                      /* the offset of this copy's OPENED_KEY record, or PEEKING if it has none */
+    rd_kafka_topic_t *handle;               /* the producer's handle for `topic` */
+    struct resp_buffer text;                /* the text of the current record */
 };
 
 static void sink_init(struct sink *sink, struct sync *sync)
@@ -48,7 +48,7 @@ static void sink_close(void *opaque)
     free(sink);
 }
 
-/* Records that expire would take the position with them, and everything would be sent again. */
+/* Checks that the position's topic is only compacted. If the position expired, everything would be sent again. */
 static enum sync_status check_compacted(struct sink *sink)
 {
     char policy[KAFKA_SETTING_BYTES] = "compact";
@@ -126,7 +126,7 @@ static enum sync_status open_producer(struct sink *sink)
         {"transactional.id", sink->own, true},
         {"enable.idempotence", "true", true},
         {"delivery.report.only.error", "false", true},
-        {"queue.buffering.max.messages", "10000000", true}, /* the batch is the bound */
+        {"queue.buffering.max.messages", "10000000", true}, /* the batch size already limits the queue */
         {"partitioner", "murmur2", false},
         {"message.max.bytes", bytes, false}, /* the broker's limit is for the records of a request together */
         {"linger.ms", "100", false},         /* fewer requests; a commit sends at once */
@@ -146,13 +146,14 @@ static enum sync_status sink_check(struct sync *sync)
     if (status == SYNC_OK && sync->is_archive && !sync->is_standby) {
         status = check_archive(&sink, &sink.consumer);
     }
-    status = status != SYNC_OK ? status : open_producer(&sink); /* for its options: it fences nobody */
+    /* Only validates the producer's options; it fences nobody. */
+    status = status != SYNC_OK ? status : open_producer(&sink);
     kafka_close(&sink.consumer);
     kafka_close(&sink.producer);
     return status;
 }
 
-/* Takes the outcome of a call of the transactional API. */
+/* Converts the result of a call of the transactional API to a status, and frees `error`. */
 static enum sync_status outcome(struct sink *sink, rd_kafka_error_t *error, const char *doing)
 {
     if (error == NULL) {
@@ -185,7 +186,7 @@ static enum sync_status commit(struct sink *sink, const char *key, const char *v
                    "committing a transaction of");
 }
 
-/* The last committed position between `from` and this copy's own record. */
+/* Finds the last committed position between offset `from` and this copy's own record. */
 static rd_kafka_resp_err_t scan(struct sink *sink, rd_kafka_topic_t *topic, int64_t from, char **position)
 {
     uint64_t deadline = now_ms() + sink->sync->settings->timeout_ms;
@@ -218,8 +219,8 @@ static rd_kafka_resp_err_t scan(struct sink *sink, rd_kafka_topic_t *topic, int6
     return error;
 }
 
-/* What a broker calls the end of a partition can lag: behind an open transaction, or after a change of leaders. The
- * record that this copy has just committed is certainly after every earlier position. */
+/* Reads the last position before the record that this copy has just committed, which certainly follows every earlier
+ * position. The end offset that a broker reports can lag, during an open transaction or after a change of leaders. */
 static enum sync_status read_position(struct sink *sink, char **position)
 {
     rd_kafka_topic_t *topic = rd_kafka_topic_new(sink->consumer.handle, sink->own, NULL);
@@ -317,7 +318,7 @@ static void append_bytes(struct resp_buffer *to, struct iovec bytes, bool *is_bi
     text_append_json(to, bytes, is_utf8);
 }
 
-/* The words of a command, which comes as clients send it. */
+/* Appends a command, given in RESP, as a JSON array of its arguments. */
 static void append_command(struct resp_buffer *to, struct iovec command, bool *is_binary)
 {
     struct reply_cursor cursor;
@@ -335,7 +336,7 @@ static void append_command(struct resp_buffer *to, struct iovec command, bool *i
     resp_buffer_append(to, "]", 1);
 }
 
-/* The object that `lockstep feed --json` prints. Building it with jansson would take most of the connector's time. */
+/* Formats the object that `lockstep feed --json` prints. Building it with jansson would dominate the CPU time. */
 static void event_format(struct resp_buffer *to, const struct change *event, bool is_transfer)
 {
     const char *head = is_transfer ? "{\"entry\":" : "{\"id\":"; /* a transfer has an id of its own */

@@ -16,18 +16,19 @@
 #include "cmd/sync/kafka/record.h"
 
 #define PROBE_EVERY_MS 2000u
-#define PARTITIONS_MAX 4096u /* of all topics: each batch carries their position */
+/* The limit for all topics together, since each batch carries the position of every partition. */
+#define PARTITIONS_MAX 4096u
 #define PARTITION_TEXT_BYTES 72u
-#define TOMBSTONE_MS_MIN 60000u /* a shorter time could not be told from ordinary lag */
+#define TOMBSTONE_MS_MIN 60000u /* a shorter `tombstone_ms` could not be told from ordinary lag */
 #define NAME_BYTES 256u
 #define RESET_ADVICE "Delete the keys, which may be stale, then start once with --reset to read what Kafka has"
 
 struct partition {
-    int64_t next, last; /* last -1: there was none */
+    int64_t next, last; /* the next offset, and that of the last record (-1 if there was none) */
     uint32_t hash;
-    uint64_t read_ms; /* Unix time: what is unread was written after it */
-    int64_t end;      /* at opening */
-    int64_t mark;     /* the end at the source's `mark_ms` */
+    uint64_t read_ms; /* all unread records were written after this Unix time */
+    int64_t end;      /* the end offset when the source was opened */
+    int64_t mark;     /* the end offset at the source's `mark_ms` */
     bool is_started, is_verifying, is_at_end;
 };
 
@@ -37,24 +38,25 @@ struct topic {
     rd_kafka_topic_t *handle;
     struct partition *partitions;
     unsigned n;
-    uint64_t tombstone_ms; /* how long compaction keeps them; 0: the topic is not compacted */
-    bool is_halted;        /* at a record that can't be used */
+    uint64_t tombstone_ms; /* how long compaction keeps tombstones, or 0 if the topic is not compacted */
+    bool is_halted;        /* reading has stopped at a record that can't be used */
 };
 
 struct source {
     struct sync *sync;
     struct kafka_client client;
     rd_kafka_queue_t *queue;
-    rd_kafka_message_t *held; /* it begins the next batch */
+    rd_kafka_message_t *held; /* a fetched record that begins the next batch */
     char cluster[NAME_BYTES];
     struct topic topics[SYNC_MAPS_MAX];
     unsigned n_topics, n_partitions;
     struct partition partitions[PARTITIONS_MAX];
     bool has_moved;
-    bool has_skipped;                                    /* --skip was applied, and that position is not stored yet */
-    char halt_error[sizeof((struct sync *)NULL)->error]; /* of the last halted topic; "": there is none */
+    bool has_skipped; /* --skip was applied, and that position is not stored yet */
+    /* The error of the last halted topic, or "" if there is none. */
+    char halt_error[sizeof((struct sync *)NULL)->error];
     uint64_t probed_ms;
-    uint64_t mark_ms; /* Unix time; 0: all partitions have reached their marks */
+    uint64_t mark_ms; /* the Unix time of the marks, or 0 once all partitions have reached them */
     struct record_reader reader;
     char position[(SYNC_MAPS_MAX + 2) * NAME_BYTES + PARTITIONS_MAX * PARTITION_TEXT_BYTES];
 };
@@ -211,7 +213,8 @@ static enum sync_status replaced(struct source *source, const struct topic *topi
                      partition, topic->name);
 }
 
-/* A topic that the position does not name begins at its oldest record, and a partition that was added at offset 0. */
+/* Parses the topic's part of the position. A topic that the position does not name begins at its oldest record, and a
+ * newly added partition begins at offset 0. */
 static enum sync_status parse_position(struct source *source, struct topic *topic, const char *position)
 {
     char label[NAME_BYTES];
@@ -309,8 +312,9 @@ static enum sync_status source_open(struct sync *sync, const char *position, voi
     return SYNC_OK;
 }
 
-/* Asks the leaders for their end offsets, since those from fetches may be old. They name the first record of an open
- * transaction, so the high watermark counts, too. If one does not answer there is no mark, and the lag grows. */
+/* Asks the leaders for their end offsets, since those from fetches may be old. An end offset stops at the first record
+ * of an open transaction, so the high watermark counts too. If a leader does not answer, there is no mark, and the lag
+ * grows. */
 static void set_marks(struct source *source)
 {
     rd_kafka_topic_partition_list_t *ends = rd_kafka_topic_partition_list_new((int)source->n_partitions);
@@ -391,7 +395,8 @@ static enum sync_status convert(struct source *source, const struct topic *topic
                      record->offset, record->partition, topic->name, sync->error, place);
 }
 
-/* Offsets that are missing before `offset` may have been tombstones, if they can be old enough. */
+/* Fails if offsets are missing before `offset`, and may be old enough to have been tombstones that compaction
+ * removed. */
 static enum sync_status check_gap(struct source *source, const struct topic *topic, int32_t partition, int64_t offset)
 {
     const struct partition *p = &topic->partitions[partition];
@@ -406,7 +411,8 @@ static enum sync_status check_gap(struct source *source, const struct topic *top
         p->next, offset - 1, partition, topic->name);
 }
 
-/* The topic stays before the held record, so the lag grows. librdkafka drops what it has fetched beyond that. */
+/* Stops reading the topic before the held record, so its lag grows. librdkafka drops what it has fetched beyond
+ * that. */
 static void halt(struct source *source, struct topic *topic)
 {
     rd_kafka_message_destroy(source->held);
@@ -435,7 +441,7 @@ static enum sync_status take_held(struct source *source, struct batch *batch, si
     if (check_gap(source, topic, record->partition, record->offset) != SYNC_OK) {
         return SYNC_STOP;
     }
-    if (is_end) { /* it is past the markers of transactions, and past aborted and compacted records */
+    if (is_end) { /* the end offset skips transaction markers, and aborted and compacted records */
         source->has_moved |= record->offset > p->next;
         p->next = record->offset > p->next ? record->offset : p->next;
     } else if (record->offset < p->next) {
@@ -555,7 +561,7 @@ static enum sync_status source_confirm(void *opaque, const char *position)
 {
     struct source *source = opaque;
 
-    (void)position; /* always the newest */
+    (void)position; /* it is always the newest position */
     source->has_skipped = false;
     return SYNC_OK;
 }

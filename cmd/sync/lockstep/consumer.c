@@ -24,8 +24,8 @@ void consumer_init(struct consumer *c, struct link *link, const struct sync_sett
     (void)snprintf(c->pin, sizeof c->pin, "%s:rewind", c->name);
 }
 
-/* `inside` is at the first field of a map of `n` items. Leaves it after the value's head. Null: there is no such field.
- */
+/* Finds a field in a map of `n` items, at whose first field `inside` stands. Returns the value's head and leaves
+ * `inside` after it, or returns a null item if there is no such field. */
 static struct reply_item field_seek(struct reply_cursor *inside, int64_t n, const char *wanted)
 {
     struct reply_item name, value;
@@ -67,7 +67,7 @@ static void parse_info(struct consumer *c, struct reply_cursor inside, int64_t n
     c->link->sync->is_archive = keeps || c->exists || c->has_pin;
 }
 
-/* Without the permissions, the journal is still sent. */
+/* Turns NOPERM into a warning, since the journal can be sent without being acknowledged. */
 static enum sync_status excuse(struct consumer *c, enum sync_status status, const struct reply_item *reply)
 {
     if (status == SYNC_OK || !reply_has_code(reply, "NOPERM")) {

@@ -27,9 +27,9 @@ struct feed {
     const char *prefix;
     bool mirrors;
     enum stage stage;
-    char cluster[CLUSTER_BYTES]; /* "": not known yet */
-    bool has_moved;              /* since the last batch */
-    unsigned losses;             /* of nodes, since the last progress */
+    char cluster[CLUSTER_BYTES]; /* the cluster's uuid, or "" while it is unknown */
+    bool has_moved;              /* the position has changed since the last batch */
+    unsigned losses;             /* how often a node was lost since the last progress */
     char stream[];
 };
 
@@ -51,7 +51,7 @@ static enum sync_status check_cluster(struct feed *f)
     return SYNC_OK;
 }
 
-/* SYNC_OK: the reader may be called again. */
+/* Handles an outcome of the reader. Returns SYNC_OK if the reader may be called again. */
 static enum sync_status check_outcome(struct feed *f, enum feed_outcome outcome)
 {
     const struct feed_reader *reader = &f->reader;
@@ -121,7 +121,7 @@ static void feed_close(void *source)
     free(f);
 }
 
-/* Replaces each byte of `from` by that of `to`. */
+/* Replaces each byte that occurs in `from` by the corresponding byte of `to`. */
 static void translate(char *text, const char *from, const char *to)
 {
     while ((text = strpbrk(text, from)) != NULL) {
@@ -157,7 +157,7 @@ static void set_position(const struct feed *f, struct batch *batch)
                     feed_positions_write(&f->reader.positions, out) && fputs(f->cluster, out) >= 0;
 
     (void)allocated(fclose(out) == 0 && ok ? position : NULL);
-    position[len - strlen(f->cluster) - 1] = '@'; /* the last line break */
+    position[len - strlen(f->cluster) - 1] = '@'; /* replaces the last line break */
     translate(position, " \n", ",;");
     batch_set_position(batch, position);
     free(position);
@@ -233,7 +233,7 @@ static enum sync_status feed_check(struct sync *sync)
 
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
 
-/* False for entries that change no client's key, such as messages, fills, and the connector's own keys. */
+/* True if the entry changes a client's key. Messages, fills, and writes to the connector's own keys don't. */
 static bool is_change(const struct feed *f, const struct stream_item *item)
 {
     static const char *const others[] = {"fill", "xseen", "publish", "spublish"};
@@ -297,7 +297,7 @@ static enum sync_status take_entries(struct feed *f, struct batch *batch, size_t
         const struct iovec op = stream_item_field(&item, "op");
         memcpy(entry.id, item.id, sizeof entry.id);
         if (stream_item_field(&item, "key").iov_base == NULL &&
-            !feed_entry_read(&again, &entry)) { /* it may be a move */
+            !feed_entry_read(&again, &entry)) { /* an entry without a key may be a move */
             return malformed(f);
         }
         const bool counts = entry.kind == FEED_ENTRY_CHANGE && is_change(f, &item);

@@ -7,7 +7,7 @@
 #include "cmd/lockstep/client/request.h"
 #include "cmd/sync/text.h"
 
-#define UNREAD_MAX 128u /* keys that are read at once: so many values may be added to a full batch */
+#define UNREAD_MAX 128u /* The most keys that are read at once. This many values may be added to a full batch. */
 #define SCAN_COUNT "128"
 #define SHOWN_BYTES_MAX 200u
 
@@ -57,8 +57,8 @@ static enum sync_status read_any_type(struct mirror *m, struct reply_item *reply
     return reply_has_code(reply, "WRONGTYPE") ? SYNC_OK : status;
 }
 
-/* The replies to GET, HGETALL and TYPE. If the key is gone, or changes its type between them, a later entry of the feed
- * says what became of it. */
+/* Reads the replies to GET, HGETALL and TYPE. If the key is gone, or changes its type between them, a later entry of
+ * the feed says what became of it. */
 static enum sync_status read_key(struct mirror *m, struct iovec key, struct batch *batch)
 {
     struct reply_item reply;
@@ -113,7 +113,8 @@ enum sync_status mirror_read(struct mirror *m, struct batch *batch)
     return status;
 }
 
-/* The empty patch marks the row as stale. The value that is read replaces it, unless the key is gone by then. */
+/* Queues the key for reading, and marks its row as stale with an empty patch. The value that is read replaces that
+ * patch, unless the key is gone by then. */
 static enum sync_status read_later(struct mirror *m, struct iovec key, struct batch *batch)
 {
     batch_add(batch, &(struct change){.kind = CHANGE_PATCH, .key = key});

@@ -12,7 +12,7 @@
 #include "cmd/sync/text.h"
 
 #define ENTRY_BYTES 800u /* about what an entry takes in a batch */
-#define COUNT_MIN 32u    /* more than a transfer has legs */
+#define COUNT_MIN 32u    /* a page must hold more entries than a transfer can have legs */
 #define COUNT_MAX 16384u
 #define WAIT_MS_MAX 1000u
 #define REPLAY_POLL_MS 200u
@@ -23,13 +23,13 @@ struct journal {
     struct sync *sync;
     struct link link;
     struct consumer consumer;
-    bool has_released;     /* since it was opened */
-    uint64_t end;          /* the number of the newest entry when it was opened */
+    bool has_released;     /* entries were released since the source was opened */
+    uint64_t end;          /* the number of the newest entry when the source was opened */
     bool awaits_replay;    /* the ledger is suspended, and has yet to reach the position */
-    bool has_terms;        /* the cluster's feature level has them */
+    bool has_terms;        /* the cluster's feature level supports WITHTERMS */
     bool is_at_timeout;    /* the entry at the position is a timeout, which a replay can take back */
     uint64_t terms_due_ms; /* after a refusal, terms are not asked for before this time */
-    uint64_t trimmed;      /* so many entries were gone, as of find_end */
+    uint64_t trimmed;      /* how many entries were trimmed, as of the last find_end */
     uint64_t n;
     char id[STREAM_ID_BYTES];
 };
@@ -139,7 +139,7 @@ static enum sync_status check_position(struct journal *j)
     return status == SYNC_OK && j->trimmed < j->n ? replaced(j) : status;
 }
 
-/* A ledger that does not exist yet is waited for. */
+/* Connects, and sets `*exists`. A ledger that does not exist yet is not an error: the source waits for it. */
 static enum sync_status connect_to(struct journal *j, bool *exists)
 {
     const char *argv[] = {"TYPE", j->sync->settings->ledger};
@@ -208,7 +208,7 @@ static bool parse_position(struct journal *j, const char *position)
 static enum sync_status attach(struct journal *j, bool may_skip)
 {
     enum sync_status status =
-        may_skip ? consumer_attach(&j->consumer, 0) : SYNC_OK; /* so that the oldest entry stays */
+        may_skip ? consumer_attach(&j->consumer, 0) : SYNC_OK; /* keeps the oldest entry from being trimmed */
 
     status = status == SYNC_OK ? find_end(j, may_skip, &j->end) : status;
     status = status == SYNC_OK && !may_skip ? consumer_attach(&j->consumer, j->n) : status;
@@ -241,7 +241,8 @@ static enum sync_status await_replay(struct journal *j)
 static enum sync_status journal_open(struct sync *sync, const char *position, void **source)
 {
     struct journal *j = allocated(malloc(sizeof *j));
-    const bool may_skip = position == NULL && sync->settings->resets; /* to the oldest entry that is left */
+    /* With --reset, reading may skip to the oldest entry that is left. */
+    const bool may_skip = position == NULL && sync->settings->resets;
     bool exists = false;
 
     *j = (struct journal){.sync = sync, .id = "0-0"};
@@ -308,14 +309,15 @@ static enum sync_status read_with_terms(struct journal *j, size_t count, int64_t
     }
     if (reply_has_code(&reply, "NOPERM")) {
         sync_warn("rows get no units, deadlines or metadata: allow this user +ledger.info +xrange");
-    } else if (status != SYNC_OK && (j->has_terms || !reply_has_code(&reply, "ERR"))) { /* ERR: an early release */
+    } else if (status != SYNC_OK && (j->has_terms || !reply_has_code(&reply, "ERR"))) { /* early releases answer ERR */
         return status;
     }
     j->terms_due_ms = status != SYNC_OK ? now_ms() + REFUSED_PAUSE_MS : 0;
     return read_after(j, j->id, count, 0, entries);
 }
 
-/* Only XREAD can wait, and only XRANGE has terms. So the first read may merely wait for an entry. */
+/* Reads the next page. Only XREAD can wait, and only XRANGE returns terms, so a first read may merely wait for an
+ * entry. */
 static enum sync_status read_page(struct journal *j, size_t count, unsigned wait_ms, int64_t *entries)
 {
     const bool with_terms = j->sync->needs_terms && now_ms() >= j->terms_due_ms;
@@ -352,7 +354,8 @@ static enum sync_status read_entries(struct journal *j, struct batch *batch, siz
     return status == SYNC_OK && has_more ? find_end(j, false, &end) : status;
 }
 
-/* The range begins with the last acknowledged entry, so that the sink notices if it has lost its newest ones. */
+/* Sets the range of entries to release. It begins with the last acknowledged entry, so that the sink notices if it has
+ * lost its newest ones. */
 static enum sync_status plan_release(struct journal *j)
 {
     const struct consumer *c = &j->consumer;
@@ -391,7 +394,7 @@ static enum sync_status journal_confirm(void *source, const char *position)
     struct journal *j = source;
     bool is_foreign;
 
-    (void)position; /* that of the last read */
+    (void)position; /* it is always the position of the last read */
     if (j->sync->release_last == 0) {
         return SYNC_OK;
     }

@@ -8,7 +8,7 @@
 #define SHOWN_BYTES_MAX 400u
 #define ABORTED "EXECABORT Transaction discarded because of: "
 
-/* The errors that may pass, and what to add to their text. */
+/* The errors that may be transient, and the advice to add to their text. */
 static const struct {
     const char *code, *advice;
     bool blames_node; /* another node may do better */

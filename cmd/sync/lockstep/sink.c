@@ -19,8 +19,8 @@
 #include "cmd/lockstep/client/request.h"
 #include "cmd/sync/text.h"
 
-#define ENTRY_BYTES_DEFAULT ((size_t)16 * 1024 * 1024) /* max-entry-size */
-#define ARG_OVERHEAD_BYTES 16u                         /* more than a word costs in an entry, beside its bytes */
+#define ENTRY_BYTES_DEFAULT ((size_t)16 * 1024 * 1024) /* the default of max-entry-size */
+#define ARG_OVERHEAD_BYTES 16u                         /* an upper bound on an argument's overhead in a log entry */
 #define SCAN_COUNT "1000"
 #define SHOWN_BYTES_MAX 100u
 #define NUMBER_BYTES sizeof "18446744073709551615"
@@ -37,14 +37,14 @@ struct sink {
     struct sync *sync;
     struct link link;
     size_t entry_bytes;
-    bool is_spread; /* over shards or groups: keys are deleted one by one */
+    bool is_spread; /* the keys span shards or groups, so they are deleted one by one */
     char token[NUMBER_BYTES], ttl[NUMBER_BYTES];
     /* Commands that are not sent yet, and the words of the next one. */
     struct requests requests;
     size_t n_requests;
     struct iovec *words;
     size_t n_words, words_capacity;
-    enum refusal refusal; /* of the last exchange */
+    enum refusal refusal; /* how the last exchange was refused */
 };
 
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
@@ -90,7 +90,7 @@ static bool mentions(const struct reply_item *reply, const char *part)
     return reply_is_error(reply) && memmem(reply->text, reply->len, part, strlen(part)) != NULL;
 }
 
-/* Sends the commands, and reads all replies. The first error counts; `last` is the last reply. */
+/* Sends the commands, and reads all replies. Returns the first error, if any, and stores the last reply in `last`. */
 static enum sync_status exchange(struct sink *sink, struct reply_item *last)
 {
     char first_error[sizeof sink->sync->error];
@@ -118,7 +118,7 @@ static enum sync_status exchange(struct sink *sink, struct reply_item *last)
     return first == SYNC_OK ? SYNC_OK : sync_fail(sink->sync, first, "%s", first_error);
 }
 
-/* Executes the commands as a fenced transaction. Gives its first reply. */
+/* Executes the commands as a fenced transaction, and stores its first reply in `first`, unless that is NULL. */
 static enum sync_status commit(struct sink *sink, struct reply_item *first)
 {
     struct reply_item replies, reply;
@@ -202,7 +202,7 @@ static bool is_too_large(const struct sink *sink, const struct change *change)
     return bytes > sink->entry_bytes / 2;
 }
 
-/* Of each key, the last change that replaces it counts, and the patches after that one. */
+/* Plans the steps. For each key, only the last change that replaces it and the patches after that one are applied. */
 static void plan(const struct sink *sink, const struct change *sorted, size_t n, struct step *steps)
 {
     bool is_replaced = false;
@@ -223,7 +223,7 @@ static bool patches_old_value(const struct step *steps, size_t i)
     return steps[i].writes && !steps[i].deletes && (i == 0 || !follows_same_key(&steps[i]));
 }
 
-/* A key that is to be patched, but is no hash, is deleted. */
+/* Checks the types of the keys that are to be patched. One that is not a hash is deleted. */
 static enum sync_status check_patches(struct sink *sink, struct step *steps, size_t n)
 {
     size_t n_asked;
@@ -245,7 +245,7 @@ static enum sync_status check_patches(struct sink *sink, struct step *steps, siz
     return status;
 }
 
-/* HSETEX XX creates no hash, so a key that is evicted meanwhile gets no partial row. */
+/* Queues the write of a hash. A patch uses HSETEX XX, so a key that was evicted meanwhile gets no partial row. */
 static void add_fields(struct sink *sink, const struct change *change)
 {
     char count[NUMBER_BYTES];
@@ -366,7 +366,8 @@ static enum sync_status delete_page(struct sink *sink, const struct batch *page)
     return status;
 }
 
-/* Deletes all keys with the prefix. Cache fills are cancelled first: SCAN finds earlier ones, later ones are fresh. */
+/* Deletes all keys with the prefix. Fills in progress are cancelled first: SCAN finds the keys of earlier fills, and
+ * later fills read fresh data. */
 static enum sync_status clear(struct sink *sink, struct iovec prefix)
 {
     char cursor[LINK_CURSOR_BYTES] = "0";
@@ -416,7 +417,7 @@ static void sink_close(void *self)
     free(sink);
 }
 
-/* These commands are optional: a user may lack the permission. */
+/* Reads max-entry-size, and relaxes the pipeline's order. Both are optional, since a user may lack the permission. */
 static enum sync_status tune(struct sink *sink)
 {
     struct reply_item reply, value;

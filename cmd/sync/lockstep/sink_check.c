@@ -8,7 +8,7 @@
 #include "cmd/sync/text.h"
 
 #define PROBE_ARGS_MAX 7
-#define KEY "" /* in a probe: a key of a template */
+#define KEY "" /* in a probe, this stands for a key of a template */
 
 #define ALL_FORMS (1u << FORM_INVALIDATE | 1u << FORM_HASH | 1u << FORM_JSON)
 
@@ -52,7 +52,7 @@ enum sync_status sink_refuse_spread(struct sync *sync)
         sync->position_key);
 }
 
-/* A key of template `i`, which ends with `last`. free(); NULL: the message is set. */
+/* Returns a key of template `i` that ends with `last` (free), or NULL with the reason in sync->error. */
 static char *sample_key(struct sync *sync, unsigned i, char last)
 {
     struct mapping *mapping = mapping_new(sync, &sync->settings->maps[i]);
@@ -74,7 +74,7 @@ static struct iovec hashed_part(const char *key)
     return close != NULL && close > open + 1 ? (struct iovec){open + 1, (size_t)(close - open - 1)} : request_arg(key);
 }
 
-/* Without the permission for INFO, the cluster counts as having one shard. That only costs time. */
+/* Finds out whether the cluster has shards. If INFO is denied, it counts as having one, which only costs time. */
 static enum sync_status find_shards(struct link *link, bool *has_shards)
 {
     static const char field[] = "\nshards:";
@@ -86,7 +86,7 @@ static enum sync_status find_shards(struct link *link, bool *has_shards)
     return status == SYNC_AGAIN ? status : SYNC_OK;
 }
 
-/* The server is asked with keys, because its lists of shards and prefixes are for administrators. */
+/* Probes the layout with sample keys, because only administrators may list the shards and prefixes. */
 enum sync_status sink_find_layout(struct link *link, bool *is_spread)
 {
     struct sync *sync = link->sync;
@@ -152,7 +152,7 @@ static enum sync_status probe(struct link *link, const char *key, struct finding
     return SYNC_OK;
 }
 
-/* Leaves a transaction open, which ends unexecuted with the connection. */
+/* Probes the permissions for all commands. Leaves a transaction open, which ends unexecuted with the connection. */
 static enum sync_status probe_all(struct link *link, struct findings *found)
 {
     static const char *const FIRST[] = {"MULTI", "EXEC", "MULTI"};

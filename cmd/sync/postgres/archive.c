@@ -7,7 +7,7 @@
 #define WIDEN_SQL                                                                                                      \
     "ALTER TABLE %s ALTER amount TYPE numeric(39), ALTER from_balance TYPE numeric(39),"                               \
     " ALTER to_balance TYPE numeric(39);"
-#define COUNTED_ROWS_MAX 200000u /* by one statement, which must end within --timeout-ms */
+#define COUNTED_ROWS_MAX 200000u /* the most rows that one statement counts, since it must end within --timeout-ms */
 
 static bool is_true(const PGresult *row, int column)
 {

@@ -1,7 +1,7 @@
 #include "cmd/sync/postgres/archive_queries.h"
 
-/* In the bodies, %1$s is the table. They are strings and return no row type of the table, so they block neither its
- * DROP nor its ALTER. */
+/* In the functions' bodies, %1$s is the table. The bodies are strings, and the functions return no row type of the
+ * table, so they block neither its DROP nor its ALTER. */
 #define TRANSFER_FUNCTION                                                                                              \
     "'_transfer', 'id text', 'TABLE (n bigint, entry_id text, at timestamptz, kind text, from_account text,"           \
     " to_account text, amount numeric, data text)',"                                                                   \
@@ -49,7 +49,7 @@ static enum sync_status find_missing(const struct pg_table *table, PGresult **ro
     return pg_run(table->session, MISSING_SQL, 1, &name, rows);
 }
 
-/* A refusal, as for a lock or a privilege, is no failure. */
+/* Runs `sql`, and counts a success in `*created`. A refusal, such as for a lock or a privilege, is ignored. */
 static enum sync_status try_create(struct pg_session *session, const char *sql, int *created)
 {
     enum sync_status status = pg_begin(session);

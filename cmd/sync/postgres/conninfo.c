@@ -8,7 +8,7 @@ bool conninfo_is_valid(const char *text)
     PQconninfoOption *options = PQconninfoParse(text, NULL);
     bool is_valid = options != NULL || strpbrk(text, "=:") == NULL;
 
-    /* A password with @ or / that a URI does not encode ends up in these, which messages quote. */
+    /* If a URI does not encode a password's @ or /, parts of the password end up in options that messages quote. */
     for (const PQconninfoOption *o = options; o != NULL && o->keyword != NULL; o++) {
         const char *value = o->val != NULL ? o->val : "";
         if (strcmp(o->keyword, "host") == 0) {

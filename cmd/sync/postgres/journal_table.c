@@ -11,7 +11,7 @@
 #define PAGE_ROWS "5000"
 #define TIMESTAMP "timestamp with time zone"
 
-/* In the order of an entry's fields. The column `at` is derived from the first one. */
+/* The table's columns, in the order of an entry's fields. The column `at` is derived from the first one. */
 static const struct column {
     const char *field, *name, *type;
     bool is_optional;
@@ -98,7 +98,8 @@ void pg_journal_print_missing(const struct pg_table *table)
     }
 }
 
-/* After --reset the table may have entries already. One that has only its number in common is an error. */
+/* Formats the INSERT. After --reset the table may have some entries already; a different entry with the same number is
+ * an error. */
 static void format_insert(char sql[PG_SQL_BYTES], const struct pg_table *table)
 {
     char names[256] = "", values[512] = "", arrays[128] = "", aliases[128] = "";
@@ -169,7 +170,8 @@ const struct pg_layout pg_journal_layout = {
     .privileges = "SELECT, INSERT",
     .write = write_journal};
 
-/* Decodes hexadecimal values (sink_arrays.h) in place. An archive's entries have no unit. */
+/* Appends a row as JSON, decoding hexadecimal values (sink_arrays.h) in place. The unit is left out, as in an
+ * archive. */
 static void format_row(const PGresult *rows, int row, struct lines *to)
 {
     struct record entry = {0};
@@ -189,7 +191,7 @@ static void format_row(const PGresult *rows, int row, struct lines *to)
     record_to_json(to, &entry);
 }
 
-/* In pages, so that no statement outlasts --timeout-ms. */
+/* Prints the rows in pages, so that no statement outlasts --timeout-ms. */
 static enum sync_status print_rows(const struct pg_table *table, uint64_t first, const char *last)
 {
     char sql[PG_SQL_BYTES] = "SELECT ", from[RECORD_DIGITS_MAX];

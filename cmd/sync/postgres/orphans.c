@@ -20,7 +20,8 @@ static struct {
     atomic_uint pause_ms;
 } watch;
 
-/* A failover slot can't be created on a standby, so one that was not synchronized is from its time as the primary. */
+/* Drops the slot that a former primary has left behind. A failover slot can't be created on a standby, so one that was
+ * not synchronized dates from the server's time as the primary. */
 static void sweep(unsigned skip)
 {
     const char *slot = watch.slot;

@@ -170,5 +170,5 @@ void pgoutput_status(uint8_t bytes[PGOUTPUT_STATUS_BYTES], uint64_t received, ui
     for (unsigned i = 0; i < sizeof fields; i++) {
         bytes[1 + i] = (uint8_t)(fields[i / 8] >> (56 - 8 * (i % 8)));
     }
-    bytes[PGOUTPUT_STATUS_BYTES - 1] = 0; /* no reply */
+    bytes[PGOUTPUT_STATUS_BYTES - 1] = 0; /* do not request a reply */
 }

@@ -34,7 +34,7 @@ void pg_position_store(const struct pg_position *position, struct batch *batch)
     batch_set_position(batch, text);
 }
 
-/* Also steps over the separator. */
+/* Parses a number, and steps over the separator after it. */
 static uint64_t take_number(const char **at, int base)
 {
     char *end = NULL;

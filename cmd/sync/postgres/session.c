@@ -14,8 +14,9 @@
 #define STOP_CHECK_MS 100u
 #define CANCEL_WAIT_S 1
 
-/* Those that the server knows are set. Its timeouts are meant for the application, so ours replace them. They also end
- * the work of a connector that has vanished. SQL_ASCII is no encoding: its bytes are read as they are. */
+/* Applies those of the settings that the server knows. Its own timeouts are meant for the application, so ours replace
+ * them. They also end the work of a connector that has vanished. SQL_ASCII is not an encoding, so its bytes are read as
+ * they are. */
 #define SETTINGS_SQL                                                                                                   \
     "SELECT set_config(name, value, %s) FROM (VALUES ('statement_timeout', '%u'), ('lock_timeout', '0'),"              \
     " ('idle_in_transaction_session_timeout', '%u'), ('idle_session_timeout', '0'), ('transaction_timeout', '0'),"     \
@@ -28,7 +29,7 @@
     " ('jit', 'off'), ('default_transaction_isolation', 'read committed')) s(name, value)"                             \
     " WHERE value IS NOT NULL AND current_setting(name, true) IS NOT NULL"
 
-/* SQLSTATEs and their classes: connection, a read-only server, rollback, resources, an object or a lock in use,
+/* The transient SQLSTATEs and classes: connection, a read-only server, rollback, resources, an object or a lock in use,
  * operator intervention, system error, and timeouts of transactions. */
 static const char *const transient_states[] = {"08", "25006", "25P03", "25P04", "40",
                                                "53", "55006", "55P03", "57",    "58"};
@@ -39,7 +40,7 @@ static void notice_cb(void *unused, const char *message)
     (void)message;
 }
 
-/* libpq's messages have several lines. */
+/* Copies one of libpq's multi-line messages as a single line. */
 static void one_line(char *to, size_t size, const char *text)
 {
     size_t n = 0;
@@ -71,7 +72,7 @@ enum sync_status pg_failed(struct pg_session *session, const PGresult *result)
     return sync_fail(session->sync, status, "PostgreSQL: %s", *text != '\0' ? text : "the connection has ended");
 }
 
-/* libpq gives no SQLSTATE for a refused connection; with verbose errors the message has it. */
+/* Classifies a failed connection. libpq gives no SQLSTATE for it, but with verbose errors the message contains one. */
 static enum sync_status refused(struct pg_session *session)
 {
     static const char *const lasting[] = {" 28000: ", " 28P01: ", " 3D000: ", " 42501: ", "certificate"};
@@ -96,7 +97,7 @@ static enum sync_status refused(struct pg_session *session)
                       : SYNC_AGAIN;
 }
 
-/* NULL: it is not set. */
+/* Returns the value of a connection option, or NULL if it is not set. */
 static const char *option_of(const PQconninfoOption *options, const char *name)
 {
     for (; options != NULL && options->keyword != NULL; options++) {
@@ -107,7 +108,7 @@ static const char *option_of(const PQconninfoOption *options, const char *name)
     return NULL;
 }
 
-/* A list without its first `skip` items. NULL: it has no others. */
+/* Returns a list option without its first `skip` items, or NULL if it has no others. */
 static const char *option_rest(const PQconninfoOption *options, const char *name, unsigned skip)
 {
     const char *list = option_of(options, name);
@@ -119,7 +120,7 @@ static const char *option_rest(const PQconninfoOption *options, const char *name
     return list;
 }
 
-/* libpq leaves connect_timeout to callers that don't block. It is the time for each address. */
+/* Waits for the connection. libpq leaves connect_timeout, the time for each address, to non-blocking callers. */
 static enum sync_status await_connection(struct pg_session *session, const char *connect_timeout)
 {
     const long seconds = connect_timeout != NULL ? strtol(connect_timeout, NULL, 10) : 0;
@@ -150,8 +151,9 @@ static enum sync_status await_connection(struct pg_session *session, const char 
     return PQsetnonblocking(session->connection, 1) == 0 ? SYNC_OK : pg_failed(session, NULL);
 }
 
-/* Without the first `skip` hosts of `earlier`, which may be NULL. The connection string overrides what comes before
- * dbname. Keepalives end a wait that has no deadline, such as for the rows of a copy, when the server has vanished. */
+/* Starts to connect, skipping the first `skip` hosts of `earlier`, which may be NULL. The connection string overrides
+ * the keywords before dbname. If the server vanishes, keepalives end a wait that has no deadline, such as for the rows
+ * of a copy. */
 static PGconn *connection_start(const struct pg_session *session, const PQconninfoOption *earlier, unsigned skip)
 {
     const struct sync_settings *settings = session->sync->settings;
@@ -232,7 +234,7 @@ static enum sync_status open_for(struct pg_session *session, struct sync *sync, 
     *session = (struct pg_session){.sync = sync, .purpose = purpose};
     enum sync_status status = connect_to(session, skip);
     status = status == SYNC_OK ? execute(session, "SELECT pg_backend_pid()", 0, NULL, &pid) : status;
-    if (status == SYNC_OK) { /* a pooler makes up the pid of its handshake, and shares no replication connection */
+    if (status == SYNC_OK) { /* a pooler invents the pid in its handshake; replication is never pooled */
         session->pid = (int)strtol(PQgetvalue(pid, 0, 0), NULL, 10);
         session->is_pooled = purpose != PG_REPLICATION && session->pid != PQbackendPID(session->connection);
         status = session->is_pooled ? SYNC_OK : configure(session);
@@ -263,7 +265,8 @@ static void *cancel_run(void *cancel)
     return NULL;
 }
 
-/* A server process that waits, as for a standby, does not notice that its client is gone. PQcancel has no timeout. */
+/* Cancels the running statement, since a server process that waits, as for a standby, does not notice that its client
+ * is gone. PQcancel has no timeout, so it runs in a thread. */
 static void cancel_statement(PGconn *connection)
 {
     PGcancel *cancel = PQgetCancel(connection);

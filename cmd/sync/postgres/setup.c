@@ -13,7 +13,7 @@ enum severity {
     WARNS = 'w',
     MENDS = 'm',  /* the connector runs the SQL itself */
     BLOCKS = 'b', /* the stream lacks changes of this table */
-    PASSES = 'p', /* as during a switchover */
+    PASSES = 'p', /* the problem is transient, as during a switchover */
     STOPS = 's'
 };
 
@@ -83,7 +83,7 @@ static const char facts_sql[] = TABLES_TREE_SQL
     "  LATERAL (SELECT relkind = 'r' AND CASE relreplident WHEN 'f' THEN has_virtual"
     "   ELSE identity IS NULL AND NOT gets_full END AS fails) f) ";
 
-/* Follows facts_sql. The first number orders the statements, so that no update fails between them. */
+/* This query is appended to facts_sql. The first number orders the statements, so that no update fails between them. */
 static const char table_sql[] =
     "SELECT format(why, name), fix, severity FROM facts, LATERAL (VALUES"
     " (1, oid IS NULL, 'the table %s does not exist: create it, or correct --table', '', 'b'),"
@@ -127,9 +127,9 @@ static const char table_sql[] =
 struct findings {
     struct sync *sync;
     enum setup_mode mode;
-    char *all, *own; /* statements, each once: all, and those that the connector runs */
+    char *all, *own; /* all statements without duplicates, and those that the connector runs */
     enum sync_status status;
-    char why[512];            /* of that status */
+    char why[512];            /* the reason for `status` */
     uint64_t table;           /* the bit of the table that is being checked; for the server, all bits */
     uint64_t blocked, mended; /* sets of tables */
 };
@@ -183,7 +183,7 @@ static enum sync_status find(struct pg_session *session, const char *sql, int n,
     return status;
 }
 
-/* Gives (free) the template's columns in the text form of an array. */
+/* Returns the template's columns in the text form of an array (free). */
 static char *key_columns(const struct mapping *mapping)
 {
     char *text = NULL;
@@ -272,7 +272,7 @@ enum sync_status setup_review(struct tables *tables)
 {
     enum sync_status status = tables_refresh(tables);
 
-    /* Twice: a shape that has changed during the check is not checked yet. */
+    /* Check up to twice, since a table's shape may change during the first check. */
     for (unsigned i = 0; i < 2 && status == SYNC_OK && tables->stamp != tables->checked_stamp; i++) {
         status = setup_run(tables, SETUP_MEND);
         status = status == SYNC_OK ? tables_refresh(tables) : status;

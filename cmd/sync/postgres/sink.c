@@ -16,8 +16,8 @@ struct sink {
     struct pg_table table;
     const struct pg_layout *layout;
     bool has_table, has_state;
-    bool is_widened, has_queries; /* pg_archive_widen, pg_archive_queries_create have run */
-    char role[PG_TABLE_BYTES];    /* quoted */
+    bool is_widened, has_queries; /* whether pg_archive_widen and pg_archive_queries_create have run */
+    char role[PG_TABLE_BYTES];    /* the current user's name, quoted */
     char epoch[24];
 };
 
@@ -51,7 +51,7 @@ static enum sync_status find_tables(struct sink *s)
     return SYNC_OK;
 }
 
-/* Gives `*sink` (sink_close), also after a failure. */
+/* Connects, and sets `*sink`, which the caller must free with sink_close even after a failure. */
 static enum sync_status connect_to(struct sync *sync, struct sink **sink)
 {
     struct sink *s = *sink = allocated(calloc(1, sizeof *s));
@@ -120,7 +120,7 @@ static enum sync_status check_table(struct sink *s, const char *name, const stru
     return status != SYNC_AGAIN && pg_run(&s->session, "ROLLBACK", 0, NULL, NULL) == SYNC_OK ? status : SYNC_AGAIN;
 }
 
-/* What a ledger's settings ask of an existing table. Rolls its changes back. */
+/* Checks that an existing table suits the ledger's settings, and rolls back the changes that this makes. */
 static enum sync_status check_archive(struct sink *s)
 {
     pg_journal_print_missing(&s->table);
@@ -191,8 +191,8 @@ enum sync_status postgres_print_journal(struct sync *sync)
 
 /* --- Opening ------------------------------------------------------------------------------------------------------ */
 
-/* A paused copy may hold locks in an open transaction. Its session is ended if it has the same role. The session's idle
- * timeout is for other roles: it does not run while a statement has arrived in part. */
+/* Ends the sessions of earlier copies with the same role, since a paused copy may hold locks in an open transaction.
+ * Copies with other roles are left to the idle timeout, which does not run while a statement has arrived in part. */
 static enum sync_status end_earlier_copies(struct sink *s)
 {
     return pg_run(&s->session,
@@ -203,7 +203,8 @@ static enum sync_status end_earlier_copies(struct sink *s)
                   0, NULL, NULL);
 }
 
-/* The epoch is the id of this transaction. Unlike the lease's token it is new even after the cluster was restored. */
+/* Fences earlier copies by storing a new epoch, and reads the position. The epoch is the id of this transaction: unlike
+ * the lease's token, it is new even after the cluster was restored. */
 static enum sync_status fence(struct sink *s, char **position)
 {
     const struct sync_settings *settings = s->sync->settings;
@@ -279,7 +280,7 @@ static enum sync_status write_rows(struct sink *s, const struct batch *batch)
                : status;
 }
 
-/* After this commit, the table may have the only copy of the entries. */
+/* Checks the table, and commits durably, since afterwards the table may have the only copy of the entries. */
 static enum sync_status commit_for_release(struct sink *s)
 {
     enum sync_status status = pg_archive_check_durable(&s->table);

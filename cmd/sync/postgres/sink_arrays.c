@@ -10,7 +10,7 @@
 
 #define TEXT_OID 25u
 #define TEXT_ARRAY_OID 1009u
-#define COUNT_AT 12u /* in the header of an array */
+#define COUNT_AT 12u /* the offset of the element count in an array's header */
 #define ARRAY_BYTES_MAX ((size_t)1000 * 1000 * 1000)
 
 static void append_u32(struct resp_buffer *to, uint32_t number)
@@ -103,7 +103,7 @@ static void append_json(struct resp_buffer *to, struct iovec bytes)
     }
 }
 
-/* Returns where the element's bytes begin. It is NULL until element_end. */
+/* Begins an element, and returns the offset of its bytes. The element is an SQL NULL until element_end. */
 static size_t element_begin(struct pg_array *array)
 {
     array->n++;

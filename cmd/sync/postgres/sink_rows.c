@@ -113,7 +113,7 @@ static enum sync_status clear_step(const struct pg_table *table, const PGresult 
     return status;
 }
 
-/* In steps, so that no statement outlasts --timeout-ms. */
+/* Deletes the keys of a flush in steps, so that no statement outlasts --timeout-ms. */
 static enum sync_status clear(const struct pg_table *table, const struct change *change)
 {
     const bool has_slots = change->value.iov_base != NULL;

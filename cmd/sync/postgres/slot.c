@@ -20,7 +20,7 @@
     "  WHERE datname = current_database() AND locktype = 'advisory' AND classid = " MARK                               \
     "  AND objid = hashtext($1)::oid AND objsubid = 2) users(pid)"
 
-/* age() counts up to the next id, without taking one. */
+/* Reads the range of running transactions. age() gives the distance to the next id, without allocating one. */
 enum sync_status slot_horizon(struct tables *tables, struct horizon *horizon)
 {
     PGresult *row = NULL;
@@ -54,7 +54,7 @@ enum sync_status slot_identify(struct pg_session *replication, struct sync *sync
     return status;
 }
 
-/* Repeats a query of USERS_SQL until it has no rows, or the time is up: then `*pid` is not 0. */
+/* Repeats a query of USERS_SQL until it has no rows. If the time runs out first, `*pid` names a remaining process. */
 static enum sync_status await_no_user(struct tables *tables, const char *sql, long *pid)
 {
     const char *slot = tables->publication;
@@ -159,8 +159,8 @@ enum sync_status slot_start(struct tables *tables, struct pg_session *replicatio
     return verified != SYNC_OK ? verified : status;
 }
 
-/* PostgreSQL would begin at the slot's position without a word if that is the later one. An earlier one is normal: it
- * is confirmed after the stored one, and a crash sets it back. */
+/* Checks that the slot can still stream from `lsn`. If the slot's position is later, PostgreSQL would silently begin
+ * there. An earlier one is normal: it is confirmed after the stored one, and a crash sets it back. */
 enum sync_status slot_verify(struct tables *tables, uint64_t lsn, const char **loss)
 {
     const char *slot = tables->publication;
@@ -181,7 +181,8 @@ enum sync_status slot_verify(struct tables *tables, uint64_t lsn, const char **l
     return status;
 }
 
-/* A history has a line for each ancestor: its number, the LSN at which it ended, and a reason. 0: it is none. */
+/* Returns the LSN at which `timeline` ended, or 0 if it is not an ancestor. A history has a line for each ancestor: its
+ * number, that LSN, and a reason. */
 static uint64_t timeline_end(const char *history, uint32_t timeline)
 {
     for (const char *line = history; line != NULL && *line != '\0'; line = strchr(line + 1, '\n')) {

@@ -1,6 +1,6 @@
 /* The source of from-postgres: the slot (slot.c), the copies of tables, and the stream (stream.c).
  *
- *   no position, or a loss -> ANNOUNCE -> PREPARE -> CREATE -> SETTLE -> CHOOSE <-> STREAM
+ *   no position, or a loss -> ANNOUNCE -> PREPARE -> CREATE -> AWAIT --> CHOOSE <-> STREAM
  *                                                      a position ------> ^    |
  *                                                                     FLUSH <- COPY
  *
@@ -18,8 +18,8 @@
 #include "cmd/sync/postgres/stream.h"
 
 #define RETRY_MS 20u
-#define YIELD_MS 200u   /* between checks whether a copy blocks another session */
-#define REVIEW_MS 1000u /* between checks of the catalog while there is no stream */
+#define YIELD_MS 200u   /* the interval of checks whether a copy blocks another session */
+#define REVIEW_MS 1000u /* the interval of checks of the catalog while there is no stream */
 #define COPY_RETRY_MS 2000u
 #define COPY_RETRY_DOUBLINGS_MAX 8u
 #define COMMAND_BYTES 640u
@@ -28,11 +28,11 @@
 enum stage {
     STAGE_ANNOUNCE, /* gives PG_POSITION_COPYING until the sink has stored it */
     STAGE_PREPARE,  /* provides the publication, drops the slot, and asks for a new one */
-    STAGE_CREATE,   /* PostgreSQL waits for running transactions */
-    STAGE_AWAIT,    /* until all sessions see the commits that are before the slot, and so not in the stream */
+    STAGE_CREATE,   /* PostgreSQL creates the slot, which waits for running transactions */
+    STAGE_AWAIT,    /* waits until all sessions see the commits before the slot, which the stream lacks */
     STAGE_CHOOSE,   /* clears the next table that must be copied, or starts the stream */
     STAGE_COPY,
-    STAGE_FLUSH, /* until the commits that the copy shows are durable */
+    STAGE_FLUSH, /* waits until the commits that the copy shows are durable */
     STAGE_STREAM
 };
 
@@ -40,13 +40,13 @@ struct source {
     struct sync *sync;
     struct tables tables;
     struct pg_session replication; /* also reads the copies */
-    struct pg_position position;   /* of the last batch */
+    struct pg_position position;   /* the position of the last batch */
     struct pg_stream *stream;
     enum stage stage;
     bool is_first;       /* the cache has not followed these tables yet */
-    unsigned to_clear;   /* ANNOUNCE: so many tables have keys that may be stale */
-    uint64_t next_xid;   /* SETTLE: above all commits before the slot */
-    struct table *table; /* COPY, FLUSH */
+    unsigned to_clear;   /* in STAGE_ANNOUNCE, how many tables have keys that may be stale */
+    uint64_t next_xid;   /* in STAGE_AWAIT, an id above those of all commits before the slot */
+    struct table *table; /* in STAGE_COPY and STAGE_FLUSH, the table that is being copied */
     uint64_t snapshot_ms, yield_ms, review_ms;
     struct column columns[PGOUTPUT_COLUMNS_MAX];
 };
@@ -86,7 +86,7 @@ static void begin_copying(struct sync *sync)
 
 /* --- A new slot --------------------------------------------------------------------------------------------------- */
 
-/* The keys are cleared at once, too: the new slot may have to wait for a long transaction. */
+/* Starts over with a new copy. The keys are cleared at once, since the new slot may wait for a long transaction. */
 static void lose_position(struct source *source, const char *why)
 {
     sync_log("%s: beginning anew", why);
@@ -146,7 +146,7 @@ static enum sync_status await_old_transactions(struct source *source)
         return status;
     }
     source->stage = STAGE_CHOOSE;
-    return tables_resume(&source->tables, &source->position.shapes); /* there are none */
+    return tables_resume(&source->tables, &source->position.shapes); /* there are no shapes yet */
 }
 
 /* --- Copying a table ---------------------------------------------------------------------------------------------- */
@@ -166,7 +166,8 @@ static enum sync_status reconnect(struct source *source)
     return status == SYNC_OK ? slot_take(&source->tables, &source->replication) : status;
 }
 
-/* Schedules a retry while other tables go on, unless the cause was DDL between reading the catalog and locking. */
+/* Handles a failed copy. It is retried later while other tables go on, or at once if the cause was DDL between reading
+ * the catalog and locking. */
 static enum sync_status copy_failed(struct source *source, enum sync_status status)
 {
     struct table *table = source->table;
@@ -216,7 +217,7 @@ static enum sync_status take_snapshot(struct source *source, bool reads_rows)
     return status;
 }
 
-/* The batch that completes a copy has the table's shape. */
+/* Stores the position in the batch. The batch that completes a copy also records the table's shape. */
 static void set_position(struct source *source, struct batch *batch)
 {
     if (source->stage == STAGE_CHOOSE) {
@@ -225,7 +226,8 @@ static void set_position(struct source *source, struct batch *batch)
     pg_position_store(&source->position, batch);
 }
 
-/* With `reads_rows`, it asks for them. The keys are cleared after the snapshot, so no later fill is older than that. */
+/* Begins a table's copy, and with `reads_rows` requests its rows. The keys are cleared after the snapshot is taken, so
+ * no later fill is older than the snapshot. */
 static enum sync_status begin_copy(struct source *source, bool reads_rows, struct batch *batch)
 {
     PGconn *connection = source->replication.connection;
@@ -325,7 +327,7 @@ static enum sync_status yield(struct source *source)
     return status;
 }
 
-/* libpq reads only when it has no complete row left, so PostgreSQL waits for a slow sink. */
+/* Adds rows to the batch. libpq reads only when it has no complete row left, so PostgreSQL waits for a slow sink. */
 static enum sync_status copy(struct source *source, struct batch *batch, size_t bytes_max, uint64_t deadline_ms)
 {
     enum sync_status status = now_ms() >= source->yield_ms ? yield(source) : SYNC_OK;

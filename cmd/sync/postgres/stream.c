@@ -14,50 +14,50 @@
 #include "cmd/lockstep/client/request.h"
 #include "cmd/sync/text.h"
 
-#define TRANSACTIONS_MAX 8192u /* of a batch */
-#define PROBE_MS 1000u         /* between checks of the catalog */
+#define TRANSACTIONS_MAX 8192u /* the most transactions in a batch */
+#define PROBE_MS 1000u         /* the interval of checks of the catalog */
 #define BUSY_MS 100u           /* how long a read goes on after its time while messages keep coming */
 
 /* A table or partition as the stream has described it, once for each --table that it belongs to. */
 struct relation {
     uint32_t oid;
     unsigned table;
-    bool belongs; /* says the catalog */
-    bool fits;    /* it has the table's columns, and the key's in its identity */
+    bool belongs; /* the catalog confirms that it belongs to the table */
+    bool fits;    /* it has the table's columns, and its replica identity has those of the key */
     struct column_position {
         unsigned cell;
         bool is_identity;
-    } * places; /* of the table's columns: a partition may have them in another order */
+    } * places; /* where the table's columns are, since a partition may have them in another order */
 };
 
 struct pg_stream {
     struct sync *sync;
     struct pg_session *replication;
     struct tables *tables;
-    struct pg_position position, *given; /* of the last message, and of the last batch */
+    struct pg_position position, *given; /* the positions of the last message and of the last batch */
     uint64_t received_lsn, stored_lsn, released_lsn;
     struct {
-        uint64_t lsn, xid; /* may be released when the transactions below this id have ended */
+        uint64_t lsn, xid; /* `lsn` may be released once all transactions below `xid` have ended */
     } pending;
     struct {
         uint64_t lsn, ms; /* the end of the WAL at a Unix time; kept until the stream has reached it */
     } mark;
-    uint64_t first_end_lsn, end_lsn; /* of the server's WAL, at the first and the latest probe */
+    uint64_t first_end_lsn, end_lsn; /* the end of the server's WAL at the first and at the latest probe */
     uint64_t probe_at_ms;
     const char *loss;
     bool is_over;
     struct relation *relations;
     size_t n_relations;
     struct {
-        uint64_t commit_lsn; /* 0: between transactions */
+        uint64_t commit_lsn; /* 0 between transactions */
         uint64_t commit_ms;
         uint32_t xid;
-        uint64_t done;     /* messages that change rows */
+        uint64_t done;     /* how many of its messages that change rows were handled */
         uint64_t to_clear; /* a bit for each table that its TRUNCATE has yet to clear */
         struct batch carried;
     } transaction;
     size_t whole;                        /* changes in the batch that belong to complete transactions */
-    uint32_t xids[TRANSACTIONS_MAX + 1]; /* of the batch */
+    uint32_t xids[TRANSACTIONS_MAX + 1]; /* the ids of the batch's transactions */
     unsigned n_xids;
     struct pgoutput_message message;
     struct column before[PGOUTPUT_COLUMNS_MAX], after[PGOUTPUT_COLUMNS_MAX];
@@ -125,7 +125,7 @@ static enum sync_status release(struct pg_stream *stream)
     return report(stream, stream->released_lsn);
 }
 
-/* The next probe releases the WAL, but after the end of --once there is none. */
+/* Notes that the sink has stored `lsn`. The next probe releases the WAL; at the end of --once, this function does. */
 enum sync_status pg_stream_confirm(struct pg_stream *stream, uint64_t lsn)
 {
     const bool is_last = stream->sync->settings->is_once && stream->sync->is_drained;
@@ -139,7 +139,8 @@ enum sync_status pg_stream_confirm(struct pg_stream *stream, uint64_t lsn)
     return status;
 }
 
-/* `snapshot` is XMIN:XMAX:RUNNING,RUNNING,... Its ids have 64 bits, and the stream's are their lower half. */
+/* True if the snapshot sees all `xids`. It has the form XMIN:XMAX:RUNNING,RUNNING,... Its ids have 64 bits, and those
+ * of the stream are their lower half. */
 static bool is_visible(const char *snapshot, const uint32_t *xids, unsigned n)
 {
     char *at = NULL;
@@ -225,7 +226,8 @@ static unsigned find_cell(const struct pgoutput_tuple *names, struct iovec name)
     return i;
 }
 
-/* False: the relation has other columns than the table, or its old rows would lack a column of the key. */
+/* Finds the table's columns in the relation. Returns false if the relation has other columns than the table, or its old
+ * rows would lack a column of the key. */
 static bool map_columns(const struct table *table, const struct pgoutput_tuple *names, struct column_position *places)
 {
     for (unsigned i = 0; i < table->n_columns; i++) {
@@ -337,7 +339,7 @@ static bool counts(const struct pg_stream *stream, const struct relation *relati
     return relation->fits || (relation->belongs && !table->is_blocked);
 }
 
-/* For a change whose keys are not known. The copy's snapshot must show it. */
+/* Schedules a new copy for a change whose keys are unknown, and waits until that copy's snapshot would show it. */
 static enum sync_status demand_copy(struct pg_stream *stream, const struct relation *relation)
 {
     stream->tables->all[relation->table].must_copy = stream->is_over = true;
@@ -374,7 +376,8 @@ static enum sync_status take_truncate(struct pg_stream *stream)
     return SYNC_OK;
 }
 
-/* A TRUNCATE is done with its last table. Until then a restart repeats it, which does no harm. */
+/* Clears the next table of a TRUNCATE. The message counts as done only with its last table; until then a restart
+ * repeats it, which does no harm. */
 static void clear_next(struct pg_stream *stream, struct batch *batch)
 {
     mapping_clear(stream->tables->all[__builtin_ctzll(stream->transaction.to_clear)].mapping, batch);
@@ -497,7 +500,7 @@ static void move_changes(struct batch *from, size_t first, struct batch *to)
     batch_truncate(from, first);
 }
 
-/* Decides about the changes of the incomplete transaction. */
+/* Ends the batch. The changes of an incomplete transaction are carried over, or else that transaction is split. */
 static void end_batch(struct pg_stream *stream, struct batch *batch, size_t bytes_max)
 {
     if (stream->whole > 0 || (stream->transaction.to_clear == 0 && batch->bytes <= bytes_max)) {
@@ -550,7 +553,7 @@ enum sync_status pg_stream_read(struct pg_stream *stream, struct batch *batch, s
     }
     end_batch(stream, batch, bytes_max);
     tables_shapes(stream->tables, stream->position.lsn, &stream->position.shapes);
-    pg_position_store(&stream->position, batch); /* also without changes: that releases the WAL of other tables */
+    pg_position_store(&stream->position, batch); /* even without changes, to release the WAL of other tables */
     *stream->given = stream->position;
     report_progress(stream, batch);
     return stream->n_xids > 0 ? await_visible(stream, stream->xids, stream->n_xids) : SYNC_OK;

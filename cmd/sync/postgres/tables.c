@@ -57,7 +57,8 @@ static uint64_t hash_cell(const PGresult *rows, int row, int column, uint64_t se
     return XXH64(PQgetvalue(rows, row, column), (size_t)PQgetlength(rows, row, column), seed);
 }
 
-/* A crash undoes asynchronous commits that clients have read, and may have cached. It also resets the statistics. */
+/* Seeds the hashes with the time of the last statistics reset, which a crash causes. A crash undoes asynchronous
+ * commits that clients have read, and may have cached. */
 static enum sync_status seed_with_last_crash(struct tables *tables)
 {
     PGresult *row = NULL;
@@ -197,7 +198,8 @@ enum sync_status tables_resume(struct tables *tables, const struct shapes *store
     return status;
 }
 
-/* A copy whose snapshot is too long to store counts only when the stream has passed it. */
+/* Collects the shapes of the copied tables. A copy whose snapshot is too long to store is included only when the stream
+ * has passed it. */
 void tables_shapes(const struct tables *tables, uint64_t lsn, struct shapes *shapes)
 {
     shapes->entries = shapes->n = 0;

@@ -39,7 +39,7 @@ static struct wanted wanted_by(const struct plan *p)
     return w;
 }
 
-/* What node `i` says of a new group; NULL: it has none, or one that was replaced. */
+/* Returns node `i`'s report on a new group, or NULL if the node lacks the group or has one that was replaced. */
 static const struct node_group *find_group(const struct plan *p, unsigned i, const char *name)
 {
     const struct node_group *group = plan_group_report(p, i, name);
@@ -47,7 +47,7 @@ static const struct node_group *find_group(const struct plan *p, unsigned i, con
     return group != NULL && group->successor.uuid[0] == '\0' ? group : NULL;
 }
 
-/* The group as a node says it that knows its leader, or else one that has a copy; NULL: nobody has. */
+/* Returns the report of a node that knows the group's leader, or else of one that has a copy, or NULL if none has. */
 static const struct node_group *newest_group(const struct plan *p, const char *name)
 {
     const struct node_group *newest = NULL;
@@ -68,8 +68,9 @@ static bool is_led(const struct plan *p, const char *name)
     return group != NULL && group->leader != 0;
 }
 
-/* Nobody waits for a new group without a leader, nor for one that is replaced or lost: a recovery may wait for this
- * job. While a new group begins again, the same goes for others that have no copy anywhere. */
+/* True if restarts must wait for this group. They don't wait for a new group without a leader, nor for one that is
+ * replaced or lost, since a recovery may wait for this job. While a new group begins again, the same goes for others
+ * that have no copy anywhere. */
 static bool is_awaited_cb(const struct plan *p, const struct node_group *said)
 {
     const struct region_group *group = regions_group(&p->regions, said->name);
@@ -89,7 +90,7 @@ static bool is_awaited_cb(const struct plan *p, const struct node_group *said)
     return group->n_voters == 0 ? !begins_again : group->is_served;
 }
 
-/* Has the first group record the new group, and the node in its home region that bootstraps it. */
+/* Asks the first group to record the new group, and which node in its home region bootstraps it. */
 static enum plan_result record(struct plan *p, const struct added_group *added)
 {
     const struct node_set *without = &p->job.without;
@@ -122,7 +123,8 @@ static bool lacks(const struct plan *p, unsigned i, const struct added_group *ad
     return p->view->nodes[i].up && find_group(p, i, added->name) == NULL;
 }
 
-/* Restarts the next node that lacks a new group. With `begins`, asks each in turn: only a node knows if it must. */
+/* Restarts the next node that lacks a new group. With `begins`, asks each node in turn, since only the node itself
+ * knows whether it must bootstrap the group. */
 static void renew(struct plan *p, const struct wanted *w, bool begins)
 {
     for (unsigned i = 0; i < p->view->n; i++) {
@@ -142,7 +144,7 @@ static void renew(struct plan *p, const struct wanted *w, bool begins)
     }
 }
 
-/* All new groups have leaders. */
+/* Makes the remaining nodes follow the new groups, which must all have leaders. */
 static enum plan_result follow(struct plan *p, const struct wanted *w)
 {
     enum plan_result verdict = DONE;
@@ -165,7 +167,7 @@ static enum plan_result follow(struct plan *p, const struct wanted *w)
     return verdict;
 }
 
-/* DONE: all new groups have leaders. */
+/* Bootstraps the new groups. Returns DONE once all of them have leaders. */
 static enum plan_result begin(struct plan *p, const struct wanted *w)
 {
     enum plan_result verdict = DONE;
@@ -187,7 +189,8 @@ static enum plan_result begin(struct plan *p, const struct wanted *w)
     return verdict;
 }
 
-/* Older nodes forward no request to a node that has more groups than they have. */
+/* Checks that a group can be added. With shards that needs feature level 9, since older nodes forward no request to a
+ * node that has more groups than they have. */
 enum plan_result addition_check(struct plan *p)
 {
     if (p->view->leader == NULL) {

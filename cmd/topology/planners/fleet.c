@@ -2,11 +2,11 @@
 
 #include <assert.h>
 
-/* How badly a member is placed, as one number. Below these bits, it counts the other members on its host and in its
- * zone. */
+/* The high bits of the score by which `crowding` rates a placement. The lower bits count the other members on the same
+ * host and in the same zone. */
 #define HOST_DECIDES (1u << 17)
 #define ZONE_DECIDES (1u << 16)
-/* Nodes of the same size may differ by this part of their memory. */
+/* Nodes count as the same size if their memory differs by at most 1/MEMORY_TOLERANCE. */
 #define MEMORY_TOLERANCE 64u
 
 enum reason { IS_DEAD, IS_DRAINED, IS_CROWDED, IS_UNEVEN };
@@ -37,7 +37,7 @@ static bool is_leaving(const struct fleet_shard *s, const struct fleet_node *mem
     return s->is_replacing && member->id == s->leaving;
 }
 
-/* A host without a zone is a zone of its own. */
+/* Counts each host's members and transfers, and numbers the zones. A host without a zone is a zone of its own. */
 static void count(struct fleet *p)
 {
     for (struct fleet_host *h = p->hosts; h < p->hosts + p->n_hosts; h++) {
@@ -90,7 +90,7 @@ struct choice {
     unsigned crowding;
 };
 
-/* A host's lowest ports are used first, since clients and seeds name them. */
+/* True if `a` is a better choice than `b`. A host's lowest ports are used first, since clients and seeds name them. */
 static bool is_better(const struct fleet *p, const struct fleet_shard *s, struct choice a, struct choice b)
 {
     const struct fleet_host *ha = &p->hosts[a.node->host], *hb = &p->hosts[b.node->host];
@@ -156,7 +156,7 @@ static bool is_whole(const struct fleet_shard *s)
     return is;
 }
 
-/* During a replacement, only its new node can be replaced. */
+/* True if `m` may be replaced for this reason. During a replacement, only its new node can be replaced. */
 static bool is_candidate(const struct fleet *p, const struct fleet_shard *s, const struct fleet_node *m,
                          enum reason reason)
 {
@@ -170,7 +170,7 @@ static bool is_candidate(const struct fleet *p, const struct fleet_shard *s, con
                                   : m->is_pooled && is_whole(s);
 }
 
-/* Each such move lowers either the crowding or the differences between hosts, so the moves end. */
+/* True if the move lowers either the crowding or the differences between hosts, which ensures that the moves end. */
 static bool is_worthwhile(const struct fleet *p, const struct fleet_shard *s, const struct fleet_node *m,
                           struct choice choice, enum reason reason)
 {
@@ -192,7 +192,7 @@ static bool may_transfer(const struct fleet *p, const struct fleet_shard *s, con
     return may;
 }
 
-/* The fullest host gives first, and it gives its highest port. */
+/* True if `a` should move before `b`. The fullest host comes first, and within it the highest port. */
 static bool is_more_urgent(const struct fleet *p, const struct fleet_node *a, const struct fleet_node *b)
 {
     const int64_t fuller = share_difference(&p->hosts[a->host], 0, &p->hosts[b->host], 0);
@@ -237,8 +237,8 @@ static void begin(struct fleet *p, const struct fleet_step *step)
     s->members[s->n++].is_pooled = true;
 }
 
-/* The new node of a replacement, if it is dead and the old one is still a member. It keeps the shard from other steps.
- */
+/* Returns the new node of a replacement if it is dead while the old one is still a member. It blocks the shard's
+ * steps. */
 static const struct fleet_node *find_failed(const struct fleet_shard *s)
 {
     const struct fleet_node *failed = NULL;

@@ -6,10 +6,10 @@
 #include "consensus/members/region.h"
 #include "store/merge.h"
 
-/* Each merge group makes a step every second. */
+/* The most lag with which a region counts as merged. Each merge group makes a step every second. */
 #define MERGE_LAG_MS_MAX 3000u
 
-/* DONE: the shard has regions, and a leader. */
+/* Returns DONE if the shard has regions and a leader, and can add a group. */
 static enum plan_result check_leader(struct plan *p)
 {
     if (p->view->leader == NULL) {
@@ -29,7 +29,8 @@ static unsigned count_missing(const struct plan *p)
     return members < p->job.request.number ? (unsigned)p->job.request.number - members : 0;
 }
 
-/* The one with the lowest address, so that ids follow addresses. NULL: too few wait, and the text says so. */
+/* Returns the spare with the lowest address, so that ids follow addresses. If too few spares wait, returns NULL, and
+ * the job's text says so. */
 static const struct node_spare *choose_spare(struct plan *p)
 {
     const struct node_spares *spares = &p->view->leader->status.spares;
@@ -74,7 +75,8 @@ enum plan_result growth_check(struct plan *p)
     return count_missing(p) == 0 || choose_spare(p) != NULL ? DONE : WAITS;
 }
 
-/* Only the leader knows the ids of removed nodes. If one of those is chosen, it names the next free one. */
+/* Adds the spare as a member. Only the leader knows the ids of removed nodes; if the chosen id is one of them, its
+ * reply names the next free id. */
 static enum plan_result admit(struct plan *p, const struct node_spare *spare)
 {
     uint64_t id = p->job.visit.next_id;

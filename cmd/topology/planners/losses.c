@@ -29,8 +29,8 @@ static bool is_lost(const struct plan *p, const struct region_group *group)
            (!regions_is_served(p->view, group->state) && !losses_is_awaited(p, group));
 }
 
-/* Most of the voters don't answer this command, but node `i` is in contact with a leader. Either the group was lost a
- * moment ago, or it is only unreachable from here. */
+/* True if node `i` is in contact with a leader, although most of the voters don't answer this command. Either the group
+ * was lost a moment ago, or it is only unreachable from here. */
 static bool is_in_contact(struct plan *p, const struct region_group *group, unsigned i)
 {
     const struct node_group *said = plan_group_report(p, i, group->state->name);
@@ -45,7 +45,7 @@ static bool is_in_contact(struct plan *p, const struct region_group *group, unsi
     return true;
 }
 
-/* Which copy of a lost group is the newest can only be said when all are loaded. */
+/* True if node `i` is still loading its copy. The newest copy of a lost group is known only when all are loaded. */
 static bool is_loading(struct plan *p, const struct region_group *group, unsigned i)
 {
     const struct node_group *said = plan_group_report(p, i, group->state->name);
@@ -203,7 +203,7 @@ static void choose_home(const struct plan *p, char home[NODE_GROUP_NAME_MAX])
                    p->job.request.region[0] != '\0' ? p->job.request.region : p->regions.list[best].name);
 }
 
-/* An earlier run has chosen the copy of a node that is lost, too, or that can't be read. */
+/* Gives up the successor if an earlier run has based it on a copy that is now lost too, or can't be read. */
 static void give_up(const struct plan *p, struct lost_group *lost)
 {
     for (unsigned i = 0; i < p->view->n; i++) {
@@ -270,7 +270,7 @@ static void add_lost(struct plan *p, const struct losses_origins *o, const struc
         origins_share(o->successors, lost->name, lost->successor);
     }
     if (!lost->ends) {
-        losses_adopt_successor(p, lost); /* the last old copy may be gone at the next look */
+        losses_adopt_successor(p, lost); /* the last old copy may be gone by the next check */
     }
 }
 
@@ -281,7 +281,7 @@ static void add_silent(struct plan *p, uint64_t id)
     }
 }
 
-/* The voters that don't answer, as any node knows them: it may have an old copy. */
+/* Notes the silent voters from every node's list of members, since any one node may have an outdated copy. */
 static void note_silent(struct plan *p, const char *name)
 {
     for (unsigned i = 0; i < p->view->n; i++) {

@@ -2,7 +2,7 @@
  * (docs/internals/CONVERSION.md). An attempt that fails changes nothing, and the job begins the next one. */
 #include "cmd/topology/planners/planner.h"
 
-/* An attempt copies all keys and freezes the prefix, so it must not be repeated for ever. */
+/* The most failed attempts. Each one copies all keys and freezes the prefix, so they must not go on for ever. */
 #define SETBACKS_MAX 10u
 
 /* Sends the command to any node, and follows its redirect to the node that decides. */
@@ -19,7 +19,7 @@ static const struct answer *ask_owner(struct plan *p, const char *const *words)
     return answer;
 }
 
-/* A refusal leaves the prefix where it is, and nothing half done. */
+/* Handles the answer to a prefix change. A refusal leaves the prefix where it is, and nothing half done. */
 static enum plan_result check_answer(struct plan *p, const struct answer *answer)
 {
     if (answer->kind == ANSWER_OK || answer->kind == ANSWER_UNOPENED) {
@@ -61,7 +61,8 @@ enum plan_result prefix_try_merge(struct plan *p)
     return verdict;
 }
 
-/* The first shard learns of the other shards' new groups a moment after they have them. */
+/* Merges the prefix. A missing merge group means waiting, since the first shard learns of the other shards' new groups
+ * a moment after they have them. */
 enum plan_result prefix_merge(struct plan *p)
 {
     const struct answer *answer = ask_to_merge(p);

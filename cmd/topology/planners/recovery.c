@@ -12,7 +12,7 @@
 #include "cmd/topology/report/copy.h"
 #include "store/merge.h"
 
-/* The ids of all nodes, each with a blank or a comma. */
+/* Space for the ids of all nodes, each with a blank or a comma. */
 #define IDS_BYTES (NODE_STATUS_MEMBERS_MAX * sizeof(struct node_name_text) + 1)
 
 static enum plan_result renew(struct plan *p, unsigned i, const struct lost_group *lost)
@@ -156,7 +156,7 @@ static bool has_leader(const struct plan *p, const struct lost_group *lost)
     return group != NULL && group->leader != 0 && strcmp(group->state->cluster, lost->successor) == 0;
 }
 
-/* The source makes the new group. */
+/* Has the source node, whose copy was chosen, create the new group. */
 static enum plan_result renew_source(struct plan *p, struct lost_group *lost, const struct group_successor *s)
 {
     const uint64_t source = s->source;
@@ -186,7 +186,7 @@ static enum plan_result renew_source(struct plan *p, struct lost_group *lost, co
     return DONE;
 }
 
-/* The source first, then one node after the other. */
+/* Moves the nodes to the new group: the source first, then the others one by one. */
 static enum plan_result renew_nodes(struct plan *p, struct lost_group *lost, const struct group_successor *s)
 {
     const struct region_group *group = regions_group(&p->regions, lost->name);
@@ -228,7 +228,7 @@ static enum plan_result recover_group(struct plan *p, struct lost_group *lost)
     return restart_is_calm(p, is_awaited_cb) ? DONE : WAITS;
 }
 
-/* A node that can't use its copy of a group does not learn what the group records. */
+/* True if a node needs a repair first: while it can't use its copy of a group, it misses what that group records. */
 static bool is_repair_due(struct plan *p)
 {
     for (unsigned g = 0; g < p->regions.n_groups; g++) {

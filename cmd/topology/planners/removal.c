@@ -8,10 +8,11 @@
 #include "consensus/members/region.h"
 #include "store/merge.h"
 
-/* A group that survives the loss of a region needs so many of them. */
+/* The fewest regions with which a group survives the loss of one. */
 #define REGIONS_MIN 3u
 
-/* The merge group of the region (`is_own`), or one of another region that has a leader; NULL: there is none. */
+/* Returns the region's own merge group if `is_own`, or else another region's that has a leader. NULL if there is
+ * none. */
 static const struct region_group *find_merge_group(const struct plan *p, bool is_own)
 {
     for (unsigned g = 0; g < p->regions.n_groups; g++) {
@@ -59,7 +60,7 @@ static enum plan_result await_leaders(struct plan *p, bool is_resumed)
     return DONE;
 }
 
-/* Says what has to be done before, if anything. */
+/* Checks that the groups allow the removal. A refusal says what has to be done first. */
 static enum plan_result check_groups(struct plan *p)
 {
     if (is_outdated(p, find_merge_group(p, true))) {
@@ -123,7 +124,7 @@ enum plan_result removal_check(struct plan *p)
     return is_there ? check_groups(p) : DONE;
 }
 
-/* A node of the region that a group still has; 0: none. */
+/* Returns a node of the region that is still a member of the group, or 0 if there is none. */
 static uint64_t find_member(const struct plan *p, const struct region_group *group)
 {
     for (unsigned i = 0; i < group->state->n_members; i++) {
@@ -145,7 +146,7 @@ static enum plan_result remove_node(struct plan *p, const struct region_group *f
     return plan_refuse(p, "node %s: %s", NAMED(p, id), answer->text);
 }
 
-/* DONE: the region has no voter of its merge group any more. */
+/* Moves the region's merge group elsewhere. Returns DONE once the region has none of its voters. */
 static enum plan_result move_out(struct plan *p, const struct region_group *own)
 {
     const struct region_group *other = find_merge_group(p, false);
@@ -193,7 +194,7 @@ static struct lost_group ending_of(const struct region_group *own)
     return ending;
 }
 
-/* Groups may have moved, or been lost, while the job has waited. */
+/* Repeats the checks, since groups may have moved or been lost while the job waited. */
 static enum plan_result check_again(struct plan *p)
 {
     return await_leaders(p, true) == DONE ? check_groups(p) : WAITS;

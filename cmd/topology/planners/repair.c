@@ -14,7 +14,7 @@ struct repair {
     const char *name;
     uint64_t id;
     const struct region_group *group;
-    const struct node_group *own;      /* what the node says */
+    const struct node_group *own;      /* the node's own report on the group */
     const struct group_member *member; /* the node, as the leader sees it */
 };
 
@@ -23,7 +23,8 @@ static enum plan_result step(struct plan *p, const char *text)
     return plan_wait(p, JOB_AWAITS_STEP, "%s", text);
 }
 
-/* An election makes a refusal out of date, whoever has won. So it counts only if it is repeated in the same term. */
+/* Handles an answer. An election makes a refusal obsolete, so a refusal counts only if it is repeated in the same
+ * term. */
 static enum plan_result check_answer(struct plan *p, const struct repair *r, const struct answer *answer)
 {
     const uint64_t before = p->job.visit.refused_term;
@@ -38,7 +39,7 @@ static enum plan_result transfer(struct plan *p, const struct repair *r, const c
     return check_answer(p, r, plan_ask(p, r->group->leader, PLAN_ARGS("TRANSFER", "GROUP", r->name)));
 }
 
-/* The node still has its old copy. */
+/* Takes the next step while the node still has its old copy. */
 static enum plan_result replace_copy(struct plan *p, const struct repair *r)
 {
     if (r->group->leader == r->id) {
@@ -53,7 +54,7 @@ static enum plan_result replace_copy(struct plan *p, const struct repair *r)
         return check_answer(
             p, r, restart_ask(p, r->id, PLAN_ARGS("RECOVER", "COPY", DIGITS(p->job.visit.copy), "GROUP", r->name)));
     }
-    /* Also sent if the node has no vote: it keeps the leader from giving it one now. */
+    /* Send DEMOTE even if the node has no vote, so that the leader does not give it one now. */
     const struct answer *answer =
         plan_ask(p, r->group->leader, PLAN_ARGS("RECOVER", "DEMOTE", DIGITS(r->id), "GROUP", r->name));
     if (!may_vote && answer->kind == ANSWER_OK) {
@@ -62,7 +63,7 @@ static enum plan_result replace_copy(struct plan *p, const struct repair *r)
     return check_answer(p, r, answer);
 }
 
-/* The node has its new copy. */
+/* Takes the next step once the node has its new copy. */
 static enum plan_result complete_copy(struct plan *p, const struct repair *r)
 {
     const struct node_group *state = r->group->state;
@@ -107,7 +108,8 @@ enum plan_result repair_plan(struct plan *p)
 
     r.group = regions_group(&p->regions, r.name);
     if (r.group == NULL || node == NULL) {
-        p->job.is_committed = p->job.is_committed && (node != NULL || p->view->leader == NULL); /* or it was removed */
+        /* A node that the leader does not list was removed, so the job may end. */
+        p->job.is_committed = p->job.is_committed && (node != NULL || p->view->leader == NULL);
         return plan_refuse(p, r.group == NULL ? "there is no such group: lockstep region status shows them"
                                               : "there is no such node: lockstep status shows them");
     }
@@ -126,7 +128,7 @@ enum plan_result repair_plan(struct plan *p)
         choose_copy(p, &r);
     }
     if (strcmp(p->job.visit.repaired, r.group->state->cluster) != 0 || r.own->copy > p->job.visit.copy) {
-        p->job.is_committed = false; /* nothing is left of what it has changed */
+        p->job.is_committed = false; /* nothing remains of what the job has changed */
         return plan_refuse(p, "the group, or the node's copy, has been replaced meanwhile");
     }
     return r.own->copy == p->job.visit.copy ? complete_copy(p, &r) : replace_copy(p, &r);

@@ -35,7 +35,8 @@ enum plan_result restart_await_node(struct plan *p, enum job_reason reason, uint
     return WAITS;
 }
 
-/* Before a recovery the operator has confirmed that all silent nodes are stopped. */
+/* True if a silent node may come back. Before a recovery, the operator has confirmed that all silent nodes are
+ * stopped. */
 static bool may_return(const struct plan *p, uint64_t id)
 {
     const bool awaits_all = !p->input.is_unrecorded && p->job.request.kind != JOB_REGION_RECOVER;
@@ -61,7 +62,8 @@ static const char *subject_of(const struct plan *p, const char *group)
     return group[0] != '\0' ? group : p->view->shard[0] != '\0' ? "the shard" : "the cluster";
 }
 
-/* False: the job waits for another voter. If none could help, `*pauses` names a group that pauses for the restart. */
+/* True if node `id` may restart now, false if the job waits for another voter. If no voter could help, the restart is
+ * allowed, and `*pauses` names a group that pauses for it. */
 static bool keeps_quorums(struct plan *p, uint64_t id, const char **pauses)
 {
     const struct quorum_answer v =
@@ -96,8 +98,8 @@ static bool is_any_restarting(struct plan *p)
     return false;
 }
 
-/* Counts an attempt before it is made, since the node may be the one that runs the job. False: the node has come back
- * unchanged too often. */
+/* Counts an attempt before it is made, since the node may be the one that runs the job. Returns false if the node has
+ * come back unchanged too often. */
 static bool count_attempt(struct plan *p, const struct cluster_node *node)
 {
     struct job_attempts *a = &p->job.visit.attempts;

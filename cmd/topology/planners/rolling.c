@@ -96,7 +96,7 @@ void rolling_choose_host(struct job *job, const struct cluster_node *next)
     }
 }
 
-/* False: the job waits. */
+/* True if the node has caught up. Otherwise the job waits. */
 static bool has_caught_up(struct plan *p, const struct cluster_node *node)
 {
     const char *group = quorum_group_to_catch_up(p->view, node);
@@ -115,8 +115,8 @@ static bool has_caught_up(struct plan *p, const struct cluster_node *node)
     return false;
 }
 
-/* False: the job waits. A node that has not restarted yet may lag or be damaged: its restart may be the cure. But one
- * whose disk hangs would not come back. */
+/* True if the next restart may begin; otherwise the job waits. A node that has not restarted yet may lag or be damaged,
+ * since its restart may be the cure. But one whose disk hangs would not come back. */
 static bool all_are_ready(struct plan *p)
 {
     for (const struct cluster_node *node = p->view->nodes; node < p->view->nodes + p->view->n; node++) {
@@ -166,7 +166,7 @@ enum plan_result rolling_check(struct plan *p)
     return DONE;
 }
 
-/* A node that this job has restarted, and that was then left out, removed or replaced; 0: there is none. */
+/* Returns a node that this job has restarted and that was then left out, removed or replaced, or 0 if there is none. */
 static uint64_t find_casualty(const struct plan *p)
 {
     const struct job_visit *v = &p->job.visit;
@@ -179,7 +179,7 @@ static uint64_t find_casualty(const struct plan *p)
     return v->asked != 0 && restart_is_given_up(p, v->asked) ? v->asked : 0;
 }
 
-/* False: the job waits. */
+/* Claims the node for this job. Returns false if the job has to wait. */
 static bool claim(struct plan *p, const struct cluster_node *node)
 {
     const uint64_t id = node->member.id;
@@ -192,8 +192,9 @@ static bool claim(struct plan *p, const struct cluster_node *node)
     return answer->kind == ANSWER_OK;
 }
 
-/* Of two runners that do this at once for different nodes, at most one keeps the claim on its own node. That holds only
- * because each claims its own node first. A node that has gone back to an older version restarts for neither. */
+/* Claims all nodes, beginning with `next`. That order ensures that, of two runners that do this at once for different
+ * nodes, at most one keeps the claim on its own node. A node that has gone back to an older version restarts for
+ * neither. */
 static bool claim_all(struct plan *p, const struct cluster_node *next)
 {
     bool has_all = claim(p, next);
@@ -205,7 +206,7 @@ static bool claim_all(struct plan *p, const struct cluster_node *next)
     return has_all;
 }
 
-/* The next step in this shard. `*is_accepted`: a node has just agreed to restart. */
+/* Takes the next step in this shard. Sets `*is_accepted` if a node has just agreed to restart. */
 static enum plan_result restart_next(struct plan *p, bool *is_accepted)
 {
     struct job_visit *v = &p->job.visit;
@@ -248,7 +249,7 @@ static enum plan_result restart_next(struct plan *p, bool *is_accepted)
 
 /* --- Host by host ------------------------------------------------------------------------------------------------- */
 
-/* Moves the visit of this shard to job_sweep.parked. False: there is no room. */
+/* Moves the visit of this shard to job_sweep.parked. Returns false if there is no room. */
 static bool park(struct job *job)
 {
     const struct job_visit *v = &job->visit;
@@ -296,7 +297,8 @@ static void resume(struct job *job)
     job->sweep.is_first_asked &= job->shard != 0;
 }
 
-/* A restart that pauses writes is awaited at once: a bad program must not stop more than one shard. */
+/* True if a sweep may go on to the next shard without awaiting this restart. A restart that pauses writes is awaited at
+ * once, since a bad program must not stop more than one shard. */
 bool rolling_may_go_on(const struct plan *p)
 {
     struct quorum_question question = {.view = p->view, .id = p->job.visit.asked};
@@ -305,7 +307,7 @@ bool rolling_may_go_on(const struct plan *p)
     return p->job.sweep.is_on && !p->job.sweep.awaits && quorum_without(&question).result == QUORUM_KEPT;
 }
 
-/* DONE: the pass goes on to the next shard. */
+/* Takes a step of the sweep in this shard. Returns DONE when the pass can go on to the next shard. */
 static enum plan_result sweep_shard(struct plan *p)
 {
     resume(&p->job);

@@ -25,7 +25,7 @@ bool absence_is_restart(const struct cluster_view *view, uint64_t id)
     return false;
 }
 
-/* A recovery chooses a source only when it has closed all groups that were lost. */
+/* True if a recovery has chosen a source, which it does only after it has closed all lost groups. */
 static bool has_chosen_source(const struct cluster_view *view)
 {
     for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {

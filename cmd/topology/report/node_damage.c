@@ -13,7 +13,7 @@ const char *node_repair_name(enum replica_repair_state repair)
     return names[repair];
 }
 
-/* A state that only a later version knows counts as a vote floor. */
+/* Reads the repair state. A state that only a later version knows counts as one with a vote floor. */
 enum replica_repair_state node_repair_read(const json_t *object)
 {
     const char *name = json_string_value(json_object_get(object, "repair"));

@@ -6,11 +6,11 @@
 
 #include "cmd/files/merge_uuid.h"
 
-/* A group whose voters all stand at home survives the loss of one of them only if there are three. */
+/* The fewest voters with which a group survives the loss of one, if all of them are in its home region. */
 #define VOTERS_MIN 3u
 /* A copy that is not older than this has caught up. */
 #define FRESH_MS 5000u
-/* An election takes some round trips. So the election timeout is at least this many, between any two voters. */
+/* The election timeout must be at least this many round trips between any two voters. */
 #define TIMEOUT_TRIPS 4u
 
 unsigned regions_find(const struct regions *regions, const char *name)
@@ -164,7 +164,8 @@ static void count_nodes(const struct cluster_view *view, const struct node_group
     }
 }
 
-/* The leader knows most; without a leader, the node with the highest term. One that loads knows no members. */
+/* True if report `a` is more reliable than `b`. The leader's is best, and then that with the highest term. A node that
+ * is loading knows no members, so it comes last. */
 static bool knows_more(const struct node_group *a, const struct node_group *b)
 {
     const bool a_leads = strcmp(a->role, "leader") == 0, b_leads = strcmp(b->role, "leader") == 0;
@@ -175,7 +176,7 @@ static bool knows_more(const struct node_group *a, const struct node_group *b)
     return a_leads != b_leads ? a_leads : a->term > b->term;
 }
 
-/* What one node says of one group. */
+/* Adds one node's report on one group. */
 static void add_answer(struct regions *regions, const struct cluster_node *node, const struct node_group *answer)
 {
     struct region_group *group = (struct region_group *)regions_group(regions, answer->name);
@@ -197,7 +198,7 @@ static void add_answer(struct regions *regions, const struct cluster_node *node,
     }
 }
 
-/* The leader of any group knows how far all other nodes are. */
+/* Records the round-trip times between regions. The leader of any group knows its own to all other nodes. */
 static void add_distances(struct regions *regions, const struct cluster_node *node, const struct node_group *answer)
 {
     const unsigned from = regions_find(regions, node_group_region(answer, node->member.id));
@@ -225,7 +226,7 @@ static void count_voters(struct regions *regions, struct region_group *group)
     group->leader = strcmp(state->role, "leader") == 0 ? state->leader : 0;
 }
 
-/* A node that says that a group of this name has ended: the one with `uuid`, unless that is NULL. 0: none does. */
+/* Returns a node that reports that a group of this name (and `uuid`, unless NULL) has ended, or 0 if none does. */
 static uint64_t who_has_ended(const struct cluster_view *view, const char *name, const char *uuid)
 {
     const size_t origin_at = 2 * (size_t)MERGE_UUID_SHARED;
@@ -240,7 +241,8 @@ static uint64_t who_has_ended(const struct cluster_view *view, const char *name,
     return 0;
 }
 
-/* Such a node was down while the group ended and its region returned. */
+/* Returns a node that still has an ended group of this name while another node has a newer one, or 0. Such a node was
+ * down while the group ended and its region returned. */
 static uint64_t find_outdated(const struct cluster_view *view, const char *name)
 {
     for (unsigned i = 0; i < view->n; i++) {
@@ -353,7 +355,7 @@ struct region_span regions_span(const struct regions *regions, const struct regi
     return span;
 }
 
-/* Two voters are too far from each other. False: none are. */
+/* Warns if two voters are too far apart for the election timeout. Returns false if none are. */
 static bool warn_far(const struct regions *regions, const struct region_group *group, char text[REGION_WARNING_MAX])
 {
     const uint64_t timeout_ms = group->state->election_timeout_ms;
@@ -371,7 +373,7 @@ static bool warn_far(const struct regions *regions, const struct region_group *g
     return true;
 }
 
-/* Warns of a merge group that an interrupted command has left half changed. False: there is nothing to warn of. */
+/* Warns of a merge group that an interrupted command has left half changed. Returns false if there is no warning. */
 static bool warn_unfinished(const struct region_group *group, char text[REGION_WARNING_MAX])
 {
     const char *name = group->state->name;

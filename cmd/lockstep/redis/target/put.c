@@ -179,7 +179,7 @@ static bool put_string(struct target *target, const struct rdb_item *key, struct
 struct module_value {
     struct target *target;
     unsigned database;
-    bool is_sent; /* the last command has been sent */
+    bool is_sent; /* false if sending the last command has failed */
 };
 
 static bool command_cb(void *ctx, const struct iovec *argv, unsigned argc, bool is_joined)

@@ -13,7 +13,7 @@
 #define PAUSE_MS 100u
 /* The connection to a node is dropped if the node is silent for this long. */
 #define ANSWER_MS 30000u
-/* The timeout until the very first reply. It is short, since the addresses may be wrong. */
+/* How long to retry before the very first reply. This is short, since the addresses may be wrong. */
 #define FIRST_TIMEOUT_MS 3000u
 
 #define SELECT_ERROR "SELECT: "
