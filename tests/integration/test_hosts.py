@@ -200,6 +200,33 @@ def guide_install_with_three_commands():
 
 
 @test
+def guide_operate_with_a_pool():
+    """The cluster of the three commands goes back to its backup, and then replaces a dead host."""
+    install, page = (Path(ROOT, "docs/guides", name).read_text(encoding="utf-8") for name in ("install.md", "operate.md"))
+
+    def follow(*sections):
+        run_page(page, [operator], lambda block: block.section in sections, topology="shards")
+
+    def await_health():
+        wait_for(lambda: operator.run("lockstep status && lockstep host list\n")[1] == 0, timeout=60, what="all nodes")
+
+    with ssh_hosts(4) as (operator, hosts):
+        run_page(install, [operator], lambda block: block.section == "Three commands")
+        succeed(operator, "lockstep cli MSET a old b old")  # one key in each shard
+        await_health()
+        follow("Check its health", "Back up")
+        succeed(operator, "lockstep cli MSET a new b new")
+        follow("Restore")
+        await_health()
+        hosts[2].process.kill()
+        follow("Replace a lost host")
+        await_health()
+        expect_equal({name: host["members"] for name, host in hosts_of(operator).items() if host["members"] > 0},
+                     {"10.0.0.1": 2, "10.0.0.2": 2, "10.0.0.4": 2}, "the members")
+        expect_equal(succeed(operator, "lockstep cli -h 10.0.0.4 MGET a b"), '1) "old"\n2) "old"\n', "the keys")
+
+
+@test
 def hosts_die_come_go_and_are_upgraded_under_writes():
     """Eight shards on four hosts. One is killed, one is added, one is drained, and all are upgraded."""
     def run(command):
