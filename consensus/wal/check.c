@@ -19,7 +19,7 @@ static uint64_t written_end(const struct wal *wal, const struct wal_segment *seg
 
 bool wal_check_begin(struct wal *wal, struct wal_span *span, size_t bytes_max)
 {
-    const uint32_t oldest = wal->segments[0].generation + wal->dropping;
+    const uint32_t oldest = wal->segments[0].generation + (wal->file_op == WAL_FILE_DROP);
 
     assert(wal->checked_generation == 0);
     span->last_generation = span->generation == 0 ? wal->segments[wal->current].generation : span->last_generation;
@@ -76,7 +76,7 @@ uint32_t wal_generation_of(const struct wal *wal, uint64_t index)
 
 bool wal_find_file(const struct wal *wal, uint32_t from, struct wal_span *span)
 {
-    for (size_t i = wal->dropping; i <= wal->current || i < wal->n_ready; i++) {
+    for (size_t i = wal->file_op == WAL_FILE_DROP; i <= wal->current || i < wal->n_ready; i++) {
         const struct wal_segment *segment = &wal->segments[i];
         if (segment->generation >= from && segment->state == WAL_SEGMENT_READY && !segment->is_damaged &&
             (i < wal->current || segment->file != NULL)) {
@@ -107,7 +107,7 @@ bool wal_mark_damaged(struct wal *wal, uint32_t generation)
     for (size_t i = wal->current + 1; i < wal->n_ready; i++) {
         wal_segment_close(wal, &wal->segments[i]); /* the file may be gone, too: reopening it detects that */
     }
-    if (generation == wal->segments[wal->current].generation && !wal->failed && wal_write_roll(wal)) {
+    if (generation == wal->segments[wal->current].generation && wal->stage == WAL_RUNNING && wal_write_roll(wal)) {
         wal->flush_seq = wal->seq;
         wal_segments_prepare(wal);
         wal_submit(wal);

@@ -55,11 +55,8 @@ void wal_drop_refused(struct wal *wal, enum env_status status, const char *verb,
 static void drop_done_cb(struct env_disk_req *req, enum env_status status)
 {
     struct wal *wal = req->data;
-    assert(wal->dropping);
-    wal->dropping = false;
-    wal->in_flight--;
-    if (wal->closing) {
-        wal_destroy_if_done(wal);
+
+    if (!wal_file_op_end(wal, WAL_FILE_DROP)) {
         return;
     }
     const bool recycles = wal->recycle_generation != 0;
@@ -67,7 +64,7 @@ static void drop_done_cb(struct env_disk_req *req, enum env_status status)
         wal_spares_cancel(wal, wal_segment_of(wal, wal->recycle_generation));
     }
     if (status != ENV_OK && status != ENV_NOT_FOUND) {
-        wal_drop_refused(wal, status, recycles ? "rename" : "remove", wal->drop_name);
+        wal_drop_refused(wal, status, recycles ? "rename" : "remove", wal->file_name);
         wal_segments_prepare(wal);
         return;
     }
@@ -87,8 +84,7 @@ static void drop_done_cb(struct env_disk_req *req, enum env_status status)
 
 bool wal_drop_step(struct wal *wal)
 {
-    assert(!wal->dropping);
-    assert(!wal->creating);
+    assert(wal->file_op == WAL_FILE_NONE);
     if (!front_may_go(wal)) {
         return false;
     }
@@ -97,20 +93,16 @@ bool wal_drop_step(struct wal *wal)
     struct wal_segment *front = &wal->segments[0];
     wal_segment_forget(wal, front->generation);
     wal_segment_close(wal, front);
-    wal_name_format(wal->drop_name, front->generation);
-    wal->drop_req =
-        (struct env_disk_req){.op = ENV_DISK_REMOVE, .name = wal->drop_name, .data = wal, .cb = drop_done_cb};
+    struct env_disk_req req = {.op = ENV_DISK_REMOVE, .name = wal->file_name, .cb = drop_done_cb};
     wal->recycle_generation = 0;
     if (target != NULL) {
         target->state = WAL_SEGMENT_CREATING;
         wal->recycle_generation = target->generation;
         wal_name_format(wal->recycle_name, target->generation);
-        wal->drop_req.op = ENV_DISK_RENAME;
-        wal->drop_req.name_to = wal->recycle_name;
+        req.op = ENV_DISK_RENAME;
+        req.name_to = wal->recycle_name;
     }
-    wal->dropping = true;
-    wal->in_flight++;
-    wal->env->ops->submit(wal->env, &wal->drop_req);
+    wal_file_op_begin(wal, WAL_FILE_DROP, front, req);
     return true;
 }
 

@@ -73,14 +73,35 @@ struct wal_chunk {
     bool is_written; /* the write has ended, and only waits for earlier writes */
 };
 
+enum wal_stage {
+    WAL_RUNNING,
+    WAL_STOPPED, /* a disk operation has failed, and nothing is written any more */
+    WAL_CLOSING  /* the WAL is freed when the env has handed back the last request */
+};
+
+/* The operation on a segment's file that is under way. There is at most one. segment.c asserts what holds in each. */
+enum wal_file_op {
+    WAL_FILE_NONE,
+    WAL_FILE_CREATE, /* the first segment without a file gets a new one */
+    WAL_FILE_DROP,   /* the file of the oldest segment is removed, or renamed for reuse */
+    WAL_FILE_REUSE,  /* the renamed file is opened, or gets its table of checksums */
+    WAL_FILE_TRIM    /* the file of the last spare is removed */
+};
+
+/* Whether a file that a write needs was refused for lack of space or permission. */
+enum wal_space {
+    WAL_SPACE_OK,
+    WAL_SPACE_BACKOFF, /* it was refused, and `retry_timer` is set */
+    WAL_SPACE_RETRY    /* the timer has fired, and no attempt has ended since */
+};
+
 struct wal_read_op;
 
 struct wal {
     struct env *env;
     struct wal_config config;
     uint32_t salt;
-    bool failed;
-    bool closing;
+    enum wal_stage stage;
     unsigned in_flight; /* disk requests in flight */
 
     struct wal_index index;
@@ -107,23 +128,19 @@ struct wal {
     uint32_t durable_generation;     /* the last segment whose header is durable, or 0 */
     uint32_t open_old[WAL_OPEN_MAX]; /* generations of old segments that are open, least recently used first */
     size_t n_open_old;
-    struct env_disk_req create_req;
-    char create_name[WAL_NAME_BYTES];
-    /* A file operation is under way, one at a time: on a spare segment, or on the oldest one. */
-    bool creating, dropping;
+    enum wal_file_op file_op;
+    struct env_disk_req file_req;
+    char file_name[WAL_NAME_BYTES];
     bool drop_stalled;           /* the last attempt failed; the next wal_drop_prefix tries again */
     uint32_t recycle_generation; /* the generation as which the oldest segment is reused, or 0 if it is removed */
     uint32_t cycle_generation;   /* the current segment at the time of the last wal_drop_prefix */
     uint32_t cycles[2];          /* segments filled in the last two intervals between those calls */
     uint64_t free_bytes_min;     /* the limit given to wal_leave_free */
     uint32_t checked_generation; /* the segment being checked (wal_check_begin), or 0 */
-    struct env_disk_req drop_req;
-    char drop_name[WAL_NAME_BYTES];
     char recycle_name[WAL_NAME_BYTES];
-    bool no_space;               /* the last creation failed for lack of space or permission */
+    enum wal_space space;
     uint32_t refused_generation; /* the segment whose creation failed */
     struct env_timer retry_timer;
-    bool retrying;
     uint64_t retry_us;
 
     /* Chunks, oldest first; the first `n_submitted` are in flight, the last may be open. */
@@ -221,6 +238,11 @@ void wal_spares_cancel(struct wal *wal, struct wal_segment *segment);
 bool wal_spares_trim(struct wal *wal);
 
 /* segment.c */
+/* Submits `req` as the operation `op` on `segment`, whose name it writes to `file_name`. */
+void wal_file_op_begin(struct wal *wal, enum wal_file_op op, const struct wal_segment *segment,
+                       struct env_disk_req req);
+/* Call first in the callback of `op`. Returns false if the WAL is closing: it may have been freed. */
+bool wal_file_op_end(struct wal *wal, enum wal_file_op op);
 /* Call when the first segment that is not READY has got its file. */
 void wal_segment_ready(struct wal *wal, struct wal_segment *segment);
 /* Open the file of an unused segment. One that is gone, has the wrong size, or has no `sums` is created again.

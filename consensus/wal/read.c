@@ -106,7 +106,7 @@ static void read_done_cb(struct env_disk_req *req, enum env_status status)
     struct wal *wal = op->wal;
     wal->in_flight--;
     bool wanted = op_land(op);
-    if (wal->closing) {
+    if (wal->stage == WAL_CLOSING) {
         assert(!wanted);
         wal_destroy_if_done(wal);
         return;

@@ -97,47 +97,77 @@ void wal_segments_refused(struct wal *wal, const struct wal_segment *segment, en
     }
     wal->refused_generation = segment->generation;
     wal->file_wait_us = 0; /* the disk has answered */
-    if (!wal->no_space) {
+    if (wal->space == WAL_SPACE_OK) {
         log_space(wal, status);
         wal->retry_us = WAL_RETRY_MIN_US;
     } else {
         wal->retry_us = wal->retry_us * 2 < WAL_RETRY_MAX_US ? wal->retry_us * 2 : WAL_RETRY_MAX_US;
     }
-    wal->no_space = true;
-    wal->retrying = true;
+    wal->space = WAL_SPACE_BACKOFF;
     wal->env->ops->timer_set(wal->env, &wal->retry_timer, wal->env->ops->now_us(wal->env) + wal->retry_us);
 }
 
 void wal_segments_has_space(struct wal *wal)
 {
-    if (wal->no_space) {
-        wal->no_space = false;
+    const enum wal_space before = wal->space;
+
+    wal->space = WAL_SPACE_OK;
+    if (before != WAL_SPACE_OK) {
         log_space(wal, ENV_OK);
     }
-    if (wal->retrying) {
-        wal->retrying = false;
+    if (before == WAL_SPACE_BACKOFF) {
         wal->env->ops->timer_stop(wal->env, &wal->retry_timer);
     }
+}
+
+/* Asserts what holds from the beginning of a file operation to its end. */
+static void check_file_op(const struct wal *wal)
+{
+    assert(wal->in_flight > 0);
+    if (wal->file_op != WAL_FILE_DROP) { /* all others work on the first segment that is not READY */
+        assert(wal->n_ready < wal->n_segments);
+        assert(wal->segments[wal->n_ready].state == WAL_SEGMENT_CREATING);
+    } else if (wal->recycle_generation != 0) {
+        assert(wal_segment_of(wal, wal->recycle_generation)->state == WAL_SEGMENT_CREATING);
+    }
+}
+
+void wal_file_op_begin(struct wal *wal, enum wal_file_op op, const struct wal_segment *segment, struct env_disk_req req)
+{
+    assert(wal->file_op == WAL_FILE_NONE);
+    wal_name_format(wal->file_name, segment->generation);
+    wal->file_op = op;
+    wal->file_req = req;
+    wal->file_req.data = wal;
+    wal->in_flight++;
+    check_file_op(wal);
+    wal->env->ops->submit(wal->env, &wal->file_req);
+}
+
+bool wal_file_op_end(struct wal *wal, enum wal_file_op op)
+{
+    assert(wal->file_op == op);
+    check_file_op(wal);
+    wal->file_op = WAL_FILE_NONE;
+    wal->in_flight--;
+    if (wal->stage == WAL_CLOSING) {
+        wal_destroy_if_done(wal);
+        return false;
+    }
+    return true;
 }
 
 static void create_done_cb(struct env_disk_req *req, enum env_status status)
 {
     struct wal *wal = req->data;
-    assert(wal->creating);
-    wal->creating = false;
-    wal->in_flight--;
-    if (wal->closing) {
-        if (status == ENV_OK) {
-            wal->env->ops->close(wal->env, req->file);
-        }
-        wal_destroy_if_done(wal);
+
+    if (wal->stage == WAL_CLOSING && status == ENV_OK) {
+        wal->env->ops->close(wal->env, req->file);
+    }
+    if (!wal_file_op_end(wal, WAL_FILE_CREATE)) {
         return;
     }
-    uint32_t generation = 0;
-    bool named = wal_name_parse(wal->create_name, &generation);
-    assert(named);
-    struct wal_segment *segment = wal_segment_of(wal, generation);
-    assert(segment->state == WAL_SEGMENT_CREATING);
+    struct wal_segment *segment = &wal->segments[wal->n_ready];
     if (status != ENV_OK) {
         segment->state = WAL_SEGMENT_WANTED;
         wal_segments_refused(wal, segment, status);
@@ -219,7 +249,7 @@ static void open_done_cb(struct env_disk_req *req, enum env_status status)
     } else if (status == ENV_OK) {
         wal->env->ops->close(wal->env, req->file);
     }
-    if (wal->closing) {
+    if (wal->stage == WAL_CLOSING) {
         wal_destroy_if_done(wal);
         return;
     }
@@ -268,7 +298,7 @@ void wal_segments_shift(struct wal *wal)
 
 void wal_segments_prepare(struct wal *wal)
 {
-    if (wal->creating || wal->dropping || wal->failed || wal->closing) {
+    if (wal->file_op != WAL_FILE_NONE || wal->stage != WAL_RUNNING) {
         return;
     }
     while (wal->n_segments < wal->current + 1 + WAL_SPARE_SEGMENTS) {
@@ -277,7 +307,7 @@ void wal_segments_prepare(struct wal *wal)
         }
         wal_segments_push(wal, wal->segments[wal->n_segments - 1].generation + 1, wal->segment_bytes);
     }
-    if (wal_spares_trim(wal) || wal_drop_step(wal) || wal->retrying) {
+    if (wal_spares_trim(wal) || wal_drop_step(wal) || wal->space == WAL_SPACE_BACKOFF) {
         return;
     }
     struct wal_segment *segment = wal_segments_wanted(wal);
@@ -286,23 +316,15 @@ void wal_segments_prepare(struct wal *wal)
     }
     assert(segment->state == WAL_SEGMENT_WANTED);
     segment->state = WAL_SEGMENT_CREATING;
-    wal_name_format(wal->create_name, segment->generation);
-    wal->create_req = (struct env_disk_req){
-        .op = ENV_DISK_CREATE,
-        .len = (size_t)segment->size,
-        .name = wal->create_name,
-        .data = wal,
-        .cb = create_done_cb,
-    };
-    wal->creating = true;
-    wal->in_flight++;
-    wal->env->ops->submit(wal->env, &wal->create_req);
+    const struct env_disk_req req = {
+        .op = ENV_DISK_CREATE, .len = (size_t)segment->size, .name = wal->file_name, .cb = create_done_cb};
+    wal_file_op_begin(wal, WAL_FILE_CREATE, segment, req);
 }
 
 void wal_segments_retry_cb(struct env_timer *timer)
 {
     struct wal *wal = timer->data;
-    wal->retrying = false;
+    wal->space = wal->space == WAL_SPACE_BACKOFF ? WAL_SPACE_RETRY : wal->space;
     wal_segments_changed(wal);
 }
 

@@ -77,29 +77,15 @@ void wal_spares_cancel(struct wal *wal, struct wal_segment *segment)
     }
 }
 
-/* An operation on a spare has ended. Gives its segment; NULL: the WAL is closed. */
-static struct wal_segment *landed(struct wal *wal)
-{
-    assert(wal->creating);
-    wal->creating = false;
-    wal->in_flight--;
-    if (wal->closing) {
-        wal_destroy_if_done(wal);
-        return NULL;
-    }
-    assert(wal->segments[wal->n_ready].state == WAL_SEGMENT_CREATING);
-    return &wal->segments[wal->n_ready];
-}
-
 static void table_written_cb(struct env_disk_req *req, enum env_status status)
 {
     struct wal *wal = req->data;
 
     free(req->buf);
-    struct wal_segment *segment = landed(wal);
-    if (segment == NULL) {
+    if (!wal_file_op_end(wal, WAL_FILE_REUSE)) {
         return;
     }
+    struct wal_segment *segment = &wal->segments[wal->n_ready];
     if (status != ENV_OK) {
         wal_fail(wal, status);
         return;
@@ -121,32 +107,30 @@ static bool write_table(struct wal *wal, const struct wal_segment *segment)
         return false;
     }
     wal_table_encode(table, &image, segment->sums);
-    wal->create_req = (struct env_disk_req){.op = ENV_DISK_WRITE,
-                                            .is_background = true,
-                                            .file = segment->file,
-                                            .offset = capacity,
-                                            .buf = table,
-                                            .len = (size_t)(segment->size - capacity),
-                                            .data = wal,
-                                            .cb = table_written_cb};
+    const struct env_disk_req req = {.op = ENV_DISK_WRITE,
+                                     .is_background = true,
+                                     .file = segment->file,
+                                     .offset = capacity,
+                                     .buf = table,
+                                     .len = (size_t)(segment->size - capacity),
+                                     .cb = table_written_cb};
     if (PLANT(PLANT_REUSE_WITHOUT_TABLE)) {
         wal_table_encode(table, &(struct wal_image){.size = segment->size}, segment->sums);
     }
-    wal->creating = true;
-    wal->in_flight++;
-    wal->env->ops->submit(wal->env, &wal->create_req);
+    wal_file_op_begin(wal, WAL_FILE_REUSE, segment, req);
     return true;
 }
 
 static void opened_cb(struct env_disk_req *req, enum env_status status)
 {
     struct wal *wal = req->data;
+    struct wal_segment *segment = &wal->segments[wal->n_ready];
 
     if (status == ENV_OK) {
-        wal->segments[wal->n_ready].file = req->file;
+        segment->file = req->file;
     }
-    struct wal_segment *segment = landed(wal);
-    if (segment == NULL || (status == ENV_OK && req->len == segment->size && write_table(wal, segment))) {
+    if (!wal_file_op_end(wal, WAL_FILE_REUSE) ||
+        (status == ENV_OK && req->len == segment->size && write_table(wal, segment))) {
         return;
     }
     wal_segment_close(wal, segment);
@@ -158,25 +142,24 @@ static void opened_cb(struct env_disk_req *req, enum env_status status)
 
 void wal_spares_adopt(struct wal *wal, struct wal_segment *segment)
 {
-    wal->creating = true;
-    wal->create_req = (struct env_disk_req){.data = wal, .cb = opened_cb};
-    wal_segment_submit_open(wal, segment->generation, &wal->create_req, wal->create_name);
+    wal_file_op_begin(wal, WAL_FILE_REUSE, segment,
+                      (struct env_disk_req){.op = ENV_DISK_OPEN, .name = wal->file_name, .cb = opened_cb});
 }
 
 static void removed_cb(struct env_disk_req *req, enum env_status status)
 {
     struct wal *wal = req->data;
-    struct wal_segment *segment = landed(wal);
 
-    if (segment == NULL) {
+    if (!wal_file_op_end(wal, WAL_FILE_TRIM)) {
         return;
     }
+    struct wal_segment *segment = &wal->segments[wal->n_ready];
     if (status == ENV_OK || status == ENV_NOT_FOUND) {
         wal->stats.removed++;
         wal_spares_cancel(wal, segment);
     } else {
         wal_segment_ready(wal, segment);
-        wal_drop_refused(wal, status, "remove", wal->create_name);
+        wal_drop_refused(wal, status, "remove", wal->file_name);
     }
     wal_segments_changed(wal);
 }
@@ -191,11 +174,7 @@ bool wal_spares_trim(struct wal *wal)
     wal->disk_bytes -= segment->size;
     segment->state = WAL_SEGMENT_CREATING;
     wal_segment_close(wal, segment);
-    wal_name_format(wal->create_name, segment->generation);
-    wal->create_req =
-        (struct env_disk_req){.op = ENV_DISK_REMOVE, .name = wal->create_name, .data = wal, .cb = removed_cb};
-    wal->creating = true;
-    wal->in_flight++;
-    wal->env->ops->submit(wal->env, &wal->create_req);
+    wal_file_op_begin(wal, WAL_FILE_TRIM, segment,
+                      (struct env_disk_req){.op = ENV_DISK_REMOVE, .name = wal->file_name, .cb = removed_cb});
     return true;
 }

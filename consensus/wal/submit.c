@@ -70,14 +70,14 @@ static void write_done_cb(struct env_disk_req *req, enum env_status status)
     assert(wal->n_submitted > 0);
     assert(!chunk->is_written);
     wal->in_flight--;
-    if (wal->closing) {
+    if (wal->stage == WAL_CLOSING) {
         wal_destroy_if_done(wal);
         return;
     }
     if (status != ENV_OK) {
         wal_fail(wal, status);
     }
-    if (status != ENV_OK || wal->failed) {
+    if (status != ENV_OK || wal->stage != WAL_RUNNING) {
         return;
     }
     count_write(wal, chunk);
@@ -187,12 +187,12 @@ static void start_write(struct wal *wal, struct wal_chunk *chunk, struct wal_seg
 /* The end of the file's creation or opening submits the write again. */
 static void await_file(struct wal *wal, const struct wal_segment *segment, uint64_t now_us)
 {
-    if (wal->file_wait_us == 0 && !wal->no_space) {
+    if (wal->file_wait_us == 0 && wal->space == WAL_SPACE_OK) {
         wal->file_wait_us = now_us;
     }
     if (segment->state != WAL_SEGMENT_READY) {
         wal_segments_prepare(wal);
-    } else if (!wal->retrying || wal->refused_generation != segment->generation) {
+    } else if (wal->space != WAL_SPACE_BACKOFF || wal->refused_generation != segment->generation) {
         wal_segment_open_start(wal, segment);
     }
 }
@@ -200,7 +200,7 @@ static void await_file(struct wal *wal, const struct wal_segment *segment, uint6
 void wal_submit(struct wal *wal)
 {
     struct wal_chunk *chunk = wal->submitted != NULL ? wal->submitted->next : wal->head;
-    if (chunk == NULL || wal->failed || wal->closing || wal->is_held ||
+    if (chunk == NULL || wal->stage != WAL_RUNNING || wal->is_held ||
         (wal->submitted != NULL && !may_overlap(wal, chunk))) {
         return;
     }

@@ -151,7 +151,7 @@ err:
 
 void wal_destroy_if_done(struct wal *wal)
 {
-    assert(wal->closing);
+    assert(wal->stage == WAL_CLOSING);
     if (wal->in_flight == 0) {
         wal_free(wal);
     }
@@ -160,7 +160,7 @@ void wal_destroy_if_done(struct wal *wal)
 /* Leave a mark after the last record, so that the next recovery knows all of it was durable. */
 static void close_clean(struct wal *wal)
 {
-    if (wal->failed || wal->is_held || wal->opening || wal_is_writing(wal) || wal->pending_bytes > 0) {
+    if (wal->stage != WAL_RUNNING || wal->is_held || wal->opening || wal_is_writing(wal) || wal->pending_bytes > 0) {
         return;
     }
     if (!wal->last_is_mark && !wal_write_seal(wal)) {
@@ -190,7 +190,7 @@ void wal_close(struct wal *wal)
     }
     wal_set_awaited(wal, true);
     close_clean(wal);
-    wal->closing = true;
+    wal->stage = WAL_CLOSING;
     wal->env->ops->timer_fini(wal->env, &wal->idle_timer);
     wal->env->ops->timer_fini(wal->env, &wal->retry_timer);
     wal->env->ops->timer_fini(wal->env, &wal->overlap_timer);
@@ -200,10 +200,10 @@ void wal_close(struct wal *wal)
 
 void wal_fail(struct wal *wal, enum env_status status)
 {
-    if (wal->failed) {
+    if (wal->stage != WAL_RUNNING) {
         return;
     }
-    wal->failed = true;
+    wal->stage = WAL_STOPPED;
     if (status != ENV_CANCELED) {
         wal->config.failed(wal->config.ctx, status);
     }
@@ -291,7 +291,7 @@ static void check_entries(const struct wal *wal, const struct wal_entry *entries
 
 enum wal_status wal_append(struct wal *wal, const struct wal_entry *entries, unsigned n)
 {
-    if (wal->failed) {
+    if (wal->stage != WAL_RUNNING) {
         return WAL_IO;
     }
     if (n == 0) {
@@ -351,7 +351,7 @@ enum wal_status wal_reset(struct wal *wal, uint64_t index, uint64_t term)
 {
     assert(index + 1 >= wal->index.first);
     assert(term > 0);
-    if (wal->failed) {
+    if (wal->stage != WAL_RUNNING) {
         return WAL_IO;
     }
     if (!reset(wal, index, term)) {
@@ -363,7 +363,7 @@ enum wal_status wal_reset(struct wal *wal, uint64_t index, uint64_t term)
 
 bool wal_is_writing(const struct wal *wal)
 {
-    return wal->n_submitted > 0 && !wal->failed;
+    return wal->n_submitted > 0 && wal->stage == WAL_RUNNING;
 }
 
 uint64_t wal_pending_bytes(const struct wal *wal)
@@ -376,7 +376,7 @@ uint64_t wal_free_bytes(struct wal *wal)
     const struct wal_segment *current = &wal->segments[wal->current];
     uint64_t room = 0;
     uint64_t owed = 0; /* segments in use that have no file yet */
-    if (wal->failed) {
+    if (wal->stage != WAL_RUNNING) {
         return 0;
     }
     if (wal->current < wal->n_ready) {
@@ -386,7 +386,7 @@ uint64_t wal_free_bytes(struct wal *wal)
     } else {
         owed = wal->current + 1 - wal->n_ready;
     }
-    if (wal->no_space) {
+    if (wal->space != WAL_SPACE_OK) {
         return room;
     }
     uint64_t creatable = wal->env->ops->free_bytes(wal->env) / wal->segment_bytes;

@@ -404,7 +404,7 @@ void wal_write_idle_cb(struct env_timer *timer)
 {
     struct wal *wal = timer->data;
     wal->idle_armed = false;
-    if (wal->failed || wal_is_writing(wal)) {
+    if (wal->stage != WAL_RUNNING || wal_is_writing(wal)) {
         return; /* the completion arms it again */
     }
     uint64_t now_us = wal->env->ops->now_us(wal->env);
