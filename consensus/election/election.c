@@ -2,6 +2,7 @@
 
 #include "base/number.h"
 #include "consensus/members/founding.h"
+#include "consensus/replica/core_overrides.h"
 #include "consensus/replica/core_step.h"
 
 /* Followers whose link to the leader broke stagger their candidacies: the k-th starts after T + k * T/STEPS. */
@@ -70,14 +71,14 @@ void replica_election_leader_contact(struct replica *r)
     r->election.gives_way_until_us = 0;
     r->election.backoff_until_us = 0;
     if (replica_settings_newest(r)->placement.home[0] != '\0') {
-        core_raft(r)->follower_state.randomized_election_timeout = wait_limit_ms(r, r->core.leader);
+        replica_core_set_follower_wait(r, wait_limit_ms(r, r->core.leader));
     }
 }
 
 void replica_election_frame_arriving(struct replica *r)
 {
     r->election.arriving_us = replica_now_us(r);
-    core_raft(r)->election_timer_start = r->election.arriving_us / 1000;
+    replica_core_set_timer_start(r, r->election.arriving_us / 1000);
 }
 
 bool replica_election_is_out_of_touch(const struct replica *r)
@@ -143,12 +144,10 @@ bool replica_election_was_asked_for(const struct replica *r, uint64_t term)
  * the waits of neighbours in the order differ by T/4. */
 static void ask_again_soon(struct replica *r)
 {
-    struct raft *raft = core_raft(r);
-
     if (r->core.role == CORE_CANDIDATE && replica_settings_newest(r)->placement.home[0] != '\0') {
-        const unsigned timeout_ms = raft->election_timeout, first_ms = timeout_ms / STEPS;
+        const unsigned timeout_ms = core_raft(r)->election_timeout, first_ms = timeout_ms / STEPS;
         const unsigned later_ms = wait_limit_ms(r, 0) - timeout_ms - first_ms; /* T/STEPS per earlier candidate */
-        raft->candidate_state.randomized_election_timeout = timeout_ms / 2 + first_ms + later_ms * STEPS / 4;
+        replica_core_set_candidate_wait(r, timeout_ms / 2 + first_ms + later_ms * STEPS / 4);
     }
 }
 
@@ -198,12 +197,11 @@ void replica_election_lead_begins(struct replica *r)
  * window to one election timeout. libraft steps down only if the window is that long. */
 static void extend_contact_window(struct replica *r, uint64_t now_us)
 {
-    struct raft *raft = core_raft(r);
     const uint64_t since_ms = r->election.led_since_ms, now_ms = now_us / 1000;
 
     if (replica_leads(r)) {
-        const uint64_t window_ms = raft->election_timeout - (now_us < r->election.grace_until_us);
-        raft->election_timer_start = now_ms > since_ms + window_ms ? now_ms - window_ms : since_ms;
+        const uint64_t window_ms = core_raft(r)->election_timeout - (now_us < r->election.grace_until_us);
+        replica_core_set_timer_start(r, now_ms > since_ms + window_ms ? now_ms - window_ms : since_ms);
     }
 }
 
@@ -252,8 +250,8 @@ static void timer_cb(struct env_timer *timer)
     }
     replica_leases_watch(r);
     extend_contact_window(r, now_us);
-    if (r->core.role == CORE_CANDIDATE) { /* libraft would raise the term at each retry, without a pre-vote */
-        core_raft(r)->candidate_state.in_pre_vote = true;
+    if (r->core.role == CORE_CANDIDATE) {
+        replica_core_set_pre_vote_round(r, true);
     }
     if (replica_is_repairing(r) && !PLANT(PLANT_VOTE_FLOOR_STANDS)) {
         replica_append_nothing(r, 0);
@@ -275,7 +273,7 @@ void replica_election_leader_lost(struct replica *r, uint64_t leader)
     if (!r->members.is_voter || r->core.role != CORE_FOLLOWER) {
         return;
     }
-    core_raft(r)->follower_state.randomized_election_timeout = wait_limit_ms(r, leader);
+    replica_core_set_follower_wait(r, wait_limit_ms(r, leader));
     replica_advance(r); /* sets the timer */
 }
 
@@ -301,7 +299,7 @@ void replica_election_vote_saved(struct replica *r)
     if (replica_leads(r) || r->core.leader != 0 || r->votes.state.vote == 0) {
         return;
     }
-    core_raft(r)->election_timer_start = replica_now_us(r) / 1000;
+    replica_core_set_timer_start(r, replica_now_us(r) / 1000);
     if (e->failed_terms > 0 && !PLANT(PLANT_NO_BACKOFF)) {
         const uint64_t span_us = replica_timeout_us(r) / 4 << min_u64(e->failed_terms, BACKOFF_SHIFT_MAX);
         e->backoff_until_us = raft_timeout(core_raft(r)) * 1000 + r->env->ops->random(r->env) % span_us;

@@ -77,8 +77,6 @@ void replica_election_leader_lost(struct replica *r, uint64_t leader);
 bool replica_election_was_asked_for(const struct replica *r, uint64_t term);
 
 /* election_vote.c: handlers of RequestVote, its result, and TimeoutNow. */
-/* Enter a later term without a vote for anybody. */
-void replica_vote_raise_term(struct replica *r, const struct replica_peer *peer, uint64_t term);
 void replica_vote_receive(struct replica *r, struct replica_peer *peer, const struct message *m);
 void replica_vote_result_receive(struct replica *r, struct replica_peer *peer, const struct message *m);
 void replica_timeout_now_receive(struct replica *r, struct replica_peer *peer, const struct message *m);

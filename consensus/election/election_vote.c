@@ -1,18 +1,10 @@
 /* RequestVote and its result (Raft thesis, sections 3.4 and 3.6.1), with pre-vote (section 9.6). Whatever libraft would
  * only assert is checked here: its packaged build has no assertions, and bytes from a peer must never trip one. */
-#include <assert.h>
-
 #include "consensus/integrity/restrictions.h"
 #include "consensus/members/founding.h"
+#include "consensus/replica/core_overrides.h"
 #include "consensus/replica/core_step.h"
 #include "consensus/election/election.h"
-
-static void receive(struct replica *r, struct raft_message *m)
-{
-    struct raft_event event = {.type = RAFT_RECEIVE, .receive = {.message = m}};
-
-    (void)replica_step(r, &event, CORE_FROM_FRAME);
-}
 
 /* A follower promises to elect nobody for T after its leader's last AppendEntries. libraft keeps that promise longer,
  * until its own timer, drawn between T and 2T, has run out. Then the first candidate would always have to wait until
@@ -29,34 +21,6 @@ static bool promise_has_ended(const struct replica *r)
 
     return r->core.role == CORE_FOLLOWER && now_ms >= heard_ms + raft->election_timeout &&
            now_ms >= voted_ms + raft->election_timeout / 2;
-}
-
-/* Only the candidate knows whose votes count. A learner may have been promoted by an entry that it has not received,
- * and its vote may be the one that is missing. A damaged node may have lost the entry that added it. libraft looks up
- * in the local configuration whether this node may vote; so for this moment the configuration says yes. */
-static void receive_as_voter(struct replica *r, struct raft_message *message)
-{
-    struct raft_configuration *conf = &core_raft(r)->configuration;
-    const struct raft_configuration kept = *conf;
-    struct raft_server self = {.id = r->config.id, .role = RAFT_VOTER};
-
-    if (replica_members_find(r, r->config.id) != NULL || replica_is_repairing(r)) {
-        *conf = (struct raft_configuration){.servers = &self, .n = 1};
-    }
-    receive(r, message);
-    *conf = kept;
-}
-
-/* To libraft it looks as if `peer` had asked for a vote in that term. With its empty log it does not get the vote, so
- * no promise to a leader is broken. */
-void replica_vote_raise_term(struct replica *r, const struct replica_peer *peer, uint64_t term)
-{
-    struct raft_message message = {.type = RAFT_REQUEST_VOTE, .server_id = peer->id, .server_address = peer->address};
-
-    assert(wal_last(r->log.wal) > 0);
-    message.request_vote =
-        (struct raft_request_vote){.version = 2, .term = term, .candidate_id = peer->id, .disrupt_leader = true};
-    receive(r, &message);
 }
 
 void replica_vote_receive(struct replica *r, struct replica_peer *peer, const struct message *m)
@@ -76,7 +40,13 @@ void replica_vote_receive(struct replica *r, struct replica_peer *peer, const st
                                                       .last_log_term = m->vote.last_term,
                                                       .disrupt_leader = m->vote.disrupt_leader || promise_has_ended(r),
                                                       .pre_vote = m->vote.pre_vote};
-    receive_as_voter(r, &message);
+    /* Only the candidate knows whose votes count. A learner may have been promoted by an entry that it has not
+     * received, and its vote may be the one that is missing. A damaged node may have lost the entry that added it. */
+    if (replica_members_find(r, r->config.id) != NULL || replica_is_repairing(r)) {
+        replica_core_receive_as_voter(r, &message);
+    } else {
+        core_receive(r, &message);
+    }
 }
 
 /* A candidate that asks for the next term can still win the present one, whose votes may have waited for slow disks.
@@ -91,13 +61,13 @@ static void count_late_votes(struct replica *r, const struct raft_message *vote)
     if (votes <= r->members.n_voters / 2 || replica_core_vote(r) != r->config.id) {
         return;
     }
-    core_raft(r)->candidate_state.in_pre_vote = false;
+    replica_core_set_pre_vote_round(r, false);
     for (unsigned i = 0; i < r->peers.n && r->core.role == CORE_CANDIDATE && !r->dead; i++) {
         const struct replica_peer *peer = &r->peers.list[i];
         struct raft_message again = *vote;
         again.server_id = peer->id;
         if (peer->id != 0 && peer->voter && peer->election.vote_term == r->core.term) {
-            receive(r, &again);
+            core_receive(r, &again);
         }
     }
 }
@@ -127,7 +97,7 @@ void replica_vote_result_receive(struct replica *r, struct replica_peer *peer, c
     if (is_vote && core_raft(r)->candidate_state.in_pre_vote) {
         count_late_votes(r, &message);
     } else {
-        receive(r, &message);
+        core_receive(r, &message);
     }
 }
 
@@ -144,5 +114,5 @@ void replica_timeout_now_receive(struct replica *r, struct replica_peer *peer, c
                                                     .term = m->term,
                                                     .last_log_index = m->timeout_now.last_index,
                                                     .last_log_term = m->timeout_now.last_term};
-    receive(r, &message);
+    core_receive(r, &message);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "consensus/quorum.h"
+#include "consensus/replica/core_overrides.h"
 #include "consensus/replica/internal.h"
 
 #define HOUR_US 3600000000u
@@ -193,7 +194,7 @@ static bool steps_down(struct replica *r)
     }
     replica_print(r, 1, "this leader steps down: it reaches no majority whose disks work, but node %" PRIu64 " does",
                   able->id);
-    replica_vote_raise_term(r, able, r->core.term + 1);
+    replica_core_raise_term(r, able, r->core.term + 1);
     replica_advance(r);
     return true;
 }

@@ -4,6 +4,7 @@
  * the others, until a majority can elect a leader. */
 #include "consensus/election/terms.h"
 
+#include "consensus/replica/core_overrides.h"
 #include "consensus/replica/internal.h"
 
 static bool is_far(const struct replica *r, uint64_t term)
@@ -40,7 +41,7 @@ bool replica_terms_accept(struct replica *r, struct replica_peer *peer, const st
                       (unsigned long long)peer->id, (unsigned long long)m->term, (unsigned long long)r->core.term);
     }
     if (most_are_far(r) && !PLANT(PLANT_TERMS_APART)) {
-        replica_vote_raise_term(r, peer, r->core.term + REPLICA_TERM_LEAP_MAX);
+        replica_core_raise_term(r, peer, r->core.term + REPLICA_TERM_LEAP_MAX);
     }
     return false;
 }

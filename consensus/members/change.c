@@ -8,6 +8,7 @@
 
 #include "consensus/members/change.h"
 #include "consensus/members/founding.h"
+#include "consensus/replica/core_overrides.h"
 #include "consensus/replica/internal.h"
 
 /* A learner this close to the end of the log may become a voter. It also has to hold the entry that added it: a node

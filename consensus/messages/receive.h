@@ -18,6 +18,9 @@ struct replica_receive {
 /* receive_append.c handles AppendEntries, with its entries, and the responses to them. */
 void replica_append_receive(struct replica *r, struct replica_peer *peer, struct message *m,
                             const struct message_entry *entries);
+/* Passes the first `n` entries of `m` to libraft. The caller has checked them. */
+void replica_append_entries(struct replica *r, const struct replica_peer *peer, const struct message *m,
+                            const struct message_entry *entries, unsigned n);
 /* The next two functions are for repair without a leader: they make no promise and send no acknowledgement. */
 /* Become a follower of nobody, in `term` if that is later than the present one. Its election timer begins again. */
 void replica_append_nothing(struct replica *r, uint64_t term);

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "consensus/replica/core_overrides.h"
 #include "consensus/replica/core_step.h"
 
 /* A run of entries, and the entry before it. */
@@ -19,7 +20,6 @@ static void append_run(struct replica *r, const struct replica_peer *peer, const
     struct core_private *core = core_private(r);
     struct raft_message message = {.type = RAFT_APPEND_ENTRIES, .server_id = peer->id, .server_address = peer->address};
     struct raft_append_entries *args = &message.append_entries;
-    struct raft_event event = {.type = RAFT_RECEIVE, .receive = {.message = &message}};
     const uint64_t kept_before = core->updates_with_entries;
     const uint64_t last = run->prev_index + run->n;
     /* libraft wants a batch that it frees itself when it does not keep the entries. Their data is borrowed from the
@@ -48,7 +48,7 @@ static void append_run(struct replica *r, const struct replica_peer *peer, const
     args->leader_commit = m->append.commit < last ? m->append.commit : last;
     args->entries = core->entries;
     args->n_entries = run->n;
-    (void)replica_step(r, &event, CORE_FROM_FRAME);
+    core_receive(r, &message);
     if (core->updates_with_entries != kept_before) {
         free(token);
     }
@@ -82,8 +82,8 @@ static void commit_previous_change(struct replica *r, uint64_t prev_index, uint6
 
 /* Split the entries so that a configuration change is always the first of its run. libraft takes the index of the
  * first new entry for that of the change, and otherwise could not roll the change back. */
-static void append_all(struct replica *r, const struct replica_peer *peer, const struct message *m,
-                       const struct message_entry *entries, unsigned n)
+void replica_append_entries(struct replica *r, const struct replica_peer *peer, const struct message *m,
+                            const struct message_entry *entries, unsigned n)
 {
     struct run run = {.prev_index = m->append.prev_index, .prev_term = m->append.prev_term};
     unsigned at = 0;
@@ -233,7 +233,7 @@ void replica_append_receive(struct replica *r, struct replica_peer *peer, struct
     r->log.sender.id = peer->id;
     r->log.sender.term = m->term;
     r->log.sender.commit = m->append.commit;
-    append_all(r, peer, m, entries, n);
+    replica_append_entries(r, peer, m, entries, n);
     if (r->dead || !replica_follows(r, peer->id, m->term)) {
         return;
     }
@@ -247,23 +247,11 @@ void replica_append_receive(struct replica *r, struct replica_peer *peer, struct
     }
 }
 
-/* To libraft it looks as if this node itself had sent an AppendEntries. Its answers go nowhere. */
-static void append_from_self(struct replica *r, const struct replica_peer *self, const struct message *m,
-                             const struct message_entry *entries)
-{
-    assert(!replica_leads(r));
-    r->log.sender.term = 0;
-    append_all(r, self, m, entries, m->append.n_entries);
-    core_raft(r)->follower_state.current_leader.id = 0;
-    core_raft(r)->follower_state.match = 0; /* or the next leader would be told that this log equals its own */
-}
-
 void replica_append_nothing(struct replica *r, uint64_t term)
 {
-    const struct replica_peer self = {.id = r->config.id};
     const struct message m = {.term = term > r->core.term ? term : r->core.term};
 
-    append_from_self(r, &self, &m, NULL);
+    replica_core_append_from_self(r, &m, NULL);
 }
 
 bool replica_append_fetched(struct replica *r, struct log_position prev, const struct message_entry *entries,
@@ -279,21 +267,8 @@ bool replica_append_fetched(struct replica *r, struct log_position prev, const s
     if (r->dead || m.append.n_entries == 0 || contradicts(r, &m.append, entries)) {
         return false;
     }
-    append_from_self(r, &self, &m, entries);
+    replica_core_append_from_self(r, &m, entries);
     return !r->dead;
-}
-
-/* For PLANT_LEARNER_COUNTS: libraft takes learners for voters. */
-static void learners_vote(struct replica *r, bool on)
-{
-    struct raft_configuration *conf = &core_raft(r)->configuration;
-
-    for (unsigned i = 0; i < conf->n; i++) {
-        const struct replica_peer *peer = replica_peer_by_id(r, conf->servers[i].id);
-        if (peer != NULL && !peer->voter) {
-            conf->servers[i].role = on ? RAFT_VOTER : RAFT_STANDBY;
-        }
-    }
 }
 
 void replica_append_result_receive(struct replica *r, struct replica_peer *peer, const struct message *m)
@@ -301,7 +276,6 @@ void replica_append_result_receive(struct replica *r, struct replica_peer *peer,
     const struct message_append_result *result = &m->append_result;
     struct raft_message message = {
         .type = RAFT_APPEND_ENTRIES_RESULT, .server_id = peer->id, .server_address = peer->address};
-    struct raft_event event = {.type = RAFT_RECEIVE, .receive = {.message = &message}};
     uint64_t match;
 
     if (r->core.role != CORE_LEADER && m->term <= r->core.term) {
@@ -330,11 +304,11 @@ void replica_append_result_receive(struct replica *r, struct replica_peer *peer,
                                                                         .features = result->features,
                                                                         .capacity = result->capacity};
     if (PLANT(PLANT_LEARNER_COUNTS)) {
-        learners_vote(r, true);
+        replica_core_count_learners(r, true);
     }
-    (void)replica_step(r, &event, CORE_FROM_FRAME);
+    core_receive(r, &message);
     if (PLANT(PLANT_LEARNER_COUNTS)) {
-        learners_vote(r, false);
+        replica_core_count_learners(r, false);
     }
     if (!r->dead && replica_leads(r) && result->rejected == 0) {
         replica_replicate_confirmed(r, peer);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/levels.h"
+#include "consensus/replica/core_overrides.h"
 #include "consensus/replica/internal.h"
 
 /* The job that gives a node a new, empty replica also changes the leader, unless it is cancelled. */
@@ -37,7 +38,7 @@ void replica_loss_noticed(struct replica *r, struct replica_peer *peer, uint64_t
     }
     if (peer->renewed_term == r->core.term) { /* it has no vote, so it needs no floor */
         if (replica_now_us(r) >= peer->loss.since_us + RENEWED_TIMEOUTS * replica_timeout_us(r)) {
-            replica_vote_raise_term(r, peer, r->core.term + 1);
+            replica_core_raise_term(r, peer, r->core.term + 1);
         }
         return;
     }
@@ -50,7 +51,7 @@ void replica_loss_noticed(struct replica *r, struct replica_peer *peer, uint64_t
     if (replica_features_shared(r, peer->id) >= LEVEL_LOSS && !PLANT(PLANT_LOSER_VOTES)) {
         (void)replica_send(r, peer->id, &m);
     } else if (!awaits_voter(r, peer, index)) {
-        replica_vote_raise_term(r, peer, r->core.term + 1);
+        replica_core_raise_term(r, peer, r->core.term + 1);
     }
 }
 
@@ -234,7 +235,7 @@ void replica_conflict_begin(struct replica *r, const struct replica_peer *peer, 
     const uint64_t committed = replica_log_known_commit(r);
 
     if (term > r->core.term) {
-        replica_vote_raise_term(r, peer, term);
+        replica_core_raise_term(r, peer, term);
     }
     if (r->dead) {
         return;

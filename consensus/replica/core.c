@@ -37,6 +37,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "consensus/replica/core_overrides.h"
 #include "consensus/replica/core_step.h"
 #include "consensus/messages/send.h"
 
@@ -64,7 +65,7 @@ bool replica_core_open(struct replica *r)
         return false;
     }
     r->core.private = core;
-    core->raft.tracer = NULL; /* otherwise it formats every message, even if nobody listens */
+    replica_core_disable_tracer(r);
     raft_seed(&core->raft, (unsigned)r->env->ops->random(r->env));
     raft_set_pre_vote(&core->raft, true);
     replica_core_set_timeouts(r);
@@ -77,7 +78,7 @@ void replica_core_set_timeouts(struct replica *r)
     if (r->core.private == NULL) {
         return; /* the log is being recovered */
     }
-    struct raft *raft = core_raft(r);
+    struct raft *raft = &core_private(r)->raft;
     const unsigned timeout_ms = r->timeouts.promise_ms;
     if (timeout_ms != raft->election_timeout) {
         /* This also redraws a follower's timer, to T..2T after its last contact: the leader may count on that. */
@@ -93,7 +94,7 @@ void replica_core_set_timeouts(struct replica *r)
 void replica_core_close(struct replica *r)
 {
     if (r->core.private != NULL) {
-        raft_close(core_raft(r), NULL);
+        raft_close(&core_private(r)->raft, NULL);
         free(r->core.private);
         r->core.private = NULL;
     }
@@ -198,7 +199,7 @@ int replica_step(struct replica *r, struct raft_event *event, enum core_source s
 
     assert(!r->dead);
     event->time = replica_now_us(r) / 1000;
-    const int rv = raft_step(core_raft(r), event, &update);
+    const int rv = raft_step(&core_private(r)->raft, event, &update);
     note_state(r, event);
     if (rv == RAFT_SHUTDOWN || rv == RAFT_CORRUPT) {
         replica_fail_stop(r, ENV_CAUSE_GROUP, "this node's log and the leader's differ at a committed entry",
@@ -260,36 +261,4 @@ uint64_t replica_core_change(const struct replica *r)
 uint64_t replica_core_configuration(const struct replica *r)
 {
     return core_raft(r)->configuration_committed_index;
-}
-
-void replica_core_elect_self(struct replica *r)
-{
-    struct raft *raft = core_raft(r);
-    struct raft_event event = {.type = RAFT_TIMEOUT};
-
-    if (replica_votes_write(r, ++raft->current_term, raft->voted_for = r->config.id)) {
-        (void)replica_step(r, &event, CORE_FROM_CALLER);
-    }
-}
-
-void replica_core_forget_snapshot(struct replica *r)
-{
-    struct raft_trail *trail = &core_raft(r)->trail;
-
-    assert(trail->snapshot.index > trail->offset);
-    trail->snapshot.index = UINT64_MAX;
-}
-
-void replica_core_forget_change(struct replica *r)
-{
-    core_raft(r)->configuration_uncommitted_index = 0;
-}
-
-void replica_core_forget_log(struct replica *r, uint64_t commit)
-{
-    struct raft *raft = core_raft(r);
-
-    raft->trail.back = raft->trail.front;
-    raft->commit_index = commit;
-    replica_log_committed(r, commit);
 }

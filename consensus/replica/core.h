@@ -11,7 +11,6 @@
 
 struct configuration_entry;
 struct replica;
-struct snapshot_meta;
 
 /* Same values as libraft's own states; asserted in core.c. */
 enum core_role { CORE_DOWN, CORE_FOLLOWER, CORE_CANDIDATE, CORE_LEADER };
@@ -46,16 +45,6 @@ uint64_t replica_core_change(const struct replica *r);
 /* Index of the newest configuration entry that is known to be committed. */
 uint64_t replica_core_configuration(const struct replica *r);
 
-/* Make a sole voter whose election timer has expired the leader of a new term. */
-void replica_core_elect_self(struct replica *r);
-/* libraft compacts its log only when a snapshot is reported, and only once per snapshot. Call this to report the newest
- * snapshot again. That snapshot's last entry must be in libraft's log. */
-void replica_core_forget_snapshot(struct replica *r);
-
-/* These two functions exist only for PLANT_TWO_CHANGES and PLANT_REBUILD_FORGETS. */
-void replica_core_forget_change(struct replica *r);
-void replica_core_forget_log(struct replica *r, uint64_t commit);
-
 /* Events (core_events.c). Functions that return bool stop this node if libraft refuses the event, and return false
  * then. */
 
@@ -78,9 +67,6 @@ bool replica_core_configured(struct replica *r, const struct configuration_entry
  * log up to and including `drop`, and asks for nothing at or below it any more. */
 bool replica_core_snapshot(struct replica *r, uint64_t index, uint64_t term,
                            const struct configuration_entry *configuration, uint64_t drop);
-/* Report that a snapshot from the leader is complete and durable. Returns true if libraft wants it; then
- * replica_core_installed must follow before any other event. Returns false if not, or if this node has stopped. */
-bool replica_core_install(struct replica *r, const struct snapshot_meta *meta);
 /* Report to libraft that the snapshot has replaced the log and the dataset. */
 bool replica_core_installed(struct replica *r);
 

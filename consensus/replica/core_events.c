@@ -1,6 +1,5 @@
 /* Events for libraft that any part of the replica may send, in terms that need no raft.h. */
 #include "consensus/replica/core_step.h"
-#include "consensus/snapshot/file/snapshot.h"
 
 enum core_submit replica_core_submit(struct replica *r, enum wal_entry_type type, void *data, size_t len)
 {
@@ -29,7 +28,7 @@ void replica_core_transfer(struct replica *r, uint64_t id)
     }
 }
 
-static bool decode(struct replica *r, const void *data, size_t len, struct raft_configuration *conf)
+bool core_decode_or_stop(struct replica *r, const void *data, size_t len, struct raft_configuration *conf)
 {
     const struct raft_buffer buf = {(void *)(uintptr_t)data, len};
 
@@ -41,8 +40,7 @@ static bool decode(struct replica *r, const void *data, size_t len, struct raft_
     return true;
 }
 
-/* Send an event that libraft has no reason to refuse. */
-static bool step_or_stop(struct replica *r, struct raft_event *event, const char *refused)
+bool core_step_or_stop(struct replica *r, struct raft_event *event, const char *refused)
 {
     if (replica_step(r, event, CORE_FROM_CALLER) != 0 && !r->dead) {
         replica_fail_stop(r, ENV_CAUSE_GROUP, refused, REPLICA_ADVICE_REPORT);
@@ -54,8 +52,8 @@ bool replica_core_configured(struct replica *r, const struct configuration_entry
 {
     struct raft_event event = {.type = RAFT_CONFIGURATION, .configuration = {.index = c->index}};
 
-    return decode(r, c->data, c->len, &event.configuration.conf) &&
-           step_or_stop(r, &event, "the consensus core refused a committed configuration");
+    return core_decode_or_stop(r, c->data, c->len, &event.configuration.conf) &&
+           core_step_or_stop(r, &event, "the consensus core refused a committed configuration");
 }
 
 bool replica_core_snapshot(struct replica *r, uint64_t index, uint64_t term, const struct configuration_entry *c,
@@ -67,29 +65,8 @@ bool replica_core_snapshot(struct replica *r, uint64_t index, uint64_t term, con
     event.snapshot.metadata.term = term;
     event.snapshot.metadata.configuration_index = c->index;
     event.snapshot.trailing = (unsigned)(index - drop);
-    return decode(r, c->data, c->len, &event.snapshot.metadata.configuration) &&
-           step_or_stop(r, &event, "the consensus core refused a snapshot");
-}
-
-bool replica_core_install(struct replica *r, const struct snapshot_meta *meta)
-{
-    struct core_private *core = core_private(r);
-    /* Fake the leader's InstallSnapshot message. Without a leader, libraft's answer goes nowhere. */
-    struct raft_message message = {.type = RAFT_INSTALL_SNAPSHOT,
-                                   .server_id = r->core.leader != 0 ? r->core.leader : r->config.id,
-                                   .server_address =
-                                       r->core.leader != 0 ? core->raft.follower_state.current_leader.address : ""};
-    struct raft_install_snapshot *args = &message.install_snapshot;
-    struct raft_event event = {.type = RAFT_RECEIVE, .receive = {.message = &message}};
-
-    args->version = 1;
-    args->term = core->raft.current_term;
-    args->last_index = meta->index;
-    args->last_term = meta->term;
-    args->conf_index = meta->configuration_index;
-    core->install_accepted = false;
-    return decode(r, meta->configuration, meta->configuration_len, &args->conf) &&
-           step_or_stop(r, &event, "the consensus core refused a snapshot") && core->install_accepted;
+    return core_decode_or_stop(r, c->data, c->len, &event.snapshot.metadata.configuration) &&
+           core_step_or_stop(r, &event, "the consensus core refused a snapshot");
 }
 
 bool replica_core_installed(struct replica *r)
@@ -97,5 +74,5 @@ bool replica_core_installed(struct replica *r)
     struct raft_event event = {.type = RAFT_PERSISTED_SNAPSHOT,
                                .persisted_snapshot = {.metadata = r->core.private->install, .offset = 0, .last = true}};
 
-    return step_or_stop(r, &event, "the consensus core refused an installed snapshot");
+    return core_step_or_stop(r, &event, "the consensus core refused an installed snapshot");
 }

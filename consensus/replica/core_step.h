@@ -21,7 +21,8 @@ static inline struct core_private *core_private(const struct replica *r)
     return r->core.private;
 }
 
-static inline struct raft *core_raft(const struct replica *r)
+/* Only core.c changes libraft through its API, and only core_overrides.c in other ways. */
+static inline const struct raft *core_raft(const struct replica *r)
 {
     return &r->core.private->raft;
 }
@@ -35,5 +36,17 @@ enum core_source {
 /* Hand one event to libraft, and carry out the update that it answers with. Returns libraft's result, which is 0 on
  * success. The node may have stopped meanwhile, so check r->dead. */
 int replica_step(struct replica *r, struct raft_event *event, enum core_source source);
+
+static inline void core_receive(struct replica *r, struct raft_message *message)
+{
+    struct raft_event event = {.type = RAFT_RECEIVE, .receive = {.message = message}};
+
+    (void)replica_step(r, &event, CORE_FROM_FRAME);
+}
+
+/* These two functions of core_events.c stop this node if they fail, and return false then. The second is for events
+ * that libraft has no reason to refuse. */
+bool core_decode_or_stop(struct replica *r, const void *data, size_t len, struct raft_configuration *conf);
+bool core_step_or_stop(struct replica *r, struct raft_event *event, const char *refused);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "consensus/members/founding.h"
 #include "consensus/members/region.h"
+#include "consensus/replica/core_overrides.h"
 #include "consensus/replica/core_step.h"
 #include "consensus/replica/open.h"
 
@@ -183,10 +184,7 @@ static void start_with(struct replica *r, const struct log_entries *log)
     replica_heal_started(r);
     replica_monitor_started(r);
     r->started = true;
-    core_raft(r)->id = may_lead ? r->config.id : UINT64_MAX; /* a false id keeps libraft from electing itself */
-    const int rv = replica_step(r, &event, CORE_FROM_CALLER);
-    core_raft(r)->id = r->config.id;
-    if (rv != 0 && !r->dead) {
+    if (replica_core_start(r, &event, may_lead) != 0 && !r->dead) {
         replica_fail_stop(r, ENV_CAUSE_GROUP, "the consensus core refused to start", REPLICA_ADVICE_REPORT);
     }
     replica_exchange_started(r);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "consensus/replica/core_overrides.h"
 #include "consensus/replica/internal.h"
 
 /* The log's overhead per entry. */

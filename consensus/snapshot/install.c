@@ -20,6 +20,7 @@
 
 #include <assert.h>
 
+#include "consensus/replica/core_overrides.h"
 #include "consensus/replica/internal.h"
 
 /* Forget what is being installed. */
