@@ -270,17 +270,17 @@ void executor_attach(struct executor *ex, struct replica *replica)
 
 bool executor_is_draining(const struct executor *ex)
 {
-    return ex->draining;
+    return ex->stage != EXEC_SERVING;
 }
 
 void executor_drain(struct executor *ex)
 {
-    ex->draining = true;
+    ex->stage = ex->stage == EXEC_SERVING ? EXEC_DRAINING : ex->stage;
 }
 
 void executor_retire(struct executor *ex)
 {
-    ex->draining = ex->retired = true;
+    ex->stage = EXEC_RETIRED;
 }
 
 uint64_t executor_outstanding(const struct executor *ex)

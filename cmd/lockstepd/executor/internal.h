@@ -53,6 +53,13 @@
 
 #define EXEC_SMALL_RECORD_BYTES 188u /* records up to this size come from executor.small_records */
 
+/* Whether new requests are accepted. The stage never goes back. executor_stop may come in any stage. */
+enum exec_stage {
+    EXEC_SERVING,
+    EXEC_DRAINING, /* this node is about to stop: new requests are refused, and earlier ones go on */
+    EXEC_RETIRED   /* the same holds, but because a new group has replaced this one */
+};
+
 struct executor {
     struct executor_config config;
     struct work_limits limits; /* a copy of the work limits, to save a call for each request */
@@ -78,9 +85,8 @@ struct executor {
     struct proxies proxies;
     struct env_timer timer; /* wakes the event loop at the next deadline */
     uint64_t timer_us;      /* that deadline; UINT64_MAX: none */
-    bool draining;
-    bool retired; /* set by executor_retire: a new group has replaced this one */
-    bool stopping;
+    enum exec_stage stage;
+    bool stopping;      /* set by executor_stop: all requests end with an error */
     bool users_are_old; /* this node's ACL users may be outdated (executor_set_users_old) */
     bool reads_wait;    /* executor_read_local answers nothing: see exec_update_reads_wait */
     uint32_t origin;    /* set by executor_await_origin; 0: this is not a merge group */

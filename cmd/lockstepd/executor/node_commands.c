@@ -49,7 +49,7 @@ static bool submit(struct executor *ex, const struct iovec *argv, unsigned argc,
                    const struct node_command *as)
 {
     static const struct exec_request_ops ops = {.begin = begin_cb, .raw = raw_cb, .end = end_cb};
-    struct node_command *c = ex->draining ? NULL : malloc(sizeof *c);
+    struct node_command *c = ex->stage != EXEC_SERVING ? NULL : malloc(sizeof *c);
 
     if (c == NULL) {
         return false;

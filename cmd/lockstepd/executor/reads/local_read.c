@@ -109,7 +109,7 @@ static enum local_read_result check_local_read(struct executor *ex, struct local
         read->counter = &ex->stats.reads_session;
         return NOW;
     }
-    if (ex->retired || ex->users_are_old || !replica_read_local(ex->replica, &received)) {
+    if (ex->stage == EXEC_RETIRED || ex->users_are_old || !replica_read_local(ex->replica, &received)) {
         return NO;
     }
     if (ex->reclaims.is_needed && reclaims_block_read(ex, read->in)) {

@@ -237,7 +237,7 @@ static enum exec_outcome outcome_of(const struct executor *ex, const struct prox
 {
     const enum exec_outcome outcome = (enum exec_outcome)q->request.outcome;
     /* After EXEC_NOT_LEADER the other node sends nothing more in this term. */
-    const bool leads_on = outcome == EXEC_NOT_LEADER && !ex->draining && !ex->stopping &&
+    const bool leads_on = outcome == EXEC_NOT_LEADER && ex->stage == EXEC_SERVING && !ex->stopping &&
                           route_leader(ex) == ex->config.id && replica_term(ex->replica) == q->route.term &&
                           replica_is_leader(ex->replica);
 
@@ -469,7 +469,7 @@ static void execute(struct executor *ex, const struct arrival *frame, const stru
         q->request.number = wire->number;
         q->request.tag = wire->tag != NULL ? memcpy(&q->tag, wire->tag, sizeof q->tag) : NULL;
     }
-    if (ex->draining) {
+    if (ex->stage != EXEC_SERVING) {
         queue_report(&q->request, EXEC_NOT_LEADER);
     } else {
         route_request(ex, &q->request, in);

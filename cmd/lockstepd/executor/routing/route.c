@@ -369,8 +369,8 @@ void route_request(struct executor *ex, struct exec_request *request, const stru
     const uint64_t keep_ms = store_request_keep_ms(in);
 
     request->history.expires_us = keep_ms > 0 ? exec_now_us(ex) + keep_ms * 1000 / 2 : 0;
-    if (ex->draining) {
-        queue_refuse(request, ex->retired ? ERROR_RETIRED : ERROR_STOPPING);
+    if (ex->stage != EXEC_SERVING) {
+        queue_refuse(request, ex->stage == EXEC_RETIRED ? ERROR_RETIRED : ERROR_STOPPING);
     } else if (request->session->parked > 0) {
         if (ex->cold.is_on && route_leader(ex) == ex->config.id) {
             cold_prefetch(ex, request, in);

@@ -44,8 +44,9 @@ static void answer(struct executor *ex, enum txn_kind kind)
 
 static bool may_take_part(const struct executor *ex)
 {
-    return !ex->draining && !ex->stopping && replica_is_leader(ex->replica) && store_shard(ex->config.store) != 0 &&
-           !store_is_recovering(ex->config.store) && replica_feature_level(ex->replica) >= LEVEL_PREPARED;
+    return ex->stage == EXEC_SERVING && !ex->stopping && replica_is_leader(ex->replica) &&
+           store_shard(ex->config.store) != 0 && !store_is_recovering(ex->config.store) &&
+           replica_feature_level(ex->replica) >= LEVEL_PREPARED;
 }
 
 /* --- On the scripts' stack ---------------------------------------------------------------------------------------- */

@@ -308,7 +308,8 @@ static void advance(struct executor *ex, struct reclaim *r)
     const bool trims =
         r->is_for_speculation && (backlog.trims || store_key_backlog(store, r->database, r->name, applied_ms).trims);
 
-    if (!replica_is_leader(ex->replica) || ex->draining || (!backlog.is_unknown && backlog.overdue == 0 && !trims)) {
+    if (!replica_is_leader(ex->replica) || ex->stage != EXEC_SERVING ||
+        (!backlog.is_unknown && backlog.overdue == 0 && !trims)) {
         forget(&ex->reclaims, r);
         queues_wake(&ex->queues);
     } else if (exec_now_us(ex) < r->retry_us) {

@@ -40,7 +40,7 @@ static struct branch *branch_of(struct list *l)
 
 static bool may_take_part(const struct executor *ex)
 {
-    return transactions_are_on(ex) && !ex->draining && replica_is_leader(ex->replica) &&
+    return transactions_are_on(ex) && ex->stage == EXEC_SERVING && replica_is_leader(ex->replica) &&
            !store_is_recovering(ex->config.store);
 }
 
