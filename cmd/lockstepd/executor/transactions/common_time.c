@@ -19,11 +19,11 @@ static bool move_speculation(struct executor *ex, uint64_t time_ms, uint64_t ori
         }
     }
     time_ms = now_ms < time_ms ? now_ms : time_ms;
-    s->time_ms = time_ms > s->time_ms ? time_ms : s->time_ms;
+    s->speculation.time_ms = time_ms > s->speculation.time_ms ? time_ms : s->speculation.time_ms;
     if (logs_time && !scripts_log_time(ex, exec_now_us(ex) + TXN_COMMIT_TIMEOUTS * txn_timeout_us(ex))) {
         return false;
     }
-    store_speculation_set_time(s->engine, s->time_ms, origin_ms);
+    store_speculation_set_time(s->engine, s->speculation.time_ms, origin_ms);
     return true;
 }
 
@@ -93,9 +93,9 @@ uint64_t common_time_origin_ms(struct executor *ex, struct txn_clock clock)
                : 0;
 }
 
-uint64_t common_time_speculation_ms(const struct executor *ex, uint64_t origin_ms, uint64_t now_ms)
+uint64_t common_time_speculation_ms(const struct executor *ex, bool is_early, uint64_t origin_ms, uint64_t now_ms)
 {
-    const uint64_t logged_ms = ex->scripts.is_early ? ex->pipelining.time_ms : store_time_ms(ex->config.store);
+    const uint64_t logged_ms = is_early ? ex->pipelining.time_ms : store_time_ms(ex->config.store);
 
     if (origin_ms == 0 || origin_ms > now_ms) {
         return now_ms;

@@ -37,7 +37,7 @@ bool common_time_accepts(struct executor *ex, struct common_time *state, uint64_
  * the two shards differ by more than an election timeout. */
 uint64_t common_time_origin_ms(struct executor *ex, struct txn_clock clock);
 /* Returns the speculation's time: as near to the origin as this shard's log and its cluster time `now_ms` allow. */
-uint64_t common_time_speculation_ms(const struct executor *ex, uint64_t origin_ms, uint64_t now_ms);
+uint64_t common_time_speculation_ms(const struct executor *ex, bool is_early, uint64_t origin_ms, uint64_t now_ms);
 /* After an invitation, on the scripts' stack, moves the speculation to the origin. Returns false to drop it. */
 bool common_time_follow(struct executor *ex, uint64_t origin_ms, bool logs_time);
 

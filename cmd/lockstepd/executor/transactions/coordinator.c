@@ -105,7 +105,8 @@ bool coordinator_ends_round(struct executor *ex)
  * batch is split until that request comes first. */
 static void blame_first(struct executor *ex, struct store_failure failure)
 {
-    const unsigned cut = ex->scripts.request != NULL ? ex->scripts.n_run : ex->scripts.n_run / 2;
+    const unsigned cut =
+        ex->scripts.running.request != NULL ? ex->scripts.speculation.n_run : ex->scripts.speculation.n_run / 2;
 
     scripts_fail(ex, cut > 0 ? &(struct store_failure){.kind = STORE_FAILURE_LATER, .request = cut} : &failure);
 }
@@ -118,7 +119,7 @@ static void blame_size(struct executor *ex)
 /* Requests that declare keys of an unreachable shard have left the batch. Undeclared keys are caught here. */
 static bool may_send(struct executor *ex, const struct store_frame *frames, unsigned n)
 {
-    if (ex->scripts.has_script && blocked_writes_is_throttled(ex)) {
+    if (ex->scripts.running.has_script && blocked_writes_is_throttled(ex)) {
         blame_first(ex, (struct store_failure){.kind = STORE_FAILURE_BROKEN, .shard = 0});
         return false;
     }
@@ -159,7 +160,7 @@ static void send_frame(struct executor *ex, const struct store_frame *frame, boo
     const struct transaction_links *links = &ex->transactions->links;
     const bool has_times = part->frames <= 1 && links->level(links->ctx, frame->shard) >= LEVEL_LIFESPANS;
     const struct txn_body body = {
-        .times.clock = {ex->scripts.time_ms, has_times ? replica_cluster_time(ex->replica) : 0},
+        .times.clock = {ex->scripts.speculation.time_ms, has_times ? replica_cluster_time(ex->replica) : 0},
         .bytes = frame->request};
     struct txn_head head = head_for(ex, frame->shard, !is_last ? TXN_RUN : releases(ex) ? TXN_RELEASE : TXN_PREPARE);
     head.flags |= c->time.logs_time ? TXN_LOGS_TIME : 0;
@@ -191,7 +192,7 @@ static bool exchange_cb(void *ctx, struct store_frame *frames, unsigned n, bool 
     struct executor *ex = ctx;
     struct coordinator *c = &ex->transactions->coordinator;
 
-    if (ex->scripts.gives_up || !may_send(ex, frames, n)) {
+    if (ex->scripts.speculation.gives_up || !may_send(ex, frames, n)) {
         return false;
     }
     if (!share_batch(ex)) {
@@ -199,7 +200,7 @@ static bool exchange_cb(void *ctx, struct store_frame *frames, unsigned n, bool 
         return false;
     }
     c->round_trips++;
-    ex->scripts.has_crossed = true;
+    ex->scripts.running.has_crossed = true;
     ex->stats.cross_round_trips++;
     for (unsigned i = 0; i < n; i++) {
         send_frame(ex, &frames[i], is_last);
@@ -246,7 +247,8 @@ struct store_cross_host coordinator_host(struct executor *ex)
 
 bool coordinator_begin(struct executor *ex)
 {
-    if (!transactions_are_on(ex) || store_shard(ex->config.store) != 0 || ex->scripts.level < LEVEL_PREPARED) {
+    if (!transactions_are_on(ex) || store_shard(ex->config.store) != 0 ||
+        ex->scripts.speculation.level < LEVEL_PREPARED) {
         return false;
     }
     struct coordinator *c = &ex->transactions->coordinator;

@@ -81,7 +81,7 @@ static bool run_frames(struct executor *ex, struct store_batch *effects)
         resp_buffer_clear(&p->frame);
         p->flags = flags_of_speculation(ex);
         p->lifespan = store_speculation_lifespan(ex->scripts.engine);
-        if (ex->scripts.gives_up || p->reply.failed) {
+        if (ex->scripts.speculation.gives_up || p->reply.failed) {
             return false;
         }
         if (has_run && is_last) {
@@ -105,8 +105,8 @@ bool participant_add_prepare(struct executor *ex, struct store_batch_id id, stru
         .id = id, .locks = *store_speculation_locks(s->engine), .growth = store_speculation_growth(s->engine).bytes};
     struct store_batch_op step;
 
-    if (store_batch_seal(effects, s->time_ms, s->level, &prepared.effects.iov_base, &prepared.effects.iov_len) !=
-        STORE_OK) {
+    if (store_batch_seal(effects, s->speculation.time_ms, s->speculation.level, &prepared.effects.iov_base,
+                         &prepared.effects.iov_len) != STORE_OK) {
         return false;
     }
     if (ex->config.settings.compresses) {
@@ -124,8 +124,8 @@ static bool may_prepare(const struct executor *ex, struct store_batch_id id)
 {
     const struct store_prepared *prepared = store_prepared_of(ex->config.store, 0);
 
-    return ex->scripts.is_early && prepared != NULL ? store_batch_id_compare(id, prepared->id) > 0
-                                                    : store_may_prepare(ex->config.store, id);
+    return ex->scripts.speculation.is_early && prepared != NULL ? store_batch_id_compare(id, prepared->id) > 0
+                                                                : store_may_prepare(ex->config.store, id);
 }
 
 bool participant_run(struct executor *ex, struct store_batch *entry)

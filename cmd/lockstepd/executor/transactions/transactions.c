@@ -39,11 +39,12 @@ bool txn_blocks_work(const struct executor *ex)
 {
     const struct store *store = ex->config.store;
     const struct writes *w = &ex->writes;
-    bool holds_up = store_move(store)->stage != STORE_MOVE_NONE || has_other_writer(w->open, ex->scripts.session) ||
+    bool holds_up = store_move(store)->stage != STORE_MOVE_NONE ||
+                    has_other_writer(w->open, ex->scripts.speculation.session) ||
                     (store_shard(store) != 0 && !list_empty(&ex->queues.waiting));
 
     for (struct list *l = w->queue.next; l != &w->queue && !holds_up; l = l->next) {
-        holds_up = has_other_writer(LIST_OWNER(l, struct exec_batch, link), ex->scripts.session);
+        holds_up = has_other_writer(LIST_OWNER(l, struct exec_batch, link), ex->scripts.speculation.session);
     }
     return holds_up;
 }

@@ -105,7 +105,7 @@ void pipelining_conflicted(struct exec_batch *batch)
 {
     struct executor *ex = batch->executor;
 
-    assert(ex->scripts.batch == batch && ex->scripts.is_early);
+    assert(ex->scripts.batch == batch && ex->scripts.speculation.is_early);
     ex->stats.early_conflicts++;
     batch->drains = true;
     if (!batch->is_shared) {

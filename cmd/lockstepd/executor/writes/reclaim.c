@@ -239,7 +239,7 @@ bool reclaims_take_backlog(struct executor *ex, const struct exec_request *reque
                            struct iovec name)
 {
     struct reclaim *r =
-        request == NULL || may_wait(request) ? find_or_add(ex, database, name, ex->scripts.time_ms) : NULL;
+        request == NULL || may_wait(request) ? find_or_add(ex, database, name, ex->scripts.speculation.time_ms) : NULL;
 
     if (r != NULL) {
         r->is_for_speculation = true;

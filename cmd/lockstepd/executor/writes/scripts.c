@@ -24,7 +24,7 @@ static void pause_now(struct executor *ex, uint64_t now_us)
 {
     struct scripts *s = &ex->scripts;
 
-    s->ran_us += saturating_sub(scheduler_cpu_us(ex, now_us), s->cpu_us);
+    s->running.ran_us += saturating_sub(scheduler_cpu_us(ex, now_us), s->cpu_us);
     exec_switch_stack(ex, s->coroutine);
     account_claim_resume(ex->config.account, &s->claim);
     s->resumed_us = s->began_us;
@@ -33,7 +33,7 @@ static void pause_now(struct executor *ex, uint64_t now_us)
 
 static void pause_if_due(struct executor *ex, uint64_t now_us)
 {
-    if (!ex->scripts.gives_up && now_us - ex->scripts.began_us >= TIME_SLICE_US) {
+    if (!ex->scripts.speculation.gives_up && now_us - ex->scripts.began_us >= TIME_SLICE_US) {
         pause_now(ex, now_us);
     }
 }
@@ -43,20 +43,20 @@ static const char *check_time(const struct executor *ex, uint64_t ran_ms)
     const struct scripts *s = &ex->scripts;
     const uint32_t cross_ms_max = ex->config.settings.cross_script_ms_max;
 
-    if (s->loads && ran_ms >= LOAD_TIME_MAX_MS) {
+    if (s->running.loads && ran_ms >= LOAD_TIME_MAX_MS) {
         return ERROR_LOAD_TIME;
     }
     if (ran_ms >= SCRIPT_TIME_MAX_MS) {
         return ERROR_SCRIPT_TIME;
     }
-    const bool crosses = s->has_script && s->has_crossed;
+    const bool crosses = s->running.has_script && s->running.has_crossed;
     return crosses && cross_ms_max != 0 && ran_ms >= cross_ms_max ? ERROR_CROSS_SCRIPT_TIME : NULL;
 }
 
 /* True for a request that would need no speculation but for memory. The limits of scripts don't apply to it. */
 static bool is_without_scripts(const struct scripts *s)
 {
-    return s->request != NULL && !s->has_script && !exec_reach_crosses(s->request->reach);
+    return s->running.request != NULL && !s->running.has_script && !exec_reach_crosses(s->running.request->reach);
 }
 
 static const char *ask_cb(void *ctx)
@@ -73,20 +73,21 @@ static const char *ask_cb(void *ctx)
     }
     const bool fits = is_without_scripts(s) || account_claim_check(ex->config.account, &s->claim, now_us);
     pause_if_due(ex, now_us);
-    if (s->gives_up) {
+    if (s->speculation.gives_up) {
         return ERROR_TRYAGAIN;
     }
-    if (s->request != NULL && s->killed) {
+    if (s->running.request != NULL && s->running.killed) {
         return ERROR_SCRIPT_KILLED;
     }
-    if (s->is_early && replica_apply_is_due(ex->replica)) {
+    if (s->speculation.is_early && replica_apply_is_due(ex->replica)) {
         return store_speculation_postponed;
     }
-    if (s->request != NULL && !fits) {
+    if (s->running.request != NULL && !fits) {
         return ERROR_NO_MEMORY;
     }
     /* The frames of a participant, and the end of the speculation, belong to no request. */
-    return s->request != NULL && !is_without_scripts(s) ? check_time(ex, (now_us - s->request_us) / 1000) : NULL;
+    return s->running.request != NULL && !is_without_scripts(s) ? check_time(ex, (now_us - s->running.began_us) / 1000)
+                                                                : NULL;
 }
 
 static const char *reserve_cb(void *ctx, size_t bytes)
@@ -105,11 +106,11 @@ static void calls_cb(void *ctx, const struct store_command *command)
     const struct executor *ex = ctx;
 
     if ((command->flags & COMMAND_READ) != 0 || store_command_has(command, TRAIT_READS_VALUE)) {
-        ex->scripts.request->clears &= (uint8_t)~EXEC_NO_READS;
+        ex->scripts.running.request->clears &= (uint8_t)~EXEC_NO_READS;
     }
     for (size_t i = 0; i < sizeof rows / sizeof rows[0] && (command->flags & COMMAND_ALL_KEYS) != 0; i++) {
         if (strcmp(command->name, rows[i].name) == 0) {
-            ex->scripts.request->clears |= (uint8_t)rows[i].bit;
+            ex->scripts.running.request->clears |= (uint8_t)rows[i].bit;
         }
     }
 }
@@ -119,16 +120,16 @@ static void called_cb(void *ctx, const struct store_script_call *call, bool fail
 {
     struct executor *ex = ctx;
     const struct store_script_node *node = ex->config.script_node;
-    const bool reports = ex->scripts.request->session->reports;
+    const bool reports = ex->scripts.running.request->session->reports;
 
-    if (++ex->scripts.n_calls <= ex->scripts.request->history.calls_counted) {
+    if (++ex->scripts.running.n_calls <= ex->scripts.running.request->history.calls_counted) {
         return;
     }
-    ex->scripts.request->history.calls_counted++;
+    ex->scripts.running.request->history.calls_counted++;
     node->observe(node->ctx, call,
                   SCRIPT_CALL_SHOWS | (reports ? 0u : SCRIPT_CALL_COUNTS) | (failed ? SCRIPT_CALL_FAILED : 0u));
     if (reports) {
-        calls_report(ex->scripts.request->session, ex->scripts.request,
+        calls_report(ex->scripts.running.request->session, ex->scripts.running.request,
                      (struct wire_call){.is_scripted = true, .failed = failed, .database = (uint8_t)call->database},
                      call->argv, call->argc);
     }
@@ -137,7 +138,7 @@ static void called_cb(void *ctx, const struct store_script_call *call, bool fail
 static const char *check_user_cb(void *ctx, const struct store_queued *call)
 {
     const struct executor *ex = ctx;
-    const struct exec_user *user = &ex->scripts.request->user;
+    const struct exec_user *user = &ex->scripts.running.request->user;
 
     return user->is_restricted && ex->config.check_user != NULL ? ex->config.check_user(ex->config.ctx, user->id, call)
                                                                 : NULL;
@@ -154,14 +155,14 @@ static uint64_t tenant_cb(void *ctx)
 {
     const struct executor *ex = ctx;
 
-    return is_tenant(ex, ex->scripts.request->user) ? ex->scripts.request->user.id : 0;
+    return is_tenant(ex, ex->scripts.running.request->user) ? ex->scripts.running.request->user.id : 0;
 }
 
 static bool has_backlog_cb(void *ctx, unsigned database, struct iovec name)
 {
     struct executor *ex = ctx;
 
-    return reclaims_take_backlog(ex, ex->scripts.request, database, name);
+    return reclaims_take_backlog(ex, ex->scripts.running.request, database, name);
 }
 
 /* True for FUNCTION LOAD. As in Redis it has a short time limit, since it should only register functions. */
@@ -175,8 +176,9 @@ static bool is_load(const struct store_request *request)
 static enum store_speculation_result run_one(struct scripts *s, const struct store_request *request,
                                              unsigned scripts_left, struct store_batch *effects)
 {
-    if (is_without_scripts(s) && scripts_left > 0 && (s->request->write.is_measured || request->command == NULL)) {
-        const struct store_measure measure = admission_measure(s->batch->executor, s->request, request);
+    if (is_without_scripts(s) && scripts_left > 0 &&
+        (s->running.request->write.is_measured || request->command == NULL)) {
+        const struct store_measure measure = admission_measure(s->batch->executor, s->running.request, request);
         return store_speculation_measure(s->engine, request, &measure, effects, &s->batch->replies);
     }
     if (scripts_left > 0) {
@@ -205,10 +207,10 @@ static enum store_speculation_result run_metered(struct executor *ex, const stru
                                                  unsigned scripts_left, struct store_batch *effects)
 {
     struct scripts *s = &ex->scripts;
-    const struct exec_session *session = s->request->session;
+    const struct exec_session *session = s->running.request->session;
     struct meter *meter = ex->config.meter;
 
-    if (!exec_is_metered(ex, s->request) || s->request->history.is_metered) {
+    if (!exec_is_metered(ex, s->running.request) || s->running.request->history.is_metered) {
         return run_one(s, request, scripts_left, effects);
     }
     if (request->command != NULL) {
@@ -217,15 +219,15 @@ static enum store_speculation_result run_metered(struct executor *ex, const stru
     }
     const enum store_speculation_result result = run_one(s, request, scripts_left, effects);
     const bool is_guess = s->batch->lane != NULL && s->batch->lane->attempt.transcript.differs;
-    const bool is_done = result == STORE_SPECULATION_ANSWERED && !s->gives_up && !is_guess &&
+    const bool is_done = result == STORE_SPECULATION_ANSWERED && !s->speculation.gives_up && !is_guess &&
                          (request->command != NULL || !is_without_scripts(s)); /* else its guards have stopped it */
-    s->request->history.is_metered = is_done && s->batch->lane != NULL;
+    s->running.request->history.is_metered = is_done && s->batch->lane != NULL;
     if (is_done && request->command == NULL) {
-        count_transaction(meter, s->request, request);
+        count_transaction(meter, s->running.request, request);
     } else if (is_done) {
         const struct meter_call call = {
             .session = session, .command = request->command, .argv = request->argv, .argc = request->argc};
-        exec_meter_end(ex, s->request, call, &s->batch->replies.reply);
+        exec_meter_end(ex, s->running.request, call, &s->batch->replies.reply);
     } else {
         meter_undo(meter);
     }
@@ -236,13 +238,13 @@ bool scripts_wait(struct executor *ex)
 {
     struct scripts *s = &ex->scripts;
 
-    assert(s->batch != NULL && !s->waits);
-    if (!s->gives_up) {
-        s->waits = true;
+    assert(s->batch != NULL && !s->speculation.waits);
+    if (!s->speculation.gives_up) {
+        s->speculation.waits = true;
         pause_now(ex, exec_now_us(ex));
-        s->waits = false;
+        s->speculation.waits = false;
     }
-    return !s->gives_up;
+    return !s->speculation.gives_up;
 }
 
 static bool is_drained(const struct executor *ex)
@@ -252,21 +254,21 @@ static bool is_drained(const struct executor *ex)
 
 static bool is_time_logged(const struct executor *ex)
 {
-    return is_drained(ex) && store_time_ms(ex->config.store) >= ex->scripts.time_ms;
+    return is_drained(ex) && store_time_ms(ex->config.store) >= ex->scripts.speculation.time_ms;
 }
 
 bool scripts_log_time(struct executor *ex, uint64_t deadline_us)
 {
     struct scripts *s = &ex->scripts;
 
-    assert(!s->is_early);
-    s->logs_time = true;
+    assert(!s->speculation.is_early);
+    s->speculation.logs_time = true;
     executor_schedule(ex);
     while (!is_time_logged(ex) && exec_now_us(ex) < deadline_us && scripts_wait(ex)) {
         executor_schedule_at(ex, deadline_us);
     }
-    s->logs_time = false;
-    return !s->gives_up && is_time_logged(ex);
+    s->speculation.logs_time = false;
+    return !s->speculation.gives_up && is_time_logged(ex);
 }
 
 void scripts_fail(struct executor *ex, const struct store_failure *failure)
@@ -283,8 +285,8 @@ static enum store_reach reach_of(const struct executor *ex, const struct exec_re
     if (request->reach == EXEC_REACH_SLOT || !transactions_are_on(ex)) {
         return STORE_REACH_SLOT;
     }
-    return coordinates && (exec_reach_crosses(request->reach) || ex->scripts.has_script) ? STORE_REACH_CLUSTER
-                                                                                         : STORE_REACH_SHARD;
+    return coordinates && (exec_reach_crosses(request->reach) || ex->scripts.running.has_script) ? STORE_REACH_CLUSTER
+                                                                                                 : STORE_REACH_SHARD;
 }
 
 static void begin_request(struct executor *ex, struct exec_request *request, const struct store_request *in)
@@ -292,15 +294,11 @@ static void begin_request(struct executor *ex, struct exec_request *request, con
     struct scripts *s = &ex->scripts;
 
     account_claim_end(ex->config.account, &s->claim);
-    s->request_us = s->resumed_us;
-    s->ran_us = 0;
-    s->killed = false;
-    s->has_script = store_request_has_script(in);
-    s->loads = is_load(in);
-    s->request = request;
-    s->session = request->session;
-    s->has_crossed = false;
-    s->n_calls = 0;
+    s->running = (struct scripts_request){.request = request,
+                                          .has_script = store_request_has_script(in),
+                                          .loads = is_load(in),
+                                          .began_us = s->resumed_us};
+    s->speculation.session = request->session;
     if (in->command != NULL && (in->command->flags & COMMAND_SCRIPT) != 0) {
         request->clears |= EXEC_NO_READS;
     }
@@ -311,20 +309,20 @@ static void end_request(struct executor *ex, bool is_applied)
 {
     struct scripts *s = &ex->scripts;
     const uint64_t now_us = exec_now_us(ex), cpu_us = scheduler_cpu_us(ex, now_us);
-    const uint64_t ran_ns = (s->ran_us + saturating_sub(cpu_us, s->cpu_us)) * 1000;
-    const uint64_t least_ns = (uint64_t)(s->n_calls + SCRIPT_COMMANDS) * COST_BASE_NS,
+    const uint64_t ran_ns = (s->running.ran_us + saturating_sub(cpu_us, s->cpu_us)) * 1000;
+    const uint64_t least_ns = (uint64_t)(s->running.n_calls + SCRIPT_COMMANDS) * COST_BASE_NS,
                    ns = ran_ns > least_ns ? ran_ns : least_ns;
 
     s->resumed_us = now_us;
     s->cpu_us = cpu_us;
-    s->reserved_bytes += s->request->write.is_measured ? s->request->write.growth.bytes : 0;
-    ex->stats.measured += s->request->write.is_measured;
+    s->speculation.reserved_bytes += s->running.request->write.is_measured ? s->running.request->write.growth.bytes : 0;
+    ex->stats.measured += s->running.request->write.is_measured;
     if (!is_applied) { /* other writes are timed when they are applied */
-        scheduler_learn(ex, s->request, least_ns, ran_ns);
+        scheduler_learn(ex, s->running.request, least_ns, ran_ns);
     }
-    if (!is_applied || s->request->write.is_measured) {
-        s->spent_ns += ns;
-        s->has_overrun = s->spent_ns > 2 * s->batch->work_ns + scheduler_batch_ns(&ex->scheduler);
+    if (!is_applied || s->running.request->write.is_measured) {
+        s->speculation.spent_ns += ns;
+        s->has_overrun = s->speculation.spent_ns > 2 * s->batch->work_ns + scheduler_batch_ns(&ex->scheduler);
     }
 }
 
@@ -334,15 +332,15 @@ static bool accepts_more(struct executor *ex, const struct exec_request *next, c
 {
     const struct scripts *s = &ex->scripts;
 
-    if (next == NULL || s->gives_up || s->failure.kind != STORE_FAILURE_NONE ||
+    if (next == NULL || s->speculation.gives_up || s->failure.kind != STORE_FAILURE_NONE ||
         store_batch_bytes(effects) > ex->config.entry_bytes_max ||
-        (s->batch->run_max != 0 && s->n_run >= s->batch->run_max)) {
+        (s->batch->run_max != 0 && s->speculation.n_run >= s->batch->run_max)) {
         return false;
     }
     if (s->batch->lane != NULL) {
         return attempt_takes(ex, s->batch->lane, next, s->has_overrun);
     }
-    return !s->has_overrun && !(coordinates && s->n_run > 0 && coordinator_is_full(ex));
+    return !s->has_overrun && !(coordinates && s->speculation.n_run > 0 && coordinator_is_full(ex));
 }
 
 /* Call it when the speculation has succeeded. */
@@ -350,8 +348,8 @@ static void end_reservations(struct executor *ex)
 {
     const struct exec_request *request = NULL;
 
-    for (unsigned i = 0; i < ex->scripts.n_run && (request = batch_next_write(ex->scripts.batch, request)) != NULL;
-         i++) {
+    for (unsigned i = 0;
+         i < ex->scripts.speculation.n_run && (request = batch_next_write(ex->scripts.batch, request)) != NULL; i++) {
         if (request->history.ticket != 0) {
             reservations_end(ex, request->history.ticket);
         }
@@ -366,7 +364,7 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
     struct store_entry_reader reader;
     unsigned scripts_left = s->batch->scripts;
     struct txn_lane *lane = s->batch->lane;
-    const bool coordinates = lane == NULL && !s->is_early && coordinator_begin(ex);
+    const bool coordinates = lane == NULL && !s->speculation.is_early && coordinator_begin(ex);
 
     if (lane != NULL) {
         attempt_begin_pass(ex, lane);
@@ -393,26 +391,26 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
         }
         request->write.is_answered = result == STORE_SPECULATION_ANSWERED;
         request->write.checksum = store_speculation_checksum(s->engine);
-        scripts_left -= s->has_script || request->write.is_measured || exec_reach_crosses(request->reach) ? 1 : 0;
-        s->n_run++;
-        if (ex->cold.is_on && (s->has_script || request->write.is_answered)) {
+        scripts_left -=
+            s->running.has_script || request->write.is_measured || exec_reach_crosses(request->reach) ? 1 : 0;
+        s->speculation.n_run++;
+        if (ex->cold.is_on && (s->running.has_script || request->write.is_answered)) {
             cold_request_ran(ex, &reader.request);
         }
         end_request(ex, result == STORE_SPECULATION_LOGGED);
-        if (coordinates && (request->reach == EXEC_REACH_CLUSTER || s->has_crossed)) {
+        if (coordinates && (request->reach == EXEC_REACH_CLUSTER || s->running.has_crossed)) {
             ex->transactions->coordinator.requests++;
         }
     }
-    s->request = NULL;
-    s->has_script = false;
+    s->running = (struct scripts_request){0};
     store_entry_reader_fini(&reader);
     if (lane != NULL) {
         return attempt_end_pass(ex, lane, effects);
     }
-    if (coordinates && !s->gives_up) {
+    if (coordinates && !s->speculation.gives_up) {
         coordinator_finish(ex, effects);
     }
-    return s->failure.kind == STORE_FAILURE_NONE && (s->n_run > 0 || !s->is_early);
+    return s->failure.kind == STORE_FAILURE_NONE && (s->speculation.n_run > 0 || !s->speculation.is_early);
 }
 
 static bool takes_part(const struct executor *ex, const struct exec_batch *batch)
@@ -426,11 +424,11 @@ void scripts_begin_speculation(struct executor *ex, const struct exec_batch *bat
     const bool is_sharded = ex->ownership.is_sharded;
     struct store_speculation trial = {.data = batch != NULL ? batch->data : NULL,
                                       .len = batch != NULL ? batch->len : 0,
-                                      .time_ms = s->time_ms,
+                                      .time_ms = s->speculation.time_ms,
                                       .origin_ms = origin_ms,
                                       .claimed = takes_part(ex, s->batch) ? claims_granted(ex) : NULL,
-                                      .level = s->level,
-                                      .is_early = s->is_early,
+                                      .level = s->speculation.level,
+                                      .is_early = s->speculation.is_early,
                                       .not_here = is_sharded ? ERROR_SLOT_MOVING : ERROR_GIVING,
                                       .other_group = is_sharded ? ERROR_CROSS_SLOTS : ERROR_CROSSSLOT,
                                       .all_groups = is_sharded ? ERROR_ALL_SHARDS_ALONE : ERROR_ALL_GROUPS,
@@ -461,15 +459,16 @@ static bool speculate(struct executor *ex, struct exec_batch *batch, struct stor
         scripts_begin_speculation(ex, batch, batch->lane != NULL ? batch->lane->attempt.origin_ms : 0);
     }
     const bool has_run = takes_part(ex, batch) ? participant_run(ex, effects) : run_requests(ex, effects);
-    if (s->is_early && store_speculation_is_postponed(s->engine)) {
+    if (s->speculation.is_early && store_speculation_is_postponed(s->engine)) {
         pipelining_conflicted(batch);
     }
     struct store_added growth = scripts_end_speculation(ex);
-    growth.bytes = saturating_sub(growth.bytes, s->reserved_bytes);
-    if (has_run && !s->gives_up) {
+    growth.bytes = saturating_sub(growth.bytes, s->speculation.reserved_bytes);
+    if (has_run && !s->speculation.gives_up) {
         admission_reserve(batch, growth);
     }
-    if (has_run && !s->gives_up && transactions_are_on(ex) && ex->transactions->reservations.n_tickets != 0) {
+    if (has_run && !s->speculation.gives_up && transactions_are_on(ex) &&
+        ex->transactions->reservations.n_tickets != 0) {
         end_reservations(ex);
     }
     return has_run;
@@ -483,13 +482,15 @@ static void run_main(void *ctx)
     struct store_batch effects;
     const bool is_round = batch->is_shared && batch == ex->transactions->rounds.next;
 
-    store_batch_init(&effects, s->level >= LEVEL_PARTS ? STORE_WHOLE_BYTES_MAX : ex->config.entry_bytes_max);
+    store_batch_init(&effects,
+                     s->speculation.level >= LEVEL_PARTS ? STORE_WHOLE_BYTES_MAX : ex->config.entry_bytes_max);
     const bool has_run = is_round || speculate(ex, batch, &effects);
     if (has_run && (is_round || batch->lane != NULL)) {
         rounds_fill(ex, &effects);
     }
-    if (!has_run || s->gives_up || (is_round && effects.count == 0) ||
-        store_batch_seal(&effects, s->time_ms, s->level, &batch->effects, &batch->effects_len) != STORE_OK) {
+    if (!has_run || s->speculation.gives_up || (is_round && effects.count == 0) ||
+        store_batch_seal(&effects, s->speculation.time_ms, s->speculation.level, &batch->effects,
+                         &batch->effects_len) != STORE_OK) {
         store_batch_fini(&effects);
     }
 }
@@ -505,14 +506,14 @@ static void run(struct executor *ex, bool begins)
     assert(begins || !s->done);
     s->began_us = exec_now_us(ex);
     s->done = begins ? coroutine_run(s->coroutine, run_main, ex) : coroutine_resume(s->coroutine);
-    if (!s->done && !s->waits) {
+    if (!s->done && !s->speculation.waits) {
         executor_schedule(ex);
     }
 }
 
 void scripts_resume(struct executor *ex)
 {
-    if (scripts_are_running(ex) && !ex->scripts.waits) {
+    if (scripts_are_running(ex) && !ex->scripts.speculation.waits) {
         run(ex, false);
         executor_schedule(ex);
     }
@@ -520,7 +521,7 @@ void scripts_resume(struct executor *ex)
 
 void scripts_wake(struct executor *ex)
 {
-    if (ex->scripts.waits) {
+    if (ex->scripts.speculation.waits) {
         run(ex, false);
     }
 }
@@ -549,24 +550,24 @@ void scripts_abort(struct executor *ex)
     if (s->batch == NULL) {
         return;
     }
-    s->gives_up = true;
+    s->speculation.gives_up = true;
     while (!s->done) {
         run(ex, false);
     }
     batch_forget_effects(s->batch);
     s->batch = NULL;
-    s->gives_up = false;
+    s->speculation.gives_up = false;
     s->failure.kind = STORE_FAILURE_NONE;
 }
 
 bool executor_may_apply(const struct executor *ex)
 {
-    return !scripts_are_running(ex) || !ex->scripts.is_early;
+    return !scripts_are_running(ex) || !ex->scripts.speculation.is_early;
 }
 
 void scripts_before_apply(struct executor *ex, bool is_own)
 {
-    if (!is_own || (scripts_are_running(ex) && !ex->scripts.logs_time)) {
+    if (!is_own || (scripts_are_running(ex) && !ex->scripts.speculation.logs_time)) {
         scripts_abort(ex);
     }
 }
@@ -574,9 +575,10 @@ void scripts_before_apply(struct executor *ex, bool is_own)
 enum exec_script scripts_running(const struct executor *ex, uint64_t *since_us)
 {
     const struct scripts *s = &ex->scripts;
-    const bool runs = s->has_script && !s->killed && (!s->waits || exec_now_us(ex) - s->request_us >= TIME_SLICE_US);
+    const bool runs = s->running.has_script && !s->running.killed &&
+                      (!s->speculation.waits || exec_now_us(ex) - s->running.began_us >= TIME_SLICE_US);
 
-    *since_us = runs ? s->request_us : 0;
+    *since_us = runs ? s->running.began_us : 0;
     return !runs ? EXEC_NO_SCRIPT : store_scripts_run_function(s->engine) ? EXEC_FUNCTION : EXEC_SCRIPT;
 }
 
@@ -584,11 +586,11 @@ bool scripts_answer_immediately(struct executor *ex, struct exec_request *reques
 {
     struct scripts *s = &ex->scripts;
     uint64_t since_us;
-    const bool sees_script =
-        in->argc == 2 && s->has_script && (s->request->user.id == request->user.id || !is_tenant(ex, request->user));
+    const bool sees_script = in->argc == 2 && s->running.has_script &&
+                             (s->running.request->user.id == request->user.id || !is_tenant(ex, request->user));
 
     if (in->argc == 2 && arg_is(in->argv[1], "kill")) { /* no other command of scripts has so few arguments */
-        s->killed = s->killed || sees_script;
+        s->running.killed = s->running.killed || sees_script;
         queue_refuse(request, sees_script ? exec_ok : ERROR_NOTBUSY);
         return true;
     }
@@ -613,25 +615,24 @@ static bool begin(struct executor *ex, struct exec_batch *batch)
 {
     struct scripts *s = &ex->scripts;
     const unsigned level = replica_feature_level(ex->replica);
+    struct scripts_speculation next = {.term = replica_term(ex->replica),
+                                       .time_ms = replica_cluster_time(ex->replica),
+                                       .level = level < STORE_LEVEL_MAX ? level : STORE_LEVEL_MAX,
+                                       .is_early = !is_drained(ex)};
 
-    assert(s->batch == NULL && !s->gives_up && !s->waits && !s->logs_time);
+    assert(s->batch == NULL && !s->speculation.gives_up && !s->speculation.waits && !s->speculation.logs_time);
     assert(batch->effects == NULL);
-    s->is_early = !is_drained(ex);
-    ex->stats.early_trials += s->is_early;
-    s->time_ms = replica_cluster_time(ex->replica);
+    ex->stats.early_trials += next.is_early;
     if (takes_part(ex, batch)) {
-        s->time_ms = common_time_speculation_ms(ex, ex->transactions->participant.origin_ms, s->time_ms);
+        next.time_ms =
+            common_time_speculation_ms(ex, next.is_early, ex->transactions->participant.origin_ms, next.time_ms);
     }
-    s->level = level < STORE_LEVEL_MAX ? level : STORE_LEVEL_MAX;
-    if (!batch_seal(batch, s->time_ms, s->level)) {
+    if (!batch_seal(batch, next.time_ms, next.level)) {
         return false;
     }
     s->batch = batch;
-    s->term = replica_term(ex->replica);
-    s->n_run = 0;
-    s->spent_ns = s->reserved_bytes = 0;
+    s->speculation = next;
     s->has_overrun = false;
-    s->session = NULL;
     run(ex, true);
     return true;
 }
@@ -643,22 +644,23 @@ bool scripts_run(struct executor *ex, struct exec_batch *batch)
     if (batch->effects != NULL && s->batch == NULL) {
         return true; /* the scripts have run, but the proposal was refused */
     }
-    if (s->batch != NULL && s->term != replica_term(ex->replica)) {
+    if (s->batch != NULL && s->speculation.term != replica_term(ex->replica)) {
         scripts_abort(ex);
     }
     if (s->batch == NULL && (!scripts_may_run(batch) || !begin(ex, batch))) {
         return false;
     }
     assert(s->batch == batch);
-    if (s->logs_time && is_drained(ex) && !is_time_logged(ex)) {
-        writes_propose_time(ex, s->time_ms, s->level);
+    if (s->speculation.logs_time && is_drained(ex) && !is_time_logged(ex)) {
+        writes_propose_time(ex, s->speculation.time_ms, s->speculation.level);
     }
     if (!s->done) {
         return false;
     }
-    assert(!s->waits && !s->logs_time);
+    assert(!s->speculation.waits && !s->speculation.logs_time);
     s->batch = NULL;
-    if (batch->effects == NULL && s->is_early && batch->drains) { /* conflict: rerun after the log has drained */
+    if (batch->effects == NULL && s->speculation.is_early &&
+        batch->drains) { /* conflict: rerun after the log has drained */
         reply_record_clear(&batch->replies);
         executor_schedule(ex);
         return false;
@@ -667,8 +669,8 @@ bool scripts_run(struct executor *ex, struct exec_batch *batch)
         batch_forget_effects(batch);
         return false;
     }
-    if (s->n_run < batch->count) {
-        writes_split(ex, batch, s->n_run);
+    if (s->speculation.n_run < batch->count) {
+        writes_split(ex, batch, s->speculation.n_run);
     }
     return batch->effects != NULL; /* a failed split discards the effects */
 }
@@ -683,7 +685,7 @@ enum replica_status scripts_propose_parts(struct executor *ex, struct exec_batch
     struct scripts *s = &ex->scripts;
 
     assert(s->batch == NULL && batch->effects != NULL);
-    if (s->term != replica_term(ex->replica)) {
+    if (s->speculation.term != replica_term(ex->replica)) {
         return REPLICA_NOT_LEADER; /* entries of another leader may follow the parts so far */
     }
     s->part.unknown = part_unknown_cb;

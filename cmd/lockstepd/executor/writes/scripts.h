@@ -18,6 +18,33 @@
 
 struct coroutine;
 
+/* The state of one speculation. It is reset when the next one begins. */
+struct scripts_speculation {
+    uint64_t term;    /* the Raft term in which it began */
+    uint64_t time_ms; /* the cluster time of its entry */
+    unsigned level;
+    bool is_early;                      /* it is pipelined: earlier proposals were not applied when it began */
+    bool gives_up;                      /* it is being aborted */
+    bool waits;                         /* it is paused in scripts_wait */
+    bool logs_time;                     /* it is in scripts_log_time */
+    const struct exec_session *session; /* the session of its latest request, or NULL before the first */
+    unsigned n_run;                     /* the number of requests that have run */
+    uint64_t spent_ns;                  /* what those requests have cost */
+    uint64_t reserved_bytes;            /* the memory that admission_check has reserved for the measured requests */
+};
+
+/* The state of the request that runs. It is reset before each request, and after the last one. */
+struct scripts_request {
+    struct exec_request *request; /* NULL if none runs */
+    bool has_script;
+    bool loads; /* it is a FUNCTION LOAD */
+    bool killed;
+    bool has_crossed; /* it has needed an answer of another shard */
+    unsigned n_calls; /* the number of commands that its scripts have called */
+    uint64_t began_us;
+    uint64_t ran_us; /* the CPU time that it had used by scripts.resumed_us */
+};
+
 struct scripts {
     /* public */
     bool has_overrun; /* the last speculation ended early, since it cost more than was estimated. write.c clears it */
@@ -26,31 +53,14 @@ struct scripts {
     struct account_claim claim; /* memory claim of the running request, or of a participant's speculation */
     struct coroutine *coroutine;
     struct exec_batch *batch; /* the batch whose scripts are running; NULL: none */
-    bool done;                /* the scripts of `batch` have finished */
-    bool gives_up;
-    bool waits; /* the speculation is paused in scripts_wait */
-    bool is_early;
-    bool logs_time; /* the speculation is paused in scripts_log_time */
-    struct store_failure failure;
-    bool has_script;     /* a request runs, and has a script */
-    bool killed;         /* the running request was killed */
-    uint64_t term;       /* Raft term in which the speculation began */
-    uint64_t began_us;   /* when the coroutine was last resumed */
-    uint64_t request_us; /* when the request that runs began */
-    uint64_t resumed_us; /* when that request began, or the coroutine was last resumed, whichever is later */
-    uint64_t cpu_us;     /* the thread's CPU time at `resumed_us` */
-    uint64_t ran_us;     /* the CPU time that the request had used by then */
-    uint64_t spent_ns;   /* what the earlier requests of the speculation have cost */
-    bool loads;          /* the running request is a FUNCTION LOAD */
-    struct exec_request *request;
-    const struct exec_session *session; /* the session of the speculation's latest request, or NULL before the first */
-    bool has_crossed;                   /* that request has needed an answer of another shard */
-    unsigned n_calls;                   /* commands called by that request's scripts */
-    unsigned n_run;                     /* requests that have run */
-    uint64_t reserved_bytes;            /* the memory that admission_check has reserved for the measured requests */
-    uint64_t time_ms;                   /* cluster time of the entry */
-    unsigned level;
-    struct proposal part; /* proposal for each part but the last; nothing waits for it */
+    bool done;                /* the coroutine had finished when it last returned to the event loop */
+    uint64_t began_us;        /* when the coroutine was last resumed */
+    uint64_t resumed_us;      /* when the request began, or the coroutine was last resumed, whichever is later */
+    uint64_t cpu_us;          /* the thread's CPU time at `resumed_us` */
+    struct scripts_speculation speculation;
+    struct scripts_request running;
+    struct store_failure failure; /* kept after the speculation, until scripts_take_failure */
+    struct proposal part;         /* proposal for each part but the last; nothing waits for it */
 };
 
 bool scripts_init(struct executor *ex);

@@ -283,9 +283,9 @@ static void miss(struct executor *ex, struct txn_lane *lane, unsigned n)
         return;
     }
     forget_passes(a);
-    if (lanes_has_several_sessions(lane->running.batch, ex->scripts.n_run)) {
+    if (lanes_has_several_sessions(lane->running.batch, ex->scripts.speculation.n_run)) {
         a->misses = MISSES_MAX - TIME_MISSES;
-        lane->running.batch->run_max = (ex->scripts.n_run + 3) / 4;
+        lane->running.batch->run_max = (ex->scripts.speculation.n_run + 3) / 4;
     } else { /* the session's later requests follow its first one */
         a->misses = 0;
         scripts_fail(ex, &(struct store_failure){.kind = STORE_FAILURE_FOREIGN});
@@ -322,7 +322,7 @@ bool attempt_end_pass(struct executor *ex, struct txn_lane *lane, struct store_b
     const enum store_transcript_result result = store_speculation_conclude(s->engine, &s->batch->replies);
 
     executor_schedule(ex);
-    if (s->gives_up || a->course != ATTEMPT_GOES_ON) {
+    if (s->speculation.gives_up || a->course != ATTEMPT_GOES_ON) {
         s->failure.kind = STORE_FAILURE_NONE;
         give_up(a, ATTEMPT_RETRIES);
         return false;
@@ -336,9 +336,9 @@ bool attempt_end_pass(struct executor *ex, struct txn_lane *lane, struct store_b
         end_attempt(ex, lane);
         return false;
     }
-    s->batch->run_max = s->failure.kind == STORE_FAILURE_NONE ? s->n_run : s->batch->run_max;
+    s->batch->run_max = s->failure.kind == STORE_FAILURE_NONE ? s->speculation.n_run : s->batch->run_max;
     s->failure.kind = STORE_FAILURE_NONE;
-    a->origin_ms = a->origin_ms != 0 ? a->origin_ms : s->time_ms;
+    a->origin_ms = a->origin_ms != 0 ? a->origin_ms : s->speculation.time_ms;
     if (a->has_sent) {
         miss(ex, lane, 1);
     } else {

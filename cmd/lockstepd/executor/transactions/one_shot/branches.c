@@ -243,7 +243,7 @@ static bool run_frame(struct executor *ex, struct branch *b, struct store_batch 
     scripts_begin_speculation(ex, NULL, b->origin_ms);
     const bool has_run =
         store_speculation_serve(engine, (struct iovec){b->frame.data, b->frame.len}, true, &effects, &b->reply);
-    const bool prepares = has_run && !ex->scripts.gives_up && !b->claim.is_ending &&
+    const bool prepares = has_run && !ex->scripts.speculation.gives_up && !b->claim.is_ending &&
                           slot_set_includes(&b->claim.slots, store_speculation_locks(engine)) &&
                           participant_add_prepare(ex, b->id, &effects, entry);
     b->lifespan = store_speculation_lifespan(engine);
@@ -251,7 +251,7 @@ static bool run_frame(struct executor *ex, struct branch *b, struct store_batch 
     const struct store_added growth = scripts_end_speculation(ex);
     if (prepares) {
         admission_reserve(b->carrier, growth);
-    } else if (has_run || ex->scripts.gives_up || b->reply.failed) {
+    } else if (has_run || ex->scripts.speculation.gives_up || b->reply.failed) {
         reply_record_clear(&b->reply);
     }
     store_batch_fini(&effects);
@@ -316,7 +316,7 @@ void branches_fill(struct executor *ex, struct exec_batch *carrier, struct store
     goes_on = goes_on && runs_frames && !admission_is_paused(ex);
     for (struct branch *b; goes_on && (b = first_admitted(ex)) != NULL;) {
         prepare(ex, b, carrier, entry);
-        goes_on = !ex->scripts.gives_up && store_batch_bytes(entry) <= ex->config.entry_bytes_max;
+        goes_on = !ex->scripts.speculation.gives_up && store_batch_bytes(entry) <= ex->config.entry_bytes_max;
     }
 }
 

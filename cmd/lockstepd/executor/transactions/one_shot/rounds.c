@@ -50,7 +50,7 @@ void rounds_fill(struct executor *ex, struct store_batch *entry)
     if (!has_writes(ex)) {
         branches_admit(ex);
     }
-    branches_fill(ex, batch, entry, !ex->scripts.is_early && (is_next || !has_writes(ex)));
+    branches_fill(ex, batch, entry, !ex->scripts.speculation.is_early && (is_next || !has_writes(ex)));
 }
 
 void rounds_poll(struct executor *ex)
