@@ -7,24 +7,6 @@
 
 #include "cmd/lockstepd/util/json.h"
 
-/* Append a comma, unless the last byte is an opening bracket. */
-static void separate(struct resp_buffer *line)
-{
-    const char last = line->len > 0 ? (char)line->data[line->len - 1] : '{';
-
-    if (last != '{' && last != '[') {
-        resp_buffer_append_text(line, ",");
-    }
-}
-
-static void put_name(struct resp_buffer *line, const char *name)
-{
-    separate(line);
-    resp_buffer_append_text(line, "\"");
-    resp_buffer_append_text(line, name);
-    resp_buffer_append_text(line, "\":");
-}
-
 static void put_text(struct resp_buffer *line, struct iovec text)
 {
     static const char more[] = "...";
@@ -61,34 +43,30 @@ void audit_line_begin(struct resp_buffer *line, const struct audit_head *head)
         audit_line_text(line, "client", (struct iovec){(void *)(uintptr_t)head->client, strlen(head->client)});
     }
     audit_line_text(line, "event", (struct iovec){(void *)(uintptr_t)head->event, strlen(head->event)});
-    put_name(line, "details");
+    json_put_name(line, "details");
     resp_buffer_append_text(line, "{");
 }
 
 void audit_line_text(struct resp_buffer *line, const char *name, struct iovec text)
 {
-    put_name(line, name);
+    json_put_name(line, name);
     put_text(line, text);
 }
 
 void audit_line_number(struct resp_buffer *line, const char *name, uint64_t number)
 {
-    char text[24];
-
-    put_name(line, name);
-    (void)snprintf(text, sizeof text, "%" PRIu64, number);
-    resp_buffer_append_text(line, text);
+    json_put_name(line, name);
+    resp_buffer_append_number(line, number);
 }
 
 void audit_line_list_begin(struct resp_buffer *line, const char *name)
 {
-    put_name(line, name);
-    resp_buffer_append_text(line, "[");
+    json_open_array(line, name);
 }
 
 void audit_line_list_add(struct resp_buffer *line, struct iovec text)
 {
-    separate(line);
+    json_separate(line);
     put_text(line, text);
 }
 

@@ -1,5 +1,6 @@
 #include "cmd/lockstepd/console/document.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,38 +21,7 @@
 #define ARGUMENT_BYTES_SHOWN 48u
 #define ARGUMENTS_SHOWN 6u
 
-/* "name":, after a comma unless it is the first member. */
-static void name(struct resp_buffer *out, const char *member)
-{
-    if (out->len > 0 && out->data != NULL && strchr("{[", out->data[out->len - 1]) == NULL) {
-        resp_buffer_append_text(out, ",");
-    }
-    resp_buffer_append_text(out, "\"");
-    resp_buffer_append_text(out, member);
-    resp_buffer_append_text(out, "\":");
-}
-
-static void number(struct resp_buffer *out, const char *member, uint64_t value)
-{
-    name(out, member);
-    if (value == NODE_METRIC_UNKNOWN) {
-        resp_buffer_append_text(out, "null");
-    } else {
-        resp_buffer_append_number(out, value);
-    }
-}
-
-static void string(struct resp_buffer *out, const char *member, const char *value)
-{
-    name(out, member);
-    json_bytes(out, (struct iovec){(void *)(uintptr_t)value, strlen(value)});
-}
-
-static void flag(struct resp_buffer *out, const char *member, bool value)
-{
-    name(out, member);
-    resp_buffer_append_text(out, value ? "true" : "false");
-}
+static_assert(NODE_METRIC_UNKNOWN == UINT64_MAX, "json_put_number writes it as null");
 
 /* The next element of an array. */
 static void next(struct resp_buffer *out, unsigned i, const char *opens)
@@ -93,26 +63,25 @@ void document_write_warnings(struct resp_buffer *out, struct warnings *warnings,
         const struct warning *w = &warnings->at[i];
         const struct warning_kind *kind = warning_kind_find(w->code);
         next(out, i, "{");
-        string(out, "severity", warning_severities[w->severity]);
-        string(out, "code", w->code);
-        number(out, "node", w->node != 0 ? w->node : NODE_METRIC_UNKNOWN);
-        string(out, "shard", w->shard);
+        json_put_text(out, "severity", warning_severities[w->severity]);
+        json_put_text(out, "code", w->code);
+        json_put_number(out, "node", w->node != 0 ? w->node : NODE_METRIC_UNKNOWN);
+        json_put_text(out, "shard", w->shard);
         if (w->node != 0) {
-            string(out, "node_name", cluster_state_name(w->node, w->shard).text);
+            json_put_text(out, "node_name", cluster_state_name(w->node, w->shard).text);
         } else {
-            number(out, "node_name", NODE_METRIC_UNKNOWN);
+            json_put_number(out, "node_name", NODE_METRIC_UNKNOWN);
         }
-        string(out, "title", w->title);
-        flag(out, "hurts", w->hurts);
-        flag(out, "violation", kind != NULL && kind->is_violation);
-        string(out, "text", w->text);
-        name(out, "steps");
-        resp_buffer_append_text(out, "[");
+        json_put_text(out, "title", w->title);
+        json_put_flag(out, "hurts", w->hurts);
+        json_put_flag(out, "violation", kind != NULL && kind->is_violation);
+        json_put_text(out, "text", w->text);
+        json_open_array(out, "steps");
         for (unsigned k = 0; k < w->n_steps; k++) {
             next(out, k, "{");
-            string(out, "text", w->steps[k].text);
-            string(out, "host", w->steps[k].host);
-            string(out, "command", w->steps[k].command);
+            json_put_text(out, "text", w->steps[k].text);
+            json_put_text(out, "host", w->steps[k].host);
+            json_put_text(out, "command", w->steps[k].command);
             resp_buffer_append_text(out, "}");
         }
         resp_buffer_append_text(out, "]}");
@@ -127,20 +96,19 @@ static const char *const survivals[] = {
 
 static void write_databases(struct resp_buffer *out, const struct cluster_state *facts, const struct state_group *g)
 {
-    name(out, "databases");
-    resp_buffer_append_text(out, "[");
+    json_open_array(out, "databases");
     for (unsigned i = 0, n = 0; i < STORE_DATABASES && !g->is_copy; i++) {
         const struct store_database *database = &g->databases[i];
         if (database->keys == 0 && database->evicted == 0 && facts->database_rules.limit_bytes[i] == 0) {
             continue;
         }
         next(out, n++, "{");
-        number(out, "number", i);
-        number(out, "keys", database->keys);
-        number(out, "bytes", database->bytes);
-        number(out, "limit", facts->database_rules.limit_bytes[i]);
-        number(out, "evictable_keys", database->evictable_keys);
-        number(out, "evicted_keys", database->evicted);
+        json_put_number(out, "number", i);
+        json_put_number(out, "keys", database->keys);
+        json_put_number(out, "bytes", database->bytes);
+        json_put_number(out, "limit", facts->database_rules.limit_bytes[i]);
+        json_put_number(out, "evictable_keys", database->evictable_keys);
+        json_put_number(out, "evicted_keys", database->evicted);
         resp_buffer_append_text(out, "}");
     }
     resp_buffer_append_text(out, "]");
@@ -151,22 +119,21 @@ static void write_group(struct resp_buffer *out, const struct cluster_state *fac
     const struct survival_of s = cluster_state_survival(facts, g);
     unsigned n = 0;
 
-    string(out, "name", g->name);
-    string(out, "home", g->home);
-    number(out, "leader", g->leader != 0 ? g->leader : NODE_METRIC_UNKNOWN);
-    number(out, "term", g->term);
-    number(out, "feature_level", g->level);
-    number(out, "keys", g->is_copy ? NODE_METRIC_UNKNOWN : g->keys);
+    json_put_text(out, "name", g->name);
+    json_put_text(out, "home", g->home);
+    json_put_number(out, "leader", g->leader != 0 ? g->leader : NODE_METRIC_UNKNOWN);
+    json_put_number(out, "term", g->term);
+    json_put_number(out, "feature_level", g->level);
+    json_put_number(out, "keys", g->is_copy ? NODE_METRIC_UNKNOWN : g->keys);
     if (g->is_copy) {
-        flag(out, "copy", true);
+        json_put_flag(out, "copy", true);
     }
-    number(out, "memory", g->memory);
-    number(out, "memory_max", g->memory_max);
+    json_put_number(out, "memory", g->memory);
+    json_put_number(out, "memory_max", g->memory_max);
     write_databases(out, facts, g);
-    string(out, "survives", survivals[s.next]);
-    number(out, "voters_up", s.up);
-    name(out, "voters");
-    resp_buffer_append_text(out, "[");
+    json_put_text(out, "survives", survivals[s.next]);
+    json_put_number(out, "voters_up", s.up);
+    json_open_array(out, "voters");
     for (unsigned i = 0; i < facts->n_nodes; i++) {
         if (g->votes[i]) {
             next(out, n++, "");
@@ -184,29 +151,28 @@ static void write_merge(struct resp_buffer *out, const struct state_merge *merge
                                                        [STORE_CONFLICT_DELETE_WON] = "delete_won",
                                                        [STORE_CONFLICT_TYPE] = "type"};
 
-    name(out, "merge");
+    json_put_name(out, "merge");
     resp_buffer_append_text(out, "{");
-    string(out, "group", merge->name);
-    number(out, "hidden_keys", merge->hidden_keys);
-    number(out, "markers", merge->markers);
-    number(out, "cell_bytes", merge->cell_bytes);
-    number(out, "frozen_units", merge->frozen_units);
-    number(out, "refused", merge->refused);
-    name(out, "conflicts");
+    json_put_text(out, "group", merge->name);
+    json_put_number(out, "hidden_keys", merge->hidden_keys);
+    json_put_number(out, "markers", merge->markers);
+    json_put_number(out, "cell_bytes", merge->cell_bytes);
+    json_put_number(out, "frozen_units", merge->frozen_units);
+    json_put_number(out, "refused", merge->refused);
+    json_put_name(out, "conflicts");
     resp_buffer_append_text(out, "{");
     for (unsigned i = 0; i < STORE_CONFLICTS; i++) {
-        number(out, rules[i], merge->conflicts[i]);
+        json_put_number(out, rules[i], merge->conflicts[i]);
     }
     resp_buffer_append_text(out, "}");
-    name(out, "from");
-    resp_buffer_append_text(out, "[");
+    json_open_array(out, "from");
     for (unsigned i = 0; i < merge->n_peers; i++) {
         const struct merging_peer *peer = &merge->peers[i].state;
         next(out, i, "{");
-        string(out, "group", merge->peers[i].name);
-        number(out, "lag_ms", peer->lag_ms);
-        number(out, "percent", peer->is_compared ? peer->percent : NODE_METRIC_UNKNOWN);
-        name(out, "skew_ms");
+        json_put_text(out, "group", merge->peers[i].name);
+        json_put_number(out, "lag_ms", peer->lag_ms);
+        json_put_number(out, "percent", peer->is_compared ? peer->percent : NODE_METRIC_UNKNOWN);
+        json_put_name(out, "skew_ms");
         buffer_printf(out, "%" PRId64 "}", peer->skew_ms);
     }
     resp_buffer_append_text(out, "]}");
@@ -215,7 +181,7 @@ static void write_merge(struct resp_buffer *out, const struct state_merge *merge
 static void write_time_series(struct resp_buffer *out, const struct time_series *history)
 {
     for (unsigned f = 0; f < TIME_SERIES_METRICS_N; f++) {
-        name(out, node_metric_names[time_series_metric(f)]);
+        json_put_name(out, node_metric_names[time_series_metric(f)]);
         resp_buffer_append_text(out, "[");
         for (unsigned i = 0; i < history->n; i++) {
             const uint64_t value = time_series_at(history, f, TIME_SERIES_POINTS - history->n + i);
@@ -232,25 +198,25 @@ static void write_time_series(struct resp_buffer *out, const struct time_series 
 
 static void write_node(struct resp_buffer *out, const struct state_node *node)
 {
-    number(out, "id", node->id);
-    string(out, "name", node->name.text);
-    string(out, "host", node->host);
-    number(out, "port", node->port);
-    string(out, "region", node->region);
-    string(out, "host_name", node->place.host);
-    string(out, "zone", node->place.zone);
-    flag(out, "up", node->is_up);
-    number(out, "silent_s", node->silent_s);
+    json_put_number(out, "id", node->id);
+    json_put_text(out, "name", node->name.text);
+    json_put_text(out, "host", node->host);
+    json_put_number(out, "port", node->port);
+    json_put_text(out, "region", node->region);
+    json_put_text(out, "host_name", node->place.host);
+    json_put_text(out, "zone", node->place.zone);
+    json_put_flag(out, "up", node->is_up);
+    json_put_number(out, "silent_s", node->silent_s);
     if (node->has_metrics) {
-        name(out, "now");
+        json_put_name(out, "now");
         resp_buffer_append_text(out, "{");
         for (unsigned i = 0; i < NODE_METRICS_N; i++) {
-            number(out, node_metric_names[i], node->readings[i]);
+            json_put_number(out, node_metric_names[i], node->readings[i]);
         }
         resp_buffer_append_text(out, "}");
     }
     if (node->history != NULL) {
-        name(out, "history");
+        json_put_name(out, "history");
         resp_buffer_append_text(out, "{");
         write_time_series(out, node->history);
         resp_buffer_append_text(out, "}");
@@ -272,7 +238,7 @@ static void write_command(struct resp_buffer *out, const struct slowlog_entry *e
         resp_buffer_append_text(&command, len > most ? "..." : "");
     }
     resp_buffer_append_text(&command, e->argc > shown ? " ..." : "");
-    name(out, "command");
+    json_put_name(out, "command");
     json_bytes(out, (struct iovec){command.data, command.len});
     out->failed = out->failed || command.failed;
     resp_buffer_fini(&command);
@@ -282,13 +248,12 @@ static void write_slow(struct resp_buffer *out, const struct slowlog *log)
 {
     const struct slowlog_entry *e = log->newest;
 
-    name(out, "slow");
-    resp_buffer_append_text(out, "[");
+    json_open_array(out, "slow");
     for (unsigned i = 0; i < SLOW_SHOWN && i < log->n; i++, e = e->older) {
         next(out, i, "{");
-        number(out, "time_s", e->time_s);
-        number(out, "us", e->amount);
-        string(out, "client", e->address);
+        json_put_number(out, "time_s", e->time_s);
+        json_put_number(out, "us", e->amount);
+        json_put_text(out, "client", e->address);
         write_command(out, e);
         resp_buffer_append_text(out, "}");
     }
@@ -302,15 +267,14 @@ static void write_hot(struct resp_buffer *out, const struct hotkeys *keys)
     for (unsigned i = 0; i < keys->n; i++) {
         sum += keys->keys[i].weight;
     }
-    number(out, "hot_requests", sum);
-    name(out, "hot");
-    resp_buffer_append_text(out, "[");
+    json_put_number(out, "hot_requests", sum);
+    json_open_array(out, "hot");
     for (unsigned i = 0; i < HOT_SHOWN && i < keys->n; i++) {
         const size_t len = keys->keys[i].name.iov_len;
         next(out, i, "{");
-        name(out, "key");
+        json_put_name(out, "key");
         json_bytes(out, (struct iovec){keys->keys[i].name.iov_base, len < 128 ? len : 128});
-        number(out, "requests", keys->keys[i].weight);
+        json_put_number(out, "requests", keys->keys[i].weight);
         resp_buffer_append_text(out, "}");
     }
     resp_buffer_append_text(out, "]");
@@ -327,27 +291,26 @@ static void write_events(struct resp_buffer *out, struct sessions *owner)
     };
     const struct overview *o = owner->services->overview;
 
-    name(out, "events");
-    resp_buffer_append_text(out, "[");
+    json_open_array(out, "events");
     for (unsigned i = 0; i < EVENTS_SHOWN && i < o->n_events; i++) {
         const struct overview_event *e = overview_event_at(o, i);
         next(out, i, "{");
-        number(out, "time_s", e->time_s);
-        string(out, "kind", kinds[e->kind]);
-        number(out, "node", e->node);
-        string(out, "group", group_name(node_group(owner->node, e->group)));
-        number(out, "took_ms", e->took_ms);
+        json_put_number(out, "time_s", e->time_s);
+        json_put_text(out, "kind", kinds[e->kind]);
+        json_put_number(out, "node", e->node);
+        json_put_text(out, "group", group_name(node_group(owner->node, e->group)));
+        json_put_number(out, "took_ms", e->took_ms);
         if (e->shard[0] != '\0') {
-            string(out, "shard", e->shard);
+            json_put_text(out, "shard", e->shard);
         }
         if (e->kind == EVENT_HANDOVER || e->kind == EVENT_REPLACED) {
-            number(out, "to", e->to);
+            json_put_number(out, "to", e->to);
         }
         if (e->kind == EVENT_HANDOVER) {
-            string(out, "why",
-                   e->cause == HANDOVER_FULL    ? "its disk was full"
-                   : e->cause == HANDOVER_LINKS ? "its links were broken or slow"
-                                                : "its disk, its CPU or its network was slow");
+            json_put_text(out, "why",
+                          e->cause == HANDOVER_FULL    ? "its disk was full"
+                          : e->cause == HANDOVER_LINKS ? "its links were broken or slow"
+                                                       : "its disk, its CPU or its network was slow");
         }
         resp_buffer_append_text(out, "}");
     }
@@ -359,45 +322,42 @@ static void write_events(struct resp_buffer *out, struct sessions *owner)
 static void write_head(struct resp_buffer *out, const struct sessions *owner, const struct cluster_state *facts,
                        const struct document_permissions *permissions)
 {
-    string(out, "cluster", facts->cluster);
-    number(out, "node", owner->config->id);
-    string(out, "shard_name", facts->shard);
-    number(out, "time_s", facts->now_s);
-    number(out, "point_s", TIME_SERIES_POINT_S);
-    number(out, "backup_s", facts->backup_s != 0 ? facts->backup_s : NODE_METRIC_UNKNOWN);
-    number(out, "restore_point_s", facts->restore_point_s != 0 ? facts->restore_point_s : NODE_METRIC_UNKNOWN);
-    number(out, "rehearsal_s", facts->rehearsal_s != 0 ? facts->rehearsal_s : NODE_METRIC_UNKNOWN);
+    json_put_text(out, "cluster", facts->cluster);
+    json_put_number(out, "node", owner->config->id);
+    json_put_text(out, "shard_name", facts->shard);
+    json_put_number(out, "time_s", facts->now_s);
+    json_put_number(out, "point_s", TIME_SERIES_POINT_S);
+    json_put_number(out, "backup_s", facts->backup_s != 0 ? facts->backup_s : NODE_METRIC_UNKNOWN);
+    json_put_number(out, "restore_point_s", facts->restore_point_s != 0 ? facts->restore_point_s : NODE_METRIC_UNKNOWN);
+    json_put_number(out, "rehearsal_s", facts->rehearsal_s != 0 ? facts->rehearsal_s : NODE_METRIC_UNKNOWN);
     if (permissions->user != NULL) {
-        string(out, "user", permissions->user);
+        json_put_text(out, "user", permissions->user);
     }
 }
 
 /* Writes the view of this node's shard. */
 static void write_view(struct resp_buffer *out, struct sessions *owner, const struct cluster_state *facts)
 {
-    name(out, "groups");
-    resp_buffer_append_text(out, "[");
+    json_open_array(out, "groups");
     for (unsigned i = 0; i < facts->n_groups; i++) {
         next(out, i, "{");
         write_group(out, facts, &facts->groups[i]);
         resp_buffer_append_text(out, "}");
     }
     resp_buffer_append_text(out, "]");
-    name(out, "nodes");
-    resp_buffer_append_text(out, "[");
+    json_open_array(out, "nodes");
     for (unsigned i = 0; i < facts->n_nodes; i++) {
         next(out, i, "{");
         write_node(out, &facts->nodes[i]);
         resp_buffer_append_text(out, "}");
     }
     resp_buffer_append_text(out, "]");
-    name(out, "spares");
-    resp_buffer_append_text(out, "[");
+    json_open_array(out, "spares");
     for (unsigned i = 0; i < facts->n_spares; i++) {
         next(out, i, "{");
-        string(out, "host", facts->spares[i].host);
-        number(out, "port", facts->spares[i].port);
-        string(out, "region", facts->spares[i].region);
+        json_put_text(out, "host", facts->spares[i].host);
+        json_put_number(out, "port", facts->spares[i].port);
+        json_put_text(out, "region", facts->spares[i].region);
         resp_buffer_append_text(out, "}");
     }
     resp_buffer_append_text(out, "]");
@@ -409,10 +369,10 @@ static void write_other_shard(struct resp_buffer *out, const struct state_shard 
 {
     const struct shard *listed = shard->listed;
 
-    string(out, "name", listed->name);
-    number(out, "number", listed->number);
-    flag(out, "checked", shard->report != NULL);
-    name(out, "view");
+    json_put_text(out, "name", listed->name);
+    json_put_number(out, "number", listed->number);
+    json_put_flag(out, "checked", shard->report != NULL);
+    json_put_name(out, "view");
     if (shard->report != NULL && shard->report->view.iov_len > 0) {
         resp_buffer_append(out, shard->report->view.iov_base, shard->report->view.iov_len);
         return;
@@ -432,18 +392,17 @@ static void write_users(struct resp_buffer *out, struct sessions *owner)
     struct users_sample users;
 
     users_sample_take(&users, owner);
-    name(out, "users");
-    resp_buffer_append_text(out, "[");
+    json_open_array(out, "users");
     for (unsigned i = 0; i < users.n; i++) {
         const struct user_metrics *user = &users.at[i];
         next(out, i, "{");
-        string(out, "name", user_label_of(user->name).text);
-        number(out, "connections", user->connections);
-        number(out, "requests", user->requests);
-        number(out, "cpu_us", user->cpu_us);
-        number(out, "work_us", user->work_us);
-        number(out, "waited_us", user->waited_us);
-        number(out, "throttled_us", user->throttled_us);
+        json_put_text(out, "name", user_label_of(user->name).text);
+        json_put_number(out, "connections", user->connections);
+        json_put_number(out, "requests", user->requests);
+        json_put_number(out, "cpu_us", user->cpu_us);
+        json_put_number(out, "work_us", user->work_us);
+        json_put_number(out, "waited_us", user->waited_us);
+        json_put_number(out, "throttled_us", user->throttled_us);
         resp_buffer_append_text(out, "}");
     }
     resp_buffer_append_text(out, "]");
@@ -454,8 +413,7 @@ static void write_all(struct resp_buffer *out, struct sessions *owner, const str
 {
     write_view(out, owner, facts);
     write_users(out, owner);
-    name(out, "other_shards");
-    resp_buffer_append_text(out, "[");
+    json_open_array(out, "other_shards");
     for (unsigned i = 0; i < facts->n_shards; i++) {
         next(out, i, "{");
         write_other_shard(out, &facts->shards[i]);
@@ -465,10 +423,10 @@ static void write_all(struct resp_buffer *out, struct sessions *owner, const str
     health_poll_want_views(owner->services->overview->poll);
     const struct iovec shards = balancer_recent_status(owner->services->control->balancer);
     if (shards_are_on(owner->shards)) {
-        number(out, "shard", shards_own(owner->shards));
+        json_put_number(out, "shard", shards_own(owner->shards));
     }
     if (shards.iov_len > 0) {
-        name(out, "sharding");
+        json_put_name(out, "sharding");
         resp_buffer_append(out, shards.iov_base, shards.iov_len);
     }
     if (facts->merge.name != NULL) {
@@ -492,9 +450,10 @@ void document_write(struct resp_buffer *out, struct sessions *owner, const struc
     }
     resp_buffer_append_text(out, "{");
     write_head(out, owner, &found->facts, permissions);
-    string(out, "health", warnings_health(&found->warnings));
-    number(out, "warnings_total", found->warnings.counts[WARNING_CRITICAL] + found->warnings.counts[WARNING_NORMAL]);
-    name(out, "warnings");
+    json_put_text(out, "health", warnings_health(&found->warnings));
+    json_put_number(out, "warnings_total",
+                    found->warnings.counts[WARNING_CRITICAL] + found->warnings.counts[WARNING_NORMAL]);
+    json_put_name(out, "warnings");
     document_write_warnings(out, &found->warnings, permissions->key_names);
     write_all(out, owner, &found->facts, permissions);
     resp_buffer_append_text(out, "}\n");

@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "store/arg.h"
+
 void json_text(struct resp_buffer *out, const char *text)
 {
     resp_buffer_append(out, "\"", 1);
@@ -63,4 +65,46 @@ void json_address(struct resp_buffer *out, const char *host, unsigned port)
     char text[192];
     (void)snprintf(text, sizeof text, strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host, port);
     json_text(out, text);
+}
+
+void json_separate(struct resp_buffer *out)
+{
+    if (out->len > 0 && out->data != NULL && out->data[out->len - 1] != '{' && out->data[out->len - 1] != '[') {
+        resp_buffer_append(out, ",", 1);
+    }
+}
+
+void json_put_name(struct resp_buffer *out, const char *name)
+{
+    json_separate(out);
+    json_text(out, name);
+    resp_buffer_append(out, ":", 1);
+}
+
+void json_put_text(struct resp_buffer *out, const char *name, const char *text)
+{
+    json_put_name(out, name);
+    json_bytes(out, arg_of(text));
+}
+
+void json_put_number(struct resp_buffer *out, const char *name, uint64_t number)
+{
+    json_put_name(out, name);
+    if (number == UINT64_MAX) {
+        resp_buffer_append_text(out, "null");
+    } else {
+        resp_buffer_append_number(out, number);
+    }
+}
+
+void json_put_flag(struct resp_buffer *out, const char *name, bool flag)
+{
+    json_put_name(out, name);
+    resp_buffer_append_text(out, flag ? "true" : "false");
+}
+
+void json_open_array(struct resp_buffer *out, const char *name)
+{
+    json_put_name(out, name);
+    resp_buffer_append(out, "[", 1);
 }

@@ -7,53 +7,15 @@
 
 #define UNKNOWN UINT64_MAX /* is written as null */
 
-/* Writes a comma, if needed, before a member of an object or an element of an array. */
-static void separate(struct resp_buffer *out)
-{
-    if (out->len > 0 && out->data[out->len - 1] != '{' && out->data[out->len - 1] != '[') {
-        resp_buffer_append(out, ",", 1);
-    }
-}
-
 static void open_object(struct resp_buffer *out)
 {
-    separate(out);
+    json_separate(out);
     resp_buffer_append_text(out, "{");
-}
-
-static void put_name(struct resp_buffer *out, const char *name)
-{
-    separate(out);
-    json_text(out, name);
-    resp_buffer_append_text(out, ":");
-}
-
-static void open_array(struct resp_buffer *out, const char *name)
-{
-    put_name(out, name);
-    resp_buffer_append_text(out, "[");
-}
-
-static void put_text(struct resp_buffer *out, const char *name, const char *text)
-{
-    put_name(out, name);
-    json_bytes(out, arg_of(text));
-}
-
-static void put_flag(struct resp_buffer *out, const char *name, bool flag)
-{
-    put_name(out, name);
-    resp_buffer_append_text(out, flag ? "true" : "false");
 }
 
 static void put_number(struct resp_buffer *out, const char *name, uint64_t number)
 {
-    put_name(out, name);
-    if (number > INT64_MAX) {
-        resp_buffer_append_text(out, "null");
-    } else {
-        resp_buffer_append_number(out, number);
-    }
+    json_put_number(out, name, number > INT64_MAX ? UNKNOWN : number);
 }
 
 /* Takes the text. */
@@ -75,7 +37,7 @@ static void put_slots(struct resp_buffer *out, const struct slot_set *slots)
 
     (void)slot_set_format(slots, text);
     put_number(out, "slots", slot_set_count(slots));
-    put_text(out, "ranges", text);
+    json_put_text(out, "ranges", text);
 }
 
 static const char *group_of(const struct shards *shards)
@@ -88,25 +50,25 @@ static void put_pair(struct resp_buffer *out, const struct shards *shards, unsig
     const struct shard *from = shards_get(shards, source), *to = shards_get(shards, target);
 
     if (group_of(shards)[0] != '\0') {
-        put_text(out, "group", group_of(shards));
+        json_put_text(out, "group", group_of(shards));
     }
-    put_text(out, "source", from != NULL ? from->name : "");
-    put_text(out, "target", to != NULL ? to->name : "");
+    json_put_text(out, "source", from != NULL ? from->name : "");
+    json_put_text(out, "target", to != NULL ? to->name : "");
 }
 
 static void put_nodes(struct resp_buffer *out, const struct shard *shard)
 {
-    open_array(out, "nodes");
+    json_open_array(out, "nodes");
     for (const struct shard_member *m = shard->members; m < shard->members + shard->n_members; m++) {
         open_object(out);
         put_number(out, "id", m->id);
-        put_name(out, "address");
+        json_put_name(out, "address");
         json_address(out, m->host, m->port);
         if (m->region[0] != '\0') {
-            put_text(out, "region", m->region);
+            json_put_text(out, "region", m->region);
         }
         put_number(out, "redirect_port", m->redirect_port != 0 ? m->redirect_port : UNKNOWN);
-        put_flag(out, "linked", m->is_linked);
+        json_put_flag(out, "linked", m->is_linked);
         resp_buffer_append_text(out, "}");
     }
     resp_buffer_append_text(out, "]");
@@ -164,7 +126,7 @@ static void put_state(struct resp_buffer *out, const struct summary *summary)
 {
     static const char *const states[] = {[STATE_UP] = "up", [STATE_JOINING] = "joining", [STATE_DOWN] = "down"};
 
-    put_text(out, "state", states[summary->state]);
+    json_put_text(out, "state", states[summary->state]);
 }
 
 static void put_summary(struct resp_buffer *out, const struct summary *summary)
@@ -192,7 +154,7 @@ static void put_local_ranges(struct resp_buffer *out, const struct store *store)
         }
     }
     (void)slot_set_format(&owned, text);
-    put_text(out, "local_ranges", text);
+    json_put_text(out, "local_ranges", text);
 }
 
 static void write_shard(const struct status_source *source, const struct shard *shard, struct resp_buffer *out)
@@ -214,17 +176,17 @@ static void write_shard(const struct status_source *source, const struct shard *
         add_summary(&sum, &part);
     }
     open_object(out);
-    put_text(out, "name", shard->name);
+    json_put_text(out, "name", shard->name);
     put_number(out, "number", shard->number);
     put_state(out, &sum);
-    put_flag(out, "draining", shard->is_draining);
+    json_put_flag(out, "draining", shard->is_draining);
     put_summary(out, &sum);
     put_nodes(out, shard);
     if (group_of(first)[0] != '\0') {
-        open_array(out, "groups");
+        json_open_array(out, "groups");
         for (unsigned i = 0; i < n; i++) {
             open_object(out);
-            put_text(out, "name", group_name(node_group(source->node, i)));
+            json_put_text(out, "name", group_name(node_group(source->node, i)));
             put_state(out, &groups[i]);
             put_summary(out, &groups[i]);
             if (source->job == NULL && shard->number == shards_own(first)) {
@@ -241,7 +203,7 @@ static void put_shards(struct resp_buffer *out, const struct status_source *sour
 {
     const struct shards *shards = node_shards(source->node);
 
-    open_array(out, "shards");
+    json_open_array(out, "shards");
     for (unsigned number = 0; shards_are_on(shards) && number < STORE_SHARDS_MAX; number++) {
         if (shards_get(shards, number) != NULL) {
             write_shard(source, shards_get(shards, number), out);
@@ -254,15 +216,15 @@ static void put_together(struct resp_buffer *out, const struct shards *shards)
 {
     const struct together *list = store_together(group_store(shards_group(shards)));
 
-    open_array(out, "together");
+    json_open_array(out, "together");
     for (const struct together_prefix *p = list->prefixes; p < list->prefixes + list->n; p++) {
         const struct shards *of_group = shards_of(shards, node_group_of_key(shards_node(shards), arg_of(p->text)));
         const struct shard *owner =
             shards_are_on(shards) ? shards_get(shards, shards_owner(of_group, p->slot, NULL)) : NULL;
         open_object(out);
-        put_text(out, "prefix", p->text);
+        json_put_text(out, "prefix", p->text);
         put_number(out, "slot", p->slot);
-        put_text(out, "shard", owner != NULL ? owner->name : "");
+        json_put_text(out, "shard", owner != NULL ? owner->name : "");
         resp_buffer_append_text(out, "}");
     }
     resp_buffer_append_text(out, "]");
@@ -286,7 +248,7 @@ static uint64_t put_moves(struct resp_buffer *out, const struct job *job)
         const uint64_t bytes = s->report.numbers[REPORT_MOVE_BYTES], sent = s->report.numbers[REPORT_MOVE_BYTES_SENT];
         open_object(out);
         put_pair(out, job->shards, number, (unsigned)s->report.numbers[REPORT_MOVE_TARGET]);
-        put_text(out, "stage", stages[stage]);
+        json_put_text(out, "stage", stages[stage]);
         put_number(out, "slots", s->report.numbers[REPORT_MOVE_SLOTS]);
         put_number(out, "bytes", bytes);
         put_number(out, "bytes_sent", sent);
@@ -318,7 +280,7 @@ static void put_progress(struct resp_buffer *out, const struct status_source *so
     uint64_t arrived = 0, left = UNKNOWN, seconds = UNKNOWN;
     bool is_known = source->job != NULL;
 
-    open_array(out, "moves");
+    json_open_array(out, "moves");
     for (const struct job *job = source->job; job != NULL; job = job->next) {
         arrived += put_moves(out, job);
         is_known = is_known && job->has_plan;
@@ -350,7 +312,7 @@ static void put_message(struct resp_buffer *out, const struct job *first)
             status_name_group(job, job->message, message);
         }
     }
-    put_text(out, "message", message);
+    json_put_text(out, "message", message);
 }
 
 void status_write(const struct status_source *source, struct store_reply *reply)
@@ -364,19 +326,19 @@ void status_write(const struct status_source *source, struct store_reply *reply)
     open_object(out);
     const bool has_shards = shards_are_on(shards) || shards_get(shards, 0) != NULL; /* or they are being turned on */
     if (source->is_unconfirmed || (source->job == NULL && has_shards)) {
-        put_text(out, "state", "unknown");
-        put_text(out, "goal", "");
-        put_text(out, "outcome", "");
-        put_text(out, "message", "shard " SHARD_FIRST_NAME " has no leader that answers");
-        put_flag(out, "replayed", !group_awaits_replay(node_first_group(source->node)));
+        json_put_text(out, "state", "unknown");
+        json_put_text(out, "goal", "");
+        json_put_text(out, "outcome", "");
+        json_put_text(out, "message", "shard " SHARD_FIRST_NAME " has no leader that answers");
+        json_put_flag(out, "replayed", !group_awaits_replay(node_first_group(source->node)));
     } else {
-        put_text(out, "state", !is_active ? "idle" : is_paused ? "paused" : "working");
-        put_text(out, "goal", is_active ? goal_name(goal->kind) : "");
-        put_text(out, "outcome", is_active || goal->kind == GOAL_NONE ? "" : goal_name(goal->kind));
+        json_put_text(out, "state", !is_active ? "idle" : is_paused ? "paused" : "working");
+        json_put_text(out, "goal", is_active ? goal_name(goal->kind) : "");
+        json_put_text(out, "outcome", is_active || goal->kind == GOAL_NONE ? "" : goal_name(goal->kind));
         if (is_active && source->job != NULL) {
             put_message(out, source->job);
         } else {
-            put_text(out, "message", goal->message);
+            json_put_text(out, "message", goal->message);
         }
     }
     put_shards(out, source);
@@ -435,9 +397,9 @@ void status_write_plan(const struct job *job, const struct plan *plans, struct s
 
     resp_buffer_init(out);
     open_object(out);
-    put_text(out, "by", measures[plan->measure]);
+    json_put_text(out, "by", measures[plan->measure]);
     put_number(out, "imbalance_percent", plan->imbalance_percent);
-    open_array(out, "moves");
+    json_open_array(out, "moves");
     for (plan = plans; job != NULL; job = job->next) {
         write_transfers(job, plan++, out);
     }
