@@ -2,6 +2,7 @@
 
 #include "base/levels.h"
 #include "cmd/lockstepd/control/fanout.h"
+#include "cmd/lockstepd/executor/set_setting.h"
 #include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 #include "store/settings.h"
@@ -38,15 +39,14 @@ void tenants_tick(struct sessions *sessions)
         return;
     }
     const bool is_wanted = has_tenants(&sessions->permissions->users);
-    const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of(is_wanted ? "absent" : "remove"),
-                                 arg_of(STORE_TENANTS_SETTING), arg_of("number"), arg_of("1")};
 
     for (unsigned i = 0; i < node_groups(sessions->node); i++) {
         struct group *group = node_group(sessions->node, i);
         const bool is_set = store_setting_find(group_store(group), STORE_TENANTS_SETTING, &(struct store_setting){0});
         if (is_set != is_wanted && replica_is_leader(group_replica(group)) && all_have_level(sessions)) {
             /* Without memory, the next tick tries again. */
-            (void)executor_command(group_executor(group), argv, sizeof argv / sizeof argv[0], EXECUTOR_DROP);
+            (void)executor_set_number(group_executor(group), is_wanted ? "absent" : "remove", STORE_TENANTS_SETTING, 1,
+                                      EXECUTOR_DROP);
         }
     }
 }

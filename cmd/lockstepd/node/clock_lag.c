@@ -1,10 +1,7 @@
 #include "cmd/lockstepd/node/clock_lag.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-
 #include "base/levels.h"
-#include "store/arg.h"
+#include "cmd/lockstepd/executor/set_setting.h"
 #include "store/ledger_chain.h"
 #include "store/overdue.h"
 #include "store/settings.h"
@@ -18,7 +15,6 @@ void clock_lag_tick(struct group *group)
     struct replica *replica = group_replica(group);
     struct env *env = group_env(group);
     uint64_t logged_ms = 0;
-    char value[24];
 
     if (!store_may_have_ledgers(group_store(group)) || !replica_is_leader(replica) || !group_is_current(group) ||
         replica_feature_level(replica) < LEVEL_CHAIN) {
@@ -29,9 +25,6 @@ void clock_lag_tick(struct group *group)
     const uint64_t known_ms = logged_ms > time_ms ? logged_ms : time_ms;
     const uint64_t true_ms = wall_ms > time_ms && wall_ms - time_ms <= TIMED_ID_LAG_MS_MAX ? wall_ms : time_ms;
     if (true_ms >= known_ms + STEP_MS || known_ms >= true_ms + STEP_MS) {
-        (void)snprintf(value, sizeof value, "%" PRIu64, true_ms);
-        const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("bound"), arg_of(TIMED_ID_CLOCK_SETTING),
-                                     arg_of("number"), arg_of(value)};
-        (void)executor_command(group_executor(group), argv, sizeof argv / sizeof argv[0], EXECUTOR_DROP);
+        (void)executor_set_number(group_executor(group), "bound", TIMED_ID_CLOCK_SETTING, true_ms, EXECUTOR_DROP);
     }
 }

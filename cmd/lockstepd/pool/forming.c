@@ -8,6 +8,7 @@
 
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/control/balancer/balancer.h"
+#include "cmd/lockstepd/executor/set_setting.h"
 #include "cmd/lockstepd/node/groups/identity.h"
 #include "cmd/lockstepd/node/join/records.h"
 #include "cmd/lockstepd/node/spare/pool_node.h"
@@ -52,9 +53,7 @@ void forming_store(struct group *first, const struct forming *f)
     char text[STORE_SETTING_VALUE_MAX];
 
     format(f, text);
-    const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("absent"), arg_of(SETTING), arg_of("text"),
-                                 arg_of(text)};
-    (void)executor_command(group_executor(first), argv, sizeof argv / sizeof *argv, EXECUTOR_DROP);
+    (void)executor_set_text(group_executor(first), "absent", SETTING, text, EXECUTOR_DROP);
 }
 
 static unsigned members_of(const struct forming *f, struct config_member members[REPLICA_SERVERS_MAX])

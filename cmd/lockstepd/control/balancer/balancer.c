@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "cmd/lockstepd/calls/command.h"
+#include "cmd/lockstepd/executor/set_setting.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/control/balancer/admin.h"
 #include "cmd/lockstepd/control/balancer/alignment.h"
@@ -126,12 +127,10 @@ static void store_goal(struct balancer *b, const struct goal *goal)
 {
     char text[GOAL_TEXT_BYTES];
     const bool fits = goal_format(goal, text);
-    const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("always"), arg_of(GOAL_SETTING), arg_of("text"),
-                                 arg_of(text)};
 
     assert(fits);
     assert(!b->is_storing);
-    b->is_storing = executor_command(group_executor(b->group), argv, 5, EXECUTOR_DROP);
+    b->is_storing = executor_set_text(group_executor(b->group), "always", GOAL_SETTING, text, EXECUTOR_DROP);
     b->stored_ms = now_ms(b);
     node_log(b->node, goal->kind == GOAL_FAILED ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO, "goal of the balancer: %.400s",
              text);

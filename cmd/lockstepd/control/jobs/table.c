@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cmd/lockstepd/executor/set_setting.h"
 #include "cmd/lockstepd/util/uuid.h"
 #include "cmd/topology/record.h"
 #include "store/settings.h"
@@ -157,10 +158,9 @@ bool job_table_write(struct job_table *t, unsigned g, struct job *job)
         return false;
     }
     name_of(slot, name);
-    const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("always"), arg_of(name), arg_of("text"),
-                                 arg_of(record)};
     t->by_group[g].writing_until_us = group_now_us(group) + WRITE_US_MAX;
-    (void)executor_command(group_executor(group), argv, 5, EXECUTOR_DROP); /* a stopping node loses it */
+    /* A stopping node loses the record. */
+    (void)executor_set_text(group_executor(group), "always", name, record, EXECUTOR_DROP);
     return true;
 }
 

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "cmd/lockstepd/executor/set_setting.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "store/arg.h"
 #include "store/settings.h"
@@ -40,12 +41,10 @@ bool share_recipient_find(struct node *node, uint32_t origin, uint32_t *heir)
 
 void share_recipient_propose(struct node *node, uint32_t origin, uint32_t heir)
 {
-    char name[ARG_BYTES], value[ARG_BYTES];
-    const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("absent"),
-                                 format_origin(name, "heir-of-", origin), arg_of("number"),
-                                 format_origin(value, "", heir)};
+    char name[ARG_BYTES];
 
-    (void)executor_command(group_executor(node_first_group(node)), argv, 5, EXECUTOR_FOLLOW);
+    (void)format_origin(name, "heir-of-", origin);
+    (void)executor_set_number(group_executor(node_first_group(node)), "absent", name, heir, EXECUTOR_FOLLOW);
 }
 
 static void take_over(struct node *node, struct group *group)

@@ -7,6 +7,7 @@
 
 #include "cmd/files/merge_uuid.h"
 #include "cmd/files/shard_uuid.h"
+#include "cmd/lockstepd/executor/set_setting.h"
 #include "cmd/lockstepd/node/groups/lost/successors.h"
 #include "cmd/lockstepd/node/groups/routing.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
@@ -458,10 +459,6 @@ enum addition_status addition_record(struct node *node, const struct addition *a
     uuid_format(a->uuid, uuid);
     (void)snprintf(name, sizeof name, "%s%s", prefix, a->name);
     (void)snprintf(value, sizeof value, "%s %s %" PRIu64, uuid, a->home, a->source);
-    const char *const words[] = {STORE_SETTINGS_COMMAND, "absent", name, "text", value};
-    struct iovec argv[5];
-    for (unsigned i = 0; i < 5; i++) {
-        argv[i] = (struct iovec){(void *)(uintptr_t)words[i], strlen(words[i])};
-    }
-    return executor_command(group_executor(first), argv, 5, EXECUTOR_DROP) ? ADDITION_OK : ADDITION_FAILED;
+    return executor_set_text(group_executor(first), "absent", name, value, EXECUTOR_DROP) ? ADDITION_OK
+                                                                                          : ADDITION_FAILED;
 }

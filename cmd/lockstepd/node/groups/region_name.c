@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "cmd/lockstepd/node/groups/region_name.h"
+#include "cmd/lockstepd/executor/set_setting.h"
 #include "cmd/lockstepd/util/uuid.h"
 #include "store/settings.h"
 
@@ -20,9 +21,7 @@ bool naming_record(struct group *first, const char *region)
     char name[SETTING_BYTES];
 
     setting_of(first, name);
-    const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("absent"), arg_of(name), arg_of("text"),
-                                 arg_of(region)};
-    return executor_command(group_executor(first), argv, sizeof argv / sizeof *argv, EXECUTOR_DROP);
+    return executor_set_text(group_executor(first), "absent", name, region, EXECUTOR_DROP);
 }
 
 bool naming_find(struct group *first, char region[REGION_NAME_MAX + 1])

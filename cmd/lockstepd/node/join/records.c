@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/levels.h"
+#include "cmd/lockstepd/executor/set_setting.h"
 #include "cmd/lockstepd/node/cluster_options.h"
-#include "store/arg.h"
 #include "store/settings.h"
 
 bool records_read(struct group *first, const char *name, char text[RECORD_BYTES])
@@ -29,20 +29,14 @@ bool records_is(struct group *first, const char *name, const char *text)
 
 void records_write(struct group *first, const char *name, const char *text)
 {
-    const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("always"), arg_of(name), arg_of("text"),
-                                 arg_of(text)};
-
     if (cluster_options_are_shared(first) && !records_is(first, name, text)) {
-        (void)executor_command(group_executor(first), argv, sizeof argv / sizeof argv[0], EXECUTOR_FOLLOW);
+        (void)executor_set_text(group_executor(first), "always", name, text, EXECUTOR_FOLLOW);
     }
 }
 
 void records_remove(struct group *first, const char *name, const char *text)
 {
-    const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("remove"), arg_of(name), arg_of("text"),
-                                 arg_of(text)};
-
     if (replica_feature_level(group_replica(first)) >= LEVEL_SETTINGS_WHEN) {
-        (void)executor_command(group_executor(first), argv, sizeof argv / sizeof argv[0], EXECUTOR_FOLLOW);
+        (void)executor_set_text(group_executor(first), "remove", name, text, EXECUTOR_FOLLOW);
     }
 }

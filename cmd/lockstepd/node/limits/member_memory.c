@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/number.h"
+#include "cmd/lockstepd/executor/set_setting.h"
 #include "cmd/lockstepd/node/cluster_options.h"
 #include "store/settings.h"
 
@@ -114,19 +115,13 @@ void member_memory_least(const struct member_memory *m, struct group *first, str
 static bool store_bound(const struct member_memory *m, struct group *group, const char *prefix, uint64_t bytes)
 {
     const uint64_t known = stored(group, prefix, m->own.id);
-    char name[NAME_MAX_BYTES], value[24];
+    char name[NAME_MAX_BYTES];
 
     if (bytes <= known + known / TOLERANCE && bytes >= known - known / TOLERANCE) {
         return false;
     }
-    const int name_len = snprintf(name, sizeof name, "%s%" PRIu64, prefix, m->own.id);
-    const int value_len = snprintf(value, sizeof value, "%" PRIu64, bytes);
-    const struct iovec argv[] = {{(void *)(uintptr_t)STORE_SETTINGS_COMMAND, sizeof STORE_SETTINGS_COMMAND - 1},
-                                 {(void *)(uintptr_t) "always", 6},
-                                 {name, (size_t)name_len},
-                                 {(void *)(uintptr_t) "number", 6},
-                                 {value, (size_t)value_len}};
-    (void)executor_command(group_executor(group), argv, sizeof argv / sizeof argv[0], EXECUTOR_FOLLOW);
+    (void)snprintf(name, sizeof name, "%s%" PRIu64, prefix, m->own.id);
+    (void)executor_set_number(group_executor(group), "always", name, bytes, EXECUTOR_FOLLOW);
     return true;
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/files/merge_uuid.h"
+#include "cmd/lockstepd/executor/set_setting.h"
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/util/uuid.h"
 #include "store/settings.h"
@@ -159,12 +160,7 @@ bool successor_record(struct node *node, struct group *group, enum successor_sta
         d = find_decision(node, node_groups(node), step, bytes); /* other groups may have decided already */
     }
     name_of(step, uuid, name);
-    const char *const words[] = {STORE_SETTINGS_COMMAND, "absent", name, "text", d.weight > 0 ? d.value : value};
-    struct iovec argv[5];
-    for (unsigned i = 0; i < 5; i++) {
-        argv[i] = (struct iovec){(void *)(uintptr_t)words[i], strlen(words[i])};
-    }
-    return executor_command(group_executor(group), argv, 5, EXECUTOR_DROP);
+    return executor_set_text(group_executor(group), "absent", name, d.weight > 0 ? d.value : value, EXECUTOR_DROP);
 }
 
 bool successor_is_recorded(struct group *group, const uint8_t uuid[16])
