@@ -547,7 +547,6 @@ struct replica_info {
     /* The leader of a group with a home reports "reached" if the voters match `placement` and it is at home, or else
      * the next step: "promote", "demote" or "transfer". Other nodes report "". */
     const char *move;
-    uint64_t move_node;     /* the node that the step concerns, or 0 */
     const char *move_waits; /* why the step has to wait, or "" if it need not */
     unsigned n_servers;
     struct replica_server servers[REPLICA_SERVERS_MAX];

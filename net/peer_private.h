@@ -24,7 +24,7 @@ static_assert(PEER_ACCEPTED_MAX + PEER_LINKS_MAX == PEERS_CONNECTIONS_MAX, "the 
 #define PEER_KEEPALIVE_S 15u
 #define PEER_SEALED_BYTES (64u * 1024)
 
-enum { PEER_LOG_ERROR = 0, PEER_LOG_WARNING = 1, PEER_LOG_INFO = 2, PEER_LOG_DEBUG = 3 };
+enum { PEER_LOG_ERROR = 0, PEER_LOG_WARNING = 1, PEER_LOG_INFO = 2 };
 
 struct peers {
     struct peers_config config;

@@ -128,7 +128,6 @@ void replica_moves_info(struct replica *r, struct replica_info *info)
     const unsigned self = describe_servers(r, servers);
     const struct plan_step step = plan_next(placement_of(r), servers, r->members.n, self);
     info->move = names[step.kind];
-    info->move_node = step.kind != PLAN_REACHED ? r->members.servers[step.server].id : 0;
     info->move_waits = step.waits != NULL ? step.waits : "";
 }
 

@@ -192,8 +192,8 @@ bool executor_change_prefixes(struct executor *executor, const struct iovec *arg
     fake_change_ctx = ctx;
     return true;
 }
-bool executor_import_idmp_records(struct executor *executor, const struct iovec *argv, unsigned argc,
-                                  executor_prefix_cb *done, void *ctx)
+bool executor_call(struct executor *executor, const struct iovec *argv, unsigned argc, executor_prefix_cb *done,
+                   void *ctx)
 {
     return executor_change_prefixes(executor, argv, argc, done, ctx);
 }

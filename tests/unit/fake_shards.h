@@ -35,12 +35,6 @@ unsigned shard_transport_failures(struct node *node, const struct shard_node *to
     (void)node, (void)to;
     abort();
 }
-bool executor_call(struct executor *executor, const struct iovec *argv, unsigned argc, executor_prefix_cb *done,
-                   void *ctx)
-{
-    (void)executor, (void)argv, (void)argc, (void)done, (void)ctx;
-    abort();
-}
 unsigned calls_wanted(const struct exec_session *session, const struct store_request *input)
 {
     (void)session, (void)input;

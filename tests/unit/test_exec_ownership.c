@@ -120,7 +120,7 @@ END_TEST
 START_TEST(requests_do_not_wait_for_receipts)
 {
     const struct iovec argv[] = {{"lockstep.receipts", 17}, {"r", 1}, {"", 0}, {LATER, 7}};
-    ck_assert(executor_import_idmp_records(ex, argv, 4, changed_cb, NULL));
+    ck_assert(executor_call(ex, argv, 4, changed_cb, NULL));
     struct test_request *set = submit("SET a 1");
     turn();
     ck_assert_uint_eq(fake.n, 1);

@@ -74,7 +74,7 @@ static void set_command(struct acl_selector *s, const struct command_table *tabl
 }
 
 /* Keep the rule for display and for storing. It replaces older ones about the same command. */
-static const char *keep_rule(struct acl_selector *s, const char *rule)
+const char *acl_selector_keep(struct acl_selector *s, const char *rule)
 {
     char lower[256];
     size_t len = 0;
@@ -94,11 +94,6 @@ static const char *keep_rule(struct acl_selector *s, const char *rule)
     return acl_strings_add(&s->rules, lower, len) ? NULL : acl_no_memory;
 }
 
-const char *acl_selector_keep(struct acl_selector *s, const char *rule)
-{
-    return keep_rule(s, rule);
-}
-
 static const char *apply_category(struct acl_selector *s, const struct command_table *table, const char *rule)
 {
     const struct command_entry *entry;
@@ -115,7 +110,7 @@ static const char *apply_category(struct acl_selector *s, const struct command_t
             set_command(s, table, entry, rule[0] == '+');
         }
     }
-    return keep_rule(s, rule);
+    return acl_selector_keep(s, rule);
 }
 
 /* "select|0" for a command that has no subcommands. */
@@ -131,7 +126,7 @@ static const char *add_first_argument(struct acl_selector *s, const char *rule)
     if (!known && !acl_strings_add(&s->first_arguments, rule + 1, strlen(rule + 1))) {
         return acl_no_memory;
     }
-    return keep_rule(s, rule);
+    return acl_selector_keep(s, rule);
 }
 
 static const char *apply_command(struct acl_selector *s, const struct command_table *table, const char *rule)
@@ -157,7 +152,7 @@ static const char *apply_command(struct acl_selector *s, const struct command_ta
         return acl_unknown_command;
     }
     set_command(s, table, entry, rule[0] == '+');
-    return keep_rule(s, rule);
+    return acl_selector_keep(s, rule);
 }
 
 /* Apply a + or - rule. One for a command that only Redis has is kept, in case a later version adds the command. */
@@ -165,7 +160,7 @@ static const char *apply_signed(struct acl_selector *s, const struct command_tab
 {
     const char *error = rule[1] == '@' ? apply_category(s, table, rule) : apply_command(s, table, rule);
 
-    return error == acl_unknown_command && redis_names_have(rule + 1) ? keep_rule(s, rule) : error;
+    return error == acl_unknown_command && redis_names_have(rule + 1) ? acl_selector_keep(s, rule) : error;
 }
 
 static void set_all_commands(struct acl_selector *s, bool allowed)

@@ -1,7 +1,6 @@
 /* MODULE and LOLWUT: tools ask for them when they connect. */
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/calls/modules.h"
-#include "cmd/lockstepd/calls/table.h"
 
 void run_module_list(struct call *call)
 {

@@ -4,7 +4,6 @@
 
 #include "base/text_list.h"
 #include "cmd/lockstepd/config/internal.h"
-#include "store/arg.h"
 
 #define LIMIT_BYTES_MAX (UINT64_C(1) << 50) /* as for maxmemory */
 #define LIMITS_SYNTAX "write a list of DATABASE=SIZE, such as 1=4gb,2=512mb"

@@ -10,6 +10,7 @@
  *   warnings_stall.c        its log entries that end nodes
  *   warnings_unfinished.c   its nodes that load, refuse keys, have no disk, or could not rejoin
  *   warnings_backups.c      its backups and restore points
+ *   warnings_jobs.c         its jobs that make no progress
  *   warnings_shards.c       the other shards, and the cluster as a whole */
 #ifndef LOCKSTEP_LOCKSTEPD_CONSOLE_FINDER_H
 #define LOCKSTEP_LOCKSTEPD_CONSOLE_FINDER_H

@@ -181,9 +181,6 @@ typedef void executor_prefix_cb(void *ctx, const struct reply_element *reply);
  * requests of clients wait. Returns false if this node is stopping or memory runs out. */
 bool executor_change_prefixes(struct executor *executor, const struct iovec *argv, unsigned argc,
                               executor_prefix_cb *done, void *ctx);
-/* Submits a command that imports idempotency records. It behaves exactly like executor_call. */
-bool executor_import_idmp_records(struct executor *executor, const struct iovec *argv, unsigned argc,
-                                  executor_prefix_cb *done, void *ctx);
 /* Like executor_change_prefixes, for any store command. `reply` is the first element of its reply. Clients wait only if
  * the command changes the state of slots (store/slots.h). If this node does not lead, the reply is an error. */
 bool executor_call(struct executor *executor, const struct iovec *argv, unsigned argc, executor_prefix_cb *done,

@@ -80,12 +80,6 @@ bool executor_change_prefixes(struct executor *ex, const struct iovec *argv, uns
                   &(struct node_command){.done = done, .ctx = ctx, .changes_prefixes = true});
 }
 
-bool executor_import_idmp_records(struct executor *ex, const struct iovec *argv, unsigned argc,
-                                  executor_prefix_cb *done, void *ctx)
-{
-    return executor_call(ex, argv, argc, done, ctx);
-}
-
 bool executor_call(struct executor *ex, const struct iovec *argv, unsigned argc, executor_prefix_cb *done, void *ctx)
 {
     return submit(ex, argv, argc, EXECUTOR_DROP, &(struct node_command){.done = done, .ctx = ctx});

@@ -7,7 +7,6 @@
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/join/records.h"
 #include "cmd/lockstepd/calls/command.h"
-#include "store/arg.h"
 #include "store/settings.h"
 
 #define TEXT_BYTES (2 * PLACE_LABEL_MAX + 32)

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/levels.h"
-#include "cmd/files/shard_uuid.h"
 #include "cmd/lockstepd/commands/lockstep/change.h"
 #include "cmd/lockstepd/commands/lockstep/groups.h"
 #include "cmd/lockstepd/errors/errors.h"

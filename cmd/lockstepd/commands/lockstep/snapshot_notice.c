@@ -63,11 +63,6 @@ static bool answer_cb(struct wait *wait, bool late)
     return true;
 }
 
-static void release_cb(struct wait *wait)
-{
-    free(wait);
-}
-
 static void submit(struct call *call, const struct known_repository *change)
 {
     struct change_wait *w = calloc(1, sizeof *w);
@@ -77,7 +72,7 @@ static void submit(struct call *call, const struct known_repository *change)
         return;
     }
     w->change = notices_change(call->session->owner->services->notices, change);
-    w->wait = (struct wait){.answer = answer_cb, .release = release_cb, .deadline_ms = WAIT_NO_DEADLINE};
+    w->wait = (struct wait){.answer = answer_cb, .release = wait_free, .deadline_ms = WAIT_NO_DEADLINE};
     session_wait(call->session, &w->wait);
 }
 

@@ -111,11 +111,6 @@ static bool answer_cb(struct wait *wait, bool late)
     return true;
 }
 
-static void release_cb(struct wait *wait)
-{
-    free(wait);
-}
-
 void run_lockstep_transfer(struct call *call)
 {
     int64_t to = 0;
@@ -133,7 +128,7 @@ void run_lockstep_transfer(struct call *call)
         w->group = call->group;
         w->to = (uint64_t)to;
         w->wait = (struct wait){
-            .begin = begin_cb, .answer = answer_cb, .release = release_cb, .deadline_ms = WAIT_NO_DEADLINE};
+            .begin = begin_cb, .answer = answer_cb, .release = wait_free, .deadline_ms = WAIT_NO_DEADLINE};
         session_wait(call->session, &w->wait);
     }
 }

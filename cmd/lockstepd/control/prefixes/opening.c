@@ -9,7 +9,6 @@
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/groups/lost/successors.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
-#include "cmd/lockstepd/node/groups/region_name.h"
 #include "store/arg.h"
 #include "store/libraries.h"
 #include "store/prefixes.h"
@@ -100,8 +99,8 @@ static bool has_idmp_records(struct opening *p, const struct store_prefix_openin
     store_prefix_idmp_records_next(opening, prefix, &p->cursor, &found);
     p->found_some = p->found_some || found.argc > 0;
     if (found.argc > 0) {
-        p->changing = executor_import_idmp_records(group_executor(node_group(p->node, p->group)), found.argv,
-                                                   found.argc, changed_cb, p);
+        p->changing =
+            executor_call(group_executor(node_group(p->node, p->group)), found.argv, found.argc, changed_cb, p);
         return false;
     }
     p->again = p->cursor != 0 || p->found_some;

@@ -9,7 +9,6 @@
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "store/idmp.h"
 #include "store/script.h"
-#include "store/settings.h"
 
 struct exec_batch *batch_new(struct executor *ex)
 {

@@ -4,7 +4,6 @@
 
 #include "base/levels.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
-#include "cmd/lockstepd/executor/writes/rerun.h"
 #include "consensus/plant.h"
 #include "store/idmp.h"
 #include "store/prefixes.h"
