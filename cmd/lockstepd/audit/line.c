@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "cmd/lockstepd/util/json.h"
+#include "store/arg.h"
 
 static void put_text(struct resp_buffer *line, struct iovec text)
 {
@@ -40,9 +41,9 @@ void audit_line_begin(struct resp_buffer *line, const struct audit_head *head)
         audit_line_text(line, "user", head->user);
     }
     if (head->client != NULL) {
-        audit_line_text(line, "client", (struct iovec){(void *)(uintptr_t)head->client, strlen(head->client)});
+        audit_line_text(line, "client", arg_of(head->client));
     }
-    audit_line_text(line, "event", (struct iovec){(void *)(uintptr_t)head->event, strlen(head->event)});
+    audit_line_text(line, "event", arg_of(head->event));
     json_put_name(line, "details");
     resp_buffer_append_text(line, "{");
 }

@@ -99,13 +99,17 @@ static bool finish_shard_of(const struct config *config, char *error)
     return true;
 }
 
+static bool is_free_port(const struct config *config, unsigned port)
+{
+    return port != config->port && port != config->tls_port && port != config->peer_port &&
+           port != config->health_port && port != config->sentinel_port;
+}
+
 static bool finish_redirect_port(const struct config *config, char *error)
 {
     const unsigned port = config->redirect_port;
 
-    return port == 0 ||
-           (port != config->port && port != config->tls_port && port != config->peer_port &&
-            port != config->health_port && port != config->sentinel_port) ||
+    return port == 0 || is_free_port(config, port) ||
            REFUSE(error, "redirect-port %u is another port of this node, too: choose another", port);
 }
 
@@ -120,9 +124,7 @@ static bool finish_memcached(const struct config *config, char *error)
     if (port != 0 && port == config_redirect_port(config)) {
         return REFUSE(error, "memcached-port %u is this node's redirect-port, too: change one of them", port);
     }
-    return port == 0 ||
-           (port != config->port && port != config->tls_port && port != config->peer_port &&
-            port != config->health_port && port != config->sentinel_port) ||
+    return port == 0 || is_free_port(config, port) ||
            REFUSE(error, "memcached-port %u is another port of this node, too: choose another", port);
 }
 

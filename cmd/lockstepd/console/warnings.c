@@ -1,6 +1,7 @@
 #include "cmd/lockstepd/console/warnings.h"
 
 #include "base/levels.h"
+#include "base/text.h"
 #include "cmd/lockstepd/console/finder.h"
 
 /* An election takes less than a second, and clients' commands wait meanwhile. */
@@ -697,7 +698,7 @@ static void hide_ledger(struct warning *w)
 void warnings_hide_keys(struct warnings *warnings)
 {
     for (struct warning *w = warnings->at; w < warnings->at + warnings->n; w++) {
-        if (strncmp(w->code, "ledger-", strlen("ledger-")) == 0) {
+        if (text_starts_with(w->code, "ledger-")) {
             hide_ledger(w);
         } else if (strcmp(w->code, "stalled") == 0) {
             explain(w, "Only a user who may read all keys sees the request.");

@@ -19,6 +19,7 @@
 #include "consensus/repair/damage.h"
 #include "net/http/http_keys.h"
 #include "net/http/http_server.h"
+#include "store/arg.h"
 
 #define OBSERVE_MS 100u
 /* An election may take longer than READINESS_DOWN_MS, but rarely so many election timeouts. */
@@ -299,8 +300,7 @@ const char *health_outage(void *health)
 /* The group of a prefix. */
 static struct http_answer prefix_page(const struct health_port *h, const char *prefix, bool write)
 {
-    const struct group *group =
-        node_group_of_key(h->node, (struct iovec){.iov_base = (char *)(uintptr_t)prefix, .iov_len = strlen(prefix)});
+    const struct group *group = node_group_of_key(h->node, arg_of(prefix));
 
     for (unsigned i = 0; i < node_groups(h->node) && i < GROUPS_MAX; i++) {
         if (node_group(h->node, i) == group) {

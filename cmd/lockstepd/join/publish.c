@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "cmd/files/shard_uuid.h"
 #include "cmd/lockstepd/join/gate.h"
 #include "cmd/lockstepd/join/protection.h"
@@ -69,7 +70,7 @@ static void publish_keys(const struct gate *gate)
 
 static bool is_of_former_member(const struct replica_info *info, const char *name, const char *prefix)
 {
-    const uint64_t id = strncmp(name, prefix, strlen(prefix)) == 0 ? strtoull(name + strlen(prefix), NULL, 10) : 0;
+    const uint64_t id = text_starts_with(name, prefix) ? strtoull(name + strlen(prefix), NULL, 10) : 0;
     bool is_former = id != 0 && id + RECENT_IDS < info->next_id;
 
     for (unsigned i = 0; is_former && i < info->n_servers; i++) {

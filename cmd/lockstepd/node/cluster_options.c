@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/levels.h"
+#include "base/text.h"
 #include "cmd/files/shard_uuid.h"
 #include "store/arg.h"
 #include "store/command.h"
@@ -104,7 +105,7 @@ void cluster_option_args(const struct config_option *option, const char *value, 
 /* Some options are stored only when they matter, so that the dataset of other clusters stays unchanged. */
 static bool is_dormant(const struct cluster_options *o, struct group *group, const struct config_option *option)
 {
-    const bool is_for_shards = option->type == CONFIG_ORDER || strncmp(option->name, "shard-", strlen("shard-")) == 0;
+    const bool is_for_shards = option->type == CONFIG_ORDER || text_starts_with(option->name, "shard-");
 
     if (config_needs_level_11(option)) {
         return replica_feature_level_newest(group_replica(group)) < LEVEL_DATABASE_RULES;

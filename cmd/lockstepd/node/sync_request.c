@@ -7,22 +7,14 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/time.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "cmd/lockstepd/config/config.h"
 #include "cmd/lockstepd/config/log.h"
+#include "cmd/lockstepd/util/wall_clock.h"
 #include "net/tls/client.h"
 
 #define ANSWER_MS 2000u
-
-static uint64_t now_ms(void)
-{
-    struct timespec now;
-
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 /* Returns the addresses of the name, to be freed with freeaddrinfo, or NULL. */
 static struct addrinfo *resolve(const struct sync_request *q, char *error)
@@ -66,12 +58,12 @@ static int dial(const struct sync_request *q, const struct addrinfo *a, char *er
  */
 static size_t read_reply(const struct sync_request *q, int fd, struct tls_client *tls, char *reply, size_t capacity)
 {
-    const uint64_t until_ms = now_ms() + ANSWER_MS;
+    const uint64_t until_ms = monotonic_ms() + ANSWER_MS;
     size_t len = 0;
 
     for (;;) {
         struct pollfd readable = {.fd = fd, .events = POLLIN};
-        const uint64_t now = now_ms();
+        const uint64_t now = monotonic_ms();
         const bool ready = tls != NULL && tls_client_has_more(tls);
         if (len == capacity - 1 || now >= until_ms || (!ready && poll(&readable, 1, (int)(until_ms - now)) != 1)) {
             return 0;

@@ -6,6 +6,7 @@
 
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/sentinel/internal.h"
+#include "store/arg.h"
 #include "store/glob.h"
 
 #define SUBSCRIPTIONS_MAX 64u /* of a client; Redis Sentinel has about 40 channels */
@@ -35,7 +36,7 @@ static void deliver(const struct topic *topic, const char *channel, const char *
 __attribute__((format(printf, 3, 4))) static void publish(const struct sentinel *s, const char *channel,
                                                           const char *format, ...)
 {
-    const struct iovec name = {(void *)(uintptr_t)channel, strlen(channel)};
+    const struct iovec name = arg_of(channel);
     const struct list *patterns = &s->topics.of_kind[SENTINEL_PATTERN];
     const struct topic *exact = topic_find(&s->topics, SENTINEL_CHANNEL, name);
     char message[MESSAGE_BYTES_MAX];

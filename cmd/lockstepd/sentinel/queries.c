@@ -9,6 +9,7 @@
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/sentinel/internal.h"
 #include "cmd/lockstepd/session/sessions.h"
+#include "store/arg.h"
 #include "store/glob.h"
 
 #define NO_SUCH_MASTER "ERR No such master with that name"
@@ -38,8 +39,7 @@ static bool find_named(const struct sentinel_client *c, const struct call *call,
 {
     const char *name = master_name(c);
 
-    return call->argv[2].iov_len == strlen(name) && memcmp(call->argv[2].iov_base, name, strlen(name)) == 0 &&
-           find_primary(c, primary);
+    return arg_equal(call->argv[2], arg_of(name)) && find_primary(c, primary);
 }
 
 static bool is_other_sentinel(const struct sentinel *s, unsigned i)
@@ -305,8 +305,7 @@ void sentinel_run_failover(struct sentinel_client *c, struct call *call)
         return;
     }
     node_log(sessions->node, 2, "SENTINEL FAILOVER by %s", conn_peer_name(c->conn));
-    audit_sessionless(sessions, (struct iovec){(void *)(uintptr_t)user, strlen(user)}, conn_peer_name(c->conn),
-                      "sentinel", "failover");
+    audit_sessionless(sessions, arg_of(user), conn_peer_name(c->conn), "sentinel", "failover");
     call_ok(call);
 }
 
@@ -315,7 +314,7 @@ void sentinel_run_reset(struct sentinel_client *c, struct call *call)
 {
     const char *name = master_name(c);
 
-    resp_write_integer(call->out, glob_match(call->argv[2], (struct iovec){(void *)(uintptr_t)name, strlen(name)}));
+    resp_write_integer(call->out, glob_match(call->argv[2], arg_of(name)));
 }
 
 /* --- INFO and ROLE ------------------------------------------------------------------------------------------------ */

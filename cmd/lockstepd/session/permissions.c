@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "cmd/lockstepd/session/describe.h"
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/errors/errors.h"
@@ -110,7 +111,7 @@ static bool is_local(const char *peer)
     bool found = false;
 
     for (size_t i = 0; i < sizeof begins / sizeof begins[0] && !found; i++) {
-        found = strncmp(peer, begins[i], strlen(begins[i])) == 0;
+        found = text_starts_with(peer, begins[i]);
     }
     return found;
 }

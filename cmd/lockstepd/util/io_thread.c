@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "cmd/lockstepd/util/detached.h"
+#include "cmd/lockstepd/util/wall_clock.h"
 
 struct io_call {
     struct io_call *next;
@@ -21,14 +22,6 @@ struct io_call {
     size_t bytes;
     alignas(max_align_t) char arg[];
 };
-
-static uint64_t now_ms(void)
-{
-    struct timespec now;
-
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 static void *thread_main(void *arg)
 {
@@ -64,7 +57,7 @@ static bool await_change(struct io_thread *t, unsigned wait_ms)
     const uint64_t end_ms = t->first->submitted_ms + wait_ms;
     const struct timespec end = {.tv_sec = (time_t)(end_ms / 1000), .tv_nsec = (long)(end_ms % 1000) * 1000000};
 
-    if (now_ms() >= end_ms) {
+    if (monotonic_ms() >= end_ms) {
         return false;
     }
     (void)pthread_cond_clockwait(&t->changed, &t->mutex, CLOCK_MONOTONIC, &end);
@@ -96,7 +89,7 @@ int io_thread_call(struct io_thread *t, int (*run)(const void *arg), const void 
     pthread_mutex_lock(&t->mutex);
     t->is_started = t->is_started || detached_run(thread_main, t);
     if (call != NULL && t->is_started && t->bytes < IO_THREAD_QUEUE_BYTES) {
-        *call = (struct io_call){.run = run, .submitted_ms = now_ms(), .bytes = sizeof *call + len};
+        *call = (struct io_call){.run = run, .submitted_ms = monotonic_ms(), .bytes = sizeof *call + len};
         memcpy(call->arg, arg, len);
         result = submit_and_wait(t, call, wait_ms);
     } else {

@@ -7,7 +7,6 @@
 #include "cmd/lockstepd/util/small_file.h"
 
 static const char file_name[] = "uuid";
-static const char digits[] = "0123456789abcdef";
 
 void uuid_format(const uint8_t uuid[16], char text[UUID_TEXT_BYTES])
 {
@@ -16,11 +15,11 @@ void uuid_format(const uint8_t uuid[16], char text[UUID_TEXT_BYTES])
 
 bool uuid_parse(const char *text, uint8_t uuid[16])
 {
-    if (strlen(text) != 32 || strspn(text, digits) != 32) {
+    if (strlen(text) != 32 || strspn(text, "0123456789abcdef") != 32) {
         return false;
     }
     for (unsigned i = 0; i < 16; i++) {
-        uuid[i] = (uint8_t)((strchr(digits, text[2 * i]) - digits) << 4 | (strchr(digits, text[2 * i + 1]) - digits));
+        uuid[i] = (uint8_t)(hex_digit(text[2 * i]) * 16 + hex_digit(text[2 * i + 1]));
     }
     return true;
 }

@@ -4,6 +4,7 @@
 #include "cmd/lockstepd/commands/config/config_set.h"
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/session/session.h"
+#include "store/arg.h"
 #include "store/glob.h"
 
 #define CONFIG_VALUE_MAX 4096u
@@ -36,7 +37,7 @@ struct iovec config_new_name(struct iovec name)
 {
     for (size_t i = 0; i < sizeof renamed / sizeof renamed[0]; i++) {
         if (arg_is(name, renamed[i].old)) {
-            return (struct iovec){.iov_base = (void *)(uintptr_t)renamed[i].name, .iov_len = strlen(renamed[i].name)};
+            return arg_of(renamed[i].name);
         }
     }
     return name;
@@ -46,7 +47,7 @@ struct iovec config_new_name(struct iovec name)
 static const struct iovec *name_matches(const char *name, const struct iovec *patterns, unsigned n, size_t *steps)
 {
     char lower[128];
-    struct iovec text = {.iov_base = (void *)(uintptr_t)name, .iov_len = strlen(name)};
+    struct iovec text = arg_of(name);
     for (unsigned i = 0; i < n && *steps != 0; i++) {
         const struct iovec pattern = config_new_name(patterns[i]);
         size_t len = pattern.iov_len < sizeof lower ? pattern.iov_len : sizeof lower;

@@ -83,9 +83,8 @@ static bool is_part_of_gift(struct node *node, const char *name, struct iovec pr
 
     for (unsigned k = 0; k < node_groups(node); k++) {
         for (unsigned r = 0; store_prefix_at(group_store(node_group(node, k)), r, &row); r++) {
-            if (row.state == STORE_PREFIX_AWAY && row.group.iov_len == strlen(name) &&
-                memcmp(row.group.iov_base, name, row.group.iov_len) == 0 && prefix.iov_len > row.prefix.iov_len &&
-                arg_begins_with(prefix, row.prefix)) {
+            if (row.state == STORE_PREFIX_AWAY && arg_equal(row.group, arg_of(name)) &&
+                prefix.iov_len > row.prefix.iov_len && arg_begins_with(prefix, row.prefix)) {
                 return true;
             }
         }
@@ -143,8 +142,7 @@ static bool leave_claimed(const char *group, struct store *copy, const struct st
 
     for (unsigned i = 0; store_prefix_at(copy, i, &own); i++) {
         if (own.state == STORE_PREFIX_OPEN && store_prefix_of_key(owners, own.prefix, &row) &&
-            (row.group.iov_len != strlen(group) || memcmp(row.group.iov_base, group, strlen(group)) != 0) &&
-            !store_succession_away(copy, own.prefix, row.group)) {
+            !arg_equal(row.group, arg_of(group)) && !store_succession_away(copy, own.prefix, row.group)) {
             return false;
         }
     }

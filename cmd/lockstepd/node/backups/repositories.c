@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
+
 #define HEAD "lockstep-repositories "
 #define END "end\n"
-
-static const char digits[] = "0123456789abcdef";
 
 /* A total order: two nodes may assign the same version, so other fields break ties. An entry that has lost its
  * rehearsal time sorts earlier. */
@@ -141,10 +141,8 @@ size_t repositories_format(const struct repositories *list, unsigned version, ch
             len += (size_t)snprintf(text + len, REPOSITORIES_TEXT_BYTES - len, "%" PRIu64 " %" PRIu64 " ",
                                     r->rehearsal_ms, r->rehearsal_deadline_ms);
         }
-        for (const unsigned char *c = (const unsigned char *)r->place; *c != '\0'; c++) {
-            text[len++] = digits[*c >> 4];
-            text[len++] = digits[*c & 15];
-        }
+        hex_format(text + len, (const uint8_t *)r->place, strlen(r->place));
+        len += 2 * strlen(r->place);
         text[len++] = '\n';
     }
     memcpy(text + len, END, sizeof END);
@@ -166,13 +164,13 @@ static bool take_number(const char **at, char separator, uint64_t max, uint64_t 
 static bool parse_location(const char **at, char place[REPOSITORIES_LOCATION_BYTES])
 {
     const char *text = *at;
-    const size_t len = strspn(text, digits) / 2;
+    const size_t len = strspn(text, "0123456789abcdef") / 2;
 
     if (len == 0 || len >= REPOSITORIES_LOCATION_BYTES || text[2 * len] != '\n') {
         return false;
     }
     for (size_t i = 0; i < len; i++) {
-        place[i] = (char)strtoul((const char[]){text[2 * i], text[2 * i + 1], '\0'}, NULL, 16);
+        place[i] = (char)(hex_digit(text[2 * i]) * 16 + hex_digit(text[2 * i + 1]));
     }
     place[len] = '\0';
     *at += 2 * len + 1;
@@ -181,7 +179,7 @@ static bool parse_location(const char **at, char place[REPOSITORIES_LOCATION_BYT
 
 bool repositories_parse(struct repositories *list, const char *text)
 {
-    bool ok = strncmp(text, HEAD, strlen(HEAD)) == 0;
+    bool ok = text_starts_with(text, HEAD);
     uint64_t version = 0;
 
     list->n = 0;

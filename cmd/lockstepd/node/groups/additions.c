@@ -14,6 +14,7 @@
 #include "cmd/lockstepd/util/uuid.h"
 #include "consensus/members/region.h"
 #include "consensus/repair/damage.h"
+#include "store/arg.h"
 #include "store/prefixes.h"
 #include "store/settings.h"
 
@@ -269,8 +270,7 @@ static bool has_prefixes(struct node *node, const char *name)
     for (unsigned i = 0; i < node_groups(node); i++) {
         for (unsigned k = 0; store_prefix_at(group_store(node_group(node, i)), k, &row); k++) {
             if (store_is_merge_group(name) ? store_merge_rules_of(row.group) != 0
-                                           : row.state == STORE_PREFIX_AWAY && row.group.iov_len == strlen(name) &&
-                                                 memcmp(row.group.iov_base, name, row.group.iov_len) == 0) {
+                                           : row.state == STORE_PREFIX_AWAY && arg_equal(row.group, arg_of(name))) {
                 return true;
             }
         }

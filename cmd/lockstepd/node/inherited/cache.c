@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "cmd/lockstepd/config/log.h"
 #include "cmd/lockstepd/config/machine.h"
 #include "cmd/lockstepd/node/join/join.h"
@@ -19,8 +20,7 @@ static const char file_name[] = "inherited";
 void inherited_cache_read(const char *folder, char text[LINES_BYTES])
 {
     char all[sizeof HEADER - 1 + LINES_BYTES];
-    const bool is_good =
-        small_file_read(folder, file_name, all, sizeof all) && strncmp(all, HEADER, strlen(HEADER)) == 0;
+    const bool is_good = small_file_read(folder, file_name, all, sizeof all) && text_starts_with(all, HEADER);
 
     (void)snprintf(text, LINES_BYTES, "%s", is_good ? all + strlen(HEADER) : "");
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/number.h"
+#include "base/text.h"
 #include "cmd/files/cgroup.h"
 
 /* Memory usage, in pages. */
@@ -102,9 +103,9 @@ uint64_t machine_memory_untouched(const struct memory_budget *budget)
         return 0;
     }
     while (fgets(line, sizeof line, file) != NULL) {
-        if (strncmp(line, mapped_name, strlen(mapped_name)) == 0) {
+        if (text_starts_with(line, mapped_name)) {
             mapped = strtoull(line + strlen(mapped_name), NULL, 10) * 1024;
-        } else if (strncmp(line, resident_name, strlen(resident_name)) == 0) {
+        } else if (text_starts_with(line, resident_name)) {
             resident = strtoull(line + strlen(resident_name), NULL, 10) * 1024;
         }
     }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "cmd/files/new_group.h"
 #include "cmd/files/shard_uuid.h"
 #include "cmd/lockstepd/node/address.h"
@@ -368,7 +369,7 @@ static bool is_for_unused_id(const struct link_handshake *g, const struct replic
 
     tls_peer_names(tls, names, sizeof names);
     for (const char *n = strtok_r(names, ", ", &rest); n != NULL; n = strtok_r(NULL, ", ", &rest)) {
-        const uint64_t id = strncmp(n, prefix, strlen(prefix)) == 0 ? strtoull(n + strlen(prefix), NULL, 10) : 0;
+        const uint64_t id = text_starts_with(n, prefix) ? strtoull(n + strlen(prefix), NULL, 10) : 0;
         if (id != 0 && id >= info->next_id && is_for(g, tls, id, "")) {
             return true;
         }
