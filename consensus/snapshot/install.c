@@ -28,12 +28,7 @@ static void end(struct replica *r, enum message_refusal why, bool dataset_is_bad
 {
     struct replica_install *in = &r->install;
 
-    if (in->ready) {
-        r->config.fsm->snapshots->load_abort(in->result.load);
-    }
-    replica_load_close(in->load);
-    in->load = NULL;
-    in->ready = false;
+    replica_install_fini(r);
     in->index = in->term = 0;
     replica_fetch_installed(r, why, dataset_is_bad);
 }

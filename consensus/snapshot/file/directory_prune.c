@@ -10,6 +10,20 @@ static const char *const aside_names[] = {SNAPSHOT_ASIDE_NEWEST, SNAPSHOT_ASIDE_
 
 static void aside_next(struct snapshot_dir *dir);
 
+/* Submits `req`, which removes or renames the entry's file. */
+static void removing_begin(struct snapshot_dir *dir, struct snapshot_entry *entry, struct env_disk_req req)
+{
+    entry->removing = true;
+    dir->removing = true;
+    dir->remove_index = entry->info.index;
+    dir->remove_term = entry->info.term;
+    snapshot_name_format(dir->remove_name, entry->info.index, entry->info.term, "");
+    dir->remove_req = req;
+    dir->remove_req.name = dir->remove_name;
+    dir->remove_req.data = dir;
+    dir->env->ops->submit(dir->env, &dir->remove_req);
+}
+
 /* The entry of the request that has ended. NULL: the directory was closed meanwhile, and is freed now. */
 static struct snapshot_entry *removing_ended(struct snapshot_dir *dir)
 {
@@ -91,17 +105,9 @@ static void aside_next(struct snapshot_dir *dir)
         dir->aside_index = 0;
         return;
     }
-    entry->removing = true;
-    dir->removing = true;
-    dir->remove_index = entry->info.index;
-    dir->remove_term = entry->info.term;
-    snapshot_name_format(dir->remove_name, entry->info.index, entry->info.term, "");
-    dir->remove_req = (struct env_disk_req){.op = ENV_DISK_RENAME,
-                                            .name = dir->remove_name,
-                                            .name_to = aside_names[dir->aside_n],
-                                            .data = dir,
-                                            .cb = aside_done_cb};
-    dir->env->ops->submit(dir->env, &dir->remove_req);
+    removing_begin(
+        dir, entry,
+        (struct env_disk_req){.op = ENV_DISK_RENAME, .name_to = aside_names[dir->aside_n], .cb = aside_done_cb});
 }
 
 void snapshot_dir_set_aside(struct snapshot_dir *dir, uint64_t index, uint64_t term)
@@ -174,14 +180,7 @@ void snapshot_dir_prune(struct snapshot_dir *dir)
         struct snapshot_entry *entry = &dir->entries[i];
         if (good >= (entry->is_replaced ? 1 : dir->keep) &&
             !snapshot_is_used(dir, entry->info.index, entry->info.term, false)) {
-            entry->removing = true;
-            dir->removing = true;
-            dir->remove_index = entry->info.index;
-            dir->remove_term = entry->info.term;
-            snapshot_name_format(dir->remove_name, entry->info.index, entry->info.term, "");
-            dir->remove_req = (struct env_disk_req){
-                .op = ENV_DISK_REMOVE, .name = dir->remove_name, .data = dir, .cb = remove_done_cb};
-            dir->env->ops->submit(dir->env, &dir->remove_req);
+            removing_begin(dir, entry, (struct env_disk_req){.op = ENV_DISK_REMOVE, .cb = remove_done_cb});
             return;
         }
         good += entry->info.status == SNAPSHOT_OK;
