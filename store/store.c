@@ -32,9 +32,9 @@ void store_free(struct store *store)
     if (store == NULL) {
         return;
     }
-    assert(store->cut == NULL);
-    assert(store->migration == NULL);
-    if (store->tier != NULL) {
+    assert(store->local.cut == NULL);
+    assert(store->local.migration == NULL);
+    if (store->local.tier != NULL) {
         tier_detach(store);
     }
     search_replace(store, NULL);
@@ -44,18 +44,18 @@ void store_free(struct store *store)
     settings_fini(&store->settings);
     prefixes_fini(&store->prefixes);
     script_texts_fini(&store->scripts);
-    store_request_reader_fini(&store->requests);
-    uses_free(store->uses);
+    store_request_reader_fini(&store->local.requests);
+    uses_free(store->local.uses);
     tokens_fini(&store->tokens);
     parts_fini(&store->parts);
-    free(store->argv);
-    free(store->popped.bytes);
+    free(store->local.argv);
+    free(store->running.popped.bytes);
     free(store);
 }
 
 bool store_tidy(struct store *store)
 {
-    assert(!store->applying);
+    assert(!store->running.applying);
     keyspace_tidy(store);
     const bool nodes = nodes_free_dead(&store->nodes, STORE_GIVE_BACK_NODES);
     const bool compacts = !nodes && compaction_step(store);
@@ -64,17 +64,18 @@ bool store_tidy(struct store *store)
 
 void store_footprint(const struct store *store, struct store_footprint *footprint)
 {
-    const struct memory *flushed = store->cut != NULL && store->cut->detached ? store->cut->memory : NULL;
+    const struct memory *flushed =
+        store->local.cut != NULL && store->local.cut->detached ? store->local.cut->memory : NULL;
     uint64_t held = memory_bytes(store->memory) + (flushed != NULL ? memory_bytes(flushed) : 0);
     uint64_t used = memory_used(store->memory) + (flushed != NULL ? memory_used(flushed) : 0);
     const uint64_t logical = keyspace_resident_bytes(store, store_charged_memory(store));
 
     search_add_footprint(store, &held, &used);
-    *footprint =
-        (struct store_footprint){.bytes = held,
-                                 .overhead_bytes = used > logical ? used - logical : 0,
-                                 .spare_bytes = search_graph_bytes(store),
-                                 .has_garbage = store->cut != NULL || store->nodes.dead != NULL || store->applying};
+    *footprint = (struct store_footprint){.bytes = held,
+                                          .overhead_bytes = used > logical ? used - logical : 0,
+                                          .spare_bytes = search_graph_bytes(store),
+                                          .has_garbage = store->local.cut != NULL || store->nodes.dead != NULL ||
+                                                         store->running.applying};
 }
 
 void store_read(struct store *store, const struct store_command *command, const struct iovec *argv, unsigned argc,
@@ -83,7 +84,7 @@ void store_read(struct store *store, const struct store_command *command, const 
     assert((command->flags & COMMAND_WRITE) == 0);
     struct store_call call = {
         .store = store, .command = command, .argv = argv, .argc = argc, .level = STORE_LEVEL_MAX, .reply = reply};
-    if (store->tier != NULL) {
+    if (store->local.tier != NULL) {
         tier_read(&call);
     } else {
         command->exec(&call);
@@ -92,25 +93,25 @@ void store_read(struct store *store, const struct store_command *command, const 
 
 void store_read_aborted(struct store *store)
 {
-    assert(store->given_up);
-    store->given_up = false;
-    store->work = 0;
+    assert(store->running.given_up);
+    store->running.given_up = false;
+    store->local.work = 0;
 }
 
 void store_set_pause(struct store *store, const struct store_pause *pause)
 {
-    store->pause = *pause;
+    store->local.pause = *pause;
 }
 
 void store_set_read_time(struct store *store, uint64_t time_ms)
 {
-    store->read_time_ms = time_ms;
+    store->local.read_time_ms = time_ms;
 }
 
 void store_seed_reads(struct store *store, uint64_t seed)
 {
-    store->read_random = seed;
-    store->victim_random = ~seed;
+    store->local.read_random = seed;
+    store->local.victim_random = ~seed;
 }
 
 /* --- Observers ---------------------------------------------------------------------------------------------------- */
@@ -127,13 +128,13 @@ const char *store_event_name(enum store_event event)
 
 void store_observe(struct store *store, struct store_observer *observer)
 {
-    observer->next = store->observers;
-    store->observers = observer;
+    observer->next = store->local.observers;
+    store->local.observers = observer;
 }
 
 void store_unobserve(struct store *store, struct store_observer *observer)
 {
-    struct store_observer **at = &store->observers;
+    struct store_observer **at = &store->local.observers;
     while (*at != observer) {
         assert(*at != NULL);
         at = &(*at)->next;
@@ -226,9 +227,10 @@ void store_database(const struct store *store, unsigned database, struct store_d
                                        .with_deadline =
                                            saturating_sub(database_deadlines(store, database)->n, hidden.with_deadline),
                                        .bytes = saturating_sub(database_bytes(store, database), hidden.bytes),
-                                       .evicted = store->evicted[database]};
-    if (store->policy != STORE_NOEVICTION && !database_is_protected(store, database)) {
-        figures->evictable_keys = store_policy_is_volatile(store->policy) ? figures->with_deadline : figures->keys;
+                                       .evicted = store->local.evicted[database]};
+    if (store->local.policy != STORE_NOEVICTION && !database_is_protected(store, database)) {
+        figures->evictable_keys =
+            store_policy_is_volatile(store->local.policy) ? figures->with_deadline : figures->keys;
     }
 }
 
@@ -294,7 +296,7 @@ uint64_t store_prefixes_digest(const struct store *store)
 
 void store_stats(const struct store *store, struct store_stats *stats)
 {
-    *stats = store->stats;
+    *stats = store->local.stats;
     stats->compressed_keys = store->compressed.n_keys;
     stats->saved_bytes = store->compressed.saved_bytes;
     for (unsigned i = 0; i < store->n_databases; i++) {
@@ -309,17 +311,17 @@ void store_stats(const struct store *store, struct store_stats *stats)
 
 uint64_t store_mismatches(const struct store *store)
 {
-    return store->stats.mismatches;
+    return store->local.stats.mismatches;
 }
 
 void store_stats_reset(struct store *store)
 {
-    store->stats = (struct store_stats){0};
-    memset(store->evicted, 0, sizeof store->evicted);
-    if (store->tier != NULL) {
+    store->local.stats = (struct store_stats){0};
+    memset(store->local.evicted, 0, sizeof store->local.evicted);
+    if (store->local.tier != NULL) {
         tier_stats_reset(store);
     }
-    if (store->uses != NULL) {
+    if (store->local.uses != NULL) {
         uses_note_stats_reset(store);
     }
 }

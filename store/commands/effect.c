@@ -167,8 +167,8 @@ static struct payload dump(struct store *store, const struct key *key, size_t by
 static void write_whole(const struct store_change *change, size_t bytes_max, struct store_effect *effect)
 {
     struct store *store = change->store;
-    const struct store_pause pause = store->pause;
-    const uint64_t work = store->work;
+    const struct store_pause pause = store->local.pause;
+    const uint64_t work = store->local.work;
     if (!rdb_has_type(key_type(change->key))) {
         effect->kind = STORE_EFFECT_NONE;
         return;
@@ -181,12 +181,12 @@ static void write_whole(const struct store_change *change, size_t bytes_max, str
         effect->kind = STORE_EFFECT_NONE;
         return;
     }
-    store->pause.ask = NULL; /* don't pause in the middle of a change; the dump is short */
+    store->local.pause.ask = NULL; /* don't pause in the middle of a change; the dump is short */
     const struct payload payload =
         dump(store, change->key, key_type(change->key) == KEYSPACE_BLOOM ? bytes_max : SIZE_MAX);
-    store->pause = pause;
-    if (!store->given_up) { /* count the dump's work, so that the next change may pause */
-        store->work = work + payload.len;
+    store->local.pause = pause;
+    if (!store->running.given_up) { /* count the dump's work, so that the next change may pause */
+        store->local.work = work + payload.len;
     }
     if (payload.bytes == NULL) {
         effect->kind = STORE_EFFECT_TOO_LARGE;
@@ -317,15 +317,15 @@ static void write_deadline(const struct store_change *change, struct store_effec
 static void write_part(const struct store_change *change, size_t bytes_max, struct store_effect *effect)
 {
     const struct store *store = change->store;
-    if (store->written_len == 0) {
+    if (store->running.written_len == 0) {
         write_whole(change, bytes_max, effect);
         return;
     }
     add_text(effect, "SETRANGE");
     add(effect, change->name);
-    add_number(effect, 0, store->written_at);
-    add(effect, (struct iovec){.iov_base = (char *)key_value(change->key).iov_base + store->written_at,
-                               .iov_len = store->written_len});
+    add_number(effect, 0, store->running.written_at);
+    add(effect, (struct iovec){.iov_base = (char *)key_value(change->key).iov_base + store->running.written_at,
+                               .iov_len = store->running.written_len});
 }
 
 /* --- Which one ---------------------------------------------------------------------------------------------------- */
@@ -354,14 +354,15 @@ static bool changes_part(const struct store_change *change)
 {
     const struct store *store = change->store;
     const enum form form = rule_of(change)->form;
-    return (form == FORM_DEADLINE && store->running != NULL) ||
-           (form == FORM_PART && store->written_len > 0 && store->written_len < key_value(change->key).iov_len);
+    return (form == FORM_DEADLINE && store->running.call != NULL) ||
+           (form == FORM_PART && store->running.written_len > 0 &&
+            store->running.written_len < key_value(change->key).iov_len);
 }
 
 static void write_command(const struct store_change *change, size_t value_bytes_max, size_t bytes_max,
                           struct store_effect *effect)
 {
-    const struct store_call *call = change->store->running;
+    const struct store_call *call = change->store->running.call;
     const struct rule *rule = rule_of(change);
     if (call != NULL && (key_type(change->key) == KEYSPACE_LEDGER || is_among(rule->as_it_is, call->command))) {
         effect->tail = call->argv;
@@ -419,7 +420,7 @@ static void write_command(const struct store_change *change, size_t value_bytes_
 /* FLUSHALL and its like. SWAPDB comes as two changes: the first one gets the command. */
 static void write_dataset_change(const struct store_change *change, struct store_effect *effect)
 {
-    const struct store_call *call = change->store->running;
+    const struct store_call *call = change->store->running.call;
     int64_t database;
     if (change->event == STORE_EVENT_FLUSH) {
         effect->kind = STORE_EFFECT_COMMAND;

@@ -342,7 +342,7 @@ static uint64_t growth_of(struct store_growth *g, const struct store_request *r)
         g->loose_bytes += merge_growth(g->store, r, g->loose_bytes - loose);
         return bytes + merge_growth(g->store, r, bytes);
     }
-    if (g->store->search == NULL) {
+    if (g->store->local.search == NULL) {
         return bytes;
     }
     const bool moves = r->command->growth == growth_rename || r->command->growth == growth_move;

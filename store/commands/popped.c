@@ -9,7 +9,7 @@
 
 void popped_begin(struct store *store)
 {
-    struct popped *popped = &store->popped;
+    struct popped *popped = &store->running.popped;
     popped->len = 0;
     popped->n = 0;
     popped->is_full = false;
@@ -17,12 +17,12 @@ void popped_begin(struct store *store)
 
 void popped_add(struct store *store, struct iovec member)
 {
-    struct popped *popped = &store->popped;
+    struct popped *popped = &store->running.popped;
     const uint32_t len = (uint32_t)member.iov_len;
     if (store->merge != NULL) {
         merge_note_removed(store, member);
     }
-    if (store->observers == NULL || popped->is_full) {
+    if (store->local.observers == NULL || popped->is_full) {
         return;
     }
     if (popped->len + sizeof len + len > POPPED_BYTES_MAX) {
@@ -41,12 +41,12 @@ void popped_add(struct store *store, struct iovec member)
 
 bool popped_any(const struct store *store)
 {
-    return store->popped.n > 0 || store->popped.is_full;
+    return store->running.popped.n > 0 || store->running.popped.is_full;
 }
 
 struct iovec *popped_members(const struct store *store, unsigned *n)
 {
-    const struct popped *popped = &store->popped;
+    const struct popped *popped = &store->running.popped;
     struct iovec *members = popped->is_full ? NULL : malloc((popped->n + 1) * sizeof *members);
     const uint8_t *at = popped->bytes;
     if (members == NULL) {

@@ -57,16 +57,16 @@ void call_execute(struct store_call *call)
     if (flags == COMMAND_WRITE && keyspace_protected(call->store, STORE_DATABASES) > 0 && refuses(call)) {
         return;
     }
-    const struct store_call *outer = call->store->running;
-    call->store->running = call;
+    const struct store_call *outer = call->store->running.call;
+    call->store->running.call = call;
     if (call->store->merge != NULL && (flags & COMMAND_WRITE) != 0) {
         merge_execute(call);
     } else {
         call->command->exec(call);
     }
-    call->store->running = outer;
+    call->store->running.call = outer;
     /* The commands of a prepared batch run inside its last step, which holds no key. */
-    if (call->store->tier != NULL && (outer == NULL || outer->command->id == COMMAND_ID_BATCH)) {
+    if (call->store->local.tier != NULL && (outer == NULL || outer->command->id == COMMAND_ID_BATCH)) {
         tier_command_ended(call->store);
     }
 }

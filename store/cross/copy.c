@@ -14,7 +14,7 @@
 static bool ask_cb(void *ctx)
 {
     struct store_scripts *s = ctx;
-    const struct store_call *running = s->cross.scratch->running;
+    const struct store_call *running = s->cross.scratch->running.call;
     interpreter_poll_host(s);
     return s->ended == NULL || running == NULL || (running->command->flags & COMMAND_WRITE) != 0;
 }
@@ -35,7 +35,7 @@ static struct store *scratch_begin(struct store_scripts *s, uint64_t time_ms)
     scratch->settings_beneath = &s->store->settings;
     scratch->is_part = true;
     scratch->is_speculative = true;
-    scratch->level = s->speculation.level;
+    scratch->running.level = s->speculation.level;
     store_set_time(scratch, time_ms);
     return scratch;
 }
@@ -47,11 +47,11 @@ static bool scratch_execute(struct store *scratch, const struct store_request *r
                               .command = r->command,
                               .argv = r->argv,
                               .argc = r->argc,
-                              .level = scratch->level,
+                              .level = scratch->running.level,
                               .reply = reply};
     database_select(scratch, r->database);
     call_execute(&call);
-    if (scratch->given_up) {
+    if (scratch->running.given_up) {
         store_read_aborted(scratch);
     }
     return !call.has_failed;

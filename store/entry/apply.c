@@ -29,16 +29,16 @@
 
 static void argv_reserve(struct store *store, unsigned n)
 {
-    if (n <= store->argv_capacity) {
+    if (n <= store->local.argv_capacity) {
         return;
     }
-    unsigned capacity = store->argv_capacity == 0 ? 64 : store->argv_capacity;
+    unsigned capacity = store->local.argv_capacity == 0 ? 64 : store->local.argv_capacity;
     while (capacity < n) {
         capacity *= 2;
     }
-    free(store->argv);
-    store->argv = must_malloc(capacity * sizeof *store->argv);
-    store->argv_capacity = capacity;
+    free(store->local.argv);
+    store->local.argv = must_malloc(capacity * sizeof *store->local.argv);
+    store->local.argv_capacity = capacity;
 }
 
 /* Execute a command, and call the hooks around it. */
@@ -65,10 +65,10 @@ __attribute__((noinline)) static void execute_read(struct store_call *call, cons
     if (call->reply->ops == &reply_discard_ops) {
         return;
     }
-    store->read_sink = call->reply;
+    store->running.read_sink = call->reply;
     execute(call, hooks);
-    store->read_sink = NULL;
-    if (store->given_up) {
+    store->running.read_sink = NULL;
+    if (store->running.given_up) {
         store_read_aborted(store);
     }
 }
@@ -85,7 +85,7 @@ static void apply_command(struct store *store, const uint8_t *at, unsigned level
     }
     unsigned argc = header.n + 1;
     argv_reserve(store, argc);
-    struct iovec *argv = store->argv;
+    struct iovec *argv = store->local.argv;
     argv[0] = (struct iovec){.iov_base = (void *)command->name, .iov_len = command->name_len};
     at += RECORD_HEADER_BYTES;
     for (unsigned i = 1; i < argc; i++) {
@@ -104,17 +104,17 @@ static void apply_command(struct store *store, const uint8_t *at, unsigned level
 /* Decodes a record. The result is valid until the next call. */
 static const struct store_request *read_request(struct store *store, const uint8_t *at)
 {
-    if (!store_request_read(&store->requests, at)) {
+    if (!store_request_read(&store->local.requests, at)) {
         fprintf(stderr, "store: out of memory for a request; lower maxmemory or add memory\n");
         abort();
     }
-    return &store->requests.request;
+    return &store->local.requests.request;
 }
 
 static void request_end(struct store *store)
 {
-    if (store->requests.iov_capacity > ARGV_KEPT) {
-        store_request_reader_fini(&store->requests);
+    if (store->local.requests.iov_capacity > ARGV_KEPT) {
+        store_request_reader_fini(&store->local.requests);
     }
 }
 
@@ -200,14 +200,14 @@ static uint32_t execute_effects(struct store *store, const uint8_t *at, unsigned
         const struct store_command *command = command_by_number(record_header_load(at).number);
         struct reply_hash hash;
         if (logged != 0 && !checksum_counts(command) && checksum != logged) {
-            store->has_mismatch = true; /* set now, since the idempotency record that follows depends on it */
+            store->running.has_mismatch = true; /* set now, since the idempotency record that follows depends on it */
         }
         reply_hash_init(&hash, reply);
         apply_command(store, at, level, &hash.reply, hooks);
         checksum = checksum_add(checksum, command, hash.value);
         (void)pause_after(store, KEYSPACE_WORK_KEY);
     }
-    store->has_mismatch = store->has_mismatch || (logged != 0 && checksum != logged);
+    store->running.has_mismatch = store->running.has_mismatch || (logged != 0 && checksum != logged);
     return checksum;
 }
 
@@ -220,7 +220,7 @@ __attribute__((noinline)) static bool apply_effects(struct store *store, const u
         expected = hooks->checksum(hooks->ctx);
     }
     if (expected != 0 && execute_effects(store, at, level, reply, hooks) != expected) {
-        store->stats.mismatches++;
+        store->local.stats.mismatches++;
         if (hooks != NULL && hooks->mismatched != NULL) {
             hooks->mismatched(hooks->ctx);
         }
@@ -249,19 +249,19 @@ static inline const uint8_t *expanded(struct store *store, const struct entry_he
     if ((entry->flags & ENTRY_IS_COMPRESSED) == 0) {
         return at;
     }
-    free(store->expansion);
-    if (!expansion_new(at, &store->expansion)) {
+    free(store->running.expansion);
+    if (!expansion_new(at, &store->running.expansion)) {
         memory_exhausted(record_header_load(at).bytes);
     }
-    at = store->expansion != NULL ? expansion_record(store->expansion) : at;
+    at = store->running.expansion != NULL ? expansion_record(store->running.expansion) : at;
     store_add_work(store, record_header_load(at).bytes);
     return at;
 }
 
 static void end_expansion(struct store *store, struct expansion *outer)
 {
-    free(store->expansion);
-    store->expansion = outer;
+    free(store->running.expansion);
+    store->running.expansion = outer;
 }
 
 void entry_apply_records(struct store *store, const uint8_t *entry)
@@ -269,15 +269,15 @@ void entry_apply_records(struct store *store, const uint8_t *entry)
     const struct entry_header header = entry_header_load(entry);
     const uint8_t *at = entry + ENTRY_HEADER_BYTES;
     /* The running command's arguments are in one of these buffers, so the nested records get their own. */
-    struct iovec *argv = store->argv;
-    const unsigned argv_capacity = store->argv_capacity;
-    const struct store_request_reader requests = store->requests;
-    struct expansion *expansion = store->expansion;
+    struct iovec *argv = store->local.argv;
+    const unsigned argv_capacity = store->local.argv_capacity;
+    const struct store_request_reader requests = store->local.requests;
+    struct expansion *expansion = store->running.expansion;
 
-    store->expansion = NULL;
-    store->argv = NULL;
-    store->argv_capacity = 0;
-    store->requests = (struct store_request_reader){0};
+    store->running.expansion = NULL;
+    store->local.argv = NULL;
+    store->local.argv_capacity = 0;
+    store->local.requests = (struct store_request_reader){0};
     for (uint32_t i = 0; i < header.count; i++) {
         apply_record(store, expanded(store, &header, at), header.level, NULL, NULL);
         mutation_notify_done(store);
@@ -285,11 +285,11 @@ void entry_apply_records(struct store *store, const uint8_t *entry)
         at += record_header_load(at).bytes;
         (void)pause_after(store, KEYSPACE_WORK_KEY);
     }
-    free(store->argv);
-    store_request_reader_fini(&store->requests);
-    store->argv = argv;
-    store->argv_capacity = argv_capacity;
-    store->requests = requests;
+    free(store->local.argv);
+    store_request_reader_fini(&store->local.requests);
+    store->local.argv = argv;
+    store->local.argv_capacity = argv_capacity;
+    store->local.requests = requests;
     end_expansion(store, expansion);
 }
 
@@ -373,9 +373,9 @@ static void advance(struct store *store, const struct entry_header *entry, uint6
  * the feature level for it. */
 static void note_level(struct store *store, const struct entry_header *entry)
 {
-    store->level = entry->level;
-    store->has_mismatch = false;
-    store->origin_ms = 0;
+    store->running.level = entry->level;
+    store->running.has_mismatch = false;
+    store->running.origin_ms = 0;
     if (entry->level >= LEVEL_WATCHED_REMOVALS && store->removals.buckets == NULL) {
         removals_begin(&store->removals, store->revision);
     }
@@ -386,9 +386,9 @@ static void apply_whole(struct store *store, const void *data, size_t len, const
 {
     struct entry_header entry = entry_header_load(data);
     assert(entry.version == ENTRY_VERSION);
-    assert(!store->applying);
-    store->before = pause_totals(store);
-    store->applying = true;
+    assert(!store->running.applying);
+    store->running.before = pause_totals(store);
+    store->running.applying = true;
     (void)pause_after(store, KEYSPACE_WORK_KEY + len);
     note_level(store, &entry);
     advance(store, &entry, UINT64_MAX);
@@ -399,8 +399,8 @@ static void apply_whole(struct store *store, const void *data, size_t len, const
     prefetch_begin(&ahead, at, entry_records_end(data, len) - ENTRY_HEADER_BYTES);
     for (uint32_t i = 0; i < entry.count; i++) {
         if (prefetch_is_due(&ahead) && entry.count > 1 && (entry.flags & ENTRY_IS_COMPRESSED) == 0) {
-            prefetch_next(&ahead, store, store->changes_large);
-            store->changes_large = false;
+            prefetch_next(&ahead, store, store->local.changes_large);
+            store->local.changes_large = false;
         }
         if (ahead.n_values > 0) {
             prefetch_value(&ahead);
@@ -410,18 +410,18 @@ static void apply_whole(struct store *store, const void *data, size_t len, const
         at += record_header_load(at).bytes;
     }
     end_expansion(store, NULL);
-    store->origin_ms = 0;
+    store->running.origin_ms = 0;
     if (store->merge != NULL) {
         merge_entry_end(store);
     }
-    if (store->argv_capacity > ARGV_KEPT) {
-        free(store->argv);
-        store->argv = NULL;
-        store->argv_capacity = 0;
+    if (store->local.argv_capacity > ARGV_KEPT) {
+        free(store->local.argv);
+        store->local.argv = NULL;
+        store->local.argv_capacity = 0;
     }
     compaction_end_entry(store);
-    assert(!store->given_up);
-    store->applying = false;
+    assert(!store->running.given_up);
+    store->running.applying = false;
 }
 
 static bool apply_whole_until(struct store *store, const void *data, uint64_t revision, uint64_t *before)

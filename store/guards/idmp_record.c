@@ -168,7 +168,7 @@ bool idmp_record_is_valid(struct iovec name, struct iovec value)
 bool idmp_record_may_arrive(const struct store *store, struct iovec name, struct iovec value)
 {
     return idmp_record_is_valid(name, value) &&
-           (database_idmp_scope(name) == IDMP_SCOPE_ALL || store->level >= LEVEL_TENANTS);
+           (database_idmp_scope(name) == IDMP_SCOPE_ALL || store->running.level >= LEVEL_TENANTS);
 }
 
 static void reply_error_text(struct store_reply *reply, const char *text)
@@ -288,7 +288,7 @@ void cmd_idmp_record(struct store_call *call)
                        receipt.subject.iov_len <= IDMP_RECORD_SUBJECT_MAX && keep_ms > 0 &&
                        keep_ms <= (int64_t)GUARD_KEEP_S_MAX * 1000 &&
                        (call->argc == 6 || reply_check(call->argv[6].iov_base, call->argv[6].iov_len));
-    if (valid && call->store->has_mismatch) {
+    if (valid && call->store->running.has_mismatch) {
         put_mismatch(call->store, &receipt);
         reply_ok(call);
     } else if (valid) {

@@ -69,7 +69,7 @@ static void reply_fenced(const struct guard_condition *c, const struct key *key,
 
 static void reply_other_type(const struct store *store, bool in_transaction, struct store_reply *reply)
 {
-    const bool aborts = in_transaction && store->level >= LEVEL_REFUSALS;
+    const bool aborts = in_transaction && store->running.level >= LEVEL_REFUSALS;
     reply_error_text(reply, aborts ? EXEC_ABORTED "WRONGTYPE Operation against a key holding the wrong kind of value"
                                    : "WRONGTYPE a condition compares a key that holds no string; nothing was executed");
 }
@@ -119,7 +119,7 @@ bool guard_conditions_met(const struct store *store, const struct guard *guard, 
         const struct guard_condition *c = &guard->conditions[i];
         struct keyspace_loan loan = keyspace_loan_begin(store);
         const struct key *key = keyspace_find_in(store, c->database, c->key);
-        if (key != NULL && !store->applying && keyspace_is_emptied(store, key)) {
+        if (key != NULL && !store->running.applying && keyspace_is_emptied(store, key)) {
             key = NULL;
         }
         if (key != NULL && compares_value(c->kind) && key_type(key) != KEYSPACE_STRING) {
@@ -159,14 +159,14 @@ static void execute_idmp_read(struct store_call *call)
     reply_record_init(&record);
     record.max = IDMP_RECORD_REPLY_MAX;
     call->reply = &record.reply;
-    store->enough = &record.failed;
+    store->running.enough = &record.failed;
     call->command = store_command_as_read(call->command, call->argv, call->argc);
     call_execute(call);
-    store->enough = NULL;
+    store->running.enough = NULL;
     if (record.lacks_memory) {
         memory_exhausted(IDMP_RECORD_REPLY_MAX);
     }
-    if (store->given_up) {
+    if (store->running.given_up) {
         store_read_aborted(store);
     }
     if (record.failed) {

@@ -100,7 +100,7 @@ void keyspace_advance_until(struct store *store, uint64_t time_ms, unsigned budg
         (void)keyspace_should_continue(store, 0);
     }
     database_select(store, 0);
-    if (store->search != NULL && store->applying) {
+    if (store->local.search != NULL && store->running.applying) {
         search_follow_expiry(store);
     }
 }
@@ -111,7 +111,7 @@ bool keyspace_is_emptied(const struct store *store, const struct key *key)
     if (!key_has_deadline(key) || key_type_exact(key) != KEYSPACE_HASH || value_next_deadline(key) > store->time_ms) {
         return false;
     }
-    if (store->running != NULL && store->running->level < LEVEL_OVERDUE && !store->is_speculative) {
+    if (store->running.call != NULL && store->running.call->level < LEVEL_OVERDUE && !store->is_speculative) {
         return false;
     }
     if (key_is_cold(key)) {
@@ -128,13 +128,13 @@ struct lifespan keyspace_lifespan(const struct key *key, uint64_t time_ms)
 
 uint64_t keyspace_ttl_time_ms(const struct store *store)
 {
-    return store->origin_ms != 0 ? store->origin_ms : keyspace_read_time_ms(store);
+    return store->running.origin_ms != 0 ? store->running.origin_ms : keyspace_read_time_ms(store);
 }
 
 uint64_t keyspace_deadline_after(const struct store *store, uint64_t ms)
 {
-    if (store->origin_ms == 0 || ms == 0) {
+    if (store->running.origin_ms == 0 || ms == 0) {
         return store->time_ms + ms;
     }
-    return store->origin_ms + ms > store->time_ms ? store->origin_ms + ms : store->time_ms + 1;
+    return store->running.origin_ms + ms > store->time_ms ? store->running.origin_ms + ms : store->time_ms + 1;
 }

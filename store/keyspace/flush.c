@@ -15,14 +15,14 @@
 static void discard_dataset(struct store *store)
 {
     search_keys_cleared(store);
-    const bool taken = store->cut != NULL && view_take_dataset(store->cut);
+    const bool taken = store->local.cut != NULL && view_take_dataset(store->local.cut);
     databases_fini(store, !taken);
     store->nodes.dead = NULL; /* these nodes are discarded with the allocator's memory */
-    store->discards++;
-    if (store->uses != NULL) {
+    store->local.discards++;
+    if (store->local.uses != NULL) {
         uses_note_flush(store);
     }
-    if (store->tier != NULL) {
+    if (store->local.tier != NULL) {
         tier_keys_discarded(store, taken);
     }
     store->spillable_bytes = store->wide_bytes = store->derived_bytes = 0;
@@ -31,8 +31,8 @@ static void discard_dataset(struct store *store)
     store->compressed = (struct compressed_sums){0};
     store->n_protected = 0;
     memset(store->protected, 0, sizeof store->protected);
-    if (store->migration != NULL) {
-        migration_break(store->migration);
+    if (store->local.migration != NULL) {
+        migration_break(store->local.migration);
     }
     if (store->slots != NULL) {
         slots_count_none(store);
@@ -44,7 +44,7 @@ static void discard_dataset(struct store *store)
 
 void keyspace_replace(struct store *store, struct store *loaded)
 {
-    assert(loaded->cut == NULL);
+    assert(loaded->local.cut == NULL);
     /* The seeds must match: callers hold hashes of keys, and clients hold SCAN cursors. */
     assert(loaded->table.seed == store->table.seed);
     discard_dataset(store);
@@ -55,12 +55,12 @@ void keyspace_replace(struct store *store, struct store *loaded)
     store->spillable_bytes = loaded->spillable_bytes;
     store->wide_bytes = loaded->wide_bytes;
     store->derived_bytes = loaded->derived_bytes;
-    if (loaded->tier != NULL) {
+    if (loaded->local.tier != NULL) {
         tier_keys_taken(store, loaded);
     }
-    free(store->ledger_marks);
-    store->ledger_marks = loaded->ledger_marks;
-    loaded->ledger_marks = NULL;
+    free(store->local.ledger_marks);
+    store->local.ledger_marks = loaded->local.ledger_marks;
+    loaded->local.ledger_marks = NULL;
     removals_fini(&store->removals);
     store->removals = loaded->removals;
     loaded->removals = (struct removals){0};
@@ -70,7 +70,7 @@ void keyspace_replace(struct store *store, struct store *loaded)
 void keyspace_drop(struct store *store, struct memory *heir)
 {
     const uint64_t seed = store->table.seed;
-    assert(store->cut == NULL);
+    assert(store->local.cut == NULL);
     discard_dataset(store);
     memory_absorb(heir, store->memory);
     store->memory = store->nodes.memory = memory_new();
@@ -116,7 +116,7 @@ static void remove_one_by_one(struct store *store, struct mutation *m)
         for (uint64_t i = 0; i < doomed.n && i < DOOMED_MAX; i++) {
             struct key *key = doomed.keys[i];
             const uint64_t hash = keyspace_hash(store, key_name(key));
-            if (store->uses != NULL) {
+            if (store->local.uses != NULL) {
                 uses_note_deletion(store, hash);
             }
             mutation_join(m, key);

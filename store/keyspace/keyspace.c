@@ -32,10 +32,10 @@ void keyspace_fini(struct store *store)
     databases_fini(store, true);
     memory_free(store->memory);
     removals_fini(&store->removals);
-    free(store->chosen);
-    store->chosen = NULL;
-    free(store->ledger_marks);
-    store->ledger_marks = NULL;
+    free(store->local.chosen);
+    store->local.chosen = NULL;
+    free(store->local.ledger_marks);
+    store->local.ledger_marks = NULL;
 }
 
 /* --- Blocks ------------------------------------------------------------------------------------------------------- */
@@ -43,7 +43,7 @@ void keyspace_fini(struct store *store)
 /* True if a running snapshot needs this block unchanged. */
 static bool block_is_kept(const struct store *store, const struct key *key)
 {
-    return store->cut != NULL && view_keeps(store->cut, key);
+    return store->local.cut != NULL && view_keeps(store->local.cut, key);
 }
 
 static bool block_is_huge(const struct key *key)
@@ -60,7 +60,7 @@ static bool block_claim(struct store *store, struct key *key)
     if (!block_is_huge(key)) {
         return false;
     }
-    view_share(store->cut, key);
+    view_share(store->local.cut, key);
     key_revision_set(key, store->revision);
     return true;
 }
@@ -72,7 +72,7 @@ void keyspace_release(struct store *store, struct key *key)
         large_drop(&store->nodes, key_large(key));
     }
     key_view(key, &view);
-    if (block_is_kept(store, key) && view_take_block(store->cut, key, view.bytes)) {
+    if (block_is_kept(store, key) && view_take_block(store->local.cut, key, view.bytes)) {
         return;
     }
     memory_release(store->memory, MEMORY_KEY, key, view.bytes);
@@ -111,14 +111,14 @@ static struct key *block_relocate(struct store *store, struct key *key, struct i
 {
     const size_t header = key_header_bytes(key_block_type(key), name.iov_len, value_len, has_deadline);
     (void)block_claim(store, key);
-    struct shared_string *shared = view_shared(store->cut, key);
+    struct shared_string *shared = view_shared(store->local.cut, key);
     if (shared != NULL) {
         shared->is_moving = true;
     }
     struct key *moved = relocate(store, key, header + name.iov_len, header + name.iov_len + value_len);
     key_header_write(moved, key_block_type(key), name.iov_len, value_len, has_deadline);
     pause_copy(store, (uint8_t *)moved + header, name.iov_base, name.iov_len);
-    shared = view_shared(store->cut, key); /* the snapshot may have ended in a pause */
+    shared = view_shared(store->local.cut, key); /* the snapshot may have ended in a pause */
     if (shared != NULL) {
         shared->block = moved;
         shared->is_moving = false;
@@ -206,7 +206,7 @@ static void begin_part(struct mutation *m, struct store *store, const struct key
 static void remove_key(struct mutation *m, struct store *store, struct key *key, enum store_event event)
 {
     const uint64_t hash = keyspace_hash(store, key_name(key));
-    if (store->uses != NULL) {
+    if (store->local.uses != NULL) {
         (event == STORE_EVENT_EVICTED ? uses_note_eviction : uses_note_deletion)(store, hash);
     }
     table_remove(&store->table, hash, key);
@@ -223,8 +223,8 @@ void keyspace_delete(struct store *store, struct key *key, enum store_event even
 
 void keyspace_evict(struct store *store, struct key *key)
 {
-    store->stats.evicted++;
-    store->evicted[store->selected]++;
+    store->local.stats.evicted++;
+    store->local.evicted[store->selected]++;
     keyspace_delete(store, key, STORE_EVENT_EVICTED);
 }
 
@@ -244,7 +244,7 @@ void keyspace_expire(struct store *store, struct key *const *keys, unsigned n)
     }
     for (unsigned i = 0; i < n; i++) {
         struct mutation m;
-        store->stats.expired++;
+        store->local.stats.expired++;
         mutation_begin(&m, store, keys[i]);
         m.old_due_ms = KEYSPACE_NO_DEADLINE; /* the caller has taken it out of the expiry queue */
         table_remove(&store->table, hashes[i], keys[i]);
@@ -258,7 +258,7 @@ static struct key *find_to_write(struct store *store, uint64_t hash, struct iove
 {
     struct key *key = table_find(&store->table, hash, name.iov_base, name.iov_len);
     if (key != NULL && keyspace_is_dead(store, key)) {
-        store->stats.expired++;
+        store->local.stats.expired++;
         keyspace_delete(store, key, STORE_EVENT_EXPIRED);
         return NULL;
     }
@@ -310,8 +310,9 @@ __attribute__((noinline)) static bool set_encoded(struct store *store, struct io
                                                   uint64_t deadline_ms, enum store_event event)
 {
     const bool may_compress =
-        store->expansion != NULL && store->merge == NULL && !database_is_internal(store->selected);
-    const struct iovec compressed = may_compress ? expansion_source(store->expansion, string.value) : (struct iovec){0};
+        store->running.expansion != NULL && store->merge == NULL && !database_is_internal(store->selected);
+    const struct iovec compressed =
+        may_compress ? expansion_source(store->running.expansion, string.value) : (struct iovec){0};
     const bool is_compressed = compressed.iov_len > 0, is_flagged = string.flags != 0;
     if (!is_compressed && !is_flagged) {
         return false;
@@ -335,7 +336,8 @@ void keyspace_set_flagged(struct store *store, struct iovec name, struct flagged
 void keyspace_set_string(struct store *store, struct iovec name, struct iovec value, uint64_t deadline_ms,
                          enum store_event event)
 {
-    if (store->expansion != NULL && set_encoded(store, name, (struct flagged_string){value, 0}, deadline_ms, event)) {
+    if (store->running.expansion != NULL &&
+        set_encoded(store, name, (struct flagged_string){value, 0}, deadline_ms, event)) {
         return;
     }
     const bool has_deadline = deadline_ms != KEYSPACE_NO_DEADLINE;
@@ -392,7 +394,7 @@ static void edit_save(const struct edit *edit, size_t from, size_t to)
 {
     struct store *store = edit->mutation.store;
     struct shared_string *shared;
-    for (size_t end; from < to && (shared = view_shared(store->cut, edit->key)) != NULL; from = end) {
+    for (size_t end; from < to && (shared = view_shared(store->local.cut, edit->key)) != NULL; from = end) {
         end = to - from > PAUSE_EVERY ? from + PAUSE_EVERY : to;
         shared_string_save(shared, store->memory, from, end);
         (void)pause_after(store, end - from);
@@ -405,7 +407,7 @@ void edit_write(struct edit *edit, size_t offset, struct iovec piece)
     uint8_t *value = key_value(edit->key).iov_base;
     const size_t to = offset + piece.iov_len, first = offset < edit->end ? offset : edit->end;
     assert(to <= key_value(edit->key).iov_len);
-    if (store->cut != NULL) {
+    if (store->local.cut != NULL) {
         edit_save(edit, offset, to);
     }
     edit->mutation.sum -= edit_sum(edit, first, to);
@@ -429,14 +431,14 @@ void edit_end(struct edit *edit, enum store_event event)
     struct store *store = edit->mutation.store;
     const uint64_t deadline_ms = key_deadline_get(edit->key);
     assert(edit->end == key_value(edit->key).iov_len);
-    store->written_at = edit->from;
-    store->written_len = edit->to - edit->from;
+    store->running.written_at = edit->from;
+    store->running.written_len = edit->to - edit->from;
     if (edit->mutation.old == NULL) {
         put_key(&edit->mutation, store, keyspace_hash(store, edit->name), edit->key, NULL, deadline_ms, event);
     } else {
         mutation_end(&edit->mutation, edit->key, deadline_ms, event);
     }
-    store->written_len = 0;
+    store->running.written_len = 0;
 }
 
 void keyspace_create_range(struct store *store, struct iovec name, size_t offset, struct iovec piece,
@@ -590,8 +592,8 @@ struct large *put_take_large(const struct mutation *m, struct key *key)
 {
     struct large *large = key_large(key);
     if (large != NULL) {
-        m->store->changes_large = true;
-        m->store->changing = key;
+        m->store->local.changes_large = true;
+        m->store->running.changing = key;
         key_revision_set(key, m->revision); /* so that a running snapshot won't save the emptied block */
         key->info &= (uint8_t)~KEY_LARGE;
         memset(key_value(key).iov_base, 0, sizeof large); /* an empty value, for readers during a pause */
@@ -619,7 +621,7 @@ void put_value(struct mutation *m, struct iovec name, struct key *key, const str
                enum store_event event)
 {
     struct store *store = m->store;
-    store->changing = NULL;
+    store->running.changing = NULL;
     const unsigned type = (unsigned)value->type | (value->large ? KEY_LARGE : 0u);
     const uint64_t deadline_ms = key != NULL ? key_deadline_get(key) : KEYSPACE_NO_DEADLINE;
     const size_t len = put_bytes(value);
@@ -651,7 +653,7 @@ void put_new(struct store *store, struct iovec name, const struct put_value *val
 
 void put_nothing(struct mutation *m, struct key *key, enum store_event event)
 {
-    m->store->changing = NULL;
+    m->store->running.changing = NULL;
     remove_key(m, m->store, key, event);
 }
 
@@ -707,7 +709,7 @@ bool keyspace_should_continue(struct store *store, uint64_t work)
 
 uint64_t keyspace_read_time_ms(const struct store *store)
 {
-    return store->read_time_ms > store->time_ms ? store->read_time_ms : store->time_ms;
+    return store->local.read_time_ms > store->time_ms ? store->local.read_time_ms : store->time_ms;
 }
 
 /* splitmix64 (Steele, Lea, Flood: Fast splittable pseudorandom number generators). */
@@ -721,10 +723,10 @@ static uint64_t random_next(uint64_t *state)
 
 uint64_t keyspace_read_random(struct store *store)
 {
-    return random_next(&store->read_random);
+    return random_next(&store->local.read_random);
 }
 
 uint64_t keyspace_victim_random(struct store *store)
 {
-    return random_next(&store->victim_random);
+    return random_next(&store->local.victim_random);
 }

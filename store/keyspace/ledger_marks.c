@@ -22,11 +22,12 @@ void ledger_marks_add(struct store *store, const struct key *ledger)
     if (store->is_speculative) {
         return;
     }
-    if (store->ledger_marks == NULL && (store->ledger_marks = calloc(RANGES / 64, sizeof(uint64_t))) == NULL) {
+    if (store->local.ledger_marks == NULL &&
+        (store->local.ledger_marks = calloc(RANGES / 64, sizeof(uint64_t))) == NULL) {
         memory_exhausted(RANGES / 8);
     }
     const uint64_t range = range_of(store, ledger);
-    store->ledger_marks[range / 64] |= UINT64_C(1) << range % 64;
+    store->local.ledger_marks[range / 64] |= UINT64_C(1) << range % 64;
 }
 
 struct visit {
@@ -72,11 +73,11 @@ bool store_ledger_search(struct store *store, struct store_ledger_search *search
 {
     struct visit v = {.store = store, .search = search};
 
-    if (store->applying) {
+    if (store->running.applying) {
         return false;
     }
-    while (store->ledger_marks != NULL && search->cursor < RANGES) {
-        uint64_t *word = &store->ledger_marks[search->cursor / 64];
+    while (store->local.ledger_marks != NULL && search->cursor < RANGES) {
+        uint64_t *word = &store->local.ledger_marks[search->cursor / 64];
         const uint64_t ahead = *word >> search->cursor % 64;
         if (ahead == 0) {
             search->cursor = (search->cursor | 63) + 1;

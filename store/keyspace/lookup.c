@@ -69,7 +69,7 @@ uint64_t key_value_bytes(const struct key *key)
 
 bool keyspace_is_changing(const struct store *store, const struct key *key)
 {
-    return key == store->changing;
+    return key == store->running.changing;
 }
 
 uint64_t key_deadline_ms(const struct key *key)
@@ -85,7 +85,7 @@ uint64_t key_revision(const struct key *key)
 /* What the caller of a lookup gets for a key of the selected database, or for NULL. */
 static inline struct key *with_value(const struct store *store, uint64_t hash, struct key *key)
 {
-    return store->tier != NULL ? tier_found(store, hash, key) : key;
+    return store->local.tier != NULL ? tier_found(store, hash, key) : key;
 }
 
 struct key *keyspace_find(const struct store *store, struct iovec name)
@@ -136,27 +136,28 @@ const struct key *keyspace_find_source(const struct store *store, struct iovec n
 const struct key *keyspace_borrow(const struct store *store, struct iovec name, struct keyspace_loan *loan)
 {
     assert(!loan->is_open);
-    if (store->tier == NULL) {
+    if (store->local.tier == NULL) {
         const struct key *key = keyspace_find_source(store, name);
         loan->is_open = key != NULL && key_is_cold(key);
         loan->mark = loan->is_open ? store->beneath->open(store->beneath->ctx, key) : key;
         return loan->mark;
     }
-    loan->mark = store->tier->fetches.held;
+    loan->mark = store->local.tier->fetches.held;
     const struct key *key = keyspace_find_in(store, store->selected, name);
-    loan->is_open = store->tier->fetches.held != loan->mark;
+    loan->is_open = store->local.tier->fetches.held != loan->mark;
     return key;
 }
 
 struct keyspace_loan keyspace_loan_begin(const struct store *store)
 {
-    return store->tier != NULL ? (struct keyspace_loan){true, store->tier->fetches.held} : (struct keyspace_loan){0};
+    return store->local.tier != NULL ? (struct keyspace_loan){true, store->local.tier->fetches.held}
+                                     : (struct keyspace_loan){0};
 }
 
 void keyspace_return(const struct store *store, struct keyspace_loan *loan)
 {
-    if (loan->is_open && store->tier != NULL) {
-        tier_fetches_release(store->tier, loan->mark);
+    if (loan->is_open && store->local.tier != NULL) {
+        tier_fetches_release(store->local.tier, loan->mark);
     } else if (loan->is_open) {
         tier_close_copy(store->beneath->store, loan->mark);
     }
@@ -221,13 +222,13 @@ struct key *keyspace_find_read(struct store *store, struct iovec name)
 {
     const uint64_t hash = keyspace_hash(store, name);
     struct key *found = peek(store, hash, name);
-    if (store->uses != NULL) {
+    if (store->local.uses != NULL) {
         uses_note_read(store, hash, found);
     }
     if (found != NULL) {
-        store->stats.hits++;
+        store->local.stats.hits++;
     } else {
-        store->stats.misses++;
+        store->local.stats.misses++;
     }
     return with_value(store, hash, found);
 }

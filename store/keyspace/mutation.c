@@ -41,7 +41,7 @@ __attribute__((noinline)) static void count_uncommon(struct store *store, const 
     store->wide_bytes += saving != 0 && stub_is_wide(key) ? saving : 0;
     if (key_is_cold(key)) {
         store->derived_bytes += by * stub_of(key).derived_bytes;
-        tier_count_stub(store->tier, key, by);
+        tier_count_stub(store->local.tier, key, by);
     }
 }
 
@@ -99,14 +99,14 @@ static uint64_t next_revision(struct store *store)
 
 static void notify_all(struct store *store, const struct store_change *change)
 {
-    for (struct store_observer *o = store->observers; o != NULL; o = o->next) {
+    for (struct store_observer *o = store->local.observers; o != NULL; o = o->next) {
         o->changed(o->ctx, change);
     }
 }
 
 void mutation_notify_done(struct store *store)
 {
-    for (struct store_observer *o = store->observers; o != NULL; o = o->next) {
+    for (struct store_observer *o = store->local.observers; o != NULL; o = o->next) {
         if (o->settled != NULL) {
             o->settled(o->ctx);
         }
@@ -128,13 +128,13 @@ static void notify(struct store *store, enum store_event event, struct iovec nam
 static uint64_t digest_of(const struct mutation *m, const struct key *key)
 {
     if (m->store->is_speculative) { /* an overlay's digest is unused, and its strings may be only partly copied */
-        m->store->work += KEYSPACE_WORK_KEY;
+        m->store->local.work += KEYSPACE_WORK_KEY;
         return 0;
     }
     if (!m->by_sum) {
         return digest_key_changing(m->store, key);
     }
-    m->store->work += KEYSPACE_WORK_KEY;
+    m->store->local.work += KEYSPACE_WORK_KEY;
     return digest_key_summed(key, m->sum);
 }
 
@@ -163,7 +163,7 @@ void mutation_join(struct mutation *m, const struct key *key)
     if (key == NULL) {
         return;
     }
-    if (store->search != NULL) {
+    if (store->local.search != NULL) {
         search_key_will_change(store, key);
     }
     m->old_revision = key_revision_get(key);
@@ -172,9 +172,9 @@ void mutation_join(struct mutation *m, const struct key *key)
         m->old_place = key_queue_index_get(key);
     }
     const uint64_t digest = digest_of(m, key);
-    if (store->cut != NULL) {
+    if (store->local.cut != NULL) {
         /* The digest of a chunked string is not needed, since its block is not copied. */
-        view_save(store->cut, key, m->by_sum && !key_is_chunked(key) ? digest_key(key) : digest);
+        view_save(store->local.cut, key, m->by_sum && !key_is_chunked(key) ? digest_key(key) : digest);
     }
     if (store->slots != NULL) {
         count_in_slot(store, key, digest, UINT64_MAX);
@@ -241,24 +241,24 @@ void mutation_end(struct mutation *m, struct key *key, uint64_t deadline_ms, enu
     assert(key_has_deadline(key) == (due_ms != KEYSPACE_NO_DEADLINE));
     deadline_follow(m, key, due_ms);
     key_revision_set(key, m->keeps_revision ? m->old_revision : m->revision);
-    if (m->keeps_revision && store->cut != NULL) {
-        view_exclude(store->cut, key);
+    if (m->keeps_revision && store->local.cut != NULL) {
+        view_exclude(store->local.cut, key);
     }
-    if (!m->keeps_revision || store->level < LEVEL_ITEMS) {
+    if (!m->keeps_revision || store->running.level < LEVEL_ITEMS) {
         end_fill(store, key);
     }
     const uint64_t digest = digest_of(m, key);
     store->key_digests += digest;
     mutation_count(store, key, 1);
-    if (store->search != NULL) {
+    if (store->local.search != NULL) {
         search_key_changed(store, key_name(key), key, event);
     }
     keyspace_note_use(store, key);
-    if (store->tier != NULL) {
+    if (store->local.tier != NULL) {
         tier_key_written(store, key);
     }
-    if (store->migration != NULL) {
-        migration_changed(store->migration, key, event, false);
+    if (store->local.migration != NULL) {
+        migration_changed(store->local.migration, key, event, false);
     }
     if (store->slots != NULL) {
         count_in_slot(store, key, digest, 1);
@@ -266,7 +266,7 @@ void mutation_end(struct mutation *m, struct key *key, uint64_t deadline_ms, enu
             return;
         }
     }
-    if (store->observers != NULL && !database_is_internal(store->selected) && !marker_hides(store, key)) {
+    if (store->local.observers != NULL && !database_is_internal(store->selected) && !marker_hides(store, key)) {
         notify_all(store, &(struct store_change){.event = event,
                                                  .database = store->selected,
                                                  .name = key_name(key),
@@ -288,11 +288,11 @@ void mutation_end_removed(struct mutation *m, enum store_event event)
         m->store->key_digests += digest_sum(key_name(m->old), m->sum);
     }
     deadline_follow(m, NULL, KEYSPACE_NO_DEADLINE);
-    if (m->store->search != NULL) {
+    if (m->store->local.search != NULL) {
         search_key_changed(m->store, key_name(m->old), NULL, event);
     }
-    if (m->store->migration != NULL && m->store->selected != DATABASE_IDMP) {
-        migration_changed(m->store->migration, m->old, event, true);
+    if (m->store->local.migration != NULL && m->store->selected != DATABASE_IDMP) {
+        migration_changed(m->store->local.migration, m->old, event, true);
     }
     if (m->store->slots != NULL && m->store->selected != DATABASE_IDMP) {
         if (m->by_sum) {
@@ -309,10 +309,10 @@ void mutation_end_removed(struct mutation *m, enum store_event event)
         end_fill(m->store, m->old);
     }
     /* A client that has watched an overdue key found it absent, and must not see its reclaiming as a change. */
-    const bool is_backdated = event == STORE_EVENT_EXPIRED && m->store->level >= LEVEL_OVERDUE;
+    const bool is_backdated = event == STORE_EVENT_EXPIRED && m->store->running.level >= LEVEL_OVERDUE;
     removals_add(&m->store->removals, m->store->selected, key_name(m->old),
                  is_backdated ? m->old_revision + 1 : m->revision);
-    if (m->store->observers != NULL && !marker_hides(m->store, m->old)) {
+    if (m->store->local.observers != NULL && !marker_hides(m->store, m->old)) {
         notify_all(m->store, &(struct store_change){.event = event,
                                                     .database = m->store->selected,
                                                     .name = key_name(m->old),

@@ -46,56 +46,57 @@ static void show(struct store *store, const struct dataset_totals *figures)
 static bool ask_in_entry(struct store *store)
 {
     const struct dataset_totals now = pause_totals(store);
-    show(store, &store->before);
-    const bool goes_on = store->pause.ask(store->pause.ctx);
+    show(store, &store->running.before);
+    const bool goes_on = store->local.pause.ask(store->local.pause.ctx);
     show(store, &now);
-    return goes_on && (store->read_sink == NULL || store->read_sink->ops != &reply_discard_ops);
+    return goes_on && (store->running.read_sink == NULL || store->running.read_sink->ops != &reply_discard_ops);
 }
 
 bool store_is_reading(const struct store *store)
 {
-    return store->read_sink != NULL;
+    return store->running.read_sink != NULL;
 }
 
 bool pause_ask(struct store *store)
 {
-    if (store->given_up) {
+    if (store->running.given_up) {
         return false; /* so that every loop of the command ends */
     }
-    if (store->enough != NULL && *store->enough) {
-        store->given_up = true;
-        store->work = PAUSE_EVERY;
+    if (store->running.enough != NULL && *store->running.enough) {
+        store->running.given_up = true;
+        store->local.work = PAUSE_EVERY;
         return false;
     }
-    store->applied_work += store->applying ? store->work : 0;
-    store->earlier_work += store->work;
-    store->work = 0;
-    if (store->pause.ask == NULL) {
+    store->local.applied_work += store->running.applying ? store->local.work : 0;
+    store->local.earlier_work += store->local.work;
+    store->local.work = 0;
+    if (store->local.pause.ask == NULL) {
         return true;
     }
     const unsigned selected = store->selected;
     database_select(store, 0); /* every caller of the store expects database 0 */
     const struct store_call *call = tier_set_call(store, &tier_no_call);
-    store->given_up = !(store->applying ? ask_in_entry(store) : store->pause.ask(store->pause.ctx));
+    store->running.given_up =
+        !(store->running.applying ? ask_in_entry(store) : store->local.pause.ask(store->local.pause.ctx));
     (void)tier_set_call(store, call);
     database_select(store, selected);
-    store->work = store->given_up ? PAUSE_EVERY : 0;
-    return !store->given_up;
+    store->local.work = store->running.given_up ? PAUSE_EVERY : 0;
+    return !store->running.given_up;
 }
 
 void store_add_work(struct store *store, uint64_t bytes)
 {
-    store->work += bytes;
+    store->local.work += bytes;
 }
 
 uint64_t store_work_ns(const struct store *store)
 {
-    return (store->earlier_work + store->work) / WORK_PER_NS;
+    return (store->local.earlier_work + store->local.work) / WORK_PER_NS;
 }
 
 uint64_t store_replay_bytes(const struct store *store)
 {
-    return store->applied_work / WORK_PER_LOG_BYTE;
+    return store->local.applied_work / WORK_PER_LOG_BYTE;
 }
 
 void pause_copy_long(struct store *store, void *to, const void *from, size_t len)

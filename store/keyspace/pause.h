@@ -14,8 +14,8 @@ struct dataset_totals pause_totals(const struct store *store);
 
 static inline bool pause_after(struct store *store, uint64_t work)
 {
-    store->work += work;
-    return store->work < PAUSE_EVERY || pause_ask(store);
+    store->local.work += work;
+    return store->local.work < PAUSE_EVERY || pause_ask(store);
 }
 
 void pause_copy_long(struct store *store, void *to, const void *from, size_t len);

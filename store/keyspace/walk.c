@@ -94,7 +94,7 @@ bool keyspace_is_protected(struct store *store, unsigned database)
 {
     const unsigned selected = store->selected;
     bool is_protected = false;
-    if (store->level < LEVEL_OVERDUE) {
+    if (store->running.level < LEVEL_OVERDUE) {
         return keyspace_protected(store, database) > 0;
     }
     for (unsigned i = 0; i < STORE_DATABASES && !is_protected; i++) {

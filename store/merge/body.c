@@ -22,7 +22,7 @@ static uint64_t expired_body_ms(uint64_t deadline_ms)
 static void expire(struct merge *merge, struct key *shown)
 {
     database_select(merge->store, merge->key.database);
-    merge->store->stats.expired++;
+    merge->store->local.stats.expired++;
     keyspace_delete(merge->store, shown, STORE_EVENT_EXPIRED);
 }
 
@@ -146,7 +146,7 @@ static void put_score(struct chunk *chunk, struct iovec name, double score)
     } else {
         zset_insert(&chunk->change, name, score);
     }
-    const size_t len = chunk->change.store->observers != NULL ? number_format_double(score, text) : 0;
+    const size_t len = chunk->change.store->local.observers != NULL ? number_format_double(score, text) : 0;
     chunk->argv[chunk->argc++] = (struct iovec){.iov_base = text, .iov_len = len};
 }
 
@@ -177,15 +177,15 @@ static void chunk_end(struct chunk *chunk, struct store *store)
                                                  [KEYSPACE_SET] = {STORE_EVENT_SREM, STORE_EVENT_SADD},
                                                  [KEYSPACE_ZSET] = {STORE_EVENT_ZREM, STORE_EVENT_ZADD}};
     const enum store_event event = events[chunk->type][chunk->puts];
-    const struct store_call *outer = store->running;
+    const struct store_call *outer = store->running.call;
     chunk->argv[0] = arg_of(store_event_name(event)); /* also the name of the command */
     const struct store_call call = {.store = store,
                                     .command = store_command_find(chunk->argv[0].iov_base, chunk->argv[0].iov_len),
                                     .argv = chunk->argv,
                                     .argc = chunk->argc};
-    store->running = &call;
+    store->running.call = &call;
     (void)value_change_end(&chunk->change, event);
-    store->running = outer;
+    store->running.call = outer;
 }
 
 static void edit_all(struct merge *merge, struct iovec name, enum keyspace_type type, bool puts)

@@ -171,7 +171,7 @@ void change_deadline(struct merge *merge, uint64_t deadline_ms, struct incarnati
     (void)cell_clear(head, KIND(VERSION_DEADLINE), dot);
     struct version *deadline = cell_put(head, dot, VERSION_DEADLINE, 0);
     deadline->number = number_of(deadline_ms);
-    if (merge->store->level >= LEVEL_INCARNATIONS) {
+    if (merge->store->running.level >= LEVEL_INCARNATIONS) {
         incarnation_record(deadline, incarnation);
     }
     for (unsigned i = 0; i < head->n; i++) { /* update the deadline in this delta's VERSION_LIFE, if any */

@@ -26,7 +26,7 @@ struct dot crdt_delta_dot(const struct merge *merge)
 /* Includes the cell with this label in the current delta; with NULL, all cells of the key. */
 static void touch(struct merge *merge, unsigned database, struct iovec name, const struct iovec *label)
 {
-    const struct merge_sink *sink = merge->store->merge_sink;
+    const struct merge_sink *sink = merge->store->local.merge_sink;
     struct name_set *touched = &merge->touched;
     if (sink == NULL || merge->touched_too_much) {
         return; /* no delta with cells will be encoded */
@@ -49,7 +49,7 @@ void crdt_delta_touch_all(struct merge *merge)
 
 void crdt_delta_relay(struct merge *merge, struct reader records, const struct vector *after)
 {
-    const struct merge_sink *sink = merge->store->merge_sink;
+    const struct merge_sink *sink = merge->store->local.merge_sink;
     struct vector ahead;
     struct record record;
     struct iovec label, cell;
@@ -204,7 +204,7 @@ static bool crdt_delta_write(struct merge *merge, const struct vector *before, s
 /* Gives the sink all that was touched since `before`. */
 static void emit(struct merge *merge, const struct vector *before, bool is_jump)
 {
-    const struct merge_sink *sink = merge->store->merge_sink;
+    const struct merge_sink *sink = merge->store->local.merge_sink;
     if (sink != NULL && !vector_covers(before, &merge->vector) && sink->wants(sink->ctx, &merge->vector)) {
         if (is_jump || !crdt_delta_write(merge, before, sink->bytes_max)) {
             buffer_clear(&merge->step);
@@ -223,7 +223,7 @@ static void emit(struct merge *merge, const struct vector *before, bool is_jump)
 /* A delta needs the contexts that its keys had at its own time, so there is no coalescing while contexts exist. */
 void crdt_delta_coalesce(struct merge *merge)
 {
-    if (!merge->coalesces && merge->store->merge_sink != NULL && merge->contexts.n == 0) {
+    if (!merge->coalesces && merge->store->local.merge_sink != NULL && merge->contexts.n == 0) {
         merge->coalesces = true;
         vector_copy(&merge->coalesced_from, &merge->vector);
     }
@@ -239,7 +239,7 @@ void crdt_delta_flush(struct merge *merge)
 
 static void finish(struct merge *merge, const struct vector *merged, bool is_jump)
 {
-    const struct merge_sink *sink = merge->store->merge_sink;
+    const struct merge_sink *sink = merge->store->local.merge_sink;
     struct vector before;
     if (sink != NULL && !is_jump && merge->entry_bytes > sink->entry_bytes_max) {
         crdt_delta_coalesce(merge);

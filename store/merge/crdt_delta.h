@@ -5,7 +5,7 @@
 
 #include "store/merge/state.h"
 
-/* Receives the deltas of a store, as `store->merge_sink`. Neither callback may change the store. */
+/* Receives the deltas of a store, as `store->local.merge_sink`. Neither callback may change the store. */
 struct merge_sink {
     /* Returns true if the sink needs a delta that results in the version vector `after`. */
     bool (*wants)(void *ctx, const struct vector *after);

@@ -361,7 +361,7 @@ static void join_head(struct join *j, struct iovec bytes)
     count_assignments(j, joined, changes);
     if ((changes & JOIN_ADDED) != 0 && cell_count(joined, VERSION_DEADLINE) > 1) {
         merge->conflicts[STORE_CONFLICT_DEADLINE] += deadlines_differ(joined);
-        if (merge->store->level >= LEVEL_INCARNATIONS) {
+        if (merge->store->running.level >= LEVEL_INCARNATIONS) {
             j->premature = incarnation_find_premature((struct cell_side){joined, &j->mine}, merge->origin);
         }
         if (j->premature != 0 && cell_is_live(joined)) {

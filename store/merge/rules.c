@@ -313,7 +313,8 @@ static const char *guards_refusal(const struct merge *merge, const struct store_
             (void)store_command_keys(one.command, one.argv, one.argc, check_regional_cb, &check);
         }
     }
-    return check.has_bounded && !has_conditions && merge->store->level >= LEVEL_BOUNDED_IDMP ? NULL : check.error;
+    return check.has_bounded && !has_conditions && merge->store->running.level >= LEVEL_BOUNDED_IDMP ? NULL
+                                                                                                     : check.error;
 }
 
 const char *rules_refusal(const struct merge *merge, const struct store_request *request)

@@ -171,8 +171,8 @@ static bool removes_key(const struct write *w)
         const struct key *shelved = merged_find(key, HIDDEN_EXPIRED_BODY);
         const bool evicts =
             shelved != NULL && arg_integer(w->call->argv[2], &revision) && key_revision(shelved) == (uint64_t)revision;
-        w->merge->store->stats.evicted += evicts;
-        w->merge->store->evicted[w->merge->store->selected] += evicts;
+        w->merge->store->local.stats.evicted += evicts;
+        w->merge->store->local.evicted[w->merge->store->selected] += evicts;
         return evicts;
     }
     const bool replaces = w->rule.follow == FOLLOW_DELETE || w->rule.follow == FOLLOW_REPLACE;

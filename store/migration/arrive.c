@@ -55,7 +55,8 @@ static bool has_next_deadline(const struct batch_record *r)
 /* True for the type of an encoded string that the store's feature level has. */
 static bool is_encoded(const struct store *store, unsigned type)
 {
-    return key_type_is_encoded(type) && store->level >= (type == KEY_COMPRESSED ? LEVEL_COMPRESSION : LEVEL_ITEMS);
+    return key_type_is_encoded(type) &&
+           store->running.level >= (type == KEY_COMPRESSED ? LEVEL_COMPRESSION : LEVEL_ITEMS);
 }
 
 static const char *put_whole(struct store *store, const struct batch_record *r, struct key *key)
@@ -73,7 +74,7 @@ static const char *put_whole(struct store *store, const struct batch_record *r, 
         if (r->body.iov_len > DIGEST_CHUNKS_ABOVE) {
             return "a lock is too long";
         }
-    } else if (!value_type_allowed(r->type, store->level) || !collection_small_ok(r->body, value.type)) {
+    } else if (!value_type_allowed(r->type, store->running.level) || !collection_small_ok(r->body, value.type)) {
         return "a value is not valid";
     } else {
         value.timed = (*(const uint8_t *)r->body.iov_base & VALUE_SMALL_TIMED) != 0;
@@ -158,8 +159,8 @@ static const char *put_script(struct store *store, const struct batch_record *r)
     struct store_call call = {.store = store,
                               .command = store_command_find(argv[0].iov_base, argv[0].iov_len),
                               .argv = argv,
-                              .argc = store->level >= LEVEL_TENANTS ? 4 : 3,
-                              .level = store->level};
+                              .argc = store->running.level >= LEVEL_TENANTS ? 4 : 3,
+                              .level = store->running.level};
 
     call.command->exec(&call);
     return NULL;
@@ -176,7 +177,7 @@ static const char *put_index(struct store *store, const struct batch_record *r)
     memcpy(versions, r->name.iov_base, r->name.iov_len);
     search_catalog_keep(store, versions, (unsigned)(r->name.iov_len / sizeof *versions));
     struct store_index *index = store_index_decode(r->body);
-    if (index == NULL || !store_index_fits_level(index, store->level)) {
+    if (index == NULL || !store_index_fits_level(index, store->running.level)) {
         store_index_free(index);
         return r->body.iov_len > 0 ? "the definition of an index is not valid" : NULL;
     }
@@ -253,7 +254,7 @@ static const char *apply_record(struct store *store, const struct batch_record *
         return "there is no such database";
     }
     database_select(store, r->database);
-    if (r->kind == BATCH_INDEX && store->level >= LEVEL_DOCUMENTS) {
+    if (r->kind == BATCH_INDEX && store->running.level >= LEVEL_DOCUMENTS) {
         return put_index(store, r);
     }
     if (r->kind == BATCH_SCRIPT || r->kind == BATCH_RESERVE) {
@@ -286,7 +287,7 @@ const char *arrive_apply(struct store *store, struct iovec batch, arrive_check_c
     for (struct iovec rest = arrive_records(batch); rest.iov_len > 0 && error == NULL;) {
         error = batch_record_decode(&rest, &record) ? check(ctx, &record) : "a record is cut short";
         error = error != NULL ? error : apply_record(store, &record);
-        if (store->tier != NULL) { /* a short record may have loaded a large cold value */
+        if (store->local.tier != NULL) { /* a short record may have loaded a large cold value */
             tier_command_ended(store);
         }
         (void)keyspace_should_continue(store, KEYSPACE_WORK_KEY);

@@ -54,7 +54,7 @@ bool store_leftovers_next(const struct store *store, struct store_leftovers *fou
 {
     struct search search = {.slots = store->slots, .found = found};
 
-    assert(!store->applying);
+    assert(!store->running.applying);
     found->argc = 0;
     found->bytes = 0;
     while (found->database < SLOTS_DATABASES &&

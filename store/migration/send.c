@@ -260,11 +260,11 @@ static const struct key *find(const struct store_migration *m, unsigned database
 /* As tier_open. Having to wait for the value ends the step. */
 static const struct key *open_key(struct store_migration *m, const struct key *key)
 {
-    const uint64_t work = m->store->work;
+    const uint64_t work = m->store->local.work;
     const struct key *opened = tier_open(m->store, key);
 
-    m->work -= (int64_t)(m->store->work - work);
-    m->store->work = work;
+    m->work -= (int64_t)(m->store->local.work - work);
+    m->store->local.work = work;
     return opened;
 }
 
@@ -273,9 +273,9 @@ static void set_unfinished(struct store_migration *m, const struct key *stub)
 {
     struct tier_fetch *old = m->unfinished;
 
-    m->unfinished = stub != NULL ? tier_fetch_load(m->store->tier, stub) : NULL;
+    m->unfinished = stub != NULL ? tier_fetch_load(m->store->local.tier, stub) : NULL;
     if (old != NULL) {
-        tier_fetch_put(m->store->tier, old);
+        tier_fetch_put(m->store->local.tier, old);
     }
 }
 
@@ -286,7 +286,7 @@ static bool remember(struct store_migration *m, struct tracked *tracked, const s
     if ((tracked->delta == NULL && tracked->pages.len == 0) || key_value_bytes(key) < REMEMBERED_BYTES_MIN) {
         return false;
     }
-    const struct tier *tier = m->store->tier;
+    const struct tier *tier = m->store->local.tier;
     if (tier == NULL || tracked->delta == NULL || tracked->is_remembered || stub_saving(key) == 0) {
         return true;
     }
@@ -352,8 +352,8 @@ void migration_changed(struct store_migration *m, const struct key *key, enum st
     if (tracked == NULL || (m->is_sealed && !backlog_has(tracked))) {
         return;
     }
-    if (!is_removed && store->written_len > 0 && tracked->string_type == KEYSPACE_STRING) {
-        pages_mark(&tracked->pages, store->written_at, store->written_len);
+    if (!is_removed && store->running.written_len > 0 && tracked->string_type == KEYSPACE_STRING) {
+        pages_mark(&tracked->pages, store->running.written_at, store->running.written_len);
     } else if (is_removed || (event != STORE_EVENT_EXPIRE && event != STORE_EVENT_PERSIST)) {
         pages_fini(&tracked->pages);
     }
@@ -405,10 +405,10 @@ static bool cold_step(struct store_migration *m)
     const struct key *copy = tier_fetch_raw(fetch), *key = find(m, database, key_name(copy));
     if (key != NULL && key_revision_get(key) == key_revision_get(copy) &&
         key_deadline_get(key) == key_deadline_get(copy)) {
-        const uint64_t work = m->store->work;
-        add_walked(m, database, tier_fetch_copy(m->store->tier, fetch));
-        m->work -= (int64_t)(m->store->work - work);
-        m->store->work = work;
+        const uint64_t work = m->store->local.work;
+        add_walked(m, database, tier_fetch_copy(m->store->local.tier, fetch));
+        m->work -= (int64_t)(m->store->local.work - work);
+        m->store->local.work = work;
     }
     read_ahead_pop(&m->cold, m->store);
     m->work -= KEY_WORK;
@@ -526,14 +526,14 @@ static bool is_broken(const struct store_migration *m)
 {
     const struct slots *slots = m->store->slots;
 
-    return m->is_broken || m->store->migration != m ||
+    return m->is_broken || m->store->local.migration != m ||
            (m->choice.wants == NULL &&
             (slots == NULL || slots->move.epoch != m->epoch || slots->move.stage == STORE_MOVE_ABORTED));
 }
 
 void store_migration_step(struct store_migration *m, size_t bytes_max)
 {
-    assert(!m->store->applying);
+    assert(!m->store->running.applying);
     const size_t half = bytes_max / 2;
 
     m->is_broken = is_broken(m);
@@ -589,17 +589,17 @@ struct store_migration *store_migration_begin(struct store *store)
 {
     const struct store_move *move = store_move(store);
 
-    assert(store->migration == NULL || store->migration->choice.wants != NULL);
-    store->migration = malloc(sizeof *store->migration);
-    if (store->migration != NULL) {
-        *store->migration =
+    assert(store->local.migration == NULL || store->local.migration->choice.wants != NULL);
+    store->local.migration = malloc(sizeof *store->local.migration);
+    if (store->local.migration != NULL) {
+        *store->local.migration =
             (struct store_migration){.store = store,
                                      .slots = move->slots,
                                      .epoch = move->epoch,
                                      .is_broken = move->stage != STORE_MOVE_SENDING && move->stage != STORE_MOVE_FROZEN,
                                      .len = BATCH_HEADER_BYTES};
     }
-    return store->migration;
+    return store->local.migration;
 }
 
 struct store_migration *migration_begin_for(struct store *store, const struct migration_choice *choice)
@@ -612,7 +612,7 @@ struct store_migration *migration_begin_for(struct store *store, const struct mi
                                       .has_scripts = true,
                                       .position = choice->first_database * TABLE_CURSOR_END,
                                       .len = BATCH_HEADER_BYTES};
-        store->migration = store->migration != NULL ? store->migration : m;
+        store->local.migration = store->local.migration != NULL ? store->local.migration : m;
     }
     return m;
 }
@@ -629,7 +629,7 @@ void migration_break(struct store_migration *m)
 
 void store_migration_end(struct store_migration *m)
 {
-    m->store->migration = m->store->migration != m ? m->store->migration : NULL;
+    m->store->local.migration = m->store->local.migration != m ? m->store->local.migration : NULL;
     backlog_fini(&m->backlog);
     read_ahead_clear(&m->cold, m->store);
     set_unfinished(m, NULL);

@@ -47,7 +47,7 @@ bool overdue_in_key(const struct key *key, uint64_t time_ms)
 
 bool store_may_have_ledgers(const struct store *store)
 {
-    return store->ledger_marks != NULL;
+    return store->local.ledger_marks != NULL;
 }
 
 static bool is_open(const struct store *store, struct iovec name)
@@ -119,7 +119,7 @@ static void expire_name_cb(void *ctx, unsigned database, struct iovec name)
         }
     }
     database_select(store, 0);
-    if (store->tier != NULL) { /* the cold hashes of one request may not fit into memory together */
+    if (store->local.tier != NULL) { /* the cold hashes of one request may not fit into memory together */
         tier_command_ended(store);
     }
     (void)keyspace_should_continue(store, KEYSPACE_WORK_KEY);

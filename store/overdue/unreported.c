@@ -23,7 +23,8 @@ static bool report_cb(void *ctx, struct key *key)
     const struct search *search = ctx;
     const struct store *store = search->store;
     const uint64_t deadline_ms = key_deadline_ms(key);
-    if (deadline_ms > store->before.time_ms && (deadline_ms <= store->time_ms || overdue_in_key(key, store->time_ms))) {
+    if (deadline_ms > store->running.before.time_ms &&
+        (deadline_ms <= store->time_ms || overdue_in_key(key, store->time_ms))) {
         search->each(search->ctx, key_name(key));
     }
     return true;
@@ -40,7 +41,7 @@ static void each_due(struct search *search, bool (*each)(void *ctx, struct key *
 bool store_each_unreported_expiry(const struct store *store, void (*each)(void *ctx, struct iovec name), void *ctx)
 {
     struct search search = {.store = store, .each = each, .ctx = ctx};
-    if (store->applying && store->time_ms > store->before.time_ms) {
+    if (store->running.applying && store->time_ms > store->running.before.time_ms) {
         each_due(&search, count_cb);
         each_due(&search, report_cb);
     }

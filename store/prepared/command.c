@@ -45,10 +45,10 @@ static const char *commit(struct store *store, struct iovec words)
         if (is_interactive) {
             store->slots->prepared.ids.committed[shard] = id;
         } else {
-            (void)prepared_mark(store, &(struct store_batch_mark){id, shard, store->has_mismatch});
+            (void)prepared_mark(store, &(struct store_batch_mark){id, shard, store->running.has_mismatch});
         }
     }
-    if (store->has_mismatch && is_interactive) {
+    if (store->running.has_mismatch && is_interactive) {
         store->slots->prepared.ids.committed[0] = id;
     }
     return changed(store);
@@ -69,11 +69,11 @@ static const char *finish(struct store *store, struct iovec words, bool is_doubt
     if (batch == NULL || store->slots->is_recovering || store_batch_id_compare(batch->id, outcome.horizon) >= 0) {
         return NULL;
     }
-    const bool had_mismatch = store->has_mismatch; /* save the flag: the batch is from another speculation */
-    store->has_mismatch = is_doubted;
+    const bool had_mismatch = store->running.has_mismatch; /* save the flag: the batch is from another speculation */
+    store->running.has_mismatch = is_doubted;
     mutation_raise(store, store->revision + 1);
     prepared_end(store, source, store_batch_id_compare(batch->id, outcome.committed) == 0);
-    store->has_mismatch = had_mismatch;
+    store->running.has_mismatch = had_mismatch;
     return NULL;
 }
 
@@ -113,10 +113,10 @@ void cmd_origin(struct store_call *call)
     const bool is_in_batch = store->is_speculative || call->level >= LEVEL_ONE_SHOT ||
                              (store->slots != NULL && store->slots->prepared.is_finishing);
 
-    if (!is_in_batch || time.iov_len != sizeof store->origin_ms || entry_load64(time.iov_base) > INT64_MAX) {
+    if (!is_in_batch || time.iov_len != sizeof store->running.origin_ms || entry_load64(time.iov_base) > INT64_MAX) {
         reply_syntax_error(call);
         return;
     }
-    store->origin_ms = entry_load64(time.iov_base);
+    store->running.origin_ms = entry_load64(time.iov_base);
     reply_ok(call);
 }

@@ -175,12 +175,12 @@ static void apply_effects(struct store *store, const struct store_prepared *batc
     if (!STORE_PLANT(STORE_PLANT_FINISH_OWN_TIME)) {
         store->time_ms = store_prepared_time_ms(batch);
     }
-    store->origin_ms = 0;
+    store->running.origin_ms = 0;
     p->is_finishing = true;
     entry_apply_records(store, batch->effects.iov_base);
     p->is_finishing = false;
     store->time_ms = now_ms;
-    store->origin_ms = 0;
+    store->running.origin_ms = 0;
 }
 
 void prepared_end(struct store *store, unsigned source, bool commits)
@@ -214,8 +214,8 @@ void store_prepared_resolve(struct store *store, unsigned source, bool commits)
     const struct store_prepared *batch = store_prepared_of(store, source);
 
     if (batch != NULL) {
-        store->level = entry_header_load(batch->effects.iov_base).level;
-        store->has_mismatch = false;
+        store->running.level = entry_header_load(batch->effects.iov_base).level;
+        store->running.has_mismatch = false;
         prepared_end(store, source, commits && !STORE_PLANT(STORE_PLANT_RESTORE_IGNORES_LOCK));
         if (store->merge != NULL) {
             merge_record_end(store);

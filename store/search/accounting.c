@@ -17,23 +17,23 @@
 
 void store_search_set_reserve(struct store *store, store_search_reserve *reserve, void *ctx)
 {
-    store->search_reserve = reserve;
-    store->search_reserve_ctx = ctx;
+    store->local.search_reserve = reserve;
+    store->local.search_reserve_ctx = ctx;
 }
 
 uint64_t store_charged_memory(const struct store *store)
 {
     uint64_t bytes = store->logical_bytes + store->others.logical_bytes;
-    for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
-        bytes += search_index_charged_bytes(store->search->indexes[i]);
+    for (unsigned i = 0; store->local.search != NULL && i < store->local.search->n; i++) {
+        bytes += search_index_charged_bytes(store->local.search->indexes[i]);
     }
     return bytes;
 }
 
 void search_add_footprint(const struct store *store, uint64_t *held_bytes, uint64_t *used_bytes)
 {
-    for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
-        const struct search_index *index = store->search->indexes[i];
+    for (unsigned i = 0; store->local.search != NULL && i < store->local.search->n; i++) {
+        const struct search_index *index = store->local.search->indexes[i];
         const struct memory *memory = index->content.nodes.memory;
         if (memory != NULL) {
             *held_bytes += memory_bytes(memory) + search_index_array_bytes(index);
@@ -46,8 +46,8 @@ void search_add_footprint(const struct store *store, uint64_t *held_bytes, uint6
 uint64_t search_graph_bytes(const struct store *store)
 {
     uint64_t bytes = 0;
-    for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
-        const struct search_index *index = store->search->indexes[i];
+    for (unsigned i = 0; store->local.search != NULL && i < store->local.search->n; i++) {
+        const struct search_index *index = store->local.search->indexes[i];
         for (unsigned k = 0; k < index->definition.n_fields; k++) {
             bytes += graph_bytes(&index->content.graphs[k], &index->definition.fields[k]);
         }
@@ -59,8 +59,8 @@ uint64_t search_key_bytes(const struct store *store, struct iovec name)
 {
     uint64_t bytes = 0;
     uint32_t id;
-    for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
-        const struct search_index *index = store->search->indexes[i];
+    for (unsigned i = 0; store->local.search != NULL && i < store->local.search->n; i++) {
+        const struct search_index *index = store->local.search->indexes[i];
         if (search_definition_covers(&index->definition, name) && search_index_find(index, name, &id)) {
             bytes += search_index_charge(index, id);
         }
@@ -71,9 +71,10 @@ uint64_t search_key_bytes(const struct store *store, struct iovec name)
 uint64_t search_evictable_bytes(const struct store *store)
 {
     uint64_t bytes = 0;
-    for (unsigned i = 0; store->search != NULL && !database_is_protected(store, 0) && i < store->search->n; i++) {
-        const struct search_index *index = store->search->indexes[i];
-        const bool has_victims = !store_policy_is_volatile(store->policy) || index->content.deadlines.count > 0;
+    for (unsigned i = 0; store->local.search != NULL && !database_is_protected(store, 0) && i < store->local.search->n;
+         i++) {
+        const struct search_index *index = store->local.search->indexes[i];
+        const bool has_victims = !store_policy_is_volatile(store->local.policy) || index->content.deadlines.count > 0;
         bytes += has_victims ? search_index_charged_bytes(index) : 0;
     }
     return bytes;
@@ -140,8 +141,8 @@ static void count_covered_cb(void *ctx, struct iovec name, unsigned use)
 uint64_t search_growth(const struct store *store, const struct store_request *write, uint64_t bytes)
 {
     uint64_t sum = 0;
-    for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
-        const struct search_index *index = store->search->indexes[i];
+    for (unsigned i = 0; store->local.search != NULL && i < store->local.search->n; i++) {
+        const struct search_index *index = store->local.search->indexes[i];
         const uint32_t writers =
             CATEGORY_KEYSPACE | (index->definition.type == KEYSPACE_HASH ? CATEGORY_HASH : CATEGORY_JSON);
         if ((write->command->categories & writers) != 0) {

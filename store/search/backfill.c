@@ -17,15 +17,15 @@
 
 void store_search_set_limit(struct store *store, uint64_t bytes)
 {
-    store->search_limit_bytes = bytes;
+    store->local.search_limit_bytes = bytes;
     search_free_graphs_for(store, 0);
 }
 
 void store_search_set_peak(struct store *store, uint64_t bytes, bool is_tiered)
 {
-    if (store->search != NULL) {
-        store->search->peak_bytes = bytes;
-        store->search->is_tiered = is_tiered;
+    if (store->local.search != NULL) {
+        store->local.search->peak_bytes = bytes;
+        store->local.search->is_tiered = is_tiered;
     }
 }
 
@@ -37,13 +37,13 @@ static bool fits(const struct search_index *index, uint64_t bytes, uint64_t limi
 
 static bool has_free_memory(const struct store *store, const struct search_index *index, uint64_t bytes)
 {
-    struct search_catalog *catalog = store->search;
-    const uint64_t all = store_charged_memory(store) + bytes, limit = store->search_limit_bytes;
+    struct search_catalog *catalog = store->local.search;
+    const uint64_t all = store_charged_memory(store) + bytes, limit = store->local.search_limit_bytes;
 
     if (fits(index, all, limit) || !fits(index, all, catalog->peak_bytes)) {
         return fits(index, all, limit);
     }
-    if (store->policy >= STORE_ALLKEYS_LRU && !database_is_protected(store, 0)) {
+    if (store->local.policy >= STORE_ALLKEYS_LRU && !database_is_protected(store, 0)) {
         return true; /* each document can be evicted, and takes its postings along */
     }
     if (catalog->lasting_bytes == 0 ||
@@ -72,8 +72,8 @@ uint64_t search_backfill_reserved_bytes(const struct store *store)
 {
     uint64_t bytes = 0;
 
-    for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
-        const struct search_index *index = store->search->indexes[i];
+    for (unsigned i = 0; store->local.search != NULL && i < store->local.search->n; i++) {
+        const struct search_index *index = store->local.search->indexes[i];
         const uint64_t built = search_index_charged_bytes(index);
         bytes += index->before.bytes > built ? index->before.bytes - built : 0;
     }
@@ -84,8 +84,8 @@ uint64_t store_search_unbuilt_bytes(const struct store *store)
 {
     double bytes = (double)search_backfill_reserved_bytes(store);
 
-    for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
-        const struct search_index *index = store->search->indexes[i];
+    for (unsigned i = 0; store->local.search != NULL && i < store->local.search->n; i++) {
+        const struct search_index *index = store->local.search->indexes[i];
         if (index->state == SEARCH_BUILDING && !index->is_new && index->cursor > 0) {
             const double margin = 2 + 32.0 / (1 + (double)index->content.names.count); /* wider for small samples */
             bytes += margin * (double)search_index_charged_bytes(index) * (1 / search_backfill_progress(index) - 1);
@@ -104,7 +104,7 @@ static void discard(struct store *store, struct search_index *index, struct memo
     search_index_clear(index, recipient);
     index->state = SEARCH_DISCARDED;
     index->before = (struct search_size){0};
-    search_fail(&store->search->warning,
+    search_fail(&store->local.search->warning,
                 "the index %.*s does not fit into this node's memory, so its queries fail here. Delete keys, raise "
                 "maxmemory or drop an index: it is built again when there is room",
                 SEARCH_QUOTED(search_index_name(index)));
@@ -113,7 +113,8 @@ static void discard(struct store *store, struct search_index *index, struct memo
 /* The owner grants memory only if twice as much is free. */
 static bool node_has(const struct store *store, uint64_t bytes)
 {
-    return store->search_reserve == NULL || store->search_reserve(store->search_reserve_ctx, 0, bytes / 2);
+    return store->local.search_reserve == NULL ||
+           store->local.search_reserve(store->local.search_reserve_ctx, 0, bytes / 2);
 }
 
 /* NULL: no index has grown above the limit. */
@@ -121,8 +122,8 @@ static struct search_index *most_grown(const struct store *store)
 {
     struct search_index *most = NULL;
 
-    for (unsigned i = 0; i < store->search->n; i++) {
-        struct search_index *index = store->search->indexes[i];
+    for (unsigned i = 0; i < store->local.search->n; i++) {
+        struct search_index *index = store->local.search->indexes[i];
         most = index->excess_bytes > (most != NULL ? most->excess_bytes : 0) ? index : most;
     }
     return most;
@@ -132,12 +133,12 @@ static struct search_index *most_grown(const struct store *store)
  * After the limit was lowered, the store may be as far above it without any fault of the index. */
 void search_backfill_check_growth(struct store *store, struct search_index *index, int64_t bytes)
 {
-    const uint64_t limit = store->search_limit_bytes, all = store_charged_memory(store);
+    const uint64_t limit = store->local.search_limit_bytes, all = store_charged_memory(store);
     int64_t excess = 0;
 
     index->excess_bytes += bytes;
-    for (unsigned i = 0; i < store->search->n; i++) {
-        struct search_index *each = store->search->indexes[i];
+    for (unsigned i = 0; i < store->local.search->n; i++) {
+        struct search_index *each = store->local.search->indexes[i];
         each->excess_bytes = limit != 0 && all > limit ? each->excess_bytes : 0;
         excess += each->excess_bytes;
     }
@@ -146,7 +147,7 @@ void search_backfill_check_growth(struct store *store, struct search_index *inde
     }
     for (struct search_index *grown;
          excess > (int64_t)(limit / OVERSHOOT_PART) && (grown = most_grown(store)) != NULL;) {
-        store->search->lasting_bytes = 0;
+        store->local.search->lasting_bytes = 0;
         if (grown->state != SEARCH_DISCARDED && !has_free_memory(store, grown, 0)) {
             discard(store, grown, store->memory);
         }
@@ -174,8 +175,8 @@ bool store_search_has_discarded(const struct store *store)
 {
     bool has = false;
 
-    for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
-        has = has || store->search->indexes[i]->state == SEARCH_DISCARDED;
+    for (unsigned i = 0; store->local.search != NULL && i < store->local.search->n; i++) {
+        has = has || store->local.search->indexes[i]->state == SEARCH_DISCARDED;
     }
     return has;
 }
@@ -219,8 +220,8 @@ static uint64_t refresh(const struct store *store, struct search_index *index, c
 
 void search_follow_expiry(struct store *store)
 {
-    for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
-        struct search_index *index = store->search->indexes[i];
+    for (unsigned i = 0; store->local.search != NULL && i < store->local.search->n; i++) {
+        struct search_index *index = store->local.search->indexes[i];
         const uint64_t work_max = PAUSE_EVERY + 2 * index->written_work;
         const struct search_record *record;
 
@@ -264,8 +265,8 @@ void search_backfill_step(struct store *store, struct search_index *index, uint6
         } else {
             const uint64_t before = search_index_charged_bytes(index);
             index->cursor = table_walk(database_table(store, 0), index->cursor, index_key_cb, &walk);
-            store->search->lasting_bytes +=
-                store->search->lasting_bytes != 0 ? search_index_charged_bytes(index) - before : 0;
+            store->local.search->lasting_bytes +=
+                store->local.search->lasting_bytes != 0 ? search_index_charged_bytes(index) - before : 0;
             index->state = index->cursor == TABLE_CURSOR_END ? SEARCH_READY : SEARCH_BUILDING;
             walk.work += KEYSPACE_WORK_KEY;
             search_backfill_check_memory(store, index);
@@ -330,7 +331,7 @@ enum store_readiness store_search_prepare(struct store *store, const struct stor
 
 static enum store_backfill step_indexes(struct store *store)
 {
-    struct search_catalog *catalog = store->search;
+    struct search_catalog *catalog = store->local.search;
     for (unsigned i = 0; i < catalog->n; i++) {
         struct search_index *index = catalog->indexes[catalog->next_built++ % catalog->n];
         if (search_backfill_is_due(store, index)) {
@@ -347,7 +348,7 @@ static enum store_backfill step_indexes(struct store *store)
 
 enum store_backfill store_search_step(struct store *store)
 {
-    if (store->search == NULL) {
+    if (store->local.search == NULL) {
         return STORE_BACKFILL_IDLE;
     }
     const enum store_backfill indexes = step_indexes(store), queries = pending_step(store);
@@ -356,7 +357,7 @@ enum store_backfill store_search_step(struct store *store)
 
 const char *store_search_take_warning(struct store *store)
 {
-    struct search_catalog *catalog = store->search;
+    struct search_catalog *catalog = store->local.search;
     if (catalog == NULL || search_ok(&catalog->warning)) {
         return NULL;
     }

@@ -15,14 +15,14 @@
 
 static unsigned count_indexes(const struct store *store)
 {
-    return store->search != NULL ? store->search->n : 0;
+    return store->local.search != NULL ? store->local.search->n : 0;
 }
 
 static struct search_index *find_by_name(const struct store *store, struct iovec name)
 {
     for (unsigned i = 0; i < count_indexes(store); i++) {
-        if (arg_equal(search_index_name(store->search->indexes[i]), name)) {
-            return store->search->indexes[i];
+        if (arg_equal(search_index_name(store->local.search->indexes[i]), name)) {
+            return store->local.search->indexes[i];
         }
     }
     return NULL;
@@ -33,7 +33,7 @@ struct search_index *search_catalog_find(const struct store *store, struct iovec
     struct search_index *found = find_by_name(store, name);
 
     for (unsigned i = 0; found == NULL && i < count_indexes(store); i++) {
-        struct search_index *index = store->search->indexes[i];
+        struct search_index *index = store->local.search->indexes[i];
         found = store_index_is_called(&index->definition.about, name) ? index : NULL;
     }
     return found;
@@ -41,7 +41,7 @@ struct search_index *search_catalog_find(const struct store *store, struct iovec
 
 bool store_has_indexes(const struct store *store)
 {
-    return store->search != NULL || store->has_indexes_beneath;
+    return store->local.search != NULL || store->has_indexes_beneath;
 }
 
 bool store_index_at(const struct store *store, unsigned i, struct store_index *index)
@@ -49,7 +49,7 @@ bool store_index_at(const struct store *store, unsigned i, struct store_index *i
     if (i >= count_indexes(store)) {
         return false;
     }
-    *index = store->search->indexes[i]->definition.about;
+    *index = store->local.search->indexes[i]->definition.about;
     return true;
 }
 
@@ -66,7 +66,7 @@ uint64_t search_catalog_digest(const struct store *store)
 {
     uint64_t digest = 0;
     for (unsigned i = 0; i < count_indexes(store); i++) {
-        digest += store->search->indexes[i]->definition.about.digest;
+        digest += store->local.search->indexes[i]->definition.about.digest;
     }
     return digest;
 }
@@ -82,11 +82,11 @@ static struct iovec text_name(char to[1 + SCRIPT_INDEX_NAME_MAX], struct iovec n
 
 static void insert(struct store *store, struct search_index *index)
 {
-    if (store->search == NULL && (store->search = calloc(1, sizeof *store->search)) == NULL) {
-        memory_exhausted(sizeof *store->search);
+    if (store->local.search == NULL && (store->local.search = calloc(1, sizeof *store->local.search)) == NULL) {
+        memory_exhausted(sizeof *store->local.search);
     }
-    struct search_index **indexes = store->search->indexes;
-    unsigned i = store->search->n++;
+    struct search_index **indexes = store->local.search->indexes;
+    unsigned i = store->local.search->n++;
     for (; i > 0 && term_compare(search_index_name(indexes[i - 1]), search_index_name(index)) > 0; i--) {
         indexes[i] = indexes[i - 1];
     }
@@ -111,7 +111,7 @@ bool search_adopt(struct store *store, const struct script_text *text)
 
 static void forget(struct store *store, struct search_index *index)
 {
-    struct search_catalog *catalog = store->search;
+    struct search_catalog *catalog = store->local.search;
     char marked[1 + SCRIPT_INDEX_NAME_MAX];
     unsigned n = 0;
 
@@ -172,7 +172,7 @@ void search_catalog_put(struct store *store, const struct store_index *wanted, s
     } else if (!search_definition_encode(&stored, wanted)) {
         search_fail(error, "ERR the definition of an index has at most %u bytes", SEARCH_DEFINITION_BYTES_MAX);
     } else if ((old == NULL || old->definition.about.digest != XXH3_64bits(stored.data, stored.len)) &&
-               search_definition_check(buffer_bytes(&stored), store->level, error)) {
+               search_definition_check(buffer_bytes(&stored), store->running.level, error)) {
         define(store, old, buffer_bytes(&stored), error);
     }
     buffer_fini(&stored);
@@ -195,8 +195,8 @@ void search_catalog_drop(struct store *store, struct search_index *index)
 
 void search_catalog_keep(struct store *store, const uint64_t *versions, unsigned n)
 {
-    for (unsigned i = count_indexes(store); i-- > 0 && store->search != NULL;) {
-        struct search_index *index = store->search->indexes[i];
+    for (unsigned i = count_indexes(store); i-- > 0 && store->local.search != NULL;) {
+        struct search_index *index = store->local.search->indexes[i];
         unsigned at = 0;
         while (at < n && versions[at] != index->definition.about.version) {
             at++;
@@ -213,22 +213,22 @@ void search_drop_all(struct store *store)
         (void)mutation_table(store, STORE_EVENT_SCRIPTS);
     }
     store->has_indexes_beneath = false;
-    while (store->search != NULL) {
-        forget(store, store->search->indexes[0]);
+    while (store->local.search != NULL) {
+        forget(store, store->local.search->indexes[0]);
     }
 }
 
 void search_replace(struct store *store, struct store *loaded)
 {
     for (unsigned i = 0; i < count_indexes(store); i++) {
-        pending_drop_all(store->search, store->search->indexes[i]);
-        search_index_free(store->search->indexes[i], store->memory);
+        pending_drop_all(store->local.search, store->local.search->indexes[i]);
+        search_index_free(store->local.search->indexes[i], store->memory);
     }
-    free(store->search);
-    store->search = NULL;
+    free(store->local.search);
+    store->local.search = NULL;
     if (loaded != NULL) {
-        store->search = loaded->search;
-        loaded->search = NULL;
+        store->local.search = loaded->local.search;
+        loaded->local.search = NULL;
     }
 }
 
@@ -236,7 +236,8 @@ void search_replace(struct store *store, struct store *loaded)
 
 static void update(struct store *store, struct search_index *index, struct iovec name, const struct key *key)
 {
-    for (uint64_t work; key == NULL && store->applying && (work = search_index_strip(index, name, NULL, 0)) > 0;) {
+    for (uint64_t work;
+         key == NULL && store->running.applying && (work = search_index_strip(index, name, NULL, 0)) > 0;) {
         (void)pause_after(store, work);
     }
     if (key == NULL || !search_arrives_in_chunks(store, key) ||
@@ -247,15 +248,15 @@ static void update(struct store *store, struct search_index *index, struct iovec
             (void)memory_give_back(store->memory, 2 * (search_index_charged_bytes(index) - charged));
         }
         search_backfill_check_growth(store, index, (int64_t)(search_index_charged_bytes(index) - charged));
-        store->work += work;
-        index->written_work += store->applying ? work : 0;
+        store->local.work += work;
+        index->written_work += store->running.applying ? work : 0;
     }
 }
 
 bool search_covers(const struct store *store, const struct key *key)
 {
     for (unsigned i = 0; i < count_indexes(store); i++) {
-        const struct search_definition *definition = &store->search->indexes[i]->definition;
+        const struct search_definition *definition = &store->local.search->indexes[i]->definition;
         if (key_type(key) == definition->type && search_definition_covers(definition, key_name(key))) {
             return true;
         }
@@ -266,32 +267,33 @@ bool search_covers(const struct store *store, const struct key *key)
 void search_key_will_change(struct store *store, const struct key *key)
 {
     for (unsigned i = 0; store->selected == 0 && i < count_indexes(store); i++) {
-        search_index_announce(store->search->indexes[i], key_name(key), key);
+        search_index_announce(store->local.search->indexes[i], key_name(key), key);
     }
 }
 
 void search_key_changed(struct store *store, struct iovec name, const struct key *key, enum store_event event)
 {
     /* One entry may reclaim a thousand expired documents. Removing their postings at once would stall all clients. */
-    const bool is_reclaimed = store->running == NULL && (event == STORE_EVENT_EXPIRED || event == STORE_EVENT_HEXPIRED);
+    const bool is_reclaimed =
+        store->running.call == NULL && (event == STORE_EVENT_EXPIRED || event == STORE_EVENT_HEXPIRED);
 
     search_free_graphs_for(store, 0);
     if (STORE_PLANT(STORE_PLANT_MOVE_UNINDEXED) && slots_hide(store, name) && key != NULL) {
         return;
     }
     for (unsigned i = 0; store->selected == 0 && i < count_indexes(store); i++) {
-        struct search_index *index = store->search->indexes[i];
+        struct search_index *index = store->local.search->indexes[i];
         if ((index->state != SEARCH_BUILDING && index->state != SEARCH_READY) ||
             !search_definition_covers(&index->definition, name)) {
             continue;
         }
         if (is_reclaimed) {
-            store->work += search_index_outdate(index, name);
+            store->local.work += search_index_outdate(index, name);
         } else {
             update(store, index, name, key);
             search_backfill_check_memory(store, index);
         }
-        if (store->applying) {
+        if (store->running.applying) {
             (void)pause_after(store, 0);
         }
     }
@@ -300,6 +302,6 @@ void search_key_changed(struct store *store, struct iovec name, const struct key
 void search_keys_cleared(struct store *store)
 {
     for (unsigned i = 0; i < count_indexes(store); i++) {
-        search_index_clear(store->search->indexes[i], store->memory);
+        search_index_clear(store->local.search->indexes[i], store->memory);
     }
 }

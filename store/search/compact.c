@@ -6,8 +6,8 @@
 uint64_t search_sum_memory(const struct store *store, size_t (*measure)(const struct memory *))
 {
     uint64_t sum = 0;
-    for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
-        const struct memory *memory = store->search->indexes[i]->content.nodes.memory;
+    for (unsigned i = 0; store->local.search != NULL && i < store->local.search->n; i++) {
+        const struct memory *memory = store->local.search->indexes[i]->content.nodes.memory;
         sum += memory != NULL ? measure(memory) : 0;
     }
     return sum;
@@ -65,10 +65,10 @@ static bool compact_index(struct search_index *index, struct compaction *pass, u
 
 bool search_compact(struct store *store, unsigned budget)
 {
-    struct compaction *pass = &store->compaction;
+    struct compaction *pass = &store->local.compaction;
 
-    for (; store->search != NULL && pass->index < store->search->n; pass->index++) {
-        struct search_index *index = store->search->indexes[pass->index];
+    for (; store->local.search != NULL && pass->index < store->local.search->n; pass->index++) {
+        struct search_index *index = store->local.search->indexes[pass->index];
         struct memory *memory = index->content.nodes.memory;
         if (memory != NULL &&
             (!compact_index(index, pass, &budget) || memory_give_back(memory, STORE_GIVE_BACK_BYTES))) {

@@ -24,8 +24,8 @@
 
 static bool is_evictable(const struct store *store, unsigned database, const struct key *key)
 {
-    return store->policy != STORE_NOEVICTION && !database_is_protected(store, database) &&
-           (!store_policy_is_volatile(store->policy) || key_deadline_get(key) != KEYSPACE_NO_DEADLINE) &&
+    return store->local.policy != STORE_NOEVICTION && !database_is_protected(store, database) &&
+           (!store_policy_is_volatile(store->local.policy) || key_deadline_get(key) != KEYSPACE_NO_DEADLINE) &&
            key_type(key) != KEYSPACE_LEDGER && !keyspace_is_lock(key);
 }
 
@@ -41,7 +41,7 @@ static bool add_victim_cb(void *ctx, struct key *key)
     struct victims *v = ctx;
 
     if (is_evictable(v->store, v->database, key)) {
-        v->key_bytes += mutation_logical_bytes(key) - (v->store->search->is_tiered ? stub_saving(key) : 0);
+        v->key_bytes += mutation_logical_bytes(key) - (v->store->local.search->is_tiered ? stub_saving(key) : 0);
         v->posting_bytes += v->database == 0 ? search_key_bytes(v->store, key_name(key)) : 0;
     }
     return ++v->n < VICTIMS_MAX;
@@ -49,14 +49,15 @@ static bool add_victim_cb(void *ctx, struct key *key)
 
 uint64_t search_estimate_lasting(const struct store *store)
 {
-    const bool is_volatile = store_policy_is_volatile(store->policy);
+    const bool is_volatile = store_policy_is_volatile(store->local.policy);
     double bytes = (double)store_charged_memory(store), postings = 1;
 
-    for (unsigned i = 0; i < store->search->n; i++) {
-        postings += (double)store->search->indexes[i]->content.charged_bytes;
+    for (unsigned i = 0; i < store->local.search->n; i++) {
+        postings += (double)store->local.search->indexes[i]->content.charged_bytes;
     }
     const double with_dictionaries = (bytes - (double)store_memory(store)) / postings;
-    for (unsigned i = 0; store->policy != STORE_NOEVICTION && i < store->n_databases && i < STORE_DATABASES; i++) {
+    for (unsigned i = 0; store->local.policy != STORE_NOEVICTION && i < store->n_databases && i < STORE_DATABASES;
+         i++) {
         const uint64_t n = is_volatile ? database_deadlines(store, i)->n : database_table(store, i)->n_keys;
         struct victims v = {.store = store, .database = i};
         for (uint64_t cursor = 0; v.n < n && v.n < VICTIMS_MAX && cursor != TABLE_CURSOR_END;) {
@@ -172,7 +173,7 @@ uint64_t search_estimate_growth(struct store *store, struct iovec altered, unsig
     add_round(&s);
     double bytes = extrapolate(&s);
     while (bytes > (double)free_bytes && charged(&s) <= (double)free_bytes && 2 * s.work <= WORK_MAX &&
-           !store->given_up) {
+           !store->running.given_up) {
         bytes = extrapolate(&s);
     }
     search_index_free(s.with, store->memory);

@@ -12,21 +12,21 @@
 
 bool search_slot_is_hidden(struct store *store, const struct search_index_data *c, uint32_t id)
 {
-    store->work += WORK_ID;
+    store->local.work += WORK_ID;
     if (c->records[id] == NULL || STORE_PLANT(STORE_PLANT_MOVE_SHOWS_HIDDEN)) {
         return false;
     }
     if (c->slots[id] == 0) {
         c->slots[id] = (uint16_t)(1 + slots_key_slot(store->slots, search_record_name(c->records[id])));
-        store->work += KEYSPACE_WORK_KEY + 8 * (uint64_t)c->records[id]->name_len;
+        store->local.work += KEYSPACE_WORK_KEY + 8 * (uint64_t)c->records[id]->name_len;
     }
     return slots_state_hides(store->slots->states[c->slots[id] - 1]);
 }
 
 void search_slots_replaced(struct store *store)
 {
-    for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
-        const struct search_index_data *c = &store->search->indexes[i]->content;
+    for (unsigned i = 0; store->local.search != NULL && i < store->local.search->n; i++) {
+        const struct search_index_data *c = &store->local.search->indexes[i]->content;
         if (c->n_ids > 0) {
             memset(c->slots, 0, c->n_ids * sizeof *c->slots);
         }

@@ -10,7 +10,7 @@
 
 void store_search_set_spawn(struct store *store, store_search_spawn *spawn)
 {
-    store->search_spawn = spawn;
+    store->local.search_spawn = spawn;
 }
 
 /* An index that has lost all its documents gives back its arrays, too. */
@@ -25,11 +25,11 @@ static void give_back(struct store *store, struct search_index *index)
 
 static uint64_t tick_graphs(struct store *store, struct search_index *index, uint64_t room)
 {
-    for (unsigned k = 0; k < index->definition.n_fields && store->search_spawn != NULL; k++) {
+    for (unsigned k = 0; k < index->definition.n_fields && store->local.search_spawn != NULL; k++) {
         const struct search_field *field = &index->definition.fields[k];
         if (field->is_hnsw) {
             room = graph_tick(&index->content.graphs[k], field, (uint64_t)query_budget_ns(store), room,
-                              store->search_spawn);
+                              store->local.search_spawn);
         }
     }
     return room;
@@ -40,7 +40,7 @@ static uint64_t tick_successors(struct store *store, struct search_index *index,
     for (unsigned k = 0; k < index->definition.n_fields; k++) {
         const struct search_field *field = &index->definition.fields[k];
         if (field->is_hnsw) {
-            room = graph_tick_successor(&index->content.graphs[k], field, room, store->search_spawn);
+            room = graph_tick_successor(&index->content.graphs[k], field, room, store->local.search_spawn);
         }
     }
     return room;
@@ -56,8 +56,8 @@ static void feed_graphs(struct search_index *index)
 /* Graphs are not charged, so they never make a write fail. They share the free memory, until data needs it. */
 static uint64_t memory_for_graphs(const struct store *store, uint64_t block_bytes)
 {
-    const uint64_t charged = store_charged_memory(store) + block_bytes, peak = store->search->peak_bytes;
-    const uint64_t limit = peak != 0 ? peak : store->search_limit_bytes;
+    const uint64_t charged = store_charged_memory(store) + block_bytes, peak = store->local.search->peak_bytes;
+    const uint64_t limit = peak != 0 ? peak : store->local.search_limit_bytes;
     return limit == 0 ? UINT64_MAX : limit > charged ? limit - charged : 0;
 }
 
@@ -81,16 +81,16 @@ static void fit_builds(struct search_catalog *catalog, bool are_successors, stru
 static void fit_graphs(struct store *store, uint64_t block_bytes)
 {
     const uint64_t all = memory_for_graphs(store, block_bytes);
-    struct graph_budget room = {all, block_bytes > store->search_limit_bytes / URGENT_PART};
+    struct graph_budget room = {all, block_bytes > store->local.search_limit_bytes / URGENT_PART};
 
-    fit_builds(store->search, false, &room);
-    fit_builds(store->search, true, &room);
-    store->search->graph_bytes = all - room.bytes;
+    fit_builds(store->local.search, false, &room);
+    fit_builds(store->local.search, true, &room);
+    store->local.search->graph_bytes = all - room.bytes;
 }
 
 void search_free_graphs_for(struct store *store, uint64_t bytes)
 {
-    const uint64_t taken = store->search != NULL ? store->search->graph_bytes : 0;
+    const uint64_t taken = store->local.search != NULL ? store->local.search->graph_bytes : 0;
 
     if (taken > 0 && taken > memory_for_graphs(store, bytes)) {
         fit_graphs(store, bytes);
@@ -101,20 +101,20 @@ void search_maintenance(struct store *store)
 {
     uint64_t room = memory_for_graphs(store, 0);
 
-    store->search->lasting_bytes = 0;
-    pending_tick(store->search);
-    for (unsigned i = 0; i < store->search->n; i++) {
-        if (store->search->indexes[i]->state == SEARCH_DISCARDED) {
-            search_backfill_check_memory(store, store->search->indexes[i]);
+    store->local.search->lasting_bytes = 0;
+    pending_tick(store->local.search);
+    for (unsigned i = 0; i < store->local.search->n; i++) {
+        if (store->local.search->indexes[i]->state == SEARCH_DISCARDED) {
+            search_backfill_check_memory(store, store->local.search->indexes[i]);
         }
-        give_back(store, store->search->indexes[i]);
-        room = tick_graphs(store, store->search->indexes[i], room);
+        give_back(store, store->local.search->indexes[i]);
+        room = tick_graphs(store, store->local.search->indexes[i], room);
     }
-    for (unsigned i = 0; i < store->search->n; i++) {
-        room = tick_successors(store, store->search->indexes[i], room);
+    for (unsigned i = 0; i < store->local.search->n; i++) {
+        room = tick_successors(store, store->local.search->indexes[i], room);
     }
     fit_graphs(store, 0);
-    for (unsigned i = 0; i < store->search->n; i++) {
-        feed_graphs(store->search->indexes[i]);
+    for (unsigned i = 0; i < store->local.search->n; i++) {
+        feed_graphs(store->local.search->indexes[i]);
     }
 }

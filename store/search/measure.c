@@ -55,9 +55,10 @@ static void grow(struct search_measure *m, const struct store *store)
     struct search_measure larger = *m;
 
     larger.capacity = m->capacity > 0 ? 2 * m->capacity : CAPACITY_MIN;
-    const bool is_granted = m->capacity <= UINT32_MAX / 4 &&
-                            (store->search_reserve == NULL ||
-                             store->search_reserve(store->search_reserve_ctx, 0, larger.capacity * sizeof *m->rows));
+    const bool is_granted =
+        m->capacity <= UINT32_MAX / 4 &&
+        (store->local.search_reserve == NULL ||
+         store->local.search_reserve(store->local.search_reserve_ctx, 0, larger.capacity * sizeof *m->rows));
     larger.rows = is_granted ? calloc(larger.capacity, sizeof *m->rows) : NULL;
     if (larger.rows == NULL) {
         m->is_full = true;
@@ -251,8 +252,8 @@ uint64_t search_measure_key(struct search_measure *m, struct store *store, struc
 
     m->work = 0;
     m->pass++;
-    for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
-        struct search_index *index = store->search->indexes[i];
+    for (unsigned i = 0; store->local.search != NULL && i < store->local.search->n; i++) {
+        struct search_index *index = store->local.search->indexes[i];
         if ((index->state == SEARCH_BUILDING || index->state == SEARCH_READY) &&
             search_definition_covers(&index->definition, name)) {
             struct document d = {.measure = m,

@@ -57,7 +57,7 @@ uint64_t store_search_moment(const struct store *store)
 
 void store_search_set_since(struct store *store, uint64_t since)
 {
-    store->search_since = since;
+    store->local.search_since = since;
 }
 
 /* A digest of what decides which keys this group answers for, and how it reads a query. */
@@ -104,9 +104,9 @@ static void will_change_cb(struct search_watch *watch, uint32_t id, const struct
 static bool run_slice(struct pending *p)
 {
     struct query *q = &p->query;
-    const uint64_t work = q->store->work;
+    const uint64_t work = q->store->local.work;
 
-    q->store->work = 0;
+    q->store->local.work = 0;
     bool is_done = select_step(q);
     if (is_done && q->aggregation != NULL && p->view == NO_VIEW && p->watch.n_changes == 0) {
         p->view = store_search_moment(q->store);
@@ -115,13 +115,13 @@ static bool run_slice(struct pending *p)
         is_done = agg_step(q->aggregation);
         p->watch.will_change = is_done ? NULL : will_change_cb;
     }
-    q->store->work = work;
+    q->store->local.work = work;
     return is_done;
 }
 
 static void begin(struct pending *p, struct store *store, uint32_t spare_rows)
 {
-    const uint64_t work = store->work;
+    const uint64_t work = store->local.work;
 
     search_index_watch(p->index, &p->watch);
     p->placement = placement_of(store, p->index);
@@ -132,7 +132,7 @@ static void begin(struct pending *p, struct store *store, uint32_t spare_rows)
                                                 p->kind == PENDING_AGGREGATION        ? AGG_REPLY
                                                 : p->kind == PENDING_AGGREGATION_PART ? AGG_PART
                                                                                       : AGG_PACKED_PART));
-    store->work = work;
+    store->local.work = work;
     p->query.budget_ns = QUERY_SLICED_BUDGETS * query_budget_ns(store);
     p->state = run_slice(p) ? BRIEF : RUNNING;
     p->ticks_left = p->state == BRIEF ? TICKS_TAKEN : p->ticks_left;
@@ -180,7 +180,7 @@ static struct pending *find(const struct store *store, const struct pending_call
                    since = call->since != 0 ? call->since : store_search_moment(store);
     struct pending *found = NULL;
 
-    for (struct pending *p = store->search->pending; p != NULL; p = p->next) {
+    for (struct pending *p = store->local.search->pending; p != NULL; p = p->next) {
         unsigned i = 2;
         while (p->hash == hash && p->argc == call->argc && i < p->argc && arg_equal(p->argv[i], call->argv[i])) {
             i++;
@@ -257,7 +257,7 @@ static bool is_crowded(const struct search_catalog *catalog)
 
 enum store_readiness pending_prepare(struct store *store, const struct pending_call *call)
 {
-    struct search_catalog *catalog = store->search;
+    struct search_catalog *catalog = store->local.search;
 
     if (call->kind != PENDING_SEARCH && call->since == 0) {
         return STORE_QUERY_IS_EARLY;
@@ -289,7 +289,7 @@ enum store_readiness pending_prepare(struct store *store, const struct pending_c
 
 bool store_search_has_long_queries(const struct store *store)
 {
-    const struct pending *p = store->search != NULL ? store->search->pending : NULL;
+    const struct pending *p = store->local.search != NULL ? store->local.search->pending : NULL;
 
     while (p != NULL && p->state == BRIEF) {
         p = p->next;
@@ -308,7 +308,7 @@ static struct pending *choose(struct store *store)
     struct pending *running[RUNNING_MAX], *queued = NULL;
     unsigned n = 0;
 
-    for (struct pending *p = store->search->pending; p != NULL; p = p->next) {
+    for (struct pending *p = store->local.search->pending; p != NULL; p = p->next) {
         if (p->ticks_left + TICKS_UNRENEWED <= TICKS_UNTAKEN) {
             continue;
         }
@@ -321,7 +321,7 @@ static struct pending *choose(struct store *store)
     if (n < RUNNING_MAX && queued != NULL && may_run(store, queued)) {
         return queued;
     }
-    return n == 0 ? NULL : running[store->search->next_pending++ % (n < RUNNING_MAX ? n : RUNNING_MAX)];
+    return n == 0 ? NULL : running[store->local.search->next_pending++ % (n < RUNNING_MAX ? n : RUNNING_MAX)];
 }
 
 /* Queries get about as much time as the writes since the last step have taken, so that they catch up. */
@@ -357,9 +357,9 @@ static bool is_ready(struct pending *p)
 enum store_backfill pending_step(struct store *store)
 {
     struct pending *p = choose(store);
-    const bool has_put_off = store->search->n_begun >= BEGUN_PER_STEP_MAX;
+    const bool has_put_off = store->local.search->n_begun >= BEGUN_PER_STEP_MAX;
 
-    store->search->n_begun = 0;
+    store->local.search->n_begun = 0;
     if (p == NULL) {
         return STORE_BACKFILL_IDLE;
     }
@@ -406,7 +406,7 @@ struct query *pending_take(struct store *store, const struct pending_call *call)
     }
     p->query.budget_ns = QUERY_REPLY_BUDGETS * query_budget_ns(store);
     if (!is_valid(p) || !revise(p) || (p->view != NO_VIEW && agg_loader_needs_pauses(p->query.aggregation->loader))) {
-        drop(store->search, p);
+        drop(store->local.search, p);
         return NULL;
     }
     p->is_lent = true;
@@ -423,6 +423,6 @@ void pending_give_back(struct query *query)
     query->budget_ns = QUERY_SLICED_BUDGETS * query_budget_ns(query->store);
     p->ticks_left = p->ticks_left < TICKS_TAKEN ? p->ticks_left : TICKS_TAKEN;
     if (p->state == BRIEF || (p->view == NO_VIEW && !search_ok(&query->error))) {
-        drop(query->store->search, p);
+        drop(query->store->local.search, p);
     }
 }

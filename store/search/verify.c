@@ -61,7 +61,7 @@ static bool check_keys(const struct store *store, struct search_index *index)
 {
     struct check check = {.index = index, .time_ms = store->time_ms, .is_sound = true};
     index->cursor = table_walk(database_table(store, 0), index->cursor % TABLE_CURSOR_END, check_key_cb, &check);
-    store->search->idle_steps = check.work / (2 * PAUSE_EVERY);
+    store->local.search->idle_steps = check.work / (2 * PAUSE_EVERY);
     return check.is_sound;
 }
 
@@ -124,7 +124,7 @@ static bool check_words(struct search_catalog *catalog, struct search_index *ind
 
 void store_search_verify(struct store *store)
 {
-    struct search_catalog *catalog = store->search;
+    struct search_catalog *catalog = store->local.search;
     if (catalog == NULL) {
         return;
     }

@@ -354,8 +354,9 @@ static void abort_move(struct store *store)
 
     assert(stage == STORE_MOVE_SENDING || stage == STORE_MOVE_FROZEN);
     store->slots->move.stage = STORE_MOVE_ABORTED;
-    if (store->migration != NULL) {
-        migration_break(store->migration); /* a flush may follow, which does not notify the migration of each key */
+    if (store->local.migration != NULL) {
+        migration_break(
+            store->local.migration); /* a flush may follow, which does not notify the migration of each key */
     }
     (void)changed(store);
     slots_unpark(store);

@@ -62,7 +62,7 @@ static void take_key(void *ctx, struct key *key)
             keyspace_own_tree(t->to, name, t->from);
         }
         tier_close(t->from, key, opened);
-        if (t->to->tier != NULL) {
+        if (t->to->local.tier != NULL) {
             tier_command_ended(t->to);
         }
     }

@@ -145,7 +145,7 @@ bool store_slots_are_counted(const struct store *store)
 
 void store_slots_count(struct store *store)
 {
-    assert(!store->applying);
+    assert(!store->running.applying);
     slots_count_step(store, store->slots);
 }
 

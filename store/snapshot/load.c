@@ -86,7 +86,7 @@ struct store_loader *store_loader_new(struct store *store, uint64_t stream_bytes
 {
     assert(store->table.n_keys == 0);
     assert(store->revision == 0);
-    assert(store->cut == NULL);
+    assert(store->local.cut == NULL);
     struct store_loader *loader = calloc(1, sizeof *loader);
     if (loader == NULL) {
         return NULL;
@@ -335,7 +335,7 @@ static bool key_link(struct store_loader *loader, const struct ahead *ahead)
     if (store->slots != NULL && ahead->database != DATABASE_IDMP) {
         slots_count(store, key, digest_checksum(NULL, key, ahead->digest), 1);
     }
-    if (store->tier != NULL && !loader->has_cells) {
+    if (store->local.tier != NULL && !loader->has_cells) {
         tier_key_loaded(store, key, loader->header.logical_bytes);
     }
     return true;
@@ -836,7 +836,7 @@ enum store_status store_loader_finish(struct store_loader *loader)
     }
     struct store *store = loader->store;
     database_select(store, 0);
-    if (store->tier != NULL) {
+    if (store->local.tier != NULL) {
         tier_load_ended(store);
     }
     if (!merge_load(store)) {
@@ -861,14 +861,14 @@ uint64_t store_loader_keys(const struct store_loader *loader, uint64_t *keys_tot
 
 void store_displace(struct store *store, struct store *loading)
 {
-    assert(!store->applying);
+    assert(!store->running.applying);
     keyspace_drop(store, loading->memory);
     merge_replace(store, NULL);
 }
 
 void store_replace(struct store *store, struct store *loaded)
 {
-    assert(!store->applying);
+    assert(!store->running.applying);
     keyspace_replace(store, loaded);
     settings_replace(&store->settings, &loaded->settings);
     prefixes_replace(&store->prefixes, &loaded->prefixes);

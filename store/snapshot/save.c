@@ -160,7 +160,7 @@ static uint32_t version_of(const struct store *store)
 
 struct store_snapshot *store_snapshot_begin(struct store *store, size_t side_bytes_max)
 {
-    assert(store->cut == NULL);
+    assert(store->local.cut == NULL);
     struct store_snapshot *snapshot = malloc(sizeof *snapshot);
     if (snapshot == NULL) {
         return NULL;
@@ -186,15 +186,15 @@ struct store_snapshot *store_snapshot_begin(struct store *store, size_t side_byt
                                                 .logical_bytes = store_memory(store),
                                                 .digest = store_digest(store)};
     view_init(&snapshot->cut, store, side_bytes_max);
-    store->cut = &snapshot->cut;
+    store->local.cut = &snapshot->cut;
     return snapshot;
 }
 
 void store_snapshot_end(struct store_snapshot *snapshot)
 {
     struct store *store = snapshot->store;
-    assert(store->cut == &snapshot->cut);
-    store->cut = NULL;
+    assert(store->local.cut == &snapshot->cut);
+    store->local.cut = NULL;
     view_fini(&snapshot->cut);
     XXH3_freeState(snapshot->open_hash);
     free(snapshot->tables);

@@ -95,7 +95,7 @@ void view_fini(struct snapshot_view *cut)
         }
         memory_absorb(cut->store->memory, cut->memory);
     }
-    if (cut->store->tier != NULL) {
+    if (cut->store->local.tier != NULL) {
         tier_snapshot_ended(cut->store);
     }
 }

@@ -94,7 +94,7 @@ static bool admits_cb(void *ctx, uint64_t bytes, uint64_t working_bytes)
         return o->reads;
     }
     const bool is_exact =
-        s->measure != NULL && (o->store->running->command->categories & (CATEGORY_JSON | CATEGORY_BLOOM)) == 0;
+        s->measure != NULL && (o->store->running.call->command->categories & (CATEGORY_JSON | CATEGORY_BLOOM)) == 0;
     const uint64_t slack = is_exact ? o->target_bytes : STORE_GROWTH_WORKING_BYTES + o->copied;
     const uint64_t least = saturating_sub(
         store_memory(o->store) + o->elsewhere.bytes + overlay_indexes_growth(o) + bytes, o->copied + slack);
@@ -178,7 +178,7 @@ void budget_begin(struct store_scripts *s)
     s->overlay.reserve_mapping = reserve_mapping_cb;
     s->limited = 0;
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
-        s->limited |= s->store->rules.limit_bytes[i] != 0 ? 1u << i : 0;
+        s->limited |= s->store->local.rules.limit_bytes[i] != 0 ? 1u << i : 0;
     }
     budget_begin_request(s);
 }
@@ -207,9 +207,9 @@ bool speculation_is_full(struct store_scripts *s, uint64_t bytes)
 static bool exceeds_limit(const struct store_scripts *s, unsigned database, uint64_t grace)
 {
     return (s->limited >> database & 1) != 0 &&
-           (s->store->policy == STORE_NOEVICTION || database_is_protected(s->store, database) ||
+           (s->store->local.policy == STORE_NOEVICTION || database_is_protected(s->store, database) ||
             (s->speculation.full_databases >> database & 1) != 0) &&
-           overlay_database_bytes(&s->overlay, database) > s->store->rules.limit_bytes[database] + grace;
+           overlay_database_bytes(&s->overlay, database) > s->store->local.rules.limit_bytes[database] + grace;
 }
 
 void budget_begin_request(struct store_scripts *s)
@@ -228,7 +228,7 @@ void speculation_check_database(struct store_scripts *s, const struct store_requ
     if ((s->limited >> database & 1) == 0 || s->ended != NULL) {
         return;
     }
-    const uint64_t limit = s->store->rules.limit_bytes[database], before = s->bytes_before[database];
+    const uint64_t limit = s->store->local.rules.limit_bytes[database], before = s->bytes_before[database];
     const uint64_t bytes = overlay_database_bytes(&s->overlay, database);
     if (bytes > before && (bytes - before > limit || exceeds_limit(s, database, store_database_grace(limit)))) {
         s->ended = store_full_database_error(database, false);

@@ -42,7 +42,7 @@ static uint64_t hash_of_ok(void)
 /* Logs the coordinator's time, from which TTLs count. It is the first effect if the speculation's time differs. */
 static void add_origin(struct store_scripts *s)
 {
-    const struct iovec argv[] = {arg_of("lockstep.origin"), {&s->overlay.store->origin_ms, sizeof(uint64_t)}};
+    const struct iovec argv[] = {arg_of("lockstep.origin"), {&s->overlay.store->running.origin_ms, sizeof(uint64_t)}};
     const struct store_command *command = store_command_find(argv[0].iov_base, argv[0].iov_len);
     add(s, &(struct store_request){.command = command, .argv = argv, .argc = 2}, hash_of_ok());
     s->n_incidental++;
@@ -51,7 +51,7 @@ static void add_origin(struct store_scripts *s)
 
 void effects_log(struct store_scripts *s, const struct store_request *command, uint64_t reply_hash)
 {
-    if (s->overlay.store->origin_ms != 0 && !s->has_logged_origin) {
+    if (s->overlay.store->running.origin_ms != 0 && !s->has_logged_origin) {
         add_origin(s);
     }
     add(s, command, reply_hash);
@@ -134,7 +134,8 @@ static uint32_t replay(struct overlay *o, struct store_entry_reader *reader)
         const struct store_request *r = &reader->request;
         struct reply_hash hash;
         reply_hash_init(&hash, NULL);
-        overlay_run(o, r->command, &(struct store_queued){r->argv, r->argc, r->database}, o->store->level, &hash.reply);
+        overlay_run(o, r->command, &(struct store_queued){r->argv, r->argc, r->database}, o->store->running.level,
+                    &hash.reply);
         checksum = checksum_add(checksum, r->command, hash.value);
         (void)keyspace_should_continue(o->store, KEYSPACE_WORK_KEY);
     }
@@ -152,18 +153,18 @@ bool store_speculation_verify(struct store_scripts *s, const struct store_prepar
     const struct iovec effects = batch->effects;
     const struct entry_header header = entry_header_load(effects.iov_base);
     struct overlay *o = &s->overlay;
-    const struct store_pause pause = o->store->pause;
+    const struct store_pause pause = o->store->local.pause;
     struct store_entry_reader reader;
     if (checksum == 0) {
         return true;
     }
-    store_set_pause(o->store, &s->store->pause);
+    store_set_pause(o->store, &s->store->local.pause);
     store_entry_reader_init(&reader, effects.iov_base, effects.iov_len);
     overlay_begin(o, header.time_ms, header.level);
     const bool agrees = replay(o, &reader) == checksum;
     overlay_end(o);
     store_set_pause(o->store, &pause);
-    s->store->stats.mismatches += !agrees && !reader.no_memory;
+    s->store->local.stats.mismatches += !agrees && !reader.no_memory;
     store_entry_reader_fini(&reader);
     return agrees;
 }

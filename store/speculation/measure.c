@@ -30,7 +30,7 @@ static void run_command(struct store_scripts *s, const struct store_request *r, 
                         struct store_reply *reply)
 {
     if (has_idmp || (r->command->flags & COMMAND_READ) == 0 ||
-        (s->store->tier != NULL && growth_reads_many(s->store, r))) {
+        (s->store->local.tier != NULL && growth_reads_many(s->store, r))) {
         speculation_command(s, r->command, &(struct store_queued){r->argv, r->argc, r->database},
                             reply != NULL ? reply : &(struct store_reply){.ops = &reply_discard_ops});
         speculation_check_database(s, r);
@@ -134,7 +134,7 @@ static bool outruns_eviction(const struct store_scripts *s)
     bool outruns = false;
     for (unsigned left = s->limited; left != 0 && !outruns; left &= left - 1) {
         const unsigned database = (unsigned)__builtin_ctz(left);
-        const uint64_t limit = s->store->rules.limit_bytes[database];
+        const uint64_t limit = s->store->local.rules.limit_bytes[database];
         outruns = overlay_database_bytes(&s->overlay, database) >
                   max_u64(s->bytes_before[database], limit + store_database_grace(limit));
     }

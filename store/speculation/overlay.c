@@ -216,13 +216,13 @@ static bool can_map(struct overlay *o, const struct key *key)
 /* Gives the key with its value, for tier_close. Waiting for a cold one is work of the speculation, which may pause. */
 static const struct key *open_beneath(struct overlay *o, unsigned database, uint64_t hash, const struct key *key)
 {
-    if (o->beneath->tier == NULL) {
+    if (o->beneath->local.tier == NULL) {
         return key;
     }
-    const uint64_t work = o->beneath->work;
+    const uint64_t work = o->beneath->local.work;
     const struct key *opened = tier_open_used(o->beneath, database, hash, key);
-    store_add_work(o->store, o->beneath->work - work);
-    o->beneath->work = work;
+    store_add_work(o->store, o->beneath->local.work - work);
+    o->beneath->local.work = work;
     return opened;
 }
 
@@ -366,7 +366,7 @@ bool overlay_run_expiry_op(struct overlay *o, const struct store_request *step, 
                                       .command = step->command,
                                       .argv = step->argv,
                                       .argc = step->argc,
-                                      .level = o->store->level,
+                                      .level = o->store->running.level,
                                       .reply = reply});
     o->copying = false;
     o->reads = reads;
@@ -424,7 +424,7 @@ static void touch_key_cb(void *ctx, struct iovec name, unsigned use)
             o->is_tiered && !ignores ? stub_saving(own) * (key_large(own) != NULL ? STUB_TREE_TIMES : 1) : 0;
         o->target_bytes += (use & KEY_RO) == 0 ? mutation_logical_bytes(own) : 0;
     }
-    if ((use & KEY_ACCESS) != 0 && o->beneath->uses != NULL) { /* for LRU and LFU: the log won't have this read */
+    if ((use & KEY_ACCESS) != 0 && o->beneath->local.uses != NULL) { /* for LRU and LFU: the log won't have this read */
         const struct key *key = keyspace_find_header(o->beneath, o->origins[o->store->selected], name);
         if (key != NULL) {
             uses_note_in(o->beneath, o->origins[o->store->selected], key);
@@ -685,7 +685,7 @@ void overlay_run(struct overlay *o, const struct store_command *command, const s
     database_select(o->store, words->database);
     touch_all(o, command, &behind);
     if (o->conflicts || o->is_refused) {
-        if (o->store->given_up) {
+        if (o->store->running.given_up) {
             store_read_aborted(o->store);
         }
         database_select(o->store, 0);
@@ -707,7 +707,7 @@ void overlay_run(struct overlay *o, const struct store_command *command, const s
     if (n_databases == COMMAND_DATABASES && o->changes != changes) {
         exchange(o, databases);
     }
-    if (o->store->given_up) {
+    if (o->store->running.given_up) {
         store_read_aborted(o->store);
     }
     database_select(o->store, 0);
@@ -775,7 +775,7 @@ void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level)
     o->expire_due = NULL;
     o->reserve_mapping = NULL;
     o->is_pending = NULL;
-    o->store->origin_ms = 0;
+    o->store->running.origin_ms = 0;
     o->changes = 0;
     o->copied = o->copied_resident = o->unreserved = 0;
     o->shared = 0;
@@ -789,9 +789,9 @@ void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level)
     }
     o->store->slots_beneath = o->beneath->slots;
     merge_overlay_begin(o->store, o->beneath);
-    o->store->has_indexes_beneath = o->beneath->search != NULL;
+    o->store->has_indexes_beneath = o->beneath->local.search != NULL;
     o->store->is_speculative = true;
-    o->store->level = level;
+    o->store->running.level = level;
     o->store->base_revision = store_revision(o->beneath);
     mutation_raise(o->store, store_revision(o->beneath)); /* keys that are changed get higher revisions */
     memset(o->flushed, 0, sizeof o->flushed);

@@ -12,7 +12,7 @@ void overlay_indexes_changed(struct overlay *o, struct overlay_name *touched, co
 {
     struct overlay_indexes *indexes = &o->indexes;
 
-    if (o->beneath->search == NULL) {
+    if (o->beneath->local.search == NULL) {
         return;
     }
     const uint64_t before = touched->changed || touched->database != 0 ? touched->indexed_bytes
@@ -84,7 +84,7 @@ void overlay_indexes_copy(struct overlay *o)
 
 void overlay_indexes_clear(struct overlay *o)
 {
-    if (o->beneath->search != NULL || o->view.delete_documents != NULL) {
+    if (o->beneath->local.search != NULL || o->view.delete_documents != NULL) {
         search_replace(o->store, NULL);
         search_measure_clear(&o->indexes.measure);
         if (o->indexes.deleted != NULL) {

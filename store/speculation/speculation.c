@@ -497,7 +497,7 @@ static void begin_overlay(struct store_scripts *s)
     s->overlay.expire_due_ctx = s;
     s->overlay.is_pending = s->speculation.is_early ? s->host.is_pending : NULL;
     s->overlay.pending_ctx = s->host.ctx;
-    s->overlay.store->origin_ms =
+    s->overlay.store->running.origin_ms =
         s->speculation.origin_ms != store_time_ms(s->overlay.store) ? s->speculation.origin_ms : 0;
     budget_begin(s);
 }

@@ -115,7 +115,7 @@ static bool add_item(struct tier *tier, struct item item, const struct key *key,
     }
     struct tier_batch *batch = open_batch(tier);
     const struct iovec to = {(uint8_t *)batch->io.buf + b->len, item.from.len};
-    batch->discards = b->len == 0 ? tier->store->discards : batch->discards;
+    batch->discards = b->len == 0 ? tier->store->local.discards : batch->discards;
     item.name_len = (uint16_t)name.iov_len;
     buffer_add(&batch->items, (struct iovec){&item, sizeof item});
     buffer_add(&batch->items, name);
@@ -214,7 +214,7 @@ bool tier_batch_add(struct tier *tier, const struct key *key, unsigned database)
 
 static bool is_pinned(const struct store *store, const struct key *key)
 {
-    return store->cut != NULL && view_pins(store->cut, key);
+    return store->local.cut != NULL && view_pins(store->local.cut, key);
 }
 
 static void commit_of_long(struct tier *tier, uint64_t hash, struct stub_extent extent)
@@ -256,7 +256,7 @@ static bool is_unchanged(const struct tier_batch *batch, const struct item *item
     }
     return item->kind == ITEM_NARROW
                ? arg_equal(key_value(key), value)
-               : batch->discards == batch->tier->store->discards && key_revision_get(key) == item->version &&
+               : batch->discards == batch->tier->store->local.discards && key_revision_get(key) == item->version &&
                      stub_value_bytes(key) == value.iov_len;
 }
 

@@ -129,7 +129,7 @@ static struct tier_fetch *fetch_new(struct tier *tier, const struct key *key)
 /* A flush has freed the tree together with the store's memory. */
 static void drop_built(struct tier *tier, struct tier_fetch *fetch)
 {
-    if (fetch->built != NULL && fetch->built->discards == tier->store->discards) {
+    if (fetch->built != NULL && fetch->built->discards == tier->store->local.discards) {
         tier_drop_tree(tier->store, key_large((struct key *)fetch->built->key));
     }
     free(fetch->built);
@@ -145,12 +145,12 @@ struct key *tier_fetch_copy(struct tier *tier, struct tier_fetch *fetch)
     if (fetch->stub.n_elements == 0) {
         return raw;
     }
-    if (fetch->built == NULL || fetch->built->discards != store->discards) {
+    if (fetch->built == NULL || fetch->built->discards != store->local.discards) {
         const unsigned type = key_type_exact(raw) | KEY_LARGE;
         struct large *large = flat_read(&store->nodes, key_type(raw), key_value(raw));
         drop_built(tier, fetch);
         fetch->built = must_malloc(sizeof *fetch->built + block_bytes(raw, type, sizeof(struct large *)));
-        *fetch->built = (struct built_copy){fetch, store->discards};
+        *fetch->built = (struct built_copy){fetch, store->local.discards};
         memcpy(key_value(key_like(fetch->built->key, raw, type, sizeof(struct large *))).iov_base, &large,
                sizeof(struct large *));
         store_add_work(store, fetch->stub.len + (uint64_t)fetch->stub.n_elements * KEYSPACE_WORK_KEY);

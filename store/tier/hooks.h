@@ -1,4 +1,4 @@
-/* Inside store/: the events of a store that its tier must know of. All require store->tier. */
+/* Inside store/: the events of a store that its tier must know of. All require store->local.tier. */
 #ifndef LOCKSTEP_STORE_TIER_HOOKS_H
 #define LOCKSTEP_STORE_TIER_HOOKS_H
 

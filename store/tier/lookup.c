@@ -10,12 +10,12 @@ const struct store_call tier_no_call = {0};
 
 const struct key *tier_open_stub(const struct store *store, const struct key *stub)
 {
-    return tier_fetch_copy(store->tier, tier_fetch_load(store->tier, stub));
+    return tier_fetch_copy(store->local.tier, tier_fetch_load(store->local.tier, stub));
 }
 
 void tier_close_copy(const struct store *store, const struct key *copy)
 {
-    tier_fetch_put(store->tier, tier_fetch_of(copy));
+    tier_fetch_put(store->local.tier, tier_fetch_of(copy));
 }
 
 /* A promotion costs a write later. So while memory is full, only a second read in a short time earns one. */
@@ -51,9 +51,9 @@ static struct tier_fetch *use(struct tier *tier, unsigned database, const struct
 
 const struct key *tier_open_used(const struct store *store, unsigned database, uint64_t hash, const struct key *key)
 {
-    store->tier->stats.uses++;
-    tier_mark(store->tier, hash);
-    return key_is_cold(key) ? tier_fetch_copy(store->tier, use(store->tier, database, key)) : key;
+    store->local.tier->stats.uses++;
+    tier_mark(store->local.tier, hash);
+    return key_is_cold(key) ? tier_fetch_copy(store->local.tier, use(store->local.tier, database, key)) : key;
 }
 
 /* A query may update its index, where a key that seems absent would do harm. */
@@ -65,16 +65,16 @@ static bool aborts(struct tier *tier, const struct store_call *call, const struc
     if ((call->command->categories & CATEGORY_SEARCH) != 0) {
         return false;
     }
-    if (store->given_up) {
+    if (store->running.given_up) {
         return true; /* a read that was shed for lack of memory must not load its other values */
     }
     if (call != tier->call || tier->aborts == NULL || (fetch != NULL && fetch->is_loaded) ||
         !tier->aborts(tier->aborts_ctx)) {
         return false;
     }
-    store->stats.hits -= store->stats.hits > 0; /* the read is counted when it is repeated */
-    store->given_up = true;
-    store->work = PAUSE_EVERY;
+    store->local.stats.hits -= store->local.stats.hits > 0; /* the read is counted when it is repeated */
+    store->running.given_up = true;
+    store->local.work = PAUSE_EVERY;
     return true;
 }
 
@@ -83,8 +83,8 @@ static struct key *promote_to_write(struct tier *tier, struct key *stub, struct 
 {
     const uint64_t hash = keyspace_hash(tier->store, key_name(stub));
 
-    if (tier->store->cut != NULL && fetch->stub.n_elements > 0) {
-        view_save_early(tier->store->cut, stub);
+    if (tier->store->local.cut != NULL && fetch->stub.n_elements > 0) {
+        view_save_early(tier->store->local.cut, stub);
     }
     struct key *key = tier_replace_by_value(tier->store, hash, stub, tier_fetch_copy(tier, fetch));
     tier_sweep_note_change(tier, hash, fetch->stub.len);
@@ -95,8 +95,8 @@ static struct key *promote_to_write(struct tier *tier, struct key *stub, struct 
 
 struct key *tier_resolve(const struct store *store, unsigned database, struct key *stub, bool may_promote)
 {
-    struct tier *tier = store->tier;
-    const struct store_call *call = tier->call != NULL ? tier->call : store->running;
+    struct tier *tier = store->local.tier;
+    const struct store_call *call = tier->call != NULL ? tier->call : store->running.call;
     const bool is_command = call != NULL && call != &tier_no_call;
 
     if (is_command && may_promote && store_command_ignores_values(call->command, call->argv, call->argc)) {
@@ -117,12 +117,12 @@ struct key *tier_resolve(const struct store *store, unsigned database, struct ke
 
 struct key *tier_promote_now(struct store *store, struct key *stub)
 {
-    return promote_to_write(store->tier, stub, tier_fetch_load(store->tier, stub));
+    return promote_to_write(store->local.tier, stub, tier_fetch_load(store->local.tier, stub));
 }
 
 void tier_read(struct store_call *call)
 {
-    struct tier *tier = call->store->tier;
+    struct tier *tier = call->store->local.tier;
     const struct store_call *outer = tier->call;
     const struct tier_fetch *held = tier->fetches.held;
 

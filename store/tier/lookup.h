@@ -1,6 +1,6 @@
-/* Inside store/: what the rest of the store calls if it has a tier (store->tier). Commands never see a stub, unless
- * their row says that they ignore values. A write gets the value back into the keyspace, which is a *promotion*. All
- * others get a copy of the key, so that a read never changes the table under a paused one. */
+/* Inside store/: what the rest of the store calls if it has a tier (store->local.tier). Commands never see a stub,
+ * unless their row says that they ignore values. A write gets the value back into the keyspace, which is a *promotion*.
+ * All others get a copy of the key, so that a read never changes the table under a paused one. */
 #ifndef LOCKSTEP_STORE_TIER_LOOKUP_H
 #define LOCKSTEP_STORE_TIER_LOOKUP_H
 
@@ -12,11 +12,11 @@ extern const struct store_call tier_no_call;
 /* Sets tier.call if the store has a tier, and returns its earlier value. */
 static inline const struct store_call *tier_set_call(struct store *store, const struct store_call *call)
 {
-    if (store->tier == NULL) {
+    if (store->local.tier == NULL) {
         return NULL;
     }
-    const struct store_call *outer = store->tier->call;
-    store->tier->call = call;
+    const struct store_call *outer = store->local.tier->call;
+    store->local.tier->call = call;
     return outer;
 }
 
@@ -34,8 +34,8 @@ static inline struct key *tier_found(const struct store *store, uint64_t hash, s
     if (key == NULL) {
         return NULL;
     }
-    store->tier->stats.uses++;
-    tier_mark(store->tier, hash);
+    store->local.tier->stats.uses++;
+    tier_mark(store->local.tier, hash);
     return key_is_cold(key) ? tier_resolve(store, store->selected, key, true) : key;
 }
 

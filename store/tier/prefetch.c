@@ -80,13 +80,13 @@ static void prefetch_command(struct tier_prefetch *p, const struct store_request
 
 bool store_tier_has_prefetched(const struct store *store)
 {
-    return store->tier->fetches.prefetched_bytes > 0;
+    return store->local.tier->fetches.prefetched_bytes > 0;
 }
 
 enum store_tier_state store_tier_prefetch(struct store *store, const struct store_request *request,
                                           enum store_tier_turn turn, uint64_t *cold_bytes)
 {
-    struct tier_prefetch p = prefetch_of(store->tier, turn);
+    struct tier_prefetch p = prefetch_of(store->local.tier, turn);
 
     for (unsigned i = 0; i < store_request_count(request) && p.tier->stats.cold_keys > 0 && !p.is_repeated; i++) {
         const struct store_request one = store_request_at(request, i);
@@ -148,7 +148,7 @@ static void prefetch_writes(struct tier_prefetch *p, const void *data, size_t le
 enum store_tier_state store_tier_prefetch_entry(struct store *store, const void *data, size_t len,
                                                 enum store_tier_turn turn)
 {
-    struct tier_prefetch p = prefetch_of(store->tier, turn);
+    struct tier_prefetch p = prefetch_of(store->local.tier, turn);
 
     if (p.tier->stats.cold_keys == 0 || (p.releases && !store_tier_has_prefetched(store)) ||
         store_entry_check(data, len) != STORE_OK || store_entry_is_part(data)) {

@@ -34,7 +34,7 @@ void read_ahead_push(struct read_ahead *queue, struct store *store, const struct
     item->database = (uint8_t)database;
     memcpy(item->stub, stub, view.bytes);
     for (unsigned i = stub_of(stub).n_extents; i-- > 0;) {
-        tier_segments_pin(&store->tier->segments, stub_extent_at(stub, i).offset);
+        tier_segments_pin(&store->local.tier->segments, stub_extent_at(stub, i).offset);
     }
     *(queue->first != NULL ? &queue->last->next : &queue->first) = item;
     queue->last = item;
@@ -44,13 +44,14 @@ void read_ahead_push(struct read_ahead *queue, struct store *store, const struct
 
 bool read_ahead_is_full(const struct read_ahead *queue, const struct store *store)
 {
-    return queue->first != NULL && queue->value_bytes >= store->tier->config.limits.buffer_bytes;
+    return queue->first != NULL && queue->value_bytes >= store->local.tier->config.limits.buffer_bytes;
 }
 
 size_t read_ahead_excess(const struct read_ahead *queue, const struct store *store)
 {
-    return read_ahead_is_full(queue, store) ? (size_t)(queue->value_bytes - store->tier->config.limits.buffer_bytes)
-                                            : 0;
+    return read_ahead_is_full(queue, store)
+               ? (size_t)(queue->value_bytes - store->local.tier->config.limits.buffer_bytes)
+               : 0;
 }
 
 bool read_ahead_has_begun(const struct read_ahead *queue)
@@ -63,11 +64,12 @@ bool read_ahead_start(struct read_ahead *queue, struct store *store)
     struct read_ahead_item *item = queue->first;
 
     if (item != NULL && item->fetch == NULL) {
-        for (uint64_t bytes = 0; item != NULL && bytes <= store->tier->config.limits.buffer_bytes; item = item->next) {
-            item->fetch = tier_fetch_begin(store->tier, stub_in(item));
+        for (uint64_t bytes = 0; item != NULL && bytes <= store->local.tier->config.limits.buffer_bytes;
+             item = item->next) {
+            item->fetch = tier_fetch_begin(store->local.tier, stub_in(item));
             bytes += loaded_bytes(item);
         }
-        tier_fetches_start(store->tier, STORE_TIER_READ_AHEAD);
+        tier_fetches_start(store->local.tier, STORE_TIER_READ_AHEAD);
     }
     return queue->first != NULL && queue->first->fetch->is_loaded;
 }
@@ -91,10 +93,10 @@ void read_ahead_pop(struct read_ahead *queue, struct store *store)
     queue->memory_bytes -= item->bytes;
     queue->value_bytes -= loaded_bytes(item);
     if (item->fetch != NULL) {
-        tier_fetch_put(store->tier, item->fetch);
+        tier_fetch_put(store->local.tier, item->fetch);
     }
     for (unsigned i = stub_of(stub_in(item)).n_extents; i-- > 0;) {
-        tier_segments_unpin(&store->tier->segments, stub_extent_at(stub_in(item), i).offset);
+        tier_segments_unpin(&store->local.tier->segments, stub_extent_at(stub_in(item), i).offset);
     }
     free(item);
 }

@@ -53,7 +53,7 @@ void tier_replace_by_stub(struct store *store, uint64_t hash, struct key *key, c
     struct large *large = key_large(key);
     const unsigned type = large != NULL ? key_type_exact(key) : key_block_type(key);
 
-    tier_count_stub(store->tier, replace(store, hash, key, type | KEY_COLD, stub), 1);
+    tier_count_stub(store->local.tier, replace(store, hash, key, type | KEY_COLD, stub), 1);
     if (large != NULL) {
         tier_drop_tree(store, large);
     }
@@ -67,9 +67,9 @@ struct key *tier_replace_by_value(struct store *store, uint64_t hash, struct key
         large->owners++;
         store->derived_bytes += large_derived_bytes(large) - stub_of(stub).derived_bytes;
     }
-    tier_count_stub(store->tier, stub, UINT64_MAX);
-    store->tier->stats.promotions++;
-    tier_sweep_note_value(store->tier, hash);
+    tier_count_stub(store->local.tier, stub, UINT64_MAX);
+    store->local.tier->stats.promotions++;
+    tier_sweep_note_value(store->local.tier, hash);
     return replace(store, hash, stub, key_block_type(copy), key_value(copy));
 }
 

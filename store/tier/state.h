@@ -13,7 +13,7 @@ struct tier {
     /* Tags of recently used keys, by their hash: the reference bits of CLOCK. A collision only loses a mark. */
     uint8_t *marks;
     uint64_t marks_mask;
-    /* The running read, or tier_no_call during a pause. If it is NULL, store->running is used instead. */
+    /* The running read, or tier_no_call during a pause. If it is NULL, store->running.call is used instead. */
     const struct store_call *call;
     struct store_tier_stats stats;
     struct store *store; /* NULL once the store is freed, and the tier only waits for its requests */

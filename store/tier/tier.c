@@ -51,7 +51,7 @@ void store_tier_attach(struct store *store, const struct store_tier_config *conf
     const uint64_t keep_bytes = config->is_blocking ? 0 : config->limits.keep_bytes;
     struct tier *tier = must_calloc(1, sizeof *tier);
 
-    assert(store->tier == NULL);
+    assert(store->local.tier == NULL);
     assert(config->device->segment_bytes % STORE_TIER_BLOCK == 0);
     assert((uint64_t)config->device->n_segments * config->device->segment_bytes <= STORE_TIER_DEVICE_BYTES_MAX);
     *tier = (struct tier){.store = store,
@@ -64,7 +64,7 @@ void store_tier_attach(struct store *store, const struct store_tier_config *conf
     tier->ghosts = must_calloc(tier->ghosts_mask + 1, sizeof *tier->ghosts);
     tier_segments_init(&tier->segments, config->device);
     tier_fetches_init(&tier->fetches, places_for(config->limits.buffer_bytes / BYTES_PER_BUCKET));
-    store->tier = tier;
+    store->local.tier = tier;
 }
 
 static void free_if_done(struct tier *tier)
@@ -82,11 +82,11 @@ static void free_if_done(struct tier *tier)
 
 void tier_detach(struct store *store)
 {
-    struct tier *tier = store->tier;
+    struct tier *tier = store->local.tier;
 
     read_ahead_clear(&tier->sweep.moves, store);
     tier->store = NULL;
-    store->tier = NULL;
+    store->local.tier = NULL;
     free_if_done(tier);
 }
 
@@ -114,7 +114,7 @@ void tier_io_end(struct tier *tier)
 
 void store_tier_tick(struct store *store, const struct store_tier_limits *limits)
 {
-    struct tier *tier = store->tier;
+    struct tier *tier = store->local.tier;
 
     tier->config.limits = *limits;
     tier->load_overhead_bytes = 0;
@@ -127,10 +127,10 @@ void store_tier_tick(struct store *store, const struct store_tier_limits *limits
 
 bool store_tier_step(struct store *store)
 {
-    assert(!store->applying);
-    tier_fetches_release(store->tier, NULL);
-    tier_promote(store->tier);
-    return tier_sweep_step(store->tier);
+    assert(!store->running.applying);
+    tier_fetches_release(store->local.tier, NULL);
+    tier_promote(store->local.tier);
+    return tier_sweep_step(store->local.tier);
 }
 
 /* True if memory can take no more while nothing can be spilled. */
@@ -143,7 +143,7 @@ static bool is_overfull(const struct tier *tier)
 
 bool store_tier_is_congested(const struct store *store)
 {
-    const struct tier *tier = store->tier;
+    const struct tier *tier = store->local.tier;
 
     return store->merge == NULL &&
            (tier_sweep_can_spill(tier) ? tier_warm_bytes(tier) > tier->config.limits.wait_bytes : is_overfull(tier));
@@ -151,13 +151,13 @@ bool store_tier_is_congested(const struct store *store)
 
 uint64_t store_tier_events(const struct store *store)
 {
-    return store->tier->events;
+    return store->local.tier->events;
 }
 
 void store_tier_set_abort(struct store *store, bool (*aborts)(void *ctx), void *ctx)
 {
-    store->tier->aborts = aborts;
-    store->tier->aborts_ctx = ctx;
+    store->local.tier->aborts = aborts;
+    store->local.tier->aborts_ctx = ctx;
 }
 
 /* --- Events of the store ------------------------------------------------------------------------------------------ */
@@ -168,7 +168,7 @@ void tier_key_written(struct store *store, const struct key *key)
 
     assert(!key_is_cold(key));
     assert(table_contains(&store->table, hash, key)); /* or a copy was changed */
-    tier_sweep_note_value(store->tier, hash);
+    tier_sweep_note_value(store->local.tier, hash);
 }
 
 /* Nobody waits for a blocking store to find space again. */
@@ -181,7 +181,7 @@ static void fail_if_overfull(struct tier *tier)
 
 void tier_command_ended(struct store *store)
 {
-    struct tier *tier = store->tier;
+    struct tier *tier = store->local.tier;
     const struct store_tier_limits *limits = &tier->config.limits;
     const uint64_t warm_bytes = tier_warm_bytes(tier);
 
@@ -200,7 +200,7 @@ void tier_command_ended(struct store *store)
 
 void tier_key_loaded(struct store *store, const struct key *key, uint64_t logical_bytes)
 {
-    struct tier *tier = store->tier;
+    struct tier *tier = store->local.tier;
 
     if (logical_bytes > tier->config.limits.keep_bytes || tier->config.spills_all) {
         tier_sweep_spill(tier, key);
@@ -218,12 +218,12 @@ void tier_key_loaded(struct store *store, const struct key *key, uint64_t logica
 
 void tier_load_ended(struct store *store)
 {
-    tier_batch_write(store->tier, true);
+    tier_batch_write(store->local.tier, true);
 }
 
 void tier_keys_discarded(struct store *store, bool are_in_snapshot)
 {
-    struct tier *tier = store->tier;
+    struct tier *tier = store->local.tier;
 
     read_ahead_clear(&tier->sweep.moves, store);
     tier_batch_abort_long(tier);
@@ -233,12 +233,12 @@ void tier_keys_discarded(struct store *store, bool are_in_snapshot)
 
 void tier_snapshot_ended(struct store *store)
 {
-    tier_segments_drop_flushed(&store->tier->segments);
+    tier_segments_drop_flushed(&store->local.tier->segments);
 }
 
 void tier_keys_taken(struct store *store, struct store *loaded)
 {
-    struct tier *tier = store->tier, *from = loaded->tier;
+    struct tier *tier = store->local.tier, *from = loaded->local.tier;
 
     read_ahead_clear(&from->sweep.moves, loaded);
     tier_fetches_clear(from);
@@ -260,14 +260,14 @@ static uint64_t spillable_here(const struct store *store)
 /* A store that was just loaded knows no level. Too low a result would make its leader evict cold keys. */
 uint64_t store_spillable_memory(const struct store *store)
 {
-    const bool has_older = store->level != 0 && store->level < LEVEL_WIDE_STUBS && store->merge == NULL;
+    const bool has_older = store->running.level != 0 && store->running.level < LEVEL_WIDE_STUBS && store->merge == NULL;
 
     return spillable_here(store) - (has_older ? store->wide_bytes : 0);
 }
 
 uint64_t store_cold_memory(const struct store *store)
 {
-    return store->tier != NULL ? store->tier->cold_memory : 0;
+    return store->local.tier != NULL ? store->local.tier->cold_memory : 0;
 }
 
 uint64_t store_warm_memory(const struct store *store)
@@ -277,12 +277,13 @@ uint64_t store_warm_memory(const struct store *store)
 
 uint64_t store_fixed_memory(const struct store *store)
 {
-    return store_memory(store) - spillable_here(store) - (store->tier != NULL ? store->tier->extra_memory : 0);
+    return store_memory(store) - spillable_here(store) -
+           (store->local.tier != NULL ? store->local.tier->extra_memory : 0);
 }
 
 void store_tier_stats(const struct store *store, struct store_tier_stats *stats)
 {
-    const struct tier *tier = store->tier;
+    const struct tier *tier = store->local.tier;
 
     *stats = tier != NULL ? tier->stats : (struct store_tier_stats){0};
     stats->disk_bytes = tier != NULL ? (uint64_t)tier->segments.n_owned * tier->config.device->segment_bytes : 0;
@@ -290,7 +291,7 @@ void store_tier_stats(const struct store *store, struct store_tier_stats *stats)
 
 void tier_stats_reset(struct store *store)
 {
-    struct store_tier_stats *stats = &store->tier->stats;
+    struct store_tier_stats *stats = &store->local.tier->stats;
 
     *stats = (struct store_tier_stats){.cold_keys = stats->cold_keys, .cold_bytes = stats->cold_bytes};
 }

@@ -135,7 +135,7 @@ struct head {
 static bool head_read(const struct store *store, struct reader *r, struct iovec name, struct head *head)
 {
     const uint8_t *first = read_bytes(r, 2).iov_base;
-    if (r->failed || first[0] > DELTA_UNSTAGES || !value_type_allowed(first[1], store->level)) {
+    if (r->failed || first[0] > DELTA_UNSTAGES || !value_type_allowed(first[1], store->running.level)) {
         return false;
     }
     *head = (struct head){.flags = first[0], .type = (enum keyspace_type)first[1]};

@@ -36,7 +36,7 @@ struct round {
 
 struct delta_sender {
     struct store *store;
-    uint64_t discards; /* store->discards at the time when `tree` was shared */
+    uint64_t discards; /* store->local.discards at the time when `tree` was shared */
     uint64_t name_hash[2];
     unsigned slot;
     /* What the receiver has after the round. Owns its root; NULL: nothing was sent. */
@@ -69,7 +69,7 @@ struct delta_sender *delta_sender_new(struct store *store, unsigned database, st
 /* True if the sender's nodes were freed together with the store's memory. */
 static bool is_discarded(const struct delta_sender *sender)
 {
-    return sender->tree.root != NULL && sender->discards != sender->store->discards;
+    return sender->tree.root != NULL && sender->discards != sender->store->local.discards;
 }
 
 static void root_drop(const struct delta_sender *sender, struct node *root)
@@ -153,7 +153,7 @@ static bool round_begin(struct delta_sender *sender, const struct key *key)
     sender->type = key_type(key);
     sender->churn = large->churn;
     sender->revision = key_revision(key);
-    sender->discards = sender->store->discards;
+    sender->discards = sender->store->local.discards;
     sender->round = round;
     diff_init(&round->diff, &round->old, &sender->tree, value_type_of(sender->type)->want);
     return true;

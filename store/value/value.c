@@ -884,15 +884,15 @@ void value_change_forget(struct value_change *change)
 
 unsigned value_expire(struct store *store, struct key *key, unsigned budget)
 {
-    const struct store_call *running = store->running;
+    const struct store_call *running = store->running.call;
     struct value_change change;
     key = key_is_cold(key) ? tier_promote_now(store, key) : key;
-    store->running = NULL; /* observers must not attribute the expiry to the running command */
+    store->running.call = NULL; /* observers must not attribute the expiry to the running command */
     value_change_begin(&change, store, key_name(key), key, key_type(key));
     const unsigned n = change.value.type->expire(&change, store_time_ms(store), budget);
     const bool changed = value_change_end(&change, change.value.type->expired);
     assert(changed);
     (void)changed;
-    store->running = running;
+    store->running.call = running;
     return n;
 }

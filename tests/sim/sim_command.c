@@ -242,7 +242,7 @@ void sim_command_outcome(struct sim_command *command)
 
 void sim_command_read(struct store *store, const struct iovec *argv, unsigned argc, struct sim_reply *reply)
 {
-    struct tier *tier = store->tier;
+    struct tier *tier = store->local.tier;
     bool (*const aborts)(void *ctx) = tier != NULL ? tier->aborts : NULL;
 
     if (tier != NULL) {

@@ -90,10 +90,10 @@ END_TEST
 START_TEST(a_write_waits_for_a_ledger_that_a_paused_entry_changes)
 {
     apply("SET a 1");
-    store->changing = keyspace_find(store, (struct iovec){"b", 1});
+    store->running.changing = keyspace_find(store, (struct iovec){"b", 1});
     struct test_request *write = submit("LEDGER.POST b p9");
     ck_assert_int_eq(write->request.state, EXEC_PARKED);
-    store->changing = NULL;
+    store->running.changing = NULL;
     run_until_ended(1);
     assert_reply(write, "-NOTPENDING");
 }

@@ -94,7 +94,7 @@ static void change_documents(unsigned n)
 
 static void forget_results(void)
 {
-    while (probe.store->search->pending != NULL) {
+    while (probe.store->local.search->pending != NULL) {
         store_search_verify(probe.store);
     }
     ck_assert_pstr_eq(store_search_take_warning(probe.store), NULL);
@@ -166,7 +166,7 @@ START_TEST(query_starts_over_when_its_result_is_no_use)
 
     ck_assert(!prepare(query));
     say(&probe, "FT.CREATE other PREFIX 1 x SCHEMA n TAG; FT.DROPINDEX i");
-    ck_assert_ptr_null(probe.store->search->pending);
+    ck_assert_ptr_null(probe.store->local.search->pending);
 }
 END_TEST
 
@@ -207,7 +207,7 @@ START_TEST(few_long_queries_begin_between_two_steps)
         (void)snprintf(query, sizeof query, "word*;LIMIT;%u;1", i);
         ck_assert(!prepare(query));
     }
-    for (const struct search_watch *w = probe.store->search->indexes[0]->watches; w != NULL; w = w->next) {
+    for (const struct search_watch *w = probe.store->local.search->indexes[0]->watches; w != NULL; w = w->next) {
         n_begun++;
     }
     ck_assert_uint_eq(n_begun, 4);
@@ -253,7 +253,7 @@ static const char *end_aggregation(const char *query, uint64_t since)
 /* Of the newest aggregation. Returns what the command alone replies at that moment: free(). */
 static char *await_view(const char *query, unsigned changes_per_step)
 {
-    while (probe.store->search->indexes[0]->watches->will_change == NULL) {
+    while (probe.store->local.search->indexes[0]->watches->will_change == NULL) {
         change_documents(changes_per_step);
         say(&probe, "FT.INFO i");
         ck_assert_int_ne(store_search_step(probe.store), STORE_BACKFILL_IDLE);

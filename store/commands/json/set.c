@@ -213,18 +213,18 @@ void cmd_json_mset(struct store_call *call)
         return;
     }
     /* Observers see each write as a JSON.SET, so the feed need not carry whole documents. */
-    const struct store_call *running = call->store->running;
+    const struct store_call *running = call->store->running.call;
     struct iovec argv[4] = {arg_of("JSON.SET")};
     const struct store_call single = {
         .command = store_command_find(argv->iov_base, argv->iov_len), .argv = argv, .argc = 4};
-    call->store->running = &single;
+    call->store->running.call = &single;
     bool ok = true;
     for (unsigned i = 1; ok && i < call->argc; i += 3) {
         memcpy(argv + 1, call->argv + i, 3 * sizeof *argv);
         ok = set(call, call->argv + i, SET_ALWAYS, STORE_EVENT_JSON_MSET) != FAILED;
     }
     assert(ok || call->store->beneath != NULL); /* only a speculation may refuse a write here */
-    call->store->running = running;
+    call->store->running.call = running;
     if (ok) {
         reply_ok(call);
     }

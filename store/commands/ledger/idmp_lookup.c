@@ -152,7 +152,7 @@ static bool look_up(const struct store *store, unsigned database, const struct i
 bool ledger_repeats(const struct store *store, unsigned database, const struct store_command *command,
                     const struct iovec *argv, unsigned argc)
 {
-    struct known known = {.level = store->level};
+    struct known known = {.level = store->running.level};
     struct iovec names[2];
     uint64_t hash;
     return is_transfer(command) && parse(argv, argc, names, &hash, &known.detail) &&

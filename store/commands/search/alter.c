@@ -81,7 +81,7 @@ static uint64_t estimate(struct store *store, const struct search_definition *ol
 static void check_memory(struct store_call *call, struct search_error *error)
 {
     struct store *store = call->store;
-    const struct search_definition *old = store->search_limit_bytes != 0 ? find(call, call->argv[1]) : NULL;
+    const struct search_definition *old = store->local.search_limit_bytes != 0 ? find(call, call->argv[1]) : NULL;
     struct store_index *altered = old != NULL ? store_index_alter(&old->about, call->argv, call->argc) : NULL;
     struct buffer stored = {0};
 
@@ -90,7 +90,7 @@ static void check_memory(struct store_call *call, struct search_error *error)
         const struct search_size known = search_backfill_known_size(index);
         const uint64_t built = search_index_charged_bytes(index); /* beyond the known size, the estimate has it */
         const uint64_t used = search_estimate_lasting(store) + search_backfill_reserved_bytes(store);
-        const uint64_t limit = store->search_limit_bytes + (built > known.bytes ? built - known.bytes : 0);
+        const uint64_t limit = store->local.search_limit_bytes + (built > known.bytes ? built - known.bytes : 0);
         const uint64_t free_bytes = used < limit ? limit - used : 0;
         const uint64_t growth = estimate(store, old, known.n_fields, buffer_bytes(&stored), free_bytes);
         if (growth > free_bytes) {
@@ -210,7 +210,7 @@ void cmd_alter_fits(struct store_call *call)
         return;
     }
     check_memory(call, &error);
-    if (!call->store->given_up) {
+    if (!call->store->running.given_up) {
         search_reply_outcome(call, &error);
     }
 }

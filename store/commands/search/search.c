@@ -174,7 +174,8 @@ static void reply_packed(struct store_call *call, const struct reply_record *par
 {
     const struct store *store = call->store;
 
-    if (store->search_reserve == NULL || store->search_reserve(store->search_reserve_ctx, 0, part->len)) {
+    if (store->local.search_reserve == NULL ||
+        store->local.search_reserve(store->local.search_reserve_ctx, 0, part->len)) {
         reply_bulk(call, term_span(part->data, part->len));
     } else {
         reply_error(call, QUERY_NO_MEMORY);
@@ -197,7 +198,7 @@ static void reply_rows(struct store_call *call, struct query *query, enum agg_ou
         } else {
             reply_play(&reader, pausing_sink(call, &pausing));
         }
-    } else if (!call->store->given_up) {
+    } else if (!call->store->running.given_up) {
         reply_error(call, "%s", query->error.text);
     }
     reply_record_fini(&part);
@@ -221,9 +222,9 @@ static struct query *take_prepared(struct store_call *call, struct search_index 
     struct store *store = call->store;
     const bool is_ready = index->state == SEARCH_READY && search_backfill_finish(store, index);
 
-    return is_ready
-               ? pending_take(store, &(struct pending_call){index, kind, call->argv, call->argc, store->search_since})
-               : NULL;
+    return is_ready ? pending_take(
+                          store, &(struct pending_call){index, kind, call->argv, call->argc, store->local.search_since})
+                    : NULL;
 }
 
 void search_documents(struct store_call *call, enum agg_output output)
@@ -294,7 +295,7 @@ void cmd_search_info_part(struct store_call *call)
 static void send_record(struct store_call *call, struct query *q, const struct reply_record *reply,
                         enum agg_output output)
 {
-    if (call->store->given_up) {
+    if (call->store->running.given_up) {
         return;
     }
     if (!part_record_check(reply, &q->error)) {

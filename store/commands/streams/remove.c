@@ -157,9 +157,10 @@ static uint64_t trim_singly(struct value_change *stream, enum stream_references 
         if ((end != NULL && stream_id_compare(id, *end) >= 0) || stream_id_compare(id, last) > 0) {
             break;
         }
-        const uint64_t kept = references == REFERENCES_ACKED
-                                  ? stream_pending_run(stream, &cursor, stream->store->level >= LEVEL_SEARCHED_RUNS)
-                                  : 0;
+        const uint64_t kept =
+            references == REFERENCES_ACKED
+                ? stream_pending_run(stream, &cursor, stream->store->running.level >= LEVEL_SEARCHED_RUNS)
+                : 0;
         if (kept == 0) {
             if (references == REFERENCES_DELETE) {
                 stream_unreference(stream, id);

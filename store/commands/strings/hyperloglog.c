@@ -103,7 +103,7 @@ static void count_one(struct store_call *call)
     const struct iovec string = key_string(key);
     const size_t hashed = string.iov_len <= HLL_BYTES_MAX ? string.iov_len : 0;
     const uint64_t hash = XXH3_64bits_withSeed(string.iov_base, hashed, call->store->nodes.secret_seed);
-    struct known_count *known = &call->store->hll_counts[hash % STORE_HLL_COUNTS];
+    struct known_count *known = &call->store->local.hll_counts[hash % STORE_HLL_COUNTS];
     (void)keyspace_should_continue(call->store, hashed);
     if (known->hash != hash || hash == 0) {
         if (!check(call, string)) {

@@ -12,15 +12,15 @@
 
 void store_set_database_rules(struct store *store, const struct store_database_rules *rules)
 {
-    if (store->uses != NULL && rules->protected_databases != store->rules.protected_databases) {
+    if (store->local.uses != NULL && rules->protected_databases != store->local.rules.protected_databases) {
         uses_note_flush(store); /* the sample for the forecast is of other databases */
     }
-    store->rules = *rules;
+    store->local.rules = *rules;
 }
 
 const struct store_database_rules *store_database_rules(const struct store *store)
 {
-    return &store->rules;
+    return &store->local.rules;
 }
 
 unsigned store_protected_databases(const struct store *store, unsigned level)

@@ -13,7 +13,8 @@
 
 unsigned chunks_type(const struct store *store, size_t value_len)
 {
-    return KEYSPACE_STRING | (store->level >= LEVEL_CHUNKS && value_len > DIGEST_CHUNKS_ABOVE ? KEY_CHUNKED : 0u);
+    return KEYSPACE_STRING |
+           (store->running.level >= LEVEL_CHUNKS && value_len > DIGEST_CHUNKS_ABOVE ? KEY_CHUNKED : 0u);
 }
 
 uint64_t chunks_hash(const void *bytes, size_t len)

@@ -88,20 +88,20 @@ uint64_t digest_key_changing(struct store *store, const struct key *key)
 {
     struct key_view view;
     if (key_is_cold(key)) {
-        store->work += KEYSPACE_WORK_KEY;
+        store->local.work += KEYSPACE_WORK_KEY;
         return digest_stub(key);
     }
     key_view(key, &view);
     const size_t bytes = view.name_len + view.value_len;
     if (key_is_chunked(key)) {
-        store->work += KEYSPACE_WORK_KEY;
+        store->local.work += KEYSPACE_WORK_KEY;
         return digest_key_summed(key, chunks_sum_changing(store, view.value, view.value_len, 0, view.value_len));
     }
-    store->work += KEYSPACE_WORK_KEY + bytes;
+    store->local.work += KEYSPACE_WORK_KEY + bytes;
     if (!key_type_is_string(key_type_exact(key))) {
         return digest_key(key); /* costs little, however large the value is */
     }
-    if (store->work >= PAUSE_EVERY) {
+    if (store->local.work >= PAUSE_EVERY) {
         return digest_with_pauses(store, key);
     }
     return digest_parts(key, &view,

@@ -54,7 +54,7 @@ void keyspace_remove(struct store *store, struct iovec name, struct key *key)
         keyspace_delete(store, key, STORE_EVENT_DEL);
     } else {
         end_fill(store, name);
-        if (store->uses != NULL) {
+        if (store->local.uses != NULL) {
             uses_note_deletion(store, table_hash(&store->table, name.iov_base, name.iov_len));
         }
     }
@@ -63,7 +63,7 @@ void keyspace_remove(struct store *store, struct iovec name, struct key *key)
 bool keyspace_store_nothing(struct store *store, struct iovec name)
 {
     struct key *old = keyspace_find(store, name);
-    if (old != NULL || store->level >= LEVEL_REFUSALS) {
+    if (old != NULL || store->running.level >= LEVEL_REFUSALS) {
         keyspace_remove(store, name, old);
     }
     return old != NULL;

@@ -36,13 +36,13 @@ uint64_t store_mapped_holes(const struct store *store)
 
 void store_plan_compaction(struct store *store, bool is_short)
 {
-    struct compaction *c = &store->compaction;
+    struct compaction *c = &store->local.compaction;
     const size_t used = total(store, memory_used), scattered = total(store, memory_fragmented);
     const bool shrinks = used + used / SHRINKING_PART < c->used_bytes;
 
     c->used_bytes = used;
     /* A pass skips trees that a snapshot shares, so during a snapshot, don't write off what the last pass left. */
-    c->left_bytes = store->cut != NULL ? 0 : scattered < c->left_bytes ? scattered : c->left_bytes;
+    c->left_bytes = store->local.cut != NULL ? 0 : scattered < c->left_bytes ? scattered : c->left_bytes;
     const size_t gain = scattered - c->left_bytes, limit = memory_limit(store->memory);
     is_short = is_short || (limit != 0 && gain > limit / LIMIT_PART);
     if (gain > GAIN_BYTES_MIN && (is_short ? gain > used / GAIN_PART_SHORT : gain > used / GAIN_PART && !shrinks)) {
@@ -63,7 +63,7 @@ static void move_large(void *ctx, enum memory_kind kind, void *to, void *from, s
 /* Compact a large collection. False: the budget ran out before its end. */
 static bool compact_collection(struct store *store, struct key *key, unsigned *budget)
 {
-    struct compaction *c = &store->compaction;
+    struct compaction *c = &store->local.compaction;
     struct large *large = key_large(key);
 
     if (large != NULL && large->owners == 1) {
@@ -89,14 +89,14 @@ struct visit {
 static void compact_key(void *ctx, struct key *key)
 {
     struct visit *v = ctx;
-    struct compaction *c = &v->store->compaction;
+    struct compaction *c = &v->store->local.compaction;
     struct key_view view;
 
     if (v->n++ != c->key || v->budget == 0 || !compact_collection(v->store, key, &v->budget)) {
         return;
     }
     key_view(key, &view);
-    const bool is_pinned = v->store->cut != NULL && view_pins(v->store->cut, key);
+    const bool is_pinned = v->store->local.cut != NULL && view_pins(v->store->local.cut, key);
     const unsigned cost = is_pinned ? 1
                                     : memory_defrag_block(v->store->memory, MEMORY_KEY, (struct iovec){key, view.bytes},
                                                           keyspace_move_block, v->store);
@@ -106,7 +106,7 @@ static void compact_key(void *ctx, struct key *key)
 
 static void end_pass(struct store *store)
 {
-    struct compaction *c = &store->compaction;
+    struct compaction *c = &store->local.compaction;
     const size_t scattered = total(store, memory_fragmented);
 
     *c = (struct compaction){.used_bytes = c->used_bytes,
@@ -116,7 +116,7 @@ static void end_pass(struct store *store)
 
 bool compaction_step(struct store *store)
 {
-    struct compaction *c = &store->compaction;
+    struct compaction *c = &store->local.compaction;
     struct visit v = {.store = store, .budget = STEP_BLOCKS};
 
     while (c->is_running && v.budget > 0) {
@@ -148,7 +148,7 @@ static int64_t slack_bytes(const struct store *store)
 
 static void pay_for_holes(struct store *store, size_t bytes)
 {
-    struct compaction *c = &store->compaction;
+    struct compaction *c = &store->local.compaction;
     const size_t goal = total(store, memory_visited) + bytes * VISITS_PER_HOLE;
 
     c->added_bytes += c->is_running ? bytes : 0;
@@ -168,7 +168,7 @@ static void pay_for_holes(struct store *store, size_t bytes)
 
 __attribute__((noinline)) static void bound_holes(struct store *store)
 {
-    struct compaction *c = &store->compaction;
+    struct compaction *c = &store->local.compaction;
     const int64_t added = slack_bytes(store) - c->slack_bytes;
 
     if (added > UNPAID_BYTES_MAX) {
@@ -176,8 +176,9 @@ __attribute__((noinline)) static void bound_holes(struct store *store)
     } else if (added < 0) {
         c->slack_bytes += added;
     }
-    const uint64_t freed =
-        store->cut != NULL ? view_limit_deleted(store->cut, memory_limit(store->memory) / SNAPSHOT_PART) : 0;
+    const uint64_t freed = store->local.cut != NULL
+                               ? view_limit_deleted(store->local.cut, memory_limit(store->memory) / SNAPSHOT_PART)
+                               : 0;
     if (freed > 0) {
         pay_for_holes(store, freed);
     }

@@ -16,9 +16,9 @@
 /* Keys that volatile-ttl compares; and the most slots that any policy probes to find keys. */
 #define SAMPLES 16u
 #define TRIES 256u
-/* LRU and LFU sample batches of keys until a score reaches store->victim_bar. The bar falls by 1/BAR_PART with each
- * batch and rises with each victim, so it settles where a victim takes BATCHES_MEAN batches. Unlike the best of a fixed
- * number, this rarely takes a valuable key because a sample was unlucky. */
+/* LRU and LFU sample batches of keys until a score reaches store->local.victim_bar. The bar falls by 1/BAR_PART with
+ * each batch and rises with each victim, so it settles where a victim takes BATCHES_MEAN batches. Unlike the best of a
+ * fixed number, this rarely takes a valuable key because a sample was unlucky. */
 #define BATCH 4u
 #define BATCHES_MEAN 3u
 #define BATCHES_MAX 16u
@@ -34,33 +34,33 @@ void store_set_policy(struct store *store, enum store_policy policy)
     const bool is_lru = policy == STORE_VOLATILE_LRU || policy == STORE_ALLKEYS_LRU;
     const bool is_lfu = policy == STORE_VOLATILE_LFU || policy == STORE_ALLKEYS_LFU;
 
-    store->policy = policy;
-    if (store->uses == NULL || !(uses_counts_reuses(store->uses) ? is_lfu : is_lru)) {
-        uses_free(store->uses);
-        store->uses = is_lru || is_lfu ? uses_new(store, is_lfu) : NULL;
-        store->victim_bar = SCORE_MAX;
+    store->local.policy = policy;
+    if (store->local.uses == NULL || !(uses_counts_reuses(store->local.uses) ? is_lfu : is_lru)) {
+        uses_free(store->local.uses);
+        store->local.uses = is_lru || is_lfu ? uses_new(store, is_lfu) : NULL;
+        store->local.victim_bar = SCORE_MAX;
     }
 }
 
 /* Revisions are unique, so they tell which keys were chosen lately. */
 static uint64_t mark_of(const struct store *store, uint64_t revision)
 {
-    return revision << 16 | store->chosen_round;
+    return revision << 16 | store->local.chosen_round;
 }
 
 static bool is_chosen(const struct store *store, const struct key *key)
 {
     const uint64_t revision = key_revision_get(key);
-    return store->chosen != NULL && store->chosen[revision % CHOSEN] == mark_of(store, revision);
+    return store->local.chosen != NULL && store->local.chosen[revision % CHOSEN] == mark_of(store, revision);
 }
 
 static void mark_chosen(struct store *store, uint64_t revision)
 {
-    if (store->chosen == NULL) {
-        store->chosen = calloc(CHOSEN, sizeof *store->chosen);
+    if (store->local.chosen == NULL) {
+        store->local.chosen = calloc(CHOSEN, sizeof *store->local.chosen);
     }
-    if (store->chosen != NULL) {
-        store->chosen[revision % CHOSEN] = mark_of(store, revision);
+    if (store->local.chosen != NULL) {
+        store->local.chosen[revision % CHOSEN] = mark_of(store, revision);
     }
 }
 
@@ -74,7 +74,7 @@ static const struct key *pick(struct store *store, unsigned database)
 {
     const struct deadlines *deadlines = database_deadlines(store, database);
     const uint64_t random = keyspace_victim_random(store);
-    if (!store_policy_is_volatile(store->policy)) {
+    if (!store_policy_is_volatile(store->local.policy)) {
         const struct table *table = database_table(store, database);
         return table->n_keys > 0 ? table_pick(table, random) : NULL;
     }
@@ -84,16 +84,16 @@ static const struct key *pick(struct store *store, unsigned database)
 /* The hash that merit_of needs. */
 static uint64_t hash_of(const struct store *store, const struct key *key)
 {
-    return key != NULL && store->uses != NULL ? keyspace_hash(store, key_name(key)) : 0;
+    return key != NULL && store->local.uses != NULL ? keyspace_hash(store, key_name(key)) : 0;
 }
 
 /* How good a victim the key is: greater is better. */
 static uint64_t merit_of(const struct store *store, const struct key *key, uint64_t hash)
 {
-    if (store->uses != NULL) {
-        return uses_score(store->uses, hash);
+    if (store->local.uses != NULL) {
+        return uses_score(store->local.uses, hash);
     }
-    return store->policy == STORE_VOLATILE_TTL ? UINT64_MAX - key_deadline_get(key) : 0;
+    return store->local.policy == STORE_VOLATILE_TTL ? UINT64_MAX - key_deadline_get(key) : 0;
 }
 
 /* Ledgers and locks are never evicted, nor are hidden keys, or those of slots that are locked or not open. */
@@ -118,8 +118,8 @@ struct choice {
 
 static uint64_t candidates_in(const struct store *store, unsigned database)
 {
-    return store_policy_is_volatile(store->policy) ? database_deadlines(store, database)->n
-                                                   : database_table(store, database)->n_keys;
+    return store_policy_is_volatile(store->local.policy) ? database_deadlines(store, database)->n
+                                                         : database_table(store, database)->n_keys;
 }
 
 static void find_databases(struct choice *choice, unsigned allowed)
@@ -213,9 +213,9 @@ static void sample(struct choice *choice)
         keys[i] = pick(store, databases[i]);
         __builtin_prefetch(keys[i]);
     }
-    for (unsigned i = 0; i < BATCH && store->uses != NULL; i++) {
+    for (unsigned i = 0; i < BATCH && store->local.uses != NULL; i++) {
         hashes[i] = hash_of(store, keys[i]);
-        uses_prefetch(store->uses, hashes[i]);
+        uses_prefetch(store->local.uses, hashes[i]);
     }
     for (unsigned i = 0; i < BATCH; i++) {
         choice->database = databases[i];
@@ -225,13 +225,13 @@ static void sample(struct choice *choice)
 
 static void sample_to_bar(struct choice *choice)
 {
-    uint32_t bar = choice->store->victim_bar;
+    uint32_t bar = choice->store->local.victim_bar;
     for (unsigned i = 0; i < BATCHES_MAX && choice->merit < bar; i++) {
         sample(choice);
         bar -= choice->best != NULL ? bar / BAR_PART : 0;
     }
     bar += bar / BAR_PART * BATCHES_MEAN + 1;
-    choice->store->victim_bar = bar < SCORE_MAX ? bar : SCORE_MAX;
+    choice->store->local.victim_bar = bar < SCORE_MAX ? bar : SCORE_MAX;
 }
 
 /* The fallback if most keys are ledgers or locks: scan many adjacent keys, from a random cursor on. */
@@ -243,7 +243,7 @@ static void scan(struct choice *choice)
     choice->database = choose_database(choice);
     const struct deadlines *deadlines = database_deadlines(store, choice->database);
     const struct table *table = database_table(store, choice->database);
-    if (store_policy_is_volatile(store->policy)) {
+    if (store_policy_is_volatile(store->local.policy)) {
         for (uint32_t i = 0; i < deadlines->n && choice->found == 0 && choice->looked_at < last; i++) {
             consider(choice, if_volatile(deadlines_at(deadlines, (uint32_t)((random + i) % deadlines->n))));
         }
@@ -260,7 +260,7 @@ static void scan(struct choice *choice)
 static void consider_hidden(struct choice *choice, unsigned allowed)
 {
     allowed &=
-        store_merge_sheds_hidden(choice->store) ? STORE_ALL_DATABASES : ~choice->store->rules.protected_databases;
+        store_merge_sheds_hidden(choice->store) ? STORE_ALL_DATABASES : ~choice->store->local.rules.protected_databases;
     for (unsigned i = 0; i < SAMPLES && choice->best == NULL; i++) {
         const struct key *key = merge_pick_hidden(choice->store, choice->victim);
         if (key != NULL && (allowed >> choice->victim->database & 1) != 0 && !is_chosen(choice->store, key)) {
@@ -273,9 +273,9 @@ static void consider_hidden(struct choice *choice, unsigned allowed)
 
 static void consider_visible(struct choice *choice)
 {
-    if (choice->store->policy == STORE_VOLATILE_TTL) {
+    if (choice->store->local.policy == STORE_VOLATILE_TTL) {
         search(choice);
-    } else if (choice->store->uses != NULL) {
+    } else if (choice->store->local.uses != NULL) {
         sample_to_bar(choice);
     }
     while (choice->looked_at < TRIES && choice->found < choice->wanted) {
@@ -295,14 +295,14 @@ bool store_choose_victim_in(struct store *store, unsigned databases, bool again,
 {
     struct choice choice = {.store = store, .victim = victim, .wanted = 1};
     if (!again) {
-        store->chosen_round++;
+        store->local.chosen_round++;
     }
-    if (store->merge != NULL && (store->policy != STORE_NOEVICTION || store_merge_sheds_hidden(store))) {
+    if (store->merge != NULL && (store->local.policy != STORE_NOEVICTION || store_merge_sheds_hidden(store))) {
         consider_hidden(&choice, databases);
     }
     const bool is_hidden = choice.best != NULL;
     find_databases(&choice, databases);
-    if (!is_hidden && store->policy != STORE_NOEVICTION && choice.candidates > 0) {
+    if (!is_hidden && store->local.policy != STORE_NOEVICTION && choice.candidates > 0) {
         consider_visible(&choice);
     }
     victim->looked_at = choice.looked_at;
@@ -311,7 +311,8 @@ bool store_choose_victim_in(struct store *store, unsigned databases, bool again,
         victim->revision = key_revision_get(choice.best);
         victim->bytes =
             mutation_logical_bytes(choice.best) + (store->merge != NULL ? merge_victim_bytes(store, victim) : 0);
-        victim->bytes += store->search != NULL && victim->database == 0 ? search_key_bytes(store, victim->name) : 0;
+        victim->bytes +=
+            store->local.search != NULL && victim->database == 0 ? search_key_bytes(store, victim->name) : 0;
         mark_chosen(store, victim->revision);
     }
     return choice.best != NULL;
@@ -321,10 +322,10 @@ bool store_choose_victim_in(struct store *store, unsigned databases, bool again,
 uint64_t store_evictable_bytes(const struct store *store)
 {
     uint64_t bytes = search_evictable_bytes(store) + database_bytes(store, DATABASE_CELLS);
-    for (unsigned i = 0; i < STORE_DATABASES && store->policy != STORE_NOEVICTION; i++) {
+    for (unsigned i = 0; i < STORE_DATABASES && store->local.policy != STORE_NOEVICTION; i++) {
         if (!database_is_protected(store, i)) {
-            bytes += store_policy_is_volatile(store->policy) ? database_deadlines(store, i)->volatile_bytes
-                                                             : database_bytes(store, i);
+            bytes += store_policy_is_volatile(store->local.policy) ? database_deadlines(store, i)->volatile_bytes
+                                                                   : database_bytes(store, i);
         }
     }
     return bytes;

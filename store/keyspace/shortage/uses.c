@@ -54,7 +54,7 @@ struct uses *uses_new(const struct store *store, bool counts_reuses)
     u->counts_reuses = counts_reuses;
     score_tuner_init(&u->tuner);
     curve_forget_keys(&u->curve);
-    curve_forget_reads(&u->curve, &store->stats);
+    curve_forget_reads(&u->curve, &store->local.stats);
     return u;
 }
 
@@ -82,7 +82,7 @@ static uint64_t random_below(struct uses *u, uint64_t bound)
 /* Keys of protected and internal databases are not tracked. */
 static bool is_tracked(const struct store *store, unsigned database)
 {
-    return ((STORE_ALL_DATABASES & ~store->rules.protected_databases) >> database & 1) != 0;
+    return ((STORE_ALL_DATABASES & ~store->local.rules.protected_databases) >> database & 1) != 0;
 }
 
 /* The numbers of keys and of evictable keys in the tracked databases. */
@@ -90,11 +90,11 @@ static struct store_database tracked(const struct store *store)
 {
     struct store_database sum = {0}, part;
 
-    if (store->rules.protected_databases == 0) {
+    if (store->local.rules.protected_databases == 0) {
         sum.keys = store_keys(store);
-        sum.evictable_keys = store_policy_is_volatile(store->policy) ? store_keys_with_deadline(store) : sum.keys;
+        sum.evictable_keys = store_policy_is_volatile(store->local.policy) ? store_keys_with_deadline(store) : sum.keys;
     }
-    for (unsigned i = 0; store->rules.protected_databases != 0 && i < STORE_DATABASES; i++) {
+    for (unsigned i = 0; store->local.rules.protected_databases != 0 && i < STORE_DATABASES; i++) {
         if (is_tracked(store, i)) {
             store_database(store, i, &part);
             sum.keys += part.keys;
@@ -107,7 +107,7 @@ static struct store_database tracked(const struct store *store)
 /* The memory of the keys that the curve is about. */
 static uint64_t tracked_bytes(const struct store *store)
 {
-    return store->rules.protected_databases == 0 ? store_memory(store) : store_unprotected_bytes(store);
+    return store->local.rules.protected_databases == 0 ? store_memory(store) : store_unprotected_bytes(store);
 }
 
 /* A tick sweeps a part of the table, which must not dominate if very few keys are evictable. */
@@ -118,12 +118,12 @@ static uint64_t tick_events_min(const struct uses *u)
 
 static struct curve_moment moment_of(const struct store *store)
 {
-    return (struct curve_moment){store->uses->recency.tick, store->time_ms, tracked_bytes(store)};
+    return (struct curve_moment){store->local.uses->recency.tick, store->time_ms, tracked_bytes(store)};
 }
 
 __attribute__((noinline)) static void tick(struct store *store)
 {
-    struct uses *u = store->uses;
+    struct uses *u = store->local.uses;
     const struct store_database counts = tracked(store);
     const uint64_t n_keys = counts.keys;
 
@@ -154,7 +154,7 @@ static unsigned next_reuses(struct uses *u, const struct recency_record *record)
 /* Record a use. `record` is the key's, or NULL. False: nothing has changed, as for most uses of a hot key. */
 static inline bool update(struct store *store, uint64_t hash, struct recency_record *record, unsigned reuses)
 {
-    struct uses *u = store->uses;
+    struct uses *u = store->local.uses;
     if (record == NULL) {
         record = recency_add(&u->recency, hash);
     } else if (recency_read(&u->recency, record).age == 0 && record->reuses == reuses) {
@@ -183,7 +183,7 @@ void uses_prefetch(const struct uses *u, uint64_t hash)
 
 bool keyspace_frequency(const struct store *store, const struct key *key, unsigned *frequency)
 {
-    const struct uses *u = store->uses;
+    const struct uses *u = store->local.uses;
     if (u == NULL || !u->counts_reuses) {
         return false;
     }
@@ -206,12 +206,12 @@ static void offer(struct uses *u, uint64_t use)
 
 bool store_uses_are_urgent(const struct store *store)
 {
-    return store->uses != NULL && store->uses->report.is_urgent;
+    return store->local.uses != NULL && store->local.uses->report.is_urgent;
 }
 
 struct iovec store_take_uses(struct store *store)
 {
-    struct uses *u = store->uses;
+    struct uses *u = store->local.uses;
     if (u == NULL) {
         return (struct iovec){0};
     }
@@ -224,7 +224,7 @@ struct iovec store_take_uses(struct store *store)
 /* The sender's count includes what was reported to the sender, so the larger count stands for the sum. */
 static inline void add_reported(struct store *store, uint64_t use)
 {
-    struct uses *u = store->uses;
+    struct uses *u = store->local.uses;
     struct recency_record *record = recency_find(&u->recency, use);
     unsigned reuses = 0;
     if (u->counts_reuses) {
@@ -239,7 +239,7 @@ static inline void add_reported(struct store *store, uint64_t use)
 void store_add_uses(struct store *store, struct iovec uses)
 {
     uint64_t use;
-    for (size_t at = 0; uses.iov_len - at >= sizeof use && store->uses != NULL; at += sizeof use) {
+    for (size_t at = 0; uses.iov_len - at >= sizeof use && store->local.uses != NULL; at += sizeof use) {
         memcpy(&use, (const uint8_t *)uses.iov_base + at, sizeof use);
         add_reported(store, use);
     }
@@ -248,7 +248,7 @@ void store_add_uses(struct store *store, struct iovec uses)
 void uses_relay(struct store *store, uint64_t use)
 {
     add_reported(store, use);
-    offer(store->uses, use);
+    offer(store->local.uses, use);
 }
 
 /* --- Events of this replica --------------------------------------------------------------------------------------- */
@@ -256,9 +256,9 @@ void uses_relay(struct store *store, uint64_t use)
 __attribute__((noinline)) static void sample_key(struct store *store, uint64_t hash, const struct key *key,
                                                  unsigned reuses)
 {
-    struct uses *u = store->uses;
+    struct uses *u = store->local.uses;
     const uint64_t deadline_ms = key_deadline_get(key);
-    if (deadline_ms == KEYSPACE_NO_DEADLINE && store_policy_is_volatile(store->policy)) {
+    if (deadline_ms == KEYSPACE_NO_DEADLINE && store_policy_is_volatile(store->local.policy)) {
         curve_delete(&u->curve, hash);
     } else {
         curve_put(&u->curve, hash, mutation_logical_bytes(key), deadline_ms);
@@ -268,13 +268,13 @@ __attribute__((noinline)) static void sample_key(struct store *store, uint64_t h
 
 __attribute__((noinline)) static void sample_read(struct store *store, uint64_t hash, bool is_hit)
 {
-    curve_count_read(&store->uses->curve, hash, moment_of(store), is_hit);
+    curve_count_read(&store->local.uses->curve, hash, moment_of(store), is_hit);
 }
 
 __attribute__((always_inline)) static inline void note(struct store *store, uint64_t hash, const struct key *key,
                                                        bool is_hit)
 {
-    struct uses *u = store->uses;
+    struct uses *u = store->local.uses;
     struct recency_record *record = recency_find(&u->recency, hash);
     const unsigned reuses = u->counts_reuses && record != NULL ? next_reuses(u, record) : 0;
     const bool has_changed = update(store, hash, record, reuses);
@@ -282,7 +282,7 @@ __attribute__((always_inline)) static inline void note(struct store *store, uint
     if (has_changed && key_has_deadline(key) && u->volatile_uses_left-- == 0) {
         tick(store);
     }
-    if (has_changed && !store->applying) { /* every replica sees the uses in entries */
+    if (has_changed && !store->running.applying) { /* every replica sees the uses in entries */
         offer(u, hash >> 8 << 8 | (u->counts_reuses ? COUNT_NEW + reuses : 0));
     }
     /* A second read within a tick is a hit at any size of interest. A write may have changed the key's size. */
@@ -301,7 +301,7 @@ __attribute__((noinline)) static void note_use(struct store *store, const struct
 
 void uses_note_in(struct store *store, unsigned database, const struct key *key)
 {
-    if (store->uses != NULL && is_tracked(store, database)) {
+    if (store->local.uses != NULL && is_tracked(store, database)) {
         note_use(store, key);
     }
 }
@@ -314,17 +314,17 @@ void keyspace_note_use(struct store *store, const struct key *key)
 void uses_note_read(struct store *store, uint64_t hash, const struct key *key)
 {
     if (database_is_protected(store, store->selected)) {
-        ++*(key != NULL ? &store->uses->protected_hits : &store->uses->protected_misses);
+        ++*(key != NULL ? &store->local.uses->protected_hits : &store->local.uses->protected_misses);
     } else if (key != NULL) {
         note(store, hash, key, true);
-    } else if (curve_samples(&store->uses->curve, hash)) {
+    } else if (curve_samples(&store->local.uses->curve, hash)) {
         sample_read(store, hash, false);
     }
 }
 
 void uses_note_eviction(struct store *store, uint64_t hash)
 {
-    struct uses *u = store->uses;
+    struct uses *u = store->local.uses;
     const struct recency_record *record = u->counts_reuses ? recency_find(&u->recency, hash) : NULL;
     const uint64_t n_keys = tracked(store).evictable_keys, unreported = ++u->report.evictions;
 
@@ -343,20 +343,20 @@ void uses_note_eviction(struct store *store, uint64_t hash)
 
 void uses_note_deletion(struct store *store, uint64_t hash)
 {
-    if (curve_samples(&store->uses->curve, hash) && is_tracked(store, store->selected)) {
-        curve_delete(&store->uses->curve, hash);
+    if (curve_samples(&store->local.uses->curve, hash) && is_tracked(store, store->selected)) {
+        curve_delete(&store->local.uses->curve, hash);
     }
 }
 
 void uses_note_flush(struct store *store)
 {
-    curve_forget_keys(&store->uses->curve);
+    curve_forget_keys(&store->local.uses->curve);
 }
 
 void uses_note_stats_reset(struct store *store)
 {
-    store->uses->protected_hits = store->uses->protected_misses = 0;
-    curve_forget_reads(&store->uses->curve, &store->stats);
+    store->local.uses->protected_hits = store->local.uses->protected_misses = 0;
+    curve_forget_reads(&store->local.uses->curve, &store->local.stats);
 }
 
 /* The most that `database-limits` lets the tracked databases with keys hold together. */
@@ -366,7 +366,8 @@ static uint64_t tracked_bytes_max(const struct store *store)
 
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
         if (is_tracked(store, i) && database_table(store, i)->n_keys > 0) {
-            sum += store->rules.limit_bytes[i] != 0 ? store->rules.limit_bytes[i] : UINT64_MAX / STORE_DATABASES;
+            sum += store->local.rules.limit_bytes[i] != 0 ? store->local.rules.limit_bytes[i]
+                                                          : UINT64_MAX / STORE_DATABASES;
         }
     }
     return sum != 0 ? sum : UINT64_MAX;
@@ -375,15 +376,15 @@ static uint64_t tracked_bytes_max(const struct store *store)
 void store_forecast(struct store *store, uint64_t limit_bytes, uint64_t now_ms, struct store_forecast *forecast)
 {
     *forecast = (struct store_forecast){0};
-    if (store->uses != NULL && limit_bytes > 0) {
+    if (store->local.uses != NULL && limit_bytes > 0) {
         /* Indexes take their share of any limit. */
         const double share = (double)(store_memory(store) + 1) / (double)(store_charged_memory(store) + 1);
         const struct curve_space space = {.limit_bytes = (uint64_t)(share * (double)limit_bytes),
                                           .taken_bytes = store_memory(store) - tracked_bytes(store),
                                           .bytes_max = tracked_bytes_max(store)};
-        const struct store_stats reads = {.hits = store->stats.hits - store->uses->protected_hits,
-                                          .misses = store->stats.misses - store->uses->protected_misses};
-        curve_decay(&store->uses->curve, &reads, now_ms);
-        curve_forecast(&store->uses->curve, &reads, space, forecast);
+        const struct store_stats reads = {.hits = store->local.stats.hits - store->local.uses->protected_hits,
+                                          .misses = store->local.stats.misses - store->local.uses->protected_misses};
+        curve_decay(&store->local.uses->curve, &reads, now_ms);
+        curve_forecast(&store->local.uses->curve, &reads, space, forecast);
     }
 }

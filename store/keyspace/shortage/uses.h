@@ -1,7 +1,7 @@
 /* Inside store/: tracks the uses of keys for LRU and LFU, on this replica and as others report them. It feeds the table
  * of recency.h, the tuner of score.h and the sample of curve.h. None of it is replicated.
  *
- * Functions that take a store require store->uses. `hash` is that of the key's name. */
+ * Functions that take a store require store->local.uses. `hash` is that of the key's name. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_SHORTAGE_USES_H
 #define LOCKSTEP_STORE_KEYSPACE_SHORTAGE_USES_H
 

@@ -152,7 +152,7 @@ void escrow_add(struct merge *merge, struct cell *head, int64_t by)
     if (served != NULL && served->amount.integer <= -(int128)by) {
         cell_remove(head, (unsigned)(served - head->at));
     }
-    lots_begin(head, crdt_delta_dot(merge), int128_add(units_of(head, merge->origin), by), merge->store->level);
+    lots_begin(head, crdt_delta_dot(merge), int128_add(units_of(head, merge->origin), by), merge->store->running.level);
 }
 
 /* --- Shares of lost origins --------------------------------------------------------------------------------------- */

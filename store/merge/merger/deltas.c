@@ -57,8 +57,8 @@ void deltas_listen(struct merger_copy *copy)
                                      .ctx = copy,
                                      .bytes_max = copy->merger->config.step_bytes_max,
                                      .entry_bytes_max = copy->merger->config.queue_bytes_max};
-    copy->store->merge_sink = &copy->sink;
-    if (copy->store->applying && copy->store->merge != NULL) {
+    copy->store->local.merge_sink = &copy->sink;
+    if (copy->store->running.applying && copy->store->merge != NULL) {
         copy->store->merge->touched_too_much = true; /* the running delta was not tracked without a sink */
     }
 }

@@ -46,8 +46,8 @@ void store_merger_free(struct store_merger *merger)
     }
     for (unsigned i = 0; i < merger->config.n_copies; i++) {
         struct merger_copy *copy = &merger->copies[i];
-        if (copy->store->merge_sink == &copy->sink) {
-            copy->store->merge_sink = NULL;
+        if (copy->store->local.merge_sink == &copy->sink) {
+            copy->store->local.merge_sink = NULL;
         }
         delta_queue_fini(&copy->queue);
     }

@@ -10,7 +10,8 @@ bool store_merge_sheds_hidden(const struct store *store)
 
 void store_merge_share_uses(struct store *store, struct iovec uses)
 {
-    if (store->merge != NULL && store->merge_sink == NULL && uses.iov_len > 0) { /* not in a copy, which has a sink */
+    if (store->merge != NULL && store->local.merge_sink == NULL &&
+        uses.iov_len > 0) { /* not in a copy, which has a sink */
         buffer_clear(&store->merge->uses);
         buffer_add(&store->merge->uses, uses);
     }
@@ -19,7 +20,7 @@ void store_merge_share_uses(struct store *store, struct iovec uses)
 /* Records the accesses as if the keys had been read in the copy. All merge groups share one hash seed. */
 static void offer_uses(struct store *copy, struct iovec uses)
 {
-    for (struct reader r = reader_of(uses); copy->uses != NULL && reader_has_more(&r);) {
+    for (struct reader r = reader_of(uses); copy->local.uses != NULL && reader_has_more(&r);) {
         uses_relay(copy, take_fixed(&r, sizeof(uint64_t)));
     }
 }

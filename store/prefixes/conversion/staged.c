@@ -195,7 +195,7 @@ void staged_bulk_begin(struct staged_bulk *bulk, const struct store *store, unsi
     *bulk = (struct staged_bulk){.large = key_large(key),
                                  .database = database,
                                  .deadline_ms = key_deadline_ms(key),
-                                 .discards = store->discards};
+                                 .discards = store->local.discards};
     bulk->large->owners++;
     buffer_add(&bulk->name, key_name(key));
     value_open(&bulk->value, key, key_type(key));
@@ -222,7 +222,7 @@ enum staged_part staged_bulk_next(struct staged_bulk *bulk, struct buffer *out, 
 
 void staged_bulk_end(struct staged_bulk *bulk, struct store *store)
 {
-    if (bulk->large != NULL && bulk->discards == store->discards) {
+    if (bulk->large != NULL && bulk->discards == store->local.discards) {
         large_drop(&store->nodes, bulk->large);
     }
     buffer_fini(&bulk->name);

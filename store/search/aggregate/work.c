@@ -50,9 +50,9 @@ bool agg_spend(struct agg_work *w, uint64_t ns)
 
 static bool reserve(struct agg_work *w, size_t held, size_t more)
 {
-    store_search_reserve *const ask = w->query != NULL ? w->query->store->search_reserve : w->merge->reserve;
+    store_search_reserve *const ask = w->query != NULL ? w->query->store->local.search_reserve : w->merge->reserve;
 
-    if (ask != NULL && !ask(w->query != NULL ? w->query->store->search_reserve_ctx : w->merge->ctx, held, more)) {
+    if (ask != NULL && !ask(w->query != NULL ? w->query->store->local.search_reserve_ctx : w->merge->ctx, held, more)) {
         search_fail(w->error, NO_MEMORY);
     }
     return search_ok(w->error);

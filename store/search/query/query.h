@@ -183,8 +183,8 @@ void query_interrupt(struct query *query);
 static inline bool query_spend(struct query *q, uint64_t ns)
 {
     q->budget_ns -= (int64_t)ns;
-    q->store->work += ns * QUERY_WORK_PER_NS;
-    if (q->budget_ns < 0 || (!q->is_sliced && q->store->work >= PAUSE_EVERY)) {
+    q->store->local.work += ns * QUERY_WORK_PER_NS;
+    if (q->budget_ns < 0 || (!q->is_sliced && q->store->local.work >= PAUSE_EVERY)) {
         query_interrupt(q);
     }
     return search_ok(&q->error);
@@ -193,7 +193,8 @@ static inline bool query_spend(struct query *q, uint64_t ns)
 /* True if the query has not failed, and its slice is not over. */
 static inline bool query_goes_on(const struct query *q)
 {
-    return search_ok(&q->error) && (!q->is_sliced || q->store->work < (uint64_t)QUERY_SLICE_NS * QUERY_WORK_PER_NS);
+    return search_ok(&q->error) &&
+           (!q->is_sliced || q->store->local.work < (uint64_t)QUERY_SLICE_NS * QUERY_WORK_PER_NS);
 }
 
 /* Opens the query's `source` on the key of a record. Returns false if the query has failed. */
