@@ -49,7 +49,7 @@ bool cross_accepts_request(const struct store_scripts *s, const struct store_req
 /* Moves the request to another batch, if writes of other requests would make its read of all keys lock all slots. */
 static void leave_mixed_batch(struct store_scripts *s)
 {
-    if (!s->writes || s->request == 0 || s->has_written || s->has_used_variables ||
+    if (!s->state.writes || s->state.request == 0 || s->running.has_written || s->state.has_used_variables ||
         s->speculation.level < LEVEL_RELEASE) {
         return;
     }

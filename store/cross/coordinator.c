@@ -29,7 +29,7 @@ void cross_request_begin(struct store_scripts *s)
     assert(c->exchange.host.owner != NULL);
     c->first_gap = c->exchange.n_gaps;
     c->uses_tokens = false;
-    c->uses_reserve = c->admission != NULL && c->admission->is_for_reserve(s->host.ctx, s->caller.request);
+    c->uses_reserve = c->admission != NULL && c->admission->is_for_reserve(s->host.ctx, s->running.caller.request);
     c->exchange.is_spread = false;
     c->exchange.has_effects = false;
 }
@@ -217,13 +217,13 @@ void cross_command(struct cross_call *call, bool may_defer)
     if (!may_defer) {
         exchange_fill(s, first_gap, call->reply);
     }
-    s->has_written =
-        s->has_written || ((row->flags & (COMMAND_WRITE | COMMAND_LOGGED)) != 0 && !is_refused(call, begin));
+    s->running.has_written =
+        s->running.has_written || ((row->flags & (COMMAND_WRITE | COMMAND_LOGGED)) != 0 && !is_refused(call, begin));
 }
 
 void cross_share_texts(struct store_scripts *s, const struct store_queued *words)
 {
-    if (s->reach != STORE_REACH_CLUSTER || s->caller.request->command != NULL) {
+    if (s->state.reach != STORE_REACH_CLUSTER || s->running.caller.request->command != NULL) {
         return;
     }
     struct operation operation = operation_of(OPERATION_TEXTS, words->argv, words->argc, 0);
@@ -238,7 +238,7 @@ void cross_share_texts(struct store_scripts *s, const struct store_queued *words
 /* The slot of the idempotency record: where a single-shard request would write it, and a move would take it. */
 static unsigned slot_of_idmp_record(const struct store_scripts *s, const struct idmp_record *receipt)
 {
-    const struct store_request *request = s->caller.request;
+    const struct store_request *request = s->running.caller.request;
     if (receipt->first_key.iov_base != NULL) {
         return store_key_slot(s->store, receipt->first_key);
     }
@@ -275,14 +275,14 @@ static void send_condition(struct store_scripts *s, const struct guard_condition
     struct iovec argv[GUARD_CONDITION_ARGS];
     const unsigned argc = guard_condition_args(condition, argv);
     struct operation operation = operation_of(OPERATION_CONDITION, argv, argc, condition->database);
-    operation.flags = s->caller.request->command == NULL ? OPERATION_IN_TRANSACTION : 0;
+    operation.flags = s->running.caller.request->command == NULL ? OPERATION_IN_TRANSACTION : 0;
     exchange_send(s, cross_shard_of(s, condition->key), &operation);
 }
 
 bool cross_guards_pass(struct store_scripts *s, const struct guard *guard, const struct idmp_record *receipt,
                        struct store_reply *reply)
 {
-    const struct store_request *request = s->caller.request;
+    const struct store_request *request = s->running.caller.request;
     const size_t first = s->cross.exchange.n_tickets;
     if (guard->has_idmp) {
         const unsigned slot = slot_of_idmp_record(s, receipt);

@@ -102,14 +102,14 @@ static void add_to_frame(struct store_scripts *s, unsigned shard, const struct o
     }
     x->participants |= UINT64_C(1) << shard;
     x->is_spread = true;
-    s->writes = s->writes || may_write(operation);
+    s->state.writes = s->state.writes || may_write(operation);
     x->frames[shard].data = reserve(s, x->frames[shard].data, &x->frames[shard].capacity, len, 1);
     if (s->ended != NULL) {
         return;
     }
     uint8_t *at = x->frames[shard].data + x->frames[shard].len;
     at = entry_store32(at, operation->kind | operation->flags << 8 | operation->operand << 16);
-    store_request_write(entry_store32(at, s->request), &operation->request, bytes);
+    store_request_write(entry_store32(at, s->state.request), &operation->request, bytes);
     const struct iovec added = {x->frames[shard].data + x->frames[shard].len, len - x->frames[shard].len};
     x->frames[shard].len = len;
     if (x->host.transcript != NULL) {
@@ -206,12 +206,12 @@ static void take_report(struct store_scripts *s, const struct store_frame *frame
 {
     struct exchange *x = &s->cross.exchange;
     struct exchange_report r;
-    if (!exchange_read_report(frame->reply, &r) || r.request > s->request ||
+    if (!exchange_read_report(frame->reply, &r) || r.request > s->state.request ||
         (r.kind == STORE_FAILURE_NONE && !take_replies(s, frame->shard, &r))) {
-        r = (struct exchange_report){.kind = STORE_FAILURE_BROKEN, .request = s->request};
+        r = (struct exchange_report){.kind = STORE_FAILURE_BROKEN, .request = s->state.request};
     }
     if (r.kind == STORE_FAILURE_NONE) {
-        x->has_effects = x->has_effects || (r.request == s->request && r.detail != 0);
+        x->has_effects = x->has_effects || (r.request == s->state.request && r.detail != 0);
     } else {
         fail_as_reported(s, frame->shard, r);
     }
@@ -220,8 +220,8 @@ static void take_report(struct store_scripts *s, const struct store_frame *frame
 void exchange_take_failure(struct store_scripts *s, unsigned shard, struct iovec report)
 {
     struct exchange_report r;
-    if (!exchange_read_report(report, &r) || r.request > s->request) {
-        r = (struct exchange_report){.kind = STORE_FAILURE_BROKEN, .request = s->request};
+    if (!exchange_read_report(report, &r) || r.request > s->state.request) {
+        r = (struct exchange_report){.kind = STORE_FAILURE_BROKEN, .request = s->state.request};
     }
     if (r.kind != STORE_FAILURE_NONE) {
         fail_as_reported(s, shard, r);
@@ -266,7 +266,7 @@ bool exchange_flush(struct store_scripts *s, bool is_last)
 
 bool store_speculation_invite(struct store_scripts *s, uint64_t shards)
 {
-    assert(s->n_requests == 0);
+    assert(s->state.n_requests == 0);
     s->cross.exchange.participants = shards;
     return send_frames(s, true, false);
 }

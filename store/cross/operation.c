@@ -213,7 +213,7 @@ static void check_condition(struct store_scripts *s, const struct operation *ope
     unsigned at;
     (void)guard_read(&guard, request->argv, request->argc, request->database, &at);
     overlay_touch_guard(&s->overlay, &guard);
-    if (s->overlay.ahead) {
+    if (s->overlay.state.ahead) {
         speculation_fail(s, STORE_FAILURE_LATER);
     } else {
         (void)guard_conditions_met(s->overlay.store, &guard, (operation->flags & OPERATION_IN_TRANSACTION) != 0, reply);

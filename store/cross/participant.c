@@ -107,9 +107,9 @@ static size_t run_frame(struct store_scripts *s, struct iovec rest, struct store
             speculation_fail(s, STORE_FAILURE_BROKEN);
             break;
         }
-        if (number != s->request) {
+        if (number != s->state.request) {
             end_request(s, effects);
-            s->request = number;
+            s->state.request = number;
         }
         n += run_operation(s, &operation, reply);
     }
@@ -148,8 +148,8 @@ bool store_speculation_serve(struct store_scripts *s, struct iovec frame, bool i
                              struct reply_record *reply)
 {
     struct store_reply *to = &reply->reply;
-    if (!s->serves) {
-        s->serves = true;
+    if (!s->state.serves) {
+        s->state.serves = true;
         s->served_checksum = 0;
         s->locks = (struct slot_set){0};
     }
@@ -161,7 +161,7 @@ bool store_speculation_serve(struct store_scripts *s, struct iovec frame, bool i
     const size_t n = run_frame(s, frame, effects, reply);
     to->ops->close(to, STORE_ARRAY, n);
     const size_t end = reply->len;
-    write_outcome(to, STORE_FAILURE_NONE, s->request, s->effects.count > s->n_incidental);
+    write_outcome(to, STORE_FAILURE_NONE, s->state.request, s->effects.count > s->n_incidental);
     if (reply->failed) {
         speculation_fail(s, STORE_FAILURE_LATER);
     }

@@ -33,7 +33,8 @@ bool cross_idmp_lookup_refused(struct store_scripts *s, size_t check, struct sto
     struct reply_element element;
     struct store_idmp_lookup recall;
     reply_next(&reader, &element);
-    if (element.kind != REPLY_ARRAY || element.n != 2 || !ledger_idmp_lookup_init(&recall, s->caller.request, "")) {
+    if (element.kind != REPLY_ARRAY || element.n != 2 ||
+        !ledger_idmp_lookup_init(&recall, s->running.caller.request, "")) {
         return false;
     }
     reply_next(&reader, &element);

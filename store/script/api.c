@@ -150,7 +150,7 @@ static const char *check(lua_State *lua, const struct store_command *command, co
     }
     if (!may_block &&
         has_block_option(row, argv, argc)) { /* in Redis the command itself fails, so it counts as a write */
-        s->has_written = s->has_written || (row->flags & COMMAND_WRITE) != 0;
+        s->running.has_written = s->running.has_written || (row->flags & COMMAND_WRITE) != 0;
         return lua_pushfstring(lua, "%s command is not allowed with BLOCK option from scripts",
                                (const char *)argv[0].iov_base);
     }
@@ -158,11 +158,11 @@ static const char *check(lua_State *lua, const struct store_command *command, co
     const char *refusal = speculation_check_call(s, &request);
     if ((row->flags & COMMAND_DENYOOM) != 0 && !s->allows_oom &&
         speculation_is_full(s, speculation_argument_bytes(argv, argc)) && !is_repeated(s, row, argv, argc) &&
-        (s->reach != STORE_REACH_CLUSTER || cross_is_local(s, &request))) {
+        (s->state.reach != STORE_REACH_CLUSTER || cross_is_local(s, &request))) {
         return lua_pushfstring(lua, "-%s", s->speculation.no_memory);
     }
     /* Across shards, the shard that executes the command checks its own database. */
-    const char *full = s->has_written || s->allows_oom || s->reach == STORE_REACH_CLUSTER
+    const char *full = s->running.has_written || s->allows_oom || s->state.reach == STORE_REACH_CLUSTER
                            ? NULL
                            : speculation_database_refusal(s, &request);
     return refusal != NULL ? refuse(lua, refusal) : full != NULL ? lua_pushfstring(lua, "-%s", full) : NULL;
@@ -181,7 +181,7 @@ static bool run_time(struct store_scripts *s, const struct iovec *argv, unsigned
     if (argc != 1 || !arg_is(argv[0], "time")) {
         return false;
     }
-    s->has_read_time = true;
+    s->running.has_read_time = true;
     reply->ops->aggregate(reply, STORE_ARRAY, 2);
     int len = snprintf(text, sizeof text, "%llu", (unsigned long long)(s->speculation.time_ms / 1000));
     reply->ops->bulk(reply, text, (size_t)len);
@@ -223,10 +223,10 @@ static void run_command(struct store_scripts *s, const struct store_command *com
     if (s->host.calls != NULL) {
         s->host.calls(s->host.ctx, command);
     }
-    if (s->reach == STORE_REACH_CLUSTER) {
+    if (s->state.reach == STORE_REACH_CLUSTER) {
         struct cross_call call = {.scripts = s,
                                   .request = request,
-                                  .flags = s->has_written || s->allows_oom ? 0 : OPERATION_CHECKS_MEMORY,
+                                  .flags = s->running.has_written || s->allows_oom ? 0 : OPERATION_CHECKS_MEMORY,
                                   .may_refuse = true,
                                   .reply = &s->reply};
         cross_command(&call, false);
@@ -258,7 +258,7 @@ static bool execute(lua_State *lua, struct iovec *argv, unsigned argc)
     }
     if (s->host.node != NULL && !reply->failed) {
         const struct store_script_call call = {
-            .argv = argv, .argc = argc, .database = s->database, .proto = s->proto, .caller = &s->caller};
+            .argv = argv, .argc = argc, .database = s->database, .proto = s->proto, .caller = &s->running.caller};
         s->host.node->called(s->host.node->ctx, &call, reply);
         if (s->host.called != NULL) {
             s->host.called(s->host.ctx, &call, reply->failed || reply->data[0] == REPLY_ERROR);

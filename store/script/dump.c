@@ -80,13 +80,13 @@ static bool restore_all(struct store_scripts *s, struct restore r, struct reply_
 /* True if the restore may be sent to other shards. They can't undo it, so it must first pass a dry run here. */
 static bool may_share(struct store_scripts *s, struct restore r, struct reply_record *reply)
 {
-    if (s->reach != STORE_REACH_CLUSTER) {
+    if (s->state.reach != STORE_REACH_CLUSTER) {
         return true;
     }
     r.keeps = false;
-    s->reach = STORE_REACH_SHARD;
+    s->state.reach = STORE_REACH_SHARD;
     const bool ok = restore_all(s, r, reply);
-    s->reach = STORE_REACH_CLUSTER;
+    s->state.reach = STORE_REACH_CLUSTER;
     return ok;
 }
 

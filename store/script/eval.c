@@ -25,7 +25,7 @@ static bool find_text(const struct store_scripts *s, const char *sha, struct scr
 {
     const struct iovec name = {.iov_base = (void *)(uintptr_t)sha, .iov_len = SCRIPT_SHA_BYTES};
     return script_texts_find(&s->overlay.store->scripts, name, text) ||
-           (!s->texts_flushed && script_texts_find(&s->store->scripts, name, text));
+           (!s->state.texts_flushed && script_texts_find(&s->store->scripts, name, text));
 }
 
 /* Computes the text's SHA-1, and returns true if the script is cached. Clients send the same few texts again and again,
@@ -75,7 +75,7 @@ static void note_use(struct store_scripts *s, const char *sha)
 {
     const struct iovec name = {.iov_base = (void *)(uintptr_t)sha, .iov_len = SCRIPT_SHA_BYTES};
     struct script_text text;
-    if (s->speculation.level >= LEVEL_SCRIPT_USE && !s->texts_flushed &&
+    if (s->speculation.level >= LEVEL_SCRIPT_USE && !s->state.texts_flushed &&
         script_texts_find(&s->store->scripts, name, &text) && script_texts_is_aging(&s->store->scripts, &text)) {
         change_texts(s, "used", &name, NULL);
     }
@@ -93,7 +93,7 @@ static void add_what_stays(const struct store_scripts *s, const struct script_te
     struct script_text text;
     for (unsigned i = 0; script_texts_at(texts, i, &text); i++) {
         const bool gone = texts == &s->store->scripts && text.origin != SCRIPT_INDEX &&
-                          (text.origin == SCRIPT_LIBRARY ? s->libraries_copied : s->texts_flushed);
+                          (text.origin == SCRIPT_LIBRARY ? s->state.libraries_copied : s->state.texts_flushed);
         const bool makes_room = s->speculation.level >= LEVEL_BOUNDS &&
                                 (text.origin == SCRIPT_EVALUATED || arg_equal(text.name, added->name));
         const size_t bytes = gone || makes_room ? 0 : script_text_bytes(&text);
@@ -293,7 +293,7 @@ static void run_script_flush(struct store_scripts *s, const struct iovec *argv, 
         return;
     }
     change_texts(s, "flush", NULL, reply);
-    s->texts_flushed = true;
+    s->state.texts_flushed = true;
 }
 
 static void run_script(struct store_scripts *s, const struct iovec *argv, unsigned argc, struct reply_record *reply)
@@ -337,7 +337,7 @@ void eval_command(struct store_scripts *s, const struct store_command *command, 
         run_script(s, argv, argc, reply);
     }
     const bool has_failed = reply->len > begin && reply->data[begin] == REPLY_ERROR;
-    if (has_failed && s->has_written && s->ended == NULL) {
+    if (has_failed && s->running.has_written && s->ended == NULL) {
         s->ended = s->refusal;
     }
     interpreter_tidy(s);

@@ -31,9 +31,9 @@ static int fcall_main(lua_State *lua)
     lua_getfield(lua, 2, "callback");
     if (lua_getupvalue(lua, -1, 1) != NULL) {
         lua_pop(lua, 1);
-        s->has_used_variables = true;
+        s->state.has_used_variables = true;
     }
-    if (s->speculation.is_early && s->has_used_variables) {
+    if (s->speculation.is_early && s->state.has_used_variables) {
         speculation_postpone(s);
         return 0;
     }
@@ -93,9 +93,9 @@ static void copy_libraries(struct script_texts *to, const struct script_texts *f
 
 static void own_libraries(struct store_scripts *s)
 {
-    if (!s->libraries_copied) {
+    if (!s->state.libraries_copied) {
         copy_libraries(&s->overlay.store->scripts, &s->store->scripts);
-        s->libraries_copied = true;
+        s->state.libraries_copied = true;
     }
 }
 

@@ -50,7 +50,7 @@ bool libraries_name_is_valid(struct iovec name)
 
 const struct script_texts *libraries_texts(const struct store_scripts *s)
 {
-    return s->libraries_copied ? &s->overlay.store->scripts : &s->store->scripts;
+    return s->state.libraries_copied ? &s->overlay.store->scripts : &s->store->scripts;
 }
 
 /* --- redis.register_function -------------------------------------------------------------------------------------- */

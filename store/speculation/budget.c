@@ -22,7 +22,7 @@ static bool ask_host(struct store_scripts *s, uint64_t bytes)
 {
     const char *error = s->host.reserve != NULL ? s->host.reserve(s->host.ctx, bytes) : NULL;
     if (error != NULL && s->ended == NULL) {
-        s->ended = s->serves ? speculation_reads_too_much : s->measure != NULL ? s->speculation.no_memory : error;
+        s->ended = s->state.serves ? speculation_reads_too_much : s->measure != NULL ? s->speculation.no_memory : error;
     }
     s->budget.is_host_full = error != NULL;
     return error == NULL;
@@ -38,7 +38,7 @@ static bool reserve_mapping_cb(void *ctx, uint64_t bytes)
 {
     struct store_scripts *s = ctx;
     const bool fits = ask_host(s, bytes / 2);
-    s->spoiled = s->spoiled || !fits;
+    s->state.spoiled = s->state.spoiled || !fits;
     return fits;
 }
 
@@ -61,14 +61,14 @@ struct store_added store_speculation_growth(const struct store_scripts *s)
     }
     const uint64_t postings = overlay_indexes_growth(o);
     return (struct store_added){
-        saturating_sub(store_memory(o->store) + o->elsewhere.bytes + postings, o->copied),
-        saturating_sub(store_resident_memory(o->store, o->is_tiered) + o->elsewhere.resident_bytes + postings,
-                       o->copied_resident)};
+        saturating_sub(store_memory(o->store) + o->state.elsewhere.bytes + postings, o->state.copied),
+        saturating_sub(store_resident_memory(o->store, o->is_tiered) + o->state.elsewhere.resident_bytes + postings,
+                       o->state.copied_resident)};
 }
 
 void budget_discard(struct store_scripts *s)
 {
-    s->spoiled = s->budget.is_discarded = true;
+    s->state.spoiled = s->budget.is_discarded = true;
 }
 
 static void refuse(struct store_scripts *s)
@@ -81,7 +81,7 @@ static void refuse(struct store_scripts *s)
 static uint64_t note_need(struct store_scripts *s, uint64_t bytes)
 {
     s->budget.needed = max_u64(s->budget.needed, bytes);
-    return s->measure != NULL && s->request == 0 ? saturating_sub(s->budget.needed, s->measure->free_bytes) : 0;
+    return s->measure != NULL && s->state.request == 0 ? saturating_sub(s->budget.needed, s->measure->free_bytes) : 0;
 }
 
 /* keyspace_admits. JSON and Bloom commands know their `bytes` only roughly. */
@@ -95,9 +95,9 @@ static bool admits_cb(void *ctx, uint64_t bytes, uint64_t working_bytes)
     }
     const bool is_exact =
         s->measure != NULL && (o->store->running.call->command->categories & (CATEGORY_JSON | CATEGORY_BLOOM)) == 0;
-    const uint64_t slack = is_exact ? o->target_bytes : STORE_GROWTH_WORKING_BYTES + o->copied;
+    const uint64_t slack = is_exact ? o->target_bytes : STORE_GROWTH_WORKING_BYTES + o->state.copied;
     const uint64_t least = saturating_sub(
-        store_memory(o->store) + o->elsewhere.bytes + overlay_indexes_growth(o) + bytes, o->copied + slack);
+        store_memory(o->store) + o->state.elsewhere.bytes + overlay_indexes_growth(o) + bytes, o->state.copied + slack);
     const uint64_t allocated = saturating_sub(memory_bytes(o->store->memory), o->allocated_before);
     const uint64_t more = saturating_sub(bytes, allocated) + saturating_sub(working_bytes, b->working),
                    evicted = note_need(s, least);
@@ -114,7 +114,7 @@ static bool admits_cb(void *ctx, uint64_t bytes, uint64_t working_bytes)
         b->allocated_reserved = allocated;
         /* The apply also holds the earlier results that the overlay has freed. */
         const uint64_t freed =
-            saturating_sub(min_u64(b->now.resident_bytes, o->elsewhere.resident_bytes), evicted + counted);
+            saturating_sub(min_u64(b->now.resident_bytes, o->state.elsewhere.resident_bytes), evicted + counted);
         (void)ask_host(s, SCRIPT_RESERVE_BYTES_MIN + (more + freed) / 2);
     }
     return s->ended == NULL;
@@ -142,7 +142,7 @@ static void check_growth(struct store_scripts *s, const struct store_command *ro
 static uint64_t estimate_cells(struct store_scripts *s, const struct store_request *r, uint64_t net_before)
 {
     const struct overlay *o = &s->overlay;
-    const int64_t added = (int64_t)(store_memory(o->store) - o->copied - net_before);
+    const int64_t added = (int64_t)(store_memory(o->store) - o->state.copied - net_before);
     const bool is_whole =
         r->command->cross == CROSS_COPY || o->event == STORE_EVENT_RESTORE || o->event == STORE_EVENT_MOVE_TO;
     const uint64_t bytes = is_whole ? o->event_bytes : added > 0 ? (uint64_t)added : 0;
@@ -154,7 +154,7 @@ void budget_run(struct store_scripts *s, const struct store_request *r, const st
 {
     struct overlay *o = &s->overlay;
     struct budget *b = &s->budget;
-    const uint64_t changes = o->changes, net_before = store_memory(o->store) - o->copied;
+    const uint64_t changes = o->state.changes, net_before = store_memory(o->store) - o->state.copied;
     b->now = store_speculation_growth(s);
     b->working = b->peak = b->peak_reserved = b->allocated_reserved = 0;
     o->view.admits = admits_cb;
@@ -162,10 +162,11 @@ void budget_run(struct store_scripts *s, const struct store_request *r, const st
     overlay_run(o, r->command, &(struct store_queued){r->argv, r->argc, r->database}, s->speculation.level, reply);
     o->view.admits = NULL;
     o->reserve = NULL;
-    if (!s->runs_plain && (o->changes != changes || o->source_bytes > 0)) {
-        const uint64_t cells = o->changes != changes && s->store->merge != NULL ? estimate_cells(s, r, net_before) : 0;
-        o->elsewhere.bytes += cells;
-        o->elsewhere.resident_bytes += cells;
+    if (!s->runs_plain && (o->state.changes != changes || o->source_bytes > 0)) {
+        const uint64_t cells =
+            o->state.changes != changes && s->store->merge != NULL ? estimate_cells(s, r, net_before) : 0;
+        o->state.elsewhere.bytes += cells;
+        o->state.elsewhere.resident_bytes += cells;
         check_growth(s, row);
     }
     budget_check_copies(s);
@@ -175,7 +176,7 @@ void budget_begin(struct store_scripts *s)
 {
     s->budget = (struct budget){0};
     s->overlay.is_tiered = s->speculation.is_tiered;
-    s->overlay.reserve_mapping = reserve_mapping_cb;
+    s->overlay.state.reserve_mapping = reserve_mapping_cb;
     s->limited = 0;
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
         s->limited |= s->store->local.rules.limit_bytes[i] != 0 ? 1u << i : 0;
@@ -194,7 +195,8 @@ size_t speculation_argument_bytes(const struct iovec *argv, unsigned argc)
 
 bool speculation_is_full(struct store_scripts *s, uint64_t bytes)
 {
-    const bool is_full = !s->has_written && store_speculation_growth(s).bytes + bytes >= s->speculation.memory_left;
+    const bool is_full =
+        !s->running.has_written && store_speculation_growth(s).bytes + bytes >= s->speculation.memory_left;
     if (is_full && s->speculation.is_early) { /* memory_left assumes the worst for entries in flight */
         speculation_postpone(s);
     }

@@ -21,12 +21,12 @@
 static void add(struct store_scripts *s, const struct store_request *command, uint64_t reply_hash)
 {
     s->effects_lost = s->effects_lost || store_batch_add_request(&s->effects, command) != STORE_OK;
-    s->writes = s->writes || s->serves;
+    s->state.writes = s->state.writes || s->state.serves;
     if (STORE_PLANT(STORE_PLANT_SPECULATION_UNCHECKED)) {
         return;
     }
     s->checksum = checksum_add(s->checksum, command->command, reply_hash);
-    if (s->serves) {
+    if (s->state.serves) {
         s->served_checksum = checksum_add(s->served_checksum, command->command, reply_hash);
     }
 }
@@ -46,12 +46,12 @@ static void add_origin(struct store_scripts *s)
     const struct store_command *command = store_command_find(argv[0].iov_base, argv[0].iov_len);
     add(s, &(struct store_request){.command = command, .argv = argv, .argc = 2}, hash_of_ok());
     s->n_incidental++;
-    s->has_logged_origin = true;
+    s->state.has_logged_origin = true;
 }
 
 void effects_log(struct store_scripts *s, const struct store_request *command, uint64_t reply_hash)
 {
-    if (s->overlay.store->running.origin_ms != 0 && !s->has_logged_origin) {
+    if (s->overlay.store->running.origin_ms != 0 && !s->state.has_logged_origin) {
         add_origin(s);
     }
     add(s, command, reply_hash);
@@ -95,7 +95,8 @@ static bool leave_to_host(struct store_scripts *s, struct iovec name)
     if (s->host.has_backlog == NULL || !s->host.has_backlog(s->host.ctx, database, name)) {
         return false;
     }
-    speculation_fail_at(s, s->serves ? STORE_FAILURE_BUSY : STORE_FAILURE_BACKLOG, store_key_slot(s->store, name));
+    speculation_fail_at(s, s->state.serves ? STORE_FAILURE_BUSY : STORE_FAILURE_BACKLOG,
+                        store_key_slot(s->store, name));
     return true;
 }
 
@@ -110,7 +111,7 @@ void effects_expire_due_cb(void *ctx, const struct key *key, struct iovec name)
         return;
     }
     if (s->runs_plain) { /* the request is logged as it is, so no expiry ops can be added to it */
-        s->spoiled = true;
+        s->state.spoiled = true;
         return;
     }
     for (unsigned n = 0; s->ended == NULL && is_due(store, name); n++) {
@@ -144,7 +145,7 @@ static uint32_t replay(struct overlay *o, struct store_entry_reader *reader)
 
 uint32_t store_speculation_served_checksum(const struct store_scripts *s)
 {
-    assert(s->serves);
+    assert(s->state.serves);
     return s->served_checksum;
 }
 

@@ -34,7 +34,7 @@ static void run_command(struct store_scripts *s, const struct store_request *r, 
         speculation_command(s, r->command, &(struct store_queued){r->argv, r->argc, r->database},
                             reply != NULL ? reply : &(struct store_reply){.ops = &reply_discard_ops});
         speculation_check_database(s, r);
-        s->spoiled = s->spoiled || speculation_may_differ(s, r);
+        s->state.spoiled = s->state.spoiled || speculation_may_differ(s, r);
     }
 }
 
@@ -52,20 +52,20 @@ static void run_ahead_cb(void *ctx, unsigned at)
     const struct ahead *ahead = ctx;
     struct store_scripts *s = ahead->scripts;
     struct overlay *o = &s->overlay;
-    const struct store_request r = store_request_at(s->caller.request, at);
+    const struct store_request r = store_request_at(s->running.caller.request, at);
     const uint64_t bytes = store_memory(o->store), resident = store_resident_memory(o->store, o->is_tiered);
-    const struct store_added copied = {o->copied, o->copied_resident};
+    const struct store_added copied = {o->state.copied, o->state.copied_resident};
     const int64_t indexed = overlay_indexes_change(o);
 
     if (s->ended == NULL) {
         run_command(s, &r, ahead->has_idmp, ahead->reply);
     }
-    const uint64_t freed = saturating_sub(bytes + o->copied, store_memory(o->store) + copied.bytes);
-    o->elsewhere.bytes += freed;
-    o->forgotten_in[o->origins[r.database]] += freed;
-    o->elsewhere.resident_bytes += saturating_sub(
-        resident + o->copied_resident, store_resident_memory(o->store, o->is_tiered) + copied.resident_bytes);
-    o->elsewhere.resident_bytes += saturating_sub(s->budget.peak, s->budget.peak_ahead);
+    const uint64_t freed = saturating_sub(bytes + o->state.copied, store_memory(o->store) + copied.bytes);
+    o->state.elsewhere.bytes += freed;
+    o->state.forgotten_in[o->origins[r.database]] += freed;
+    o->state.elsewhere.resident_bytes += saturating_sub(
+        resident + o->state.copied_resident, store_resident_memory(o->store, o->is_tiered) + copied.resident_bytes);
+    o->state.elsewhere.resident_bytes += saturating_sub(s->budget.peak, s->budget.peak_ahead);
     s->budget.peak_ahead = max_u64(s->budget.peak, s->budget.peak_ahead);
     o->indexes.document_bytes += indexed > overlay_indexes_change(o) ? indexed - overlay_indexes_change(o) : 0;
 }
@@ -75,7 +75,7 @@ void measure_command(struct store_scripts *s, const struct store_command *comman
 {
     const struct store_request r = {
         .command = command, .argv = words->argv, .argc = words->argc, .database = words->database};
-    const struct store_request *whole = s->caller.request;
+    const struct store_request *whole = s->running.caller.request;
     const unsigned at = whole->command == NULL ? (unsigned)(words - whole->commands) : 0;
     struct ahead ahead = {s, has_idmp, has_idmp || stores_result(whole->command) ? &reply->reply : NULL};
     s->has_run = true;
@@ -83,7 +83,7 @@ void measure_command(struct store_scripts *s, const struct store_command *comman
         run_command(s, &r, has_idmp, ahead.reply);
     }
     if (whole->command == NULL && memory_bytes(s->overlay.store->memory) > OVERLAY_BYTES_KEPT) {
-        s->spoiled = true;
+        s->state.spoiled = true;
         last_uses_forget(&s->last_uses, &s->overlay, whole, at, &(struct run_ahead){run_ahead_cb, &ahead});
     }
 }
@@ -117,14 +117,14 @@ static bool log_result(struct store_scripts *s, const struct store_request *r, u
         argv[3] = value.text;
         effects_log_ok(s, &(struct store_request){.command = put, .argv = argv, .argc = 4, .database = r->database});
     }
-    s->writes = true;
+    s->state.writes = true;
     return !s->reply.failed;
 }
 
 static enum store_speculation_result log_request(struct store_scripts *s, const struct store_request *request,
                                                  struct store_batch *to)
 {
-    s->writes = true;
+    s->state.writes = true;
     return store_batch_add_request(to, request) == STORE_OK ? STORE_SPECULATION_LOGGED : STORE_SPECULATION_LATER;
 }
 
@@ -178,7 +178,7 @@ static bool execute(struct store_scripts *s, const struct store_request *request
 {
     const uint64_t memory_max = s->speculation.memory_max;
     s->speculation.memory_max = s->speculation.is_early || m->is_admitted ? memory_max
-                                : s->request > 0                          ? m->free_bytes
+                                : s->state.request > 0                    ? m->free_bytes
                                                                           : m->most_bytes;
     s->measure = m;
     s->overlay.only_measures = true;
@@ -195,7 +195,7 @@ static bool execute(struct store_scripts *s, const struct store_request *request
 static bool may_fit_by_key(const struct store_scripts *s, const struct store_request *request,
                            const struct store_measure *m)
 {
-    return s->budget.is_host_full && request->command == NULL && s->request == 0 && !m->is_admitted &&
+    return s->budget.is_host_full && request->command == NULL && s->state.request == 0 && !m->is_admitted &&
            !s->speculation.is_early && s->failure.kind == STORE_FAILURE_NONE;
 }
 
@@ -203,14 +203,14 @@ enum store_speculation_result store_speculation_measure(struct store_scripts *s,
                                                         const struct store_measure *m, struct store_batch *to,
                                                         struct reply_record *replies)
 {
-    const uint64_t work_ns = store_work_ns(s->overlay.store), changes = s->overlay.changes;
+    const uint64_t work_ns = store_work_ns(s->overlay.store), changes = s->overlay.state.changes;
     const size_t begin = replies->len;
-    assert(s->reach != STORE_REACH_CLUSTER);
+    assert(s->state.reach != STORE_REACH_CLUSTER);
     if (!speculation_next(s, request)) {
         return STORE_SPECULATION_LATER;
     }
     if (!execute(s, request, m, replies)) {
-        s->spoiled = true;
+        s->state.spoiled = true;
         return m->is_admitted ? log_request(s, request, to) : STORE_SPECULATION_LATER;
     }
     if (may_fit_by_key(s, request, m)) {
@@ -223,11 +223,11 @@ enum store_speculation_result store_speculation_measure(struct store_scripts *s,
         return STORE_SPECULATION_FAILED;
     }
     const uint64_t needed = max_u64(store_speculation_growth(s).bytes, s->budget.needed);
-    const bool fits = s->ended == NULL && !s->overlay.ahead &&
+    const bool fits = s->ended == NULL && !s->overlay.state.ahead &&
                       (m->is_admitted || (needed <= max_u64(m->free_bytes, s->budget.before.bytes) &&
                                           (m->reserved_bytes > 0 || !outruns_eviction(s))));
     if (fits && (!s->has_run || log_result(s, request, saturating_sub(store_work_ns(s->overlay.store), work_ns),
-                                           s->overlay.changes - changes))) {
+                                           s->overlay.state.changes - changes))) {
         return speculation_answer(s, to, replies, begin);
     }
     replies->len = begin;
@@ -236,7 +236,7 @@ enum store_speculation_result store_speculation_measure(struct store_scripts *s,
     unwatched.n_watches = 0;
     if (fits && log_request(s, &unwatched, to) == STORE_SPECULATION_LOGGED) {
         /* The apply expires overdue parts in its own way, and finds the keys that were deleted without a copy. */
-        s->spoiled = s->spoiled || s->n_incidental > 0 || s->overlay.has_hidden;
+        s->state.spoiled = s->state.spoiled || s->n_incidental > 0 || s->overlay.state.has_hidden;
         return STORE_SPECULATION_LOGGED;
     }
     budget_discard(s);
@@ -246,5 +246,5 @@ enum store_speculation_result store_speculation_measure(struct store_scripts *s,
     if (s->speculation.is_early) {
         s->ended = store_speculation_postponed;
     }
-    return s->speculation.is_early || s->request > 0 ? STORE_SPECULATION_LATER : fail(s, request, m, needed, to);
+    return s->speculation.is_early || s->state.request > 0 ? STORE_SPECULATION_LATER : fail(s, request, m, needed, to);
 }

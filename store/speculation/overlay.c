@@ -52,7 +52,7 @@ static void copy_in(struct overlay *o, const struct key *key, bool is_blank)
     o->copying = true;
     keyspace_import(o->store, key, is_blank);
     if (o->store->selected < STORE_DATABASES) {
-        o->copied_from[o->origins[o->store->selected]] += o->store->logical_bytes - in_database;
+        o->state.copied_from[o->origins[o->store->selected]] += o->store->logical_bytes - in_database;
     }
     if (kept.token != 0) {
         (void)fill_add(&o->store->tokens, &kept); /* restore the fill, which the import has ended */
@@ -62,9 +62,9 @@ static void copy_in(struct overlay *o, const struct key *key, bool is_blank)
     }
     o->shares = o->shares || key_large(key) != NULL;
     o->copying = false;
-    o->copied += store_memory(o->store) - before;
-    o->copied_resident += store_resident_memory(o->store, o->is_tiered) - resident;
-    o->shared += is_blank ? key_value(key).iov_len : key_large(key) != NULL ? store_memory(o->store) - before : 0;
+    o->state.copied += store_memory(o->store) - before;
+    o->state.copied_resident += store_resident_memory(o->store, o->is_tiered) - resident;
+    o->state.shared += is_blank ? key_value(key).iov_len : key_large(key) != NULL ? store_memory(o->store) - before : 0;
 }
 
 static bool is_alive(const struct overlay *o, const struct key *key)
@@ -77,7 +77,7 @@ static const struct key *look_beneath(const struct overlay *o, unsigned database
 {
     const struct table *table = database_table(o->beneath, database);
     const struct key *key =
-        !o->flushed[database] && table->n_keys > 0 ? table_find(table, hash, name.iov_base, name.iov_len) : NULL;
+        !o->state.flushed[database] && table->n_keys > 0 ? table_find(table, hash, name.iov_base, name.iov_len) : NULL;
     return key != NULL && o->indexes.deleted != NULL && overlay_indexes_hide(o, database, key) ? NULL : key;
 }
 
@@ -112,7 +112,7 @@ static void copy_pages_cb(void *ctx, uint64_t first, uint64_t last)
         if ((p->pages->copied[page / 8] & bit) == 0) {
             p->pages->copied[page / 8] |= bit;
             memcpy(p->value + at, (const uint8_t *)source.iov_base + at, len);
-            p->overlay->shared -= len;
+            p->overlay->state.shared -= len;
             (void)keyspace_should_continue(p->overlay->store, len);
         }
     }
@@ -173,13 +173,14 @@ static void note_lifespan(struct overlay *o, const struct key *key)
 /* Call if the command uses state that entries may change without naming a key. */
 static void need_all_entries(struct overlay *o)
 {
-    o->conflicts = o->conflicts || o->is_pending != NULL;
+    o->state.conflicts = o->state.conflicts || o->state.is_pending != NULL;
 }
 
 /* Call if the command's result depends on whether something beneath with this deadline has expired. */
 static void note_expiry(struct overlay *o, uint64_t deadline_ms)
 {
-    o->anticipates = o->anticipates || (deadline_ms <= o->store->time_ms && o->store->time_ms > o->beneath->time_ms);
+    o->state.anticipates =
+        o->state.anticipates || (deadline_ms <= o->store->time_ms && o->store->time_ms > o->beneath->time_ms);
 }
 
 /* Records that the speculation depends on the key's deadlines. If parts are overdue, it needs all earlier entries: one
@@ -203,12 +204,12 @@ static bool is_paged(const struct key *key)
 static bool can_map(struct overlay *o, const struct key *key)
 {
     const bool is_free = !key_is_cold(key) && is_paged(key) && memory_limit(o->store->memory) == 0;
-    o->unreserved += is_free ? 0 : key_is_cold(key) ? 2 * tier_fetch_bytes(key) : key_stored_bytes(key);
-    if (o->reserve_mapping == NULL || o->unreserved < SCRIPT_RESERVE_BYTES_MIN) {
+    o->state.unreserved += is_free ? 0 : key_is_cold(key) ? 2 * tier_fetch_bytes(key) : key_stored_bytes(key);
+    if (o->state.reserve_mapping == NULL || o->state.unreserved < SCRIPT_RESERVE_BYTES_MIN) {
         return true;
     }
-    const bool can = o->reserve_mapping(o->view.speculation, o->unreserved);
-    o->unreserved = can ? 0 : o->unreserved;
+    const bool can = o->state.reserve_mapping(o->view.speculation, o->state.unreserved);
+    o->state.unreserved = can ? 0 : o->state.unreserved;
     o->is_refused = o->is_refused || !can;
     return can;
 }
@@ -233,8 +234,9 @@ static struct overlay_name *take_over(struct overlay *o, struct iovec name)
     const unsigned database = o->origins[o->store->selected];
     struct overlay_name *touched = overlay_names_touch(o, database, name, &is_new);
     const struct key *key = is_new ? look_beneath(o, database, touched->hash - database, name) : NULL;
-    o->hidden[database] += key != NULL;
-    o->conflicts = o->conflicts || (o->is_pending != NULL && o->is_pending(o->pending_ctx, touched->hash - database));
+    o->state.hidden[database] += key != NULL;
+    o->state.conflicts = o->state.conflicts ||
+                         (o->state.is_pending != NULL && o->state.is_pending(o->pending_ctx, touched->hash - database));
     if (key != NULL && key_has_deadline(key)) {
         note_deadlines(o, key);
     }
@@ -244,11 +246,11 @@ static struct overlay_name *take_over(struct overlay *o, struct iovec name)
             touched->pages = pages_new(key_value(key));
             o->has_pages = true;
         }
-        const uint64_t shared = o->shared;
+        const uint64_t shared = o->state.shared;
         copy_in(o, opened, touched->pages != NULL);
         if (opened != key && key_large(opened) != NULL) { /* the tree of a cold value ends before the overlay */
             keyspace_own_tree(o->store, name, o->beneath);
-            o->shared = shared;
+            o->state.shared = shared;
         }
         tier_close(o->beneath, key, opened);
         if (o->store->merge != NULL) {
@@ -270,8 +272,9 @@ static const struct key *find_beneath(const struct overlay *o, struct iovec name
 /* In place of take_over, for a key beneath that the command will only borrow. */
 static void lend(struct overlay *o, const struct key *key)
 {
-    o->conflicts = o->conflicts ||
-                   (o->is_pending != NULL && o->is_pending(o->pending_ctx, store_key_hash(o->beneath, key_name(key))));
+    o->state.conflicts =
+        o->state.conflicts ||
+        (o->state.is_pending != NULL && o->state.is_pending(o->pending_ctx, store_key_hash(o->beneath, key_name(key))));
     if (key_has_deadline(key)) {
         note_deadlines(o, key);
     }
@@ -284,13 +287,13 @@ static void hide(struct overlay *o, const struct key *key)
     bool is_new;
     lend(o, key);
     overlay_names_touch(o, database, key_name(key), &is_new)->changed = true;
-    o->hidden[database]++;
-    o->has_hidden = true;
+    o->state.hidden[database]++;
+    o->state.has_hidden = true;
     const uint64_t bytes = is_alive(o, key) ? mutation_logical_bytes(key) : 0;
-    o->copied += bytes;
-    o->shared += bytes;
-    o->copied_from[database] += bytes;
-    o->copied_resident += saturating_sub(bytes, o->is_tiered ? stub_saving(key) : 0);
+    o->state.copied += bytes;
+    o->state.shared += bytes;
+    o->state.copied_from[database] += bytes;
+    o->state.copied_resident += saturating_sub(bytes, o->is_tiered ? stub_saving(key) : 0);
 }
 
 void overlay_forget(struct overlay *o, unsigned database, struct iovec name)
@@ -304,9 +307,9 @@ void overlay_forget(struct overlay *o, unsigned database, struct iovec name)
         o->copying = false;
     }
     database_select(o->store, 0);
-    o->forgotten_in[o->origins[database]] += before - store_memory(o->store);
-    o->elsewhere.bytes += before - store_memory(o->store);
-    o->elsewhere.resident_bytes += resident - store_resident_memory(o->store, o->is_tiered);
+    o->state.forgotten_in[o->origins[database]] += before - store_memory(o->store);
+    o->state.elsewhere.bytes += before - store_memory(o->store);
+    o->state.elsewhere.resident_bytes += resident - store_resident_memory(o->store, o->is_tiered);
     (void)memory_give_back(o->store->memory, 2 * (before - store_memory(o->store)));
 }
 
@@ -318,9 +321,9 @@ static void copy_fills(struct overlay *o, unsigned database, struct iovec name)
     if (fill_find(from, database, name) != NULL) { /* the fill of another key may displace it, or prolong it */
         need_all_entries(o);
     }
-    if (!o->fills_ended && !o->fills_copied[bucket]) {
+    if (!o->fills_ended && !o->state.fills_copied[bucket]) {
         fills_copy(&o->store->tokens, from, bucket);
-        o->fills_copied[bucket] = true;
+        o->state.fills_copied[bucket] = true;
     }
 }
 
@@ -342,17 +345,17 @@ static void expire_due(struct overlay *o, struct iovec name, bool reads)
 {
     const uint64_t time_ms = o->store->time_ms;
     const struct key *key = deadlines_are_due(&o->store->deadlines, time_ms) ? keyspace_find(o->store, name) : NULL;
-    if (key == NULL || o->expire_due == NULL || o->conflicts || (reads && key_type(key) == KEYSPACE_HASH)) {
+    if (key == NULL || o->state.expire_due == NULL || o->state.conflicts || (reads && key_type(key) == KEYSPACE_HASH)) {
         return;
     }
     const bool is_tried = keyspace_is_speculative(o->store, key), is_large = key_large(key) != NULL;
     const uint64_t before = store_memory(o->store);
     if (is_tried ? overdue_in_key(key, time_ms) : value_next_deadline(key) <= time_ms) {
-        o->expire_due(o->expire_due_ctx, key, name);
+        o->state.expire_due(o->view.speculation, key, name);
     }
     if (!is_tried) { /* what expiry allocates is not charged to the request */
-        o->copied += store_memory(o->store) - before;
-        o->shared += is_large ? store_memory(o->store) - before : 0;
+        o->state.copied += store_memory(o->store) - before;
+        o->state.shared += is_large ? store_memory(o->store) - before : 0;
     }
 }
 
@@ -402,7 +405,7 @@ static void touch_key_cb(void *ctx, struct iovec name, unsigned use)
 {
     const struct touching *t = ctx;
     struct overlay *o = t->overlay;
-    if (o->is_pending != NULL && may_write_long(t, name)) {
+    if (o->state.is_pending != NULL && may_write_long(t, name)) {
         need_all_entries(o);
         return;
     }
@@ -456,7 +459,7 @@ static void touch_one(struct overlay *o)
     const unsigned database = o->origins[o->store->selected];
     const struct table *table = database_table(o->beneath, database);
     uint64_t cursor = 0;
-    if (o->flushed[database] || table->n_keys == 0) {
+    if (o->state.flushed[database] || table->n_keys == 0) {
         return;
     }
     do {
@@ -483,7 +486,9 @@ static const struct table *view_table_cb(void *ctx, uint64_t *n_keys)
     const struct overlay *o = ctx;
     const unsigned database = o->origins[o->store->selected];
     const struct table *table = database_table(o->beneath, database);
-    *n_keys = o->flushed[database] ? 0 : table->n_keys - o->hidden[database] - slots_hidden(o->beneath, database).keys;
+    *n_keys = o->state.flushed[database]
+                  ? 0
+                  : table->n_keys - o->state.hidden[database] - slots_hidden(o->beneath, database).keys;
     return *n_keys > 0 ? table : NULL;
 }
 
@@ -498,7 +503,7 @@ static bool view_hides_cb(void *ctx, const struct key *key)
     const struct overlay *o = ctx;
     const unsigned database = o->origins[o->store->selected];
     const struct iovec name = key_name(key);
-    return o->hidden[database] > 0 &&
+    return o->state.hidden[database] > 0 &&
            overlay_names_slot(o, store_key_hash(o->beneath, name) + database, database, name)->at != 0;
 }
 
@@ -523,7 +528,7 @@ static void changed_cb(void *ctx, const struct store_change *change)
     if (o->copying) {
         return;
     }
-    o->changes++;
+    o->state.changes++;
     o->event = change->event;
     o->event_bytes = change->key != NULL ? key_value_bytes(change->key) : 0;
     note_lifespan(o, change->key);
@@ -542,11 +547,11 @@ static void changed_cb(void *ctx, const struct store_change *change)
         /* The event may name all databases after a FLUSHDB, although the others still have keys beneath. */
         for (unsigned i = 0; i < STORE_DATABASES; i++) {
             const unsigned database = o->origins[i];
-            o->flushed[database] = o->flushed[database] || o->flushes_all || o->store->selected == i;
-            o->store->protected_beneath[i] = o->flushed[database] ? 0 : o->store->protected_beneath[i];
+            o->state.flushed[database] = o->state.flushed[database] || o->flushes_all || o->store->selected == i;
+            o->store->protected_beneath[i] = o->state.flushed[database] ? 0 : o->store->protected_beneath[i];
         }
         for (size_t i = 0; i < o->names_capacity; i++) {
-            o->names[i].changed = o->names[i].changed || o->flushed[o->names[i].database];
+            o->names[i].changed = o->names[i].changed || o->state.flushed[o->names[i].database];
         }
     } else if (change->name.iov_base != NULL) { /* events without a name are not about keys */
         struct overlay_name *name = overlay_names_touch(o, o->origins[change->database], change->name, &is_new);
@@ -575,7 +580,7 @@ void overlay_touch_guard(struct overlay *o, const struct guard *guard)
         }
     }
     database_select(o->store, selected);
-    o->ahead = o->ahead || guard_names_future_revision(o->store, guard);
+    o->state.ahead = o->state.ahead || guard_names_future_revision(o->store, guard);
     if (guard->has_idmp && !STORE_PLANT(STORE_PLANT_EARLY_IDMP)) {
         need_all_entries(o);
     }
@@ -586,7 +591,7 @@ static void touch_all(struct overlay *o, const struct store_command *command, co
 {
     struct touching touching = {o, command, words};
     const bool named = store_command_keys(command, words->argv, words->argc, touch_key_cb, &touching);
-    if (o->conflicts) {
+    if (o->state.conflicts) {
         return;
     }
     if (command->reaches != NULL) {
@@ -684,7 +689,7 @@ void overlay_run(struct overlay *o, const struct store_command *command, const s
     }
     database_select(o->store, words->database);
     touch_all(o, command, &behind);
-    if (o->conflicts || o->is_refused) {
+    if (o->state.conflicts || o->is_refused) {
         if (o->store->running.given_up) {
             store_read_aborted(o->store);
         }
@@ -692,19 +697,19 @@ void overlay_run(struct overlay *o, const struct store_command *command, const s
         return;
     }
     unshare_flushed(o, words);
-    const uint64_t changes = o->changes, revision = o->store->revision, token = o->store->tokens.last;
+    const uint64_t changes = o->state.changes, revision = o->store->revision, token = o->store->tokens.last;
     o->allocated_before = memory_bytes(o->store->memory);
     call_execute(&call);
     if (o->store->tokens.last != token && !STORE_PLANT(STORE_PLANT_EARLY_TOKENS)) {
         need_all_entries(o);
     }
     /* A write that leaves the value as it is may still change cells: SADD of a member, or DEL of a hidden key. */
-    o->changes += o->store->merge != NULL && !call.has_failed &&
-                  (command->flags & (COMMAND_WRITE | COMMAND_INTERNAL)) == COMMAND_WRITE;
+    o->state.changes += o->store->merge != NULL && !call.has_failed &&
+                        (command->flags & (COMMAND_WRITE | COMMAND_INTERNAL)) == COMMAND_WRITE;
     o->has_only_demanded =
-        o->store->merge != NULL && call.has_failed && o->changes == changes && o->store->revision != revision;
-    o->changes += o->has_only_demanded;
-    if (n_databases == COMMAND_DATABASES && o->changes != changes) {
+        o->store->merge != NULL && call.has_failed && o->state.changes == changes && o->store->revision != revision;
+    o->state.changes += o->has_only_demanded;
+    if (n_databases == COMMAND_DATABASES && o->state.changes != changes) {
         exchange(o, databases);
     }
     if (o->store->running.given_up) {
@@ -732,7 +737,7 @@ bool overlay_is_unchanged(struct overlay *o, const struct store_watch *watch, un
     database_select(o->store, 0);
     const bool is_new = o->n_names > n_names;
     const struct key *key = keyspace_find_header(o->beneath, watch->database, watch->key);
-    if (name->changed || (is_new && o->flushed[watch->database]) ||
+    if (name->changed || (is_new && o->state.flushed[watch->database]) ||
         (key != NULL && (key_deadline_ms(key) <= store_time_ms(o->store) ||
                          value_next_deadline(key) <= store_time_ms(o->store)))) { /* a part of the key is overdue */
         return false;
@@ -757,14 +762,14 @@ uint64_t overlay_database_bytes(const struct overlay *o, unsigned database)
     const unsigned origin = o->origins[database];
     struct store_database beneath;
     store_database(o->beneath, origin, &beneath);
-    const bool has_more = !o->flushed[origin] && beneath.bytes > o->copied_from[origin];
-    return database_bytes(o->store, database) + o->forgotten_in[origin] +
-           (has_more ? beneath.bytes - o->copied_from[origin] : 0);
+    const bool has_more = !o->state.flushed[origin] && beneath.bytes > o->state.copied_from[origin];
+    return database_bytes(o->store, database) + o->state.forgotten_in[origin] +
+           (has_more ? beneath.bytes - o->state.copied_from[origin] : 0);
 }
 
 uint64_t overlay_bytes(const struct overlay *o)
 {
-    return o->copied - o->shared + o->bytes_len + o->names_capacity * sizeof *o->names;
+    return o->state.copied - o->state.shared + o->bytes_len + o->names_capacity * sizeof *o->names;
 }
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
@@ -772,16 +777,8 @@ uint64_t overlay_bytes(const struct overlay *o)
 void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level)
 {
     assert(o->n_names == 0);
-    o->expire_due = NULL;
-    o->reserve_mapping = NULL;
-    o->is_pending = NULL;
+    o->state = (struct overlay_state){0};
     o->store->running.origin_ms = 0;
-    o->changes = 0;
-    o->copied = o->copied_resident = o->unreserved = 0;
-    o->shared = 0;
-    o->elsewhere = (struct store_added){0};
-    memset(o->forgotten_in, 0, sizeof o->forgotten_in);
-    o->ahead = o->has_hidden = o->conflicts = o->anticipates = false;
     o->store->is_part = !keyspace_is_whole(o->beneath);
     /* Ledgers that hold money forbid a flush, even if they are not copied in. */
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
@@ -794,9 +791,6 @@ void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level)
     o->store->running.level = level;
     o->store->base_revision = store_revision(o->beneath);
     mutation_raise(o->store, store_revision(o->beneath)); /* keys that are changed get higher revisions */
-    memset(o->flushed, 0, sizeof o->flushed);
-    memset(o->hidden, 0, sizeof o->hidden);
-    memset(o->copied_from, 0, sizeof o->copied_from);
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
         o->origins[i] = i;
     }
@@ -808,7 +802,6 @@ void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level)
     const struct tokens *tokens = &o->beneath->tokens;
     o->fills_ended = tokens->forget_ms <= o->store->time_ms;
     tokens_set(&o->store->tokens, tokens->last, o->fills_ended ? 0 : tokens->forget_ms);
-    memset(o->fills_copied, 0, sizeof o->fills_copied);
 }
 
 /* Deletes the overlay's keys one by one, so that the store beneath is the only owner of its large collections again. */
@@ -838,7 +831,7 @@ static void end_sharing(struct overlay *o)
 void overlay_end(struct overlay *o)
 {
     const bool much = memory_bytes(o->store->memory) > DATASET_BYTES_KEPT || memory_limit(o->store->memory) != 0;
-    const bool is_mostly_blank = o->has_pages && store_memory(o->store) < o->shared + STORE_GIVE_BACK_BYTES;
+    const bool is_mostly_blank = o->has_pages && store_memory(o->store) < o->state.shared + STORE_GIVE_BACK_BYTES;
     o->reads = false; /* the cleanup below must not be aborted like a read */
     if (o->shares) {
         o->copying = true;
@@ -859,7 +852,7 @@ void overlay_end(struct overlay *o)
     tokens_fini(&o->store->tokens);
     settings_fini(&o->store->settings);
     if (is_mostly_blank) { /* pages that were never touched cost nothing to unmap, but each call does */
-        (void)memory_give_back(o->store->memory, 2 * o->copied);
+        (void)memory_give_back(o->store->memory, 2 * o->state.copied);
     }
     while (store_tidy(o->store) && much) {
         (void)keyspace_should_continue(o->store, STORE_GIVE_BACK_BYTES);

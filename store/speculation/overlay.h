@@ -43,43 +43,59 @@ struct overlay_indexes {
 
 struct guard;
 
-struct overlay {
+/* The state of an overlay that lasts for one speculation. overlay_begin resets all of it. */
+struct overlay_state {
     /* public, read only */
-    struct store *store;       /* holds the touched keys, with their changes */
-    uint64_t changes;          /* the number of mutations by commands so far */
-    bool has_only_demanded;    /* the last command was a decrement that failed, and asked other regions for units */
-    uint64_t copied;           /* bytes of store_memory that were copied from the store beneath */
-    uint64_t shared;           /* the part of `copied` in large collections and blank pages: no memory here */
-    uint64_t copied_resident;  /* as `copied`, in terms of store_resident_memory */
-    uint64_t allocated_before; /* memory_bytes of `store` when the last command began to execute */
-    uint64_t source_bytes;     /* with `is_tiered`: what the command must load if all its values are cold */
-    uint64_t target_bytes;     /* with `only_measures`: the size of the keys that the command may replace */
-    enum store_event event;    /* the event of the last change */
-    uint64_t event_bytes;      /* the size of the value of the last change */
-    bool has_hidden;           /* with `only_measures`: a command has deleted a key without seeing it */
+    uint64_t changes;         /* the number of mutations by commands so far */
+    uint64_t copied;          /* bytes of store_memory that were copied from the store beneath */
+    uint64_t shared;          /* the part of `copied` in large collections and blank pages: no memory here */
+    uint64_t copied_resident; /* as `copied`, in terms of store_resident_memory */
+    bool has_hidden;          /* with `only_measures`: a command has deleted a key without seeing it */
     bool ahead;       /* a guard named a revision that the log has not reached yet (guard_names_future_revision) */
     bool conflicts;   /* a command depends on an unapplied entry; no further command is executed */
     bool anticipates; /* something has expired here that has not yet by the time of the store beneath */
-    struct lifespan lifespan; /* the lifespan of the keys that were looked up beneath, or were written */
     /* public */
-    bool is_tiered;     /* see store_resident_memory */
-    bool only_measures; /* the replies of the running request are not used */
     /* What the changes add outside `store`: forgotten keys, and estimates for the cells beneath. */
     struct store_added elsewhere;
     /* Called before a key of the selected database is used that has expiry ops due (store/overdue.h). `key` is borrowed
-     * until the first overlay_run_expiry_op. If this is NULL, as after overlay_begin, keys are used as they are. */
-    void (*expire_due)(void *ctx, const struct key *key, struct iovec name);
-    void *expire_due_ctx;
-    /* Called with `view.trial` before much of a long string is copied in. If it is NULL, no command is refused. */
-    bool (*reserve)(void *speculation, uint64_t bytes);
-    bool is_refused; /* `reserve` has refused, so the last overlay_run has not executed its command */
-    /* Called before each megabyte or so is copied in or mapped; NULL after overlay_begin. If it returns false, the key
-     * is left out, and the speculation must not continue. */
+     * until the first overlay_run_expiry_op. If this is NULL, keys are used as they are. */
+    void (*expire_due)(void *speculation, const struct key *key, struct iovec name);
+    /* Called before each megabyte or so is copied in or mapped; may be NULL. If it returns false, the key is left out,
+     * and the speculation must not continue. */
     bool (*reserve_mapping)(void *speculation, uint64_t bytes);
     uint64_t unreserved; /* the bytes that were copied since `reserve_mapping` was last called */
-    /* A copy of store_script_host.is_pending. If it is NULL, as after overlay_begin, no entry is missing beneath. */
+    /* A copy of store_script_host.is_pending. If it is NULL, no entry is missing beneath. */
     bool (*is_pending)(void *ctx, uint64_t hash);
-    void *pending_ctx;
+    /* private */
+    /* True for a database that was flushed, so that its keys beneath are no longer visible. */
+    bool flushed[STORE_DATABASES];
+    uint64_t hidden[STORE_DATABASES];       /* keys beneath whose names were touched */
+    uint64_t copied_from[STORE_DATABASES];  /* bytes of the keys that were copied in */
+    uint64_t forgotten_in[STORE_DATABASES]; /* bytes of the keys that overlay_forget has dropped */
+    /* True for a bucket whose fills (GETFILL) were copied in. Nothing more is copied once all fills have ended. */
+    bool fills_copied[FILL_BUCKETS];
+};
+
+struct overlay {
+    /* public, read only */
+    struct store *store; /* holds the touched keys, with their changes */
+    struct overlay_state state;
+    struct lifespan lifespan; /* the lifespan of the keys that were looked up beneath, or were written */
+    /* public, read only: these describe the last command */
+    bool has_only_demanded;    /* it was a decrement that failed, and asked other regions for units */
+    bool is_refused;           /* `reserve` has refused, so overlay_run has not executed it */
+    uint64_t allocated_before; /* memory_bytes of `store` when it began to execute */
+    uint64_t source_bytes;     /* with `is_tiered`: what it must load if all its values are cold */
+    uint64_t target_bytes;     /* with `only_measures`: the size of the keys that it may replace */
+    enum store_event event;    /* the event of the last change */
+    uint64_t event_bytes;      /* the size of the value of the last change */
+    /* public */
+    bool is_tiered;     /* see store_resident_memory */
+    bool only_measures; /* the replies of the running request are not used */
+    /* Called with `view.speculation` before much of a long string is copied in. If it is NULL, no command is refused.
+     */
+    bool (*reserve)(void *speculation, uint64_t bytes);
+    void *pending_ctx; /* for state.is_pending */
     /* private */
     struct store *beneath; /* the overlay changes only its record of key accesses */
     struct overlay_base view;
@@ -90,17 +106,10 @@ struct overlay {
     bool has_pages; /* some name has had `pages` */
     bool reads;     /* the running command only reads, so it may be aborted */
     bool flushes_all;
-    /* The number that each database has beneath; SWAPDB exchanges them. `names` and `flushed` use that number. */
-    unsigned origins[STORE_DATABASES];
-    /* True for a database that was flushed, so that its keys beneath are no longer visible. */
-    bool flushed[STORE_DATABASES];
-    uint64_t hidden[STORE_DATABASES];       /* keys beneath whose names were touched */
-    uint64_t copied_from[STORE_DATABASES];  /* bytes of the keys that were copied in */
-    uint64_t forgotten_in[STORE_DATABASES]; /* bytes of the keys that overlay_forget has dropped */
-    struct overlay_name *names;
-    /* True for a bucket whose fills (GETFILL) were copied in. Nothing more is copied once all fills have ended. */
-    bool fills_copied[FILL_BUCKETS];
     bool fills_ended;
+    /* The number that each database has beneath; SWAPDB exchanges them. `names` and `state` use that number. */
+    unsigned origins[STORE_DATABASES];
+    struct overlay_name *names;
     size_t n_names, names_capacity; /* the capacity is a power of two */
     uint8_t *bytes;                 /* the bytes of the names */
     size_t bytes_len, bytes_capacity;
@@ -117,7 +126,7 @@ void overlay_end(struct overlay *overlay);
 /* Executes a command of the store, whose arity must have been checked. */
 void overlay_run(struct overlay *overlay, const struct store_command *command, const struct store_queued *words,
                  unsigned level, struct store_reply *reply);
-/* Executes an expiry op for overlay.expire_due, without counting it in `changes`. Returns true if it changed data. */
+/* Executes an expiry op for state.expire_due, without counting it in `changes`. Returns true if it changed data. */
 bool overlay_run_expiry_op(struct overlay *overlay, const struct store_request *step, struct store_reply *reply);
 /* Copies in what a guard reads (store/guards/guard.h): the keys of its conditions, and its idempotency record. */
 void overlay_touch_guard(struct overlay *overlay, const struct guard *guard);

@@ -69,7 +69,7 @@ void overlay_indexes_copy(struct overlay *o)
     if (o->view.delete_documents != NULL) {
         return;
     }
-    o->is_refused = !o->reserve_mapping(o->view.speculation, o->beneath->scripts.bytes);
+    o->is_refused = !o->state.reserve_mapping(o->view.speculation, o->beneath->scripts.bytes);
     if (o->is_refused) {
         return;
     }

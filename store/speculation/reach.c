@@ -20,15 +20,15 @@ void speculation_postpone(struct store_scripts *s)
 
 bool store_speculation_is_postponed(const struct store_scripts *s)
 {
-    return s->ended == store_speculation_postponed || s->overlay.conflicts;
+    return s->ended == store_speculation_postponed || s->overlay.state.conflicts;
 }
 
 /* True if a pipelined speculation should postpone the request instead of failing. Once the entries in flight are
  * applied, a participant's locks and memory may be free, and shard 0 can coordinate. */
 static bool may_pass_later(const struct store_scripts *s, enum store_failure_kind kind)
 {
-    return s->speculation.is_early && (s->serves ? s->ended == NULL || s->ended == s->speculation.no_memory
-                                                 : kind == STORE_FAILURE_FOREIGN && store_shard(s->store) == 0);
+    return s->speculation.is_early && (s->state.serves ? s->ended == NULL || s->ended == s->speculation.no_memory
+                                                       : kind == STORE_FAILURE_FOREIGN && store_shard(s->store) == 0);
 }
 
 void speculation_fail_with(struct store_scripts *s, const struct store_failure *failure)
@@ -43,7 +43,7 @@ void speculation_fail_with(struct store_scripts *s, const struct store_failure *
     }
     s->failure = *failure;
     s->ended = s->ended != NULL ? s->ended : "ERR the trial has failed"; /* no client gets this */
-    if (s->serves) {
+    if (s->state.serves) {
         return;
     }
     /* LATER and AGAIN make the host retry. If a retry can't make progress, turn them into final failures. */
@@ -59,7 +59,7 @@ void speculation_fail_with(struct store_scripts *s, const struct store_failure *
 void speculation_fail_at(struct store_scripts *s, enum store_failure_kind kind, unsigned slot)
 {
     speculation_fail_with(s, &(struct store_failure){.kind = kind,
-                                                     .request = s->request,
+                                                     .request = s->state.request,
                                                      .slot = slot,
                                                      .shard = store_is_sharded(s->store) ? store_shard(s->store) : 0,
                                                      .error = kind == STORE_FAILURE_REFUSED ? s->ended : NULL});
@@ -79,7 +79,7 @@ const struct store_failure *store_speculation_failure(const struct store_scripts
 
 void store_speculation_reach(struct store_scripts *s, enum store_reach reach)
 {
-    s->reach = store_is_sharded(s->store) ? reach : STORE_REACH_SLOT;
+    s->state.reach = store_is_sharded(s->store) ? reach : STORE_REACH_SLOT;
 }
 
 bool speculation_may_use(const struct store_scripts *s, unsigned slot)
@@ -106,18 +106,19 @@ static void need_key_cb(void *ctx, struct iovec key, unsigned use)
 const char *speculation_check_call(struct store_scripts *s, const struct store_request *call)
 {
     const bool needs_all = (call->command->flags & COMMAND_ALL_KEYS) != 0;
-    const bool is_confined = s->reach == STORE_REACH_SLOT;
+    const bool is_confined = s->state.reach == STORE_REACH_SLOT;
     struct store_prefix prefix;
     struct iovec key;
-    if (!store_is_here(s->store, call, &prefix, &key) || (is_confined && !slots_allow_call(s->store, call, s->slot))) {
+    if (!store_is_here(s->store, call, &prefix, &key) ||
+        (is_confined && !slots_allow_call(s->store, call, s->running.slot))) {
         return is_confined ? s->speculation.other_group : OTHER_GROUP;
     }
     if (needs_all && (is_confined ? !keyspace_is_whole(s->store) : s->store->prefixes.n > 0)) {
         return s->speculation.all_groups;
     }
-    if (s->reach == STORE_REACH_SHARD && needs_all) {
+    if (s->state.reach == STORE_REACH_SHARD && needs_all) {
         speculation_fail(s, STORE_FAILURE_FOREIGN);
-    } else if (s->reach == STORE_REACH_SHARD) {
+    } else if (s->state.reach == STORE_REACH_SHARD) {
         (void)store_command_keys(call->command, call->argv, call->argc, need_key_cb, s);
     }
     return NULL;

@@ -45,7 +45,7 @@ bool store_request_has_script(const struct store_request *request)
 
 static void check_early(struct store_scripts *s)
 {
-    if (s->speculation.is_early && (s->overlay.conflicts || s->ended == s->speculation.no_memory)) {
+    if (s->speculation.is_early && (s->overlay.state.conflicts || s->ended == s->speculation.no_memory)) {
         speculation_postpone(s);
     }
 }
@@ -55,7 +55,7 @@ void speculation_command(struct store_scripts *s, const struct store_command *co
 {
     const struct store_request request = {
         .command = command, .argv = words->argv, .argc = words->argc, .database = words->database};
-    const uint64_t changes = s->overlay.changes;
+    const uint64_t changes = s->overlay.state.changes;
     const struct store_command *sub = store_subcommand_find(command, words->argv, words->argc);
     const struct store_command *row = sub != NULL ? sub : command;
     struct reply_hash hash;
@@ -64,12 +64,12 @@ void speculation_command(struct store_scripts *s, const struct store_command *co
     if (s->overlay.is_refused && reply != NULL) {
         reply->ops->error(reply, s->ended, strlen(s->ended));
     }
-    if (s->overlay.changes != changes && s->measure == NULL) {
+    if (s->overlay.state.changes != changes && s->measure == NULL) {
         effects_log(s, &request, hash.value);
     }
     s->n_incidental += s->overlay.has_only_demanded;
     if ((row->flags & (COMMAND_WRITE | COMMAND_LOGGED)) != 0 && (row->flags & COMMAND_INTERNAL) == 0) {
-        s->has_written = true;
+        s->running.has_written = true;
     }
     check_early(s);
 }
@@ -94,7 +94,7 @@ static bool is_without_effect(const struct store_scripts *s)
 static bool is_without_effect_anywhere(struct store_scripts *s)
 {
     return is_without_effect(s) &&
-           (s->reach != STORE_REACH_CLUSTER || (exchange_flush(s, false) && !s->cross.exchange.has_effects));
+           (s->state.reach != STORE_REACH_CLUSTER || (exchange_flush(s, false) && !s->cross.exchange.has_effects));
 }
 
 /* A script that fails because a bounded counter's share is short must not invite a retry, unless it had no effects. */
@@ -126,7 +126,7 @@ static void run_across(struct store_scripts *s, const struct store_command *comm
         .flags = guard_changes_nothing(command, words->argv, words->argc) ? 0 : OPERATION_CHECKS_MEMORY,
         .reply = reply};
     cross_command(&call, !is_kept);
-    if (is_kept && reply->len - begin > IDMP_RECORD_REPLY_MAX && !store_request_has_script(s->caller.request)) {
+    if (is_kept && reply->len - begin > IDMP_RECORD_REPLY_MAX && !store_request_has_script(s->running.caller.request)) {
         reply->len = begin;
         eval_reply_error(reply, IDMP_RECORD_READ_TOO_LONG);
     }
@@ -141,7 +141,7 @@ static void run_one(struct store_scripts *s, const struct store_command *command
         const size_t begin = reply->len;
         eval_command(s, command, words, reply);
         forbid_retry(s, reply, begin);
-    } else if (s->reach == STORE_REACH_CLUSTER) {
+    } else if (s->state.reach == STORE_REACH_CLUSTER) {
         run_across(s, command, words, has_idmp, reply);
     } else if (s->measure != NULL) {
         measure_command(s, command, words, has_idmp, reply);
@@ -162,10 +162,10 @@ static bool is_forgotten(struct store_scripts *s, const struct reply_record *rep
     if (first.kind != REPLY_ERROR) {
         return false;
     }
-    if (store_request_has_script(s->caller.request)) {
+    if (store_request_has_script(s->running.caller.request)) {
         return is_without_effect_anywhere(s);
     }
-    struct store_request in = *s->caller.request;
+    struct store_request in = *s->running.caller.request;
     in.command = in.command != NULL ? store_command_guarded(in.command, &in.argv, &in.argc) : NULL;
     return in.command != NULL && (in.command->flags & COMMAND_LEDGER) != 0 &&
            arg_begins_with(first.text, arg_of("NOLEDGER "));
@@ -176,7 +176,7 @@ static void write_idmp_record(struct store_scripts *s, const struct idmp_record 
                               size_t begin)
 {
     char keep_ms[24], hash[24];
-    if (s->reach == STORE_REACH_CLUSTER) {
+    if (s->state.reach == STORE_REACH_CLUSTER) {
         exchange_fill(s, s->cross.first_gap, reply);
     }
     if (s->ended != NULL || reply->failed || is_forgotten(s, reply, begin)) {
@@ -198,7 +198,7 @@ static void write_idmp_record(struct store_scripts *s, const struct idmp_record 
                                           .argv = argv,
                                           .argc = words.argc,
                                           .database = words.database};
-    if (s->reach == STORE_REACH_CLUSTER) {
+    if (s->state.reach == STORE_REACH_CLUSTER) {
         cross_write_idmp_record(s, receipt, &request);
     } else {
         overlay_run(&s->overlay, request.command, &words, s->speculation.level, NULL);
@@ -210,12 +210,12 @@ static void write_idmp_record(struct store_scripts *s, const struct idmp_record 
 static bool admits(struct store_scripts *s, const struct guard *guard, const struct idmp_record *receipt,
                    struct store_reply *reply)
 {
-    const struct store_request *request = s->caller.request;
-    if (s->reach == STORE_REACH_CLUSTER) {
+    const struct store_request *request = s->running.caller.request;
+    if (s->state.reach == STORE_REACH_CLUSTER) {
         return cross_guards_pass(s, guard, receipt, reply);
     }
     overlay_touch_guard(&s->overlay, guard);
-    if (s->overlay.ahead || s->overlay.conflicts || s->ended != NULL ||
+    if (s->overlay.state.ahead || s->overlay.state.conflicts || s->ended != NULL ||
         (guard->has_idmp && idmp_record_answers(s->overlay.store, receipt, reply))) {
         return false;
     }
@@ -292,7 +292,7 @@ static bool is_here(const struct store_scripts *s, const struct store_request *r
     struct store_prefix row;
     struct iovec key;
     return store_is_here(s->store, request, &row, &key) &&
-           (s->reach == STORE_REACH_CLUSTER || slots_allow(s->store, request));
+           (s->state.reach == STORE_REACH_CLUSTER || slots_allow(s->store, request));
 }
 
 /* True if the command's only key has a write in flight. No script of this speculation can then observe its result. */
@@ -320,19 +320,20 @@ static enum store_speculation_result run_plain(struct store_scripts *s, const st
     if (store_batch_add_request(to, request) != STORE_OK) {
         return STORE_SPECULATION_LATER;
     }
-    s->writes = true;
-    if (s->spoiled || s->overlay.conflicts || has_only_pending_key(s, request)) {
+    s->state.writes = true;
+    if (s->state.spoiled || s->overlay.state.conflicts || has_only_pending_key(s, request)) {
         return STORE_SPECULATION_LOGGED; /* no script will read its result */
     }
     if ((request->command->flags & COMMAND_INTERNAL) == 0 && is_here(s, request)) {
         s->runs_plain = true;
         budget_run(s, request, request->command, NULL);
         s->runs_plain = false;
-        s->spoiled = s->spoiled || s->ended != NULL || s->overlay.ahead || speculation_may_differ(s, request);
+        s->state.spoiled =
+            s->state.spoiled || s->ended != NULL || s->overlay.state.ahead || speculation_may_differ(s, request);
     } else {
-        s->spoiled = request->command->keys[0].use != 0 ||
-                     ((request->command->flags & (COMMAND_ALL_KEYS | COMMAND_WRITE)) != 0 &&
-                      !slots_command_is_quiet(request->command, request->argv));
+        s->state.spoiled = request->command->keys[0].use != 0 ||
+                           ((request->command->flags & (COMMAND_ALL_KEYS | COMMAND_WRITE)) != 0 &&
+                            !slots_command_is_quiet(request->command, request->argv));
     }
     return STORE_SPECULATION_LOGGED;
 }
@@ -342,10 +343,10 @@ static void run_request(struct store_scripts *s, const struct store_request *req
 {
     const struct store_queued words = {.argv = request->argv, .argc = request->argc, .database = request->database};
     const char *refusal = store_merge_refusal(s->store, request);
-    s->caller = (struct store_script_caller){.request = request};
-    s->slot = s->reach == STORE_REACH_SLOT && store_is_sharded(s->store) ? store_request_slot(s->store, request)
-                                                                         : STORE_NO_SLOT;
-    if (s->reach == STORE_REACH_CLUSTER) {
+    const bool has_slot = s->state.reach == STORE_REACH_SLOT && store_is_sharded(s->store);
+    s->running = (struct request_state){.caller.request = request,
+                                        .slot = has_slot ? store_request_slot(s->store, request) : STORE_NO_SLOT};
+    if (s->state.reach == STORE_REACH_CLUSTER) {
         cross_request_begin(s);
     }
     if (!is_here(s, request)) {
@@ -408,7 +409,7 @@ static enum store_speculation_result end_across(struct store_scripts *s, struct 
                                                 const struct reply_record *replies)
 {
     const char *error = NULL;
-    if (s->has_read_time) {
+    if (s->running.has_read_time) {
         overlay_depends_on(&s->overlay, 0);
     }
     const bool is_logged = error_of_run(s, replies) == NULL && add_effects(s, to, &error) == STORE_OK && error == NULL;
@@ -422,8 +423,10 @@ enum store_speculation_result speculation_answer(struct store_scripts *s, struct
                                                  struct reply_record *replies, size_t begin)
 {
     const char *error = error_of_run(s, replies);
-    enum store_status status = s->overlay.ahead ? STORE_FULL : error == NULL ? add_effects(s, to, &error) : STORE_OK;
-    if (error != NULL && !s->overlay.ahead) {
+    enum store_status status = s->overlay.state.ahead ? STORE_FULL
+                               : error == NULL        ? add_effects(s, to, &error)
+                                                      : STORE_OK;
+    if (error != NULL && !s->overlay.state.ahead) {
         refuse(s, replies, begin, error);
         status = error != store_speculation_postponed ? effects_add_to(s, to, NULL) : STORE_FULL;
     }
@@ -442,24 +445,23 @@ bool speculation_next(struct store_scripts *s, const struct store_request *reque
     }
     assert(s->failure.kind == STORE_FAILURE_NONE);
     speculation_resume(s);
-    s->request = s->n_requests++;
+    s->state.request = s->state.n_requests++;
     return cross_accepts_request(s, request);
 }
 
 bool speculation_execute(struct store_scripts *s, const struct store_request *request, struct reply_record *replies)
 {
-    if (s->spoiled || s->overlay.conflicts || replies->len > REPLIES_BYTES_MAX) {
+    if (s->state.spoiled || s->overlay.state.conflicts || replies->len > REPLIES_BYTES_MAX) {
         return false;
     }
     effects_clear(s);
     budget_begin_request(s);
-    s->has_written = s->has_read_time = false;
     replies->max = replies->len + REPLY_BYTES_MAX;
     run_request(s, request, replies);
     replies->max = 0;
     check_early(s);
-    if (s->cross.exchange.host.owner != NULL && !s->writes) {
-        s->writes = !is_without_effect(s);
+    if (s->cross.exchange.host.owner != NULL && !s->state.writes) {
+        s->state.writes = !is_without_effect(s);
     }
     return true;
 }
@@ -471,7 +473,7 @@ enum store_speculation_result store_speculation_run(struct store_scripts *s, con
     if (!speculation_next(s, request)) {
         return STORE_SPECULATION_LATER;
     }
-    if (s->reach != STORE_REACH_CLUSTER && request->command != NULL && !store_request_has_script(request)) {
+    if (s->state.reach != STORE_REACH_CLUSTER && request->command != NULL && !store_request_has_script(request)) {
         return run_plain(s, request, to);
     }
     if (!speculation_execute(s, request, replies)) {
@@ -480,7 +482,7 @@ enum store_speculation_result store_speculation_run(struct store_scripts *s, con
     if (s->failure.kind != STORE_FAILURE_NONE) {
         return STORE_SPECULATION_FAILED;
     }
-    if (s->reach == STORE_REACH_CLUSTER && s->ended != store_speculation_postponed &&
+    if (s->state.reach == STORE_REACH_CLUSTER && s->ended != store_speculation_postponed &&
         (s->cross.exchange.is_spread || !store_request_has_script(request))) {
         return end_across(s, to, replies);
     }
@@ -493,9 +495,8 @@ static void begin_overlay(struct store_scripts *s)
 {
     overlay_begin(&s->overlay, s->speculation.time_ms, s->speculation.level);
     s->overlay.view.speculation = s;
-    s->overlay.expire_due = effects_expire_due_cb;
-    s->overlay.expire_due_ctx = s;
-    s->overlay.is_pending = s->speculation.is_early ? s->host.is_pending : NULL;
+    s->overlay.state.expire_due = effects_expire_due_cb;
+    s->overlay.state.is_pending = s->speculation.is_early ? s->host.is_pending : NULL;
     s->overlay.pending_ctx = s->host.ctx;
     s->overlay.store->running.origin_ms =
         s->speculation.origin_ms != store_time_ms(s->overlay.store) ? s->speculation.origin_ms : 0;
@@ -504,10 +505,10 @@ static void begin_overlay(struct store_scripts *s)
 
 void speculation_restart(struct store_scripts *s)
 {
-    assert(s->request == 0);
+    assert(s->state.request == 0);
     overlay_end(&s->overlay);
     speculation_resume(s);
-    s->spoiled = false;
+    s->state.spoiled = false;
     begin_overlay(s);
 }
 
@@ -518,14 +519,9 @@ void store_speculation_begin(struct store_scripts *s, const struct store_specula
         s->speculation.memory_max = EARLY_GROWTH_MAX;
     }
     speculation_resume(s);
-    s->reach = STORE_REACH_SLOT;
-    s->request = s->n_requests = 0;
+    s->state = (struct speculation_state){.reach = STORE_REACH_SLOT};
     s->failure.kind = STORE_FAILURE_NONE;
-    s->serves = s->writes = s->has_used_variables = s->has_logged_origin = false;
     s->cross.all_shards = 0;
-    s->spoiled = false;
-    s->texts_flushed = false;
-    s->libraries_copied = false;
     if (speculation->data != NULL) {
         prefetch_begin(&s->ahead, (const uint8_t *)speculation->data + ENTRY_HEADER_BYTES,
                        speculation->len - ENTRY_HEADER_BYTES);
@@ -553,17 +549,17 @@ struct lifespan store_speculation_lifespan(const struct store_scripts *s)
 
 bool store_speculation_only_reads(const struct store_scripts *s)
 {
-    return !s->writes && s->speculation.level >= LEVEL_RELEASE;
+    return !s->state.writes && s->speculation.level >= LEVEL_RELEASE;
 }
 
 bool store_speculation_is_repeatable(const struct store_scripts *s)
 {
-    return !s->has_used_variables;
+    return !s->state.has_used_variables;
 }
 
 bool store_speculation_expired_early(const struct store_scripts *s)
 {
-    return s->overlay.anticipates;
+    return s->overlay.state.anticipates;
 }
 
 void store_speculation_end(struct store_scripts *s)

@@ -35,33 +35,50 @@ struct budget {
     uint64_t needed;           /* the largest growth during the running request */
 };
 
+/* The state that lasts for one speculation. store_speculation_begin resets all of it. */
+struct speculation_state {
+    enum store_reach reach;
+    unsigned request, n_requests; /* the running request's number, and how many have begun */
+    bool spoiled;            /* the overlay may differ from what applying the log will give: no script may use it */
+    bool has_used_variables; /* a function with upvalues was called, whose changes nothing can undo */
+    bool texts_flushed;      /* the speculation has flushed the store's scripts */
+    bool libraries_copied;   /* the overlay's libraries are in use, not the store's */
+    bool writes;             /* a request of the speculation has effects, or may get some in another shard */
+    bool has_logged_origin;  /* the effects have lockstep.origin */
+    bool serves;             /* the speculation runs frames for a coordinator */
+};
+
+/* The state that lasts for one request. speculation_execute resets all of it. */
+struct request_state {
+    struct store_script_caller caller;
+    unsigned slot;      /* store_request_slot of the request, in a sharded store */
+    bool has_written;   /* the request has executed a write command */
+    bool has_read_time; /* the request has executed TIME */
+};
+
 struct store_scripts {
     struct store *store;
     struct store_script_host host;
     struct overlay overlay;
-    /* State of the current speculation. */
+    struct script_sum sums[SCRIPT_SUMS]; /* memoized SHA-1s of recent EVAL texts */
+    /* The current speculation. */
     struct store_speculation speculation;
-    struct prefetch ahead;      /* used only if speculation.data is set */
-    bool spoiled;               /* the overlay may differ from what applying the log will give: no script may use it */
-    bool has_used_variables;    /* a function with upvalues was called, whose changes nothing can undo */
-    bool runs_plain;            /* the running request is logged as it is, not as effects */
-    bool texts_flushed;         /* the speculation has flushed the store's scripts */
-    bool libraries_copied;      /* the overlay's libraries are in use, not the store's */
-    struct store_batch effects; /* the effects of the running request */
+    struct speculation_state state;
+    struct prefetch ahead; /* used only if speculation.data is set */
+    struct budget budget;
+    unsigned limited; /* bit mask: the databases that have a limit (store/database_rules.h) */
+    struct store_failure failure;
+    /* The running request. */
+    struct request_state running;
+    bool runs_plain;            /* it is logged as it is, not as effects */
+    struct store_batch effects; /* its effects */
     unsigned n_incidental;      /* effects that are expiry ops, lockstep.origin, or overlay.has_only_demanded */
     uint32_t checksum;          /* the checksum of the replies to `effects` */
     bool effects_lost;          /* the effects have exceeded their size limit */
-    struct budget budget;
-    unsigned limited;                       /* bit mask: the databases that have a limit (store/database_rules.h) */
-    uint64_t bytes_before[STORE_DATABASES]; /* the sizes of those databases when the running request began */
-    const struct store_measure *measure;    /* set only if the running request is measured */
+    uint64_t bytes_before[STORE_DATABASES]; /* the sizes of the `limited` databases when it began */
+    const struct store_measure *measure;    /* set only if it is measured */
     struct last_uses last_uses;             /* the last uses of the measured request's keys */
     bool has_run;                           /* the measured request has passed its guards */
-    struct store_script_caller caller;
-    unsigned slot;                       /* store_request_slot of the request that runs, in a sharded store */
-    bool has_written;                    /* the request that runs has executed a write command */
-    bool has_read_time;                  /* the running request has executed TIME */
-    struct script_sum sums[SCRIPT_SUMS]; /* memoized SHA-1s of recent EVAL texts */
     /* The interpreter. */
     struct lua_State *lua;     /* the Lua state; if NULL, the next script creates it */
     size_t lua_bytes, work;    /* bytes in use; bytes allocated and freed since the host was last polled */
@@ -83,13 +100,7 @@ struct store_scripts {
     int proto;                        /* the RESP version in which the script gets replies */
     struct reply_record reply;        /* the reply of the command that the script calls */
     /* Across shards. */
-    enum store_reach reach;
-    unsigned request, n_requests; /* the running request's number, and how many have begun */
-    struct store_failure failure;
-    bool writes;              /* a request of the speculation has effects, or may get some in another shard */
-    bool has_logged_origin;   /* the effects have lockstep.origin */
     struct cross cross;       /* the state of a coordinator */
-    bool serves;              /* the speculation runs frames for a coordinator */
     struct slot_set locks;    /* the slots that a participant's speculation has used */
     uint32_t served_checksum; /* the checksum of the effects of all requests of a participant */
 };
@@ -151,7 +162,7 @@ void effects_clear(struct store_scripts *s);
 /* Appends the request's effects to an entry as one record, as store_batch_add_effects does. */
 enum store_status effects_add_to(const struct store_scripts *s, struct store_batch *to,
                                  const struct store_pause *pause);
-/* The callback overlay.expire_due; `ctx` is the engine. */
+/* The callback overlay_state.expire_due; `ctx` is the engine. */
 void effects_expire_due_cb(void *ctx, const struct key *key, struct iovec name);
 
 /* --- reach -------------------------------------------------------------------------------------------------------- */
