@@ -7,10 +7,24 @@
 #include <string.h>
 #include <sys/uio.h>
 
+/* Wraps bytes as an argument. Borrows them, and nobody may write through the result. */
+static inline struct iovec arg_span(const void *bytes, size_t len)
+{
+    return (struct iovec){.iov_base = (void *)(uintptr_t)bytes, .iov_len = len};
+}
+
 /* Wraps a C string, without its NUL, as an argument. Borrows `text`, and nobody may write through the result. */
 static inline struct iovec arg_of(const char *text)
 {
-    return (struct iovec){.iov_base = (void *)(uintptr_t)text, .iov_len = strlen(text)};
+    return arg_span(text, strlen(text));
+}
+
+/* Compares two byte strings, and returns as memcmp does. A string comes before those that begin with it. */
+static inline int arg_compare(struct iovec a, struct iovec b)
+{
+    const size_t shorter = a.iov_len < b.iov_len ? a.iov_len : b.iov_len;
+    const int order = shorter > 0 ? memcmp(a.iov_base, b.iov_base, shorter) : 0;
+    return order != 0 ? order : (a.iov_len > b.iov_len) - (a.iov_len < b.iov_len);
 }
 
 /* Parse a decimal integer without blanks, plus sign or leading zeros. Returns false if malformed or out of range. */

@@ -70,12 +70,6 @@ static struct setting *setting_new(const struct store_setting *from)
 
 /* --- The table ---------------------------------------------------------------------------------------------------- */
 
-static int compare(struct iovec a, struct iovec b)
-{
-    const int order = memcmp(a.iov_base, b.iov_base, a.iov_len < b.iov_len ? a.iov_len : b.iov_len);
-    return order != 0 ? order : (a.iov_len > b.iov_len) - (a.iov_len < b.iov_len);
-}
-
 /* The index of the setting, or at which it would be inserted. */
 static unsigned index_of(const struct settings *settings, struct iovec name, bool *found)
 {
@@ -83,7 +77,7 @@ static unsigned index_of(const struct settings *settings, struct iovec name, boo
     *found = false;
     while (low < high) {
         const unsigned middle = low + (high - low) / 2;
-        const int order = compare(name_of(settings->at[middle]), name);
+        const int order = arg_compare(name_of(settings->at[middle]), name);
         if (order == 0) {
             *found = true;
             return middle;

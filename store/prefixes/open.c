@@ -7,17 +7,12 @@
 #include "store/merge.h"
 #include "store/prefixes.h"
 
-static bool is_same(struct iovec a, struct iovec b)
-{
-    return a.iov_len == b.iov_len && prefix_begins(a, b);
-}
-
 /* True if the row assigns its prefix to the group `name`. A merge prefix counts as assigned to all merge groups. */
 static bool is_given_to(const struct store_prefix *row, struct iovec name)
 {
     const bool merges = name.iov_len > 0 && ((const char *)name.iov_base)[name.iov_len - 1] == STORE_MERGE_MARK;
     return row->state == STORE_PREFIX_AWAY &&
-           (merges ? store_merge_rules_of(row->group) != 0 : is_same(row->group, name));
+           (merges ? store_merge_rules_of(row->group) != 0 : arg_equal(row->group, name));
 }
 
 /* True if the receiver has not opened the prefix yet: in its table the keys still belong to another group. */
@@ -38,7 +33,7 @@ static unsigned add_parts(const struct store_prefix_opening *o, struct iovec pre
         if (row.prefix.iov_len > prefix.iov_len && prefix_begins(prefix, row.prefix) &&
             row.state != STORE_PREFIX_FROZEN) {
             argv[argc++] = row.prefix;
-            argv[argc++] = is_same(owner, o->receiver_name) ? arg_of("") : owner;
+            argv[argc++] = arg_equal(owner, o->receiver_name) ? arg_of("") : owner;
         }
     }
     return argc;

@@ -67,6 +67,7 @@ static struct script_row *row_new(const struct script_text *from)
     return row;
 }
 
+/* Each EVAL looks up several names. They are never NULL, so this omits the check that arg_compare makes for that. */
 static int compare(struct iovec a, struct iovec b)
 {
     const int order = memcmp(a.iov_base, b.iov_base, a.iov_len < b.iov_len ? a.iov_len : b.iov_len);

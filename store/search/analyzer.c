@@ -73,7 +73,7 @@ struct iovec analyzer_trim(struct iovec text)
     while (len > 0 && char_is_space(at[len - 1])) {
         len--;
     }
-    return term_span(at, len);
+    return arg_span(at, len);
 }
 
 /* Decodes the code point at `*offset`, and advances that. An invalid byte is returned as its negative value. */
@@ -124,7 +124,7 @@ bool analyzer_next_any(struct iovec *text, struct buffer *word)
     while (text->iov_len > 0) {
         const struct iovec raw = {text->iov_base, analyzer_word_bytes(*text)};
         const size_t taken = raw.iov_len > 0 ? raw.iov_len : 1;
-        *text = term_span((const char *)text->iov_base + taken, text->iov_len - taken);
+        *text = arg_span((const char *)text->iov_base + taken, text->iov_len - taken);
         if (raw.iov_len > 0) {
             (void)analyzer_normalize(word, raw, ANALYZER_FOLD | ANALYZER_UNESCAPE);
             return true;
@@ -164,7 +164,7 @@ struct iovec analyzer_stem(const struct analyzer *a, struct iovec word)
         memory_exhausted(word.iov_len);
     }
     const int len = sb_stemmer_length(a->stemmer);
-    return len > 0 ? term_span(stem, (size_t)len) : word;
+    return len > 0 ? arg_span(stem, (size_t)len) : word;
 }
 
 static unsigned smaller(unsigned a, unsigned b)
@@ -200,10 +200,10 @@ bool analyzer_is_near(struct iovec pattern, struct iovec word, unsigned edits, s
         }
     }
     *skip = (struct analyzer_skip){.kept = best == edits && is_utf8 ? at : 0};
-    const struct iovec rest = term_span((const char *)word.iov_base + at, word.iov_len - at);
+    const struct iovec rest = arg_span((const char *)word.iov_base + at, word.iov_len - at);
     bool is_near = false;
     for (unsigned i = 0; i <= n; i++) {
-        const struct iovec ending = term_span((const char *)pattern.iov_base + starts[i], pattern.iov_len - starts[i]);
+        const struct iovec ending = arg_span((const char *)pattern.iov_base + starts[i], pattern.iov_len - starts[i]);
         const int order = row[i] <= edits ? term_compare(ending, rest) : -1;
         is_near = is_near || order == 0;
         if (order > 0 && skip->kept > 0 && (skip->ending.iov_len == 0 || term_compare(ending, skip->ending) < 0)) {

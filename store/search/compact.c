@@ -27,7 +27,7 @@ static unsigned compact_document(struct search_index *index, uint32_t id)
     if (c->records[id] == NULL) {
         return 1;
     }
-    unsigned cost = memory_defrag_block(c->nodes.memory, MEMORY_FIXED, term_span(c->records[id], c->records[id]->bytes),
+    unsigned cost = memory_defrag_block(c->nodes.memory, MEMORY_FIXED, arg_span(c->records[id], c->records[id]->bytes),
                                         move_cb, &c->records[id]);
     if (c->records[id]->n_words > 0) {
         cost += memory_defrag_block(c->nodes.memory, MEMORY_FIXED, texts_block(&c->texts, id), move_cb,

@@ -74,7 +74,7 @@ static bool is_gift(const struct store *store, const struct store_prefix *row)
 {
     struct store_prefix outer;
     return row->state == STORE_PREFIX_AWAY && row->prefix.iov_len > 0 &&
-           (!store_prefix_of_key(store, term_span(row->prefix.iov_base, row->prefix.iov_len - 1), &outer) ||
+           (!store_prefix_of_key(store, arg_span(row->prefix.iov_base, row->prefix.iov_len - 1), &outer) ||
             outer.state != STORE_PREFIX_AWAY);
 }
 

@@ -98,12 +98,12 @@ static struct measured_row *word_row(const struct document *d, struct iovec term
 
 static struct measured_row *text_row(const struct document *d, uint32_t owner)
 {
-    return row_of(d, term_span(&owner, sizeof owner), 1);
+    return row_of(d, arg_span(&owner, sizeof owner), 1);
 }
 
 static struct measured_row *length_row(const struct document *d)
 {
-    return row_of(d, term_span(&d->owner, sizeof d->owner), 2);
+    return row_of(d, arg_span(&d->owner, sizeof d->owner), 2);
 }
 
 /* --- Words -------------------------------------------------------------------------------------------------------- */

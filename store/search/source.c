@@ -103,7 +103,7 @@ bool search_source_next(struct search_source *s)
             s->in_array = true;
         } else if (!s->flattens || s->kind != JSON_NULL) {
             s->text =
-                s->kind == JSON_STRING ? json_as_bytes(&s->node, &s->scratch) : term_span(s->node.text, s->node.len);
+                s->kind == JSON_STRING ? json_as_bytes(&s->node, &s->scratch) : arg_span(s->node.text, s->node.len);
             return json_check(&s->json, s->scratch.status);
         }
     }
@@ -128,7 +128,7 @@ bool search_source_sort_key(struct search_source *s, const struct search_field *
     if (field->type != SEARCH_NUMERIC) {
         const bool folds = (field->flags & (SEARCH_SORTABLE | SEARCH_UNF | SEARCH_CASESENSITIVE)) == SEARCH_SORTABLE;
         const size_t len = s->text.iov_len < SOURCE_SORT_BYTES_MAX ? s->text.iov_len : SOURCE_SORT_BYTES_MAX;
-        (void)analyzer_normalize(to, term_span(s->text.iov_base, len), folds ? ANALYZER_FOLD : 0);
+        (void)analyzer_normalize(to, arg_span(s->text.iov_base, len), folds ? ANALYZER_FOLD : 0);
         return true;
     }
     if (!search_source_number(s, &number)) {

@@ -8,6 +8,8 @@
 #include <string.h>
 #include <sys/uio.h>
 
+#include "store/arg.h"
+
 enum term_kind {
     TERM_VALUE, /* a tag, a word, a number, or a latitude and a longitude */
     TERM_STEM,  /* a word's stem, if it differs from the word. An empty stem marks a missing field */
@@ -36,14 +38,9 @@ static inline enum term_kind term_kind_of(struct iovec term)
     return (enum term_kind)(term_head_of(term) & 3);
 }
 
-static inline struct iovec term_span(const void *bytes, size_t len)
-{
-    return (struct iovec){.iov_base = (void *)(uintptr_t)bytes, .iov_len = len};
-}
-
 static inline struct iovec term_value(struct iovec term)
 {
-    return term_span((const uint8_t *)term.iov_base + 1, term.iov_len - 1);
+    return arg_span((const uint8_t *)term.iov_base + 1, term.iov_len - 1);
 }
 
 /* Compares any two byte strings, and returns as memcmp does. */

@@ -27,8 +27,8 @@ static bool agrees_with_draft(struct search_index *index, uint32_t id)
 
     term_store(due, fresh->due_ms);
     bool agrees =
-        record != NULL && arg_equal(term_span(record, record->bytes), term_span(fresh, fresh->bytes)) &&
-        (fresh->due_ms == KEYSPACE_NO_DEADLINE || postings_contain(&c->deadlines, term_span(due, sizeof due), id));
+        record != NULL && arg_equal(arg_span(record, record->bytes), arg_span(fresh, fresh->bytes)) &&
+        (fresh->due_ms == KEYSPACE_NO_DEADLINE || postings_contain(&c->deadlines, arg_span(due, sizeof due), id));
     for (uint32_t i = 0; agrees && i < fresh->n_terms; i++) {
         const struct iovec term = search_record_term(fresh, i);
         agrees = postings_contain(&c->terms, term, id);

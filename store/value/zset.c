@@ -8,6 +8,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "store/arg.h"
 #include "store/value/types.h"
 
 /* Redis calls a sorted set with more members, or a longer name, a "skiplist". */
@@ -97,13 +98,6 @@ static uint64_t mark(struct iovec element)
     return zset_mark(score);
 }
 
-int zset_compare_names(struct iovec a, struct iovec b)
-{
-    const size_t shorter = a.iov_len < b.iov_len ? a.iov_len : b.iov_len;
-    const int order = shorter > 0 ? memcmp(a.iov_base, b.iov_base, shorter) : 0;
-    return order != 0 ? order : (a.iov_len > b.iov_len) - (a.iov_len < b.iov_len);
-}
-
 static int compare(const struct wanted *wanted, struct iovec element)
 {
     struct zset_member member;
@@ -112,7 +106,7 @@ static int compare(const struct wanted *wanted, struct iovec element)
     if (other != wanted->mark) {
         return wanted->mark < other ? -1 : 1;
     }
-    return zset_compare_names(wanted->bytes, member.name);
+    return arg_compare(wanted->bytes, member.name);
 }
 
 static struct wanted want_member(double score, struct iovec name)
@@ -248,7 +242,7 @@ static int index_compare(const struct wanted *wanted, struct iovec index_element
     if (told_apart != is_distinct(index_element)) {
         return told_apart ? 1 : -1;
     }
-    return zset_compare_names(wanted->bytes, index_element);
+    return arg_compare(wanted->bytes, index_element);
 }
 
 static void index_want(struct wanted *wanted, struct iovec index_element)

@@ -14,8 +14,6 @@ struct zset_member {
     struct iovec name;
 };
 void zset_member_read(struct zset_member *member, struct iovec element);
-/* Compares the names of two members with the same score, and returns as memcmp does. */
-int zset_compare_names(struct iovec a, struct iovec b);
 
 /* These return marks for tree_prefetch: that of a score, and that of a name in the index of a large set. */
 uint64_t zset_mark(double score);

@@ -73,8 +73,8 @@ static void run_line(struct store *store, const char *line, size_t len)
     char fill[FILL_BYTES];
     unsigned argc = 1;
     memset(fill, 'x', sizeof fill);
-    if (value_json.valid(json_span(line, len))) {
-        const struct json_node node = json_element_read(json_span(line, len));
+    if (value_json.valid(arg_span(line, len))) {
+        const struct json_node node = json_element_read(arg_span(line, len));
         assert(node.len == 0 || json_is_split(&node) || json_skip(node.text, line + len) == line + len);
     }
     for (size_t i = 0; i < len; i++) {

@@ -219,10 +219,10 @@ START_TEST(a_text_may_be_cut_anywhere)
     const size_t len = strlen(cut_texts[_i]);
     struct json_buffer want = {0}, got = {0};
     struct json_parse whole = {0}, cut = {0};
-    ck_assert(json_parse(json_span(cut_texts[_i], len), &want, &whole) == (_i < 3));
+    ck_assert(json_parse(arg_span(cut_texts[_i], len), &want, &whole) == (_i < 3));
     for (cut.chunk_bytes = 1; cut.chunk_bytes < len; cut.chunk_bytes++) {
         got.len = 0;
-        if (json_parse(json_span(cut_texts[_i], len), &got, &cut)) {
+        if (json_parse(arg_span(cut_texts[_i], len), &got, &cut)) {
             ck_assert_uint_eq(got.len, want.len);
             ck_assert_mem_eq(got.data, want.data, want.len);
         } else {
@@ -272,7 +272,7 @@ START_TEST(only_a_string_value_may_be_of_any_length)
     memset(text, '1', sizeof text);
     memcpy(text, around[_i][0], strlen(around[_i][0]));
     const char *end = stpcpy(text + sizeof text - 8, around[_i][1]);
-    (void)json_parse(json_span(text, (size_t)(end - text)), &canonical, &parse);
+    (void)json_parse(arg_span(text, (size_t)(end - text)), &canonical, &parse);
     ck_assert_int_eq(parse.error.status, _i == 0 ? JSON_OK : JSON_LONG_TOKEN);
     json_buffer_fini(&canonical);
 }

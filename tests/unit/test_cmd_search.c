@@ -290,7 +290,7 @@ END_TEST
 START_TEST(copied_alias_needs_its_level_and_keeps_the_postings)
 {
     static const char stored[] = "\0\2\1a\1i\6SCHEMA\1t\3TAG";
-    const struct iovec copy[] = {arg_of("lockstep.index"), arg_of("copy"), term_span(stored, sizeof stored - 1)};
+    const struct iovec copy[] = {arg_of("lockstep.index"), arg_of("copy"), arg_span(stored, sizeof stored - 1)};
     struct probe probe;
 
     probe_init(&probe);

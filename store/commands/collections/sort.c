@@ -7,6 +7,7 @@
 
 #include "base/levels.h"
 #include "base/number.h"
+#include "store/arg.h"
 #include "store/commands/collections/collection.h"
 #include "store/commands/collections/sort_options.h"
 #include "store/commands/merge_sort.h"
@@ -237,7 +238,7 @@ static int compare_weights(struct sort *sort, const struct sort_item *left, cons
     }
     const struct plain a = item_weight(sort, &sort->finder, left);
     const struct plain b = item_weight(sort, &sort->second, right);
-    const int order = zset_compare_names(a.bytes, b.bytes);
+    const int order = arg_compare(a.bytes, b.bytes);
     if (a.copy != NULL || b.copy != NULL || left->weight_len == WEIGHT_LENT || right->weight_len == WEIGHT_LENT) {
         sort_finder_return(&sort->second);
         sort_finder_return(&sort->finder);
@@ -260,7 +261,7 @@ static int compare_items(void *ctx, const void *a, const void *b)
         order = has_left && has_right ? compare_weights(sort, left, right) : has_left - has_right;
     }
     if (order == 0) {
-        order = zset_compare_names(item_element(left), item_element(right));
+        order = arg_compare(item_element(left), item_element(right));
     }
     return sort->options.descending ? -order : order;
 }

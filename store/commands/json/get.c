@@ -83,7 +83,7 @@ static void indent(struct json_request *r, const struct options *o, size_t offse
     r->results.len = offset;
     for (size_t at = 0; json_check(&r->document, plain.status) && at < plain.len && r->results.status == JSON_OK;) {
         const size_t before = r->results.len;
-        at += json_indent(json_span(plain.data + at, plain.len - at), &style, &r->results);
+        at += json_indent(arg_span(plain.data + at, plain.len - at), &style, &r->results);
         (void)json_work(&r->document, r->results.len - before);
     }
     json_buffer_fini(&plain);

@@ -126,7 +126,7 @@ static void name_type(struct json_request *r, const struct json_node *node)
     static const char *const names[] = {[JSON_NULL] = "null",     [JSON_BOOLEAN] = "boolean", [JSON_NUMBER] = "number",
                                         [JSON_STRING] = "string", [JSON_ARRAY] = "array",     [JSON_OBJECT] = "object"};
     const enum json_kind kind = json_kind(node);
-    const bool is_integer = kind == JSON_NUMBER && json_number_is_whole(json_span(node->text, node->len));
+    const bool is_integer = kind == JSON_NUMBER && json_number_is_whole(arg_span(node->text, node->len));
     json_quote(arg_of(is_integer ? "integer" : names[kind]), &r->results);
 }
 

@@ -20,7 +20,7 @@ static void reply_string(struct store_call *call, const struct json_node *string
     uint8_t piece[256];
     size_t len = 0;
     if (memchr(at, '\\', string->len - 2) == NULL) {
-        reply_bulk(call, json_span(at, string->len - 2));
+        reply_bulk(call, arg_span(at, string->len - 2));
         return;
     }
     for (; *at != '"'; len++) {
@@ -41,7 +41,7 @@ static void reply_scalar(struct store_call *call, const struct json_node *node, 
     if (kind == JSON_STRING) {
         reply_string(call, node);
     } else if (kind == JSON_NUMBER) {
-        const struct json_number number = json_number_read(json_span(node->text, node->len));
+        const struct json_number number = json_number_read(arg_span(node->text, node->len));
         if (number.is_integer) {
             reply_integer(call, number.integer);
         } else {

@@ -55,14 +55,14 @@ static void check_repeats(struct json_request *r, uint64_t bytes)
 static const char *compute(struct json_request *r, const struct json_node *node, enum json_operator op)
 {
     const struct json_node operand = json_node_of(json_buffer_bytes(&r->values));
-    struct json_number number = json_number_read(json_span(node->text, node->len));
+    struct json_number number = json_number_read(arg_span(node->text, node->len));
     char text[JSON_NUMBER_BYTES];
     const char *error = json_kind(&operand) != JSON_NUMBER
                             ? "ERR bad input number"
                             : json_compute(&number, op, json_number_read(json_buffer_bytes(&r->values)));
     if (error == NULL) {
         const size_t len = json_number_write(text, number);
-        json_plan_replace(&r->plan, node, json_span(text, len));
+        json_plan_replace(&r->plan, node, arg_span(text, len));
         json_buffer_add(&r->results, text, len);
     }
     return error;

@@ -50,8 +50,8 @@ static void add_fields(struct store_call *call, struct search_error *error)
         search_option_refuse(&o);
         return;
     }
-    buffer_add(&argv, term_span(old->about.argv, old->about.argc * sizeof *o.at));
-    buffer_add(&argv, term_span(o.at, (size_t)(o.end - o.at) * sizeof *o.at));
+    buffer_add(&argv, arg_span(old->about.argv, old->about.argc * sizeof *o.at));
+    buffer_add(&argv, arg_span(o.at, (size_t)(o.end - o.at) * sizeof *o.at));
     const struct store_index wanted = {
         .argv = (const void *)argv.data, .argc = (unsigned)(argv.len / sizeof *o.at), .aliases = old->about.aliases};
     check_fields(old, &wanted, error);

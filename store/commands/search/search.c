@@ -100,7 +100,7 @@ static void collect_cb(void *ctx, const struct key *key)
     struct documents *documents = ctx;
     if (key_type(key) == documents->definition->type &&
         search_definition_covers(documents->definition, key_name(key))) {
-        buffer_add(&documents->keys, term_span(&key, sizeof key));
+        buffer_add(&documents->keys, arg_span(&key, sizeof key));
     }
 }
 
@@ -176,7 +176,7 @@ static void reply_packed(struct store_call *call, const struct reply_record *par
 
     if (store->local.search_reserve == NULL ||
         store->local.search_reserve(store->local.search_reserve_ctx, 0, part->len)) {
-        reply_bulk(call, term_span(part->data, part->len));
+        reply_bulk(call, arg_span(part->data, part->len));
     } else {
         reply_error(call, QUERY_NO_MEMORY);
     }

@@ -43,8 +43,8 @@ struct store_index *store_index_alter(const struct store_index *index, const str
     if (argc <= FIRST_FIELD) {
         return NULL;
     }
-    buffer_add(&all, term_span(index->argv, index->argc * sizeof *argv));
-    buffer_add(&all, term_span(argv + FIRST_FIELD, (argc - FIRST_FIELD) * sizeof *argv));
+    buffer_add(&all, arg_span(index->argv, index->argc * sizeof *argv));
+    buffer_add(&all, arg_span(argv + FIRST_FIELD, (argc - FIRST_FIELD) * sizeof *argv));
     struct store_index *altered = store_index_parse((const void *)all.data, (unsigned)(all.len / sizeof *argv));
     buffer_fini(&all);
     return altered;
@@ -120,10 +120,10 @@ static void reply_slots(struct store_call *call, const struct slot_set *slots, c
     struct iovec group;
     static const struct slot_set none;
     slots = index != NULL && search_meets_copy(call->store, index) ? &none : slots;
-    buffer_add(&bytes, term_span(slots, sizeof *slots));
+    buffer_add(&bytes, arg_span(slots, sizeof *slots));
     for (unsigned cursor = 0; index != NULL && search_next_assigned_group(call->store, index, &cursor, &group);) {
         buffer_add(&bytes, group);
-        buffer_add(&bytes, term_span("", 1));
+        buffer_add(&bytes, arg_span("", 1));
     }
     reply_bulk(call, buffer_bytes(&bytes));
     buffer_fini(&bytes);
@@ -294,7 +294,7 @@ void cmd_alter_index(struct store_call *call)
     static const char *const names[] = {"ft.alter", "ft.aliasadd", "ft.aliasupdate", "ft.aliasdel"};
     const uint64_t digest = search_catalog_digest(call->store);
 
-    if (!arg_equal(call->argv[1], term_span(&digest, sizeof digest))) {
+    if (!arg_equal(call->argv[1], arg_span(&digest, sizeof digest))) {
         reply_integer(call, 0);
         return;
     }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/arg.h"
 #include "store/commands/merge_sort.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/keyspace.h"
@@ -65,9 +66,8 @@ static int compare_orders(void *ctx, const void *a, const void *b)
 static int compare_orders_and_names(void *ctx, const void *a, const void *b)
 {
     const int order = compare_orders(ctx, a, b);
-    return order != 0
-               ? order
-               : zset_compare_names(((const struct found_member *)a)->name, ((const struct found_member *)b)->name);
+    return order != 0 ? order
+                      : arg_compare(((const struct found_member *)a)->name, ((const struct found_member *)b)->name);
 }
 
 bool found_sort(struct found *found, bool by_name)

@@ -1,6 +1,7 @@
 /* Sorted sets: commands on ranges of members, by rank, score or name. */
 #include <math.h>
 
+#include "store/arg.h"
 #include "store/commands/collections/collection.h"
 #include "store/commands/number.h"
 #include "store/value/zset.h"
@@ -142,7 +143,7 @@ static struct members members_by_rank(const struct range *range, uint64_t count)
 
 static bool comes_before(const struct zset_member *member, const struct border *border)
 {
-    const int order = zset_compare_names(member->name, border->name);
+    const int order = arg_compare(member->name, border->name);
     return order < 0 || (order == 0 && border->at.after);
 }
 

@@ -57,7 +57,7 @@ struct splitter {
 /* The next name or value, which stays in the container. */
 static struct iovec peek(const struct container *c)
 {
-    return json_span(c->at, (size_t)(json_skip(c->at, c->end) - c->at));
+    return arg_span(c->at, (size_t)(json_skip(c->at, c->end) - c->at));
 }
 
 /* Also goes past the separator. */

@@ -184,6 +184,6 @@ struct cell calendar_format(struct agg_work *w, struct calendar date, struct iov
             text[len++] = byte;
         }
     }
-    return len > 0 && len < TEXT_BYTES_MAX ? cell_copy(w, &w->scratch, cell_of_text(term_span(text, len)))
+    return len > 0 && len < TEXT_BYTES_MAX ? cell_copy(w, &w->scratch, cell_of_text(arg_span(text, len)))
                                            : (struct cell){.kind = CELL_NULL};
 }

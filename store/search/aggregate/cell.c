@@ -26,9 +26,9 @@ struct iovec cell_to_text(struct cell cell, char digits[NUMBER_DOUBLE_BYTES_MAX]
         return cell.kind == CELL_TEXT ? cell_text(cell) : arg_of("");
     }
     if (fabs(cell.number) < 0x1p63 && cell.number == trunc(cell.number)) {
-        return term_span(digits, number_format_integer((int64_t)cell.number, digits));
+        return arg_span(digits, number_format_integer((int64_t)cell.number, digits));
     }
-    return term_span(digits, (size_t)snprintf(digits, NUMBER_DOUBLE_BYTES_MAX, "%.12g", cell.number));
+    return arg_span(digits, (size_t)snprintf(digits, NUMBER_DOUBLE_BYTES_MAX, "%.12g", cell.number));
 }
 
 bool cell_is_true(struct cell cell)
@@ -93,7 +93,7 @@ static struct cell copy_scalar(struct agg_work *w, struct agg_pool *pool, struct
         return cell;
     }
     char *text = agg_alloc(w, pool, cell.len);
-    return cell_of_text(text != NULL ? term_span(memcpy(text, cell.text, cell.len), cell.len) : arg_of(""));
+    return cell_of_text(text != NULL ? arg_span(memcpy(text, cell.text, cell.len), cell.len) : arg_of(""));
 }
 
 struct cell cell_copy(struct agg_work *w, struct agg_pool *pool, struct cell cell)

@@ -32,7 +32,7 @@ static inline struct cell cell_of_text(struct iovec text)
 
 static inline struct iovec cell_text(struct cell cell)
 {
-    return term_span(cell.text, cell.len);
+    return arg_span(cell.text, cell.len);
 }
 
 /* cell_count and cell_item treat a cell that is not a list as a list of that one cell. */

@@ -60,7 +60,7 @@ static bool take(struct compiler *c, char byte)
 
 static struct iovec take_word(struct compiler *c)
 {
-    const struct iovec word = term_span(c->at, analyzer_word_bytes(term_span(c->at, (size_t)(c->end - c->at))));
+    const struct iovec word = arg_span(c->at, analyzer_word_bytes(arg_span(c->at, (size_t)(c->end - c->at))));
     c->at += word.iov_len;
     return word;
 }
@@ -141,7 +141,7 @@ static struct cell read_string(struct compiler *c)
     while (c->at < c->end && *c->at != quote) {
         c->at += *c->at == '\\' && c->end - c->at > 1 ? 2 : 1;
     }
-    const struct iovec raw = term_span(begin, (size_t)(c->at - begin));
+    const struct iovec raw = arg_span(begin, (size_t)(c->at - begin));
     if (!take(c, quote)) {
         fail(c, "the closing quote is missing");
     }
@@ -165,7 +165,7 @@ static struct cell read_literal(struct compiler *c)
         c->at++;
         (void)take_word(c);
     }
-    if (!number_parse_double(term_span(begin, (size_t)(c->at - begin)), &number)) {
+    if (!number_parse_double(arg_span(begin, (size_t)(c->at - begin)), &number)) {
         c->at = begin;
         fail(c, "expected a number, a string, a @property or a function");
     }
@@ -218,8 +218,8 @@ static void read_operator(struct compiler *c)
         reduce(c, NULL);
         return;
     }
-    const struct agg_function *f = c->end - c->at > 1 ? agg_function_find(term_span(c->at, 2)) : NULL;
-    f = f != NULL ? f : agg_function_find(term_span(c->at, 1));
+    const struct agg_function *f = c->end - c->at > 1 ? agg_function_find(arg_span(c->at, 2)) : NULL;
+    f = f != NULL ? f : agg_function_find(arg_span(c->at, 1));
     if (f == NULL || f->args_min != 2) {
         fail(c, "expected an operator");
         return;

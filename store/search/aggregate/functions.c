@@ -131,8 +131,8 @@ static struct cell run_geodistance(const struct agg_call *c)
         gap = gap == NULL && last.kind == CELL_TEXT ? memchr(last.text, ' ', last.len) : gap;
         if (gap != NULL) {
             const size_t len = (size_t)(gap - last.text);
-            ok = cell_to_number(c->work, cell_of_text(analyzer_trim(term_span(last.text, len))), &degrees[n++]);
-            last = cell_of_text(analyzer_trim(term_span(gap + 1, last.len - len - 1)));
+            ok = cell_to_number(c->work, cell_of_text(analyzer_trim(arg_span(last.text, len))), &degrees[n++]);
+            last = cell_of_text(analyzer_trim(arg_span(gap + 1, last.len - len - 1)));
         }
         ok = ok && cell_to_number(c->work, last, &degrees[n++]);
     }
@@ -164,7 +164,7 @@ static struct cell run_case(const struct agg_call *c)
     for (uint32_t i = 0; changed != NULL && i < text.len; i++) {
         changed[i] = (char)(text.text[i] ^ ((unsigned)(text.text[i] - c->function->variant) < 26 ? 0x20 : 0));
     }
-    return changed != NULL ? cell_of_text(term_span(changed, text.len)) : null;
+    return changed != NULL ? cell_of_text(arg_span(changed, text.len)) : null;
 }
 
 static struct cell run_strlen(const struct agg_call *c)
@@ -199,7 +199,7 @@ static struct cell run_substr(const struct agg_call *c)
 {
     const struct cell text = text_at(c, 0);
     const size_t first = offset_within(number_at(c, 1), text.len);
-    return cell_of_text(term_span(text.text + first, offset_within(number_at(c, 2), text.len - first)));
+    return cell_of_text(arg_span(text.text + first, offset_within(number_at(c, 2), text.len - first)));
 }
 
 static struct cell as_text(struct agg_work *w, struct cell cell)
@@ -236,7 +236,7 @@ static struct cell run_format(const struct agg_call *c)
             search_fail(c->work->error, "ERR format() takes %%%%, and %%s with one argument each");
         }
     }
-    return cell_of_text(term_span(text, len));
+    return cell_of_text(arg_span(text, len));
 }
 
 static struct cell run_timefmt(const struct agg_call *c)
@@ -266,7 +266,7 @@ static struct cell run_split(const struct agg_call *c)
          at <= text.len && agg_spend(c->work, 10 + separators.len / 16 + padding.len / 16); at++) {
         if (at == text.len || has_byte(separators, text.text[at])) {
             if (end > begin) {
-                cell_append(c->work, &c->work->scratch, &list, cell_of_text(term_span(text.text + begin, end - begin)));
+                cell_append(c->work, &c->work->scratch, &list, cell_of_text(arg_span(text.text + begin, end - begin)));
             }
             begin = end;
         } else if (!has_byte(padding, text.text[at])) {

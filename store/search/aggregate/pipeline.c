@@ -193,7 +193,7 @@ static void parse_sort(struct parser *p)
 
 static void pass_on(struct agg_pipeline *pipeline, const struct iovec *args, ptrdiff_t n)
 {
-    buffer_add(&pipeline->query_argv, term_span(args, (size_t)n * sizeof *args));
+    buffer_add(&pipeline->query_argv, arg_span(args, (size_t)n * sizeof *args));
 }
 
 static void parse_query_option(struct parser *p)

@@ -22,7 +22,7 @@ void agg_list_tags(struct query *q, struct iovec field_name, bool is_alone, stru
     const uint8_t head = term_head(field->number, TERM_VALUE);
     q->budget_ns = QUERY_REPLY_BUDGETS * query_budget_ns(q->store);
     to->reply.ops->open(&to->reply);
-    for (bool more = postings_seek(&c->terms, term_span(&head, 1), 0, &cursor);
+    for (bool more = postings_seek(&c->terms, arg_span(&head, 1), 0, &cursor);
          more && term_head_of(posting_term(&cursor)) == head;) {
         const struct iovec term = posting_term(&cursor);
         if (!id_set_has(&c->live, posting_id(&cursor)) || search_hides(q->store, c, posting_id(&cursor))) {

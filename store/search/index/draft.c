@@ -31,8 +31,8 @@ static bool fits(const struct search_draft *d)
 static void add_term(struct search_draft *d, uint8_t head, struct iovec value)
 {
     const struct draft_term term = {.bytes.iov_len = 1 + value.iov_len};
-    buffer_add(&d->terms, term_span(&term, sizeof term));
-    buffer_add(&d->bytes, term_span(&head, 1));
+    buffer_add(&d->terms, arg_span(&term, sizeof term));
+    buffer_add(&d->bytes, arg_span(&head, 1));
     buffer_add(&d->bytes, value);
 }
 
@@ -59,7 +59,7 @@ static bool add_tags(struct search_draft *d, const struct search_field *field, s
         const char *tag = (const char *)s->text.iov_base + at;
         const char *end = memchr(tag, *(const char *)field->separator.iov_base, s->text.iov_len - at);
         const size_t len = end != NULL ? (size_t)(end - tag) : s->text.iov_len - at;
-        add_value(d, field, analyzer_normalize(&d->word, analyzer_trim(term_span(tag, len)), steps));
+        add_value(d, field, analyzer_normalize(&d->word, analyzer_trim(arg_span(tag, len)), steps));
         at += len + 1;
     }
     return true;
@@ -73,7 +73,7 @@ static bool add_number(struct search_draft *d, const struct search_field *field,
         return false;
     }
     term_store(bytes, term_rank(number));
-    add_value(d, field, term_span(bytes, sizeof bytes));
+    add_value(d, field, arg_span(bytes, sizeof bytes));
     return true;
 }
 
@@ -101,14 +101,14 @@ static bool add_point(struct search_draft *d, const struct search_field *field, 
     while (len < text.iov_len && begin[len] != ',' && begin[len] != ' ') {
         len++;
     }
-    if (s->kind != JSON_STRING || len == text.iov_len || !number_parse_double(term_span(begin, len), &longitude) ||
-        !number_parse_double(analyzer_trim(term_span(begin + len + 1, text.iov_len - len - 1)), &latitude) ||
+    if (s->kind != JSON_STRING || len == text.iov_len || !number_parse_double(arg_span(begin, len), &longitude) ||
+        !number_parse_double(analyzer_trim(arg_span(begin + len + 1, text.iov_len - len - 1)), &latitude) ||
         fabs(longitude) > 180 || fabs(latitude) > 90) {
         return false;
     }
     term_store(bytes, term_rank(latitude));
     term_store(bytes + TERM_NUMBER_BYTES, term_rank(longitude));
-    add_value(d, field, term_span(bytes, sizeof bytes));
+    add_value(d, field, arg_span(bytes, sizeof bytes));
     return true;
 }
 

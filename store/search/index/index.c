@@ -146,7 +146,7 @@ static struct iovec name_term(const struct search_index *index, struct iovec nam
     const struct store_index *about = &index->definition.about;
     const size_t shared = about->n_prefixes == 1 ? about->prefixes[0].iov_len : 0;
     assert(name.iov_len >= shared);
-    return term_span((const char *)name.iov_base + shared, name.iov_len - shared);
+    return arg_span((const char *)name.iov_base + shared, name.iov_len - shared);
 }
 
 bool search_index_find(const struct search_index *index, struct iovec name, uint32_t *id)
@@ -176,7 +176,7 @@ const struct search_record *search_index_postponed(const struct search_index *in
 
     for (unsigned i = 0; i < 2; i++) {
         term_store(bytes, from_ms[i]);
-        if (!postings_seek(&index->content.deadlines, term_span(bytes, sizeof bytes), 0, &tree_cursor)) {
+        if (!postings_seek(&index->content.deadlines, arg_span(bytes, sizeof bytes), 0, &tree_cursor)) {
             break;
         }
         if (term_load(tree_cursor.element.iov_base) != POSTPONED_MS + move) {
@@ -268,7 +268,7 @@ static void set_deadline(struct search_index_data *c, uint32_t id, uint64_t due_
     uint8_t bytes[TERM_NUMBER_BYTES];
     if (due_ms != KEYSPACE_NO_DEADLINE) {
         term_store(bytes, due_ms);
-        postings_set(&c->nodes, &c->deadlines, term_span(bytes, sizeof bytes), id, is_member);
+        postings_set(&c->nodes, &c->deadlines, arg_span(bytes, sizeof bytes), id, is_member);
     }
 }
 
@@ -326,7 +326,7 @@ static uint64_t replace(struct search_index *index, uint32_t id, const struct se
         set_deadline(c, id, new->due_ms, true);
     }
     count(index, id, UINT64_MAX);
-    c->records[id] = replace_block(c->nodes.memory, term_span(old, old->bytes), term_span(new, new->bytes)).iov_base;
+    c->records[id] = replace_block(c->nodes.memory, arg_span(old, old->bytes), arg_span(new, new->bytes)).iov_base;
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
         const struct iovec vectors = draft != NULL ? draft->vectors[i] : (struct iovec){0};
         if (c->vectors[i] != NULL && term_compare(c->vectors[i][id], vectors) != 0) {

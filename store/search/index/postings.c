@@ -51,7 +51,7 @@ void postings_replace(struct tree *tree, struct iovec term, uint32_t id)
 {
     struct cursor cursor;
     const bool is_done = postings_seek(tree, term, 0, &cursor) && arg_equal(posting_term(&cursor), term) &&
-                         tree_overwrite(tree, &cursor, term_span(&id, sizeof id));
+                         tree_overwrite(tree, &cursor, arg_span(&id, sizeof id));
     assert(is_done);
 }
 

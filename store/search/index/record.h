@@ -22,7 +22,7 @@ struct search_record_term {
 
 static inline struct iovec search_record_name(const struct search_record *record)
 {
-    return term_span(record + 1, record->name_len);
+    return arg_span(record + 1, record->name_len);
 }
 
 static inline size_t search_record_head_bytes(size_t name_len)
@@ -39,7 +39,7 @@ static inline struct iovec search_record_term(const struct search_record *record
 {
     const struct search_record_term *terms = search_record_terms(record);
     const uint32_t begin = i > 0 ? terms[i - 1].end : 0;
-    return term_span((const uint8_t *)(terms + record->n_terms) + begin, terms[i].end - begin);
+    return arg_span((const uint8_t *)(terms + record->n_terms) + begin, terms[i].end - begin);
 }
 
 /* Returns the number of the record's terms that are below `term`. */

@@ -70,7 +70,7 @@ static struct clause *string_clause(struct query *q, const struct search_field *
     if (s->kind > CLAUSE_RANGE) {
         clause->low.iov_len = 1 + (s->kind == CLAUSE_WILDCARD ? wildcard_prefix_bytes(s->text) : 0);
     }
-    clause->high = s->kind == CLAUSE_TERM ? term_span(clause->low.iov_base, clause->low.iov_len + 1)
+    clause->high = s->kind == CLAUSE_TERM ? arg_span(clause->low.iov_base, clause->low.iov_len + 1)
                                           : term_successor(arena_copy(&q->arena, clause->low));
     clause->has_score = field->type == SEARCH_TEXT && s->text.iov_len > 0;
     return clause;
@@ -191,7 +191,7 @@ static struct clause *word_order(struct query *q, const struct search_field *fie
 static struct clause *whole_words(struct query *q, const struct search_field *field, const struct clause_phrase *phrase)
 {
     const size_t skipped = phrase->has_star_before ? analyzer_word_bytes(phrase->text) : 0;
-    struct iovec rest = term_span((const char *)phrase->text.iov_base + skipped, phrase->text.iov_len - skipped);
+    struct iovec rest = arg_span((const char *)phrase->text.iov_base + skipped, phrase->text.iov_len - skipped);
     struct clause *all = NULL;
 
     while (search_ok(&q->error) && analyzer_next(&q->index->analyzer, &rest, &q->word) &&
@@ -231,7 +231,7 @@ static struct iovec number_term(struct query *q, const struct search_field *fiel
 {
     uint8_t bytes[TERM_NUMBER_BYTES];
     term_store(bytes, rank);
-    return make_term(q, term_head(field->number, TERM_VALUE), term_span(bytes, sizeof bytes));
+    return make_term(q, term_head(field->number, TERM_VALUE), arg_span(bytes, sizeof bytes));
 }
 
 struct clause *clause_numbers(struct query *q, const struct search_field *field, uint64_t low, uint64_t high)

@@ -77,7 +77,7 @@ static bool span_accepts(struct query *q, struct span *s, const struct clause *c
         return false;
     }
     q->word.len = 0;
-    buffer_add(&q->word, term_span(term.iov_base, 1 + skip.kept));
+    buffer_add(&q->word, arg_span(term.iov_base, 1 + skip.kept));
     if (skip.ending.iov_len > 0) {
         buffer_add(&q->word, skip.ending);
     }

@@ -53,7 +53,7 @@ bool match_term(struct query *q, const struct clause *clause, struct iovec term)
     switch (clause->kind) {
     case CLAUSE_SUFFIX:
         return query_spend(q, 10 + len / 16) && value.iov_len >= len &&
-               arg_equal(term_span((const char *)value.iov_base + value.iov_len - len, len), pattern);
+               arg_equal(arg_span((const char *)value.iov_base + value.iov_len - len, len), pattern);
     case CLAUSE_INFIX:
         return query_spend(q, 30 + value.iov_len) && contains(value, pattern);
     case CLAUSE_WILDCARD:

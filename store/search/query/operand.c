@@ -41,7 +41,7 @@ static bool take_wildcard(struct scanner *s, unsigned fold, struct clause_string
 
 static struct iovec take_word(struct scanner *s)
 {
-    const struct iovec number = term_span(s->at, scanner_negative_bytes(s));
+    const struct iovec number = arg_span(s->at, scanner_negative_bytes(s));
     if (number.iov_len > 0) {
         s->at += number.iov_len;
         return analyzer_normalize(&s->query->word, number, ANALYZER_FOLD);
@@ -77,7 +77,7 @@ static struct clause *parse_words(struct scanner *s, uint64_t fields)
 
     compound.text = scanner_compound(s);
     if (compound.text.iov_len > 0) {
-        const bool ends_in_word = analyzer_word_bytes(term_span(s->at - 1, 1)) > 0 || s->at[-2] == '\\';
+        const bool ends_in_word = analyzer_word_bytes(arg_span(s->at - 1, 1)) > 0 || s->at[-2] == '\\';
         compound.has_star_after = scanner_take_adjacent(s, '*') && ends_in_word;
         return clause_phrase(q, fields, &compound);
     }
@@ -136,7 +136,7 @@ static struct iovec take_bare_tag(struct scanner *s)
     if (end == begin) {
         scanner_fail(s, "expected a tag");
     }
-    return term_span(begin, (size_t)(end - begin));
+    return arg_span(begin, (size_t)(end - begin));
 }
 
 static struct clause_string take_tag(struct scanner *s, unsigned fold)

@@ -47,7 +47,7 @@ struct parser {
 
 static bool is_at_word(const struct scanner *s)
 {
-    return analyzer_word_bytes(term_span(s->at, s->end - s->at > 2 ? 2 : (size_t)(s->end - s->at))) > 0;
+    return analyzer_word_bytes(arg_span(s->at, s->end - s->at > 2 ? 2 : (size_t)(s->end - s->at))) > 0;
 }
 
 /* As in documents, punctuation without a meaning separates words. Returns the next byte, as scanner_peek does. */

@@ -14,7 +14,7 @@
 
 static struct iovec rest_of(const struct scanner *s)
 {
-    return term_span(s->at, (size_t)(s->end - s->at));
+    return arg_span(s->at, (size_t)(s->end - s->at));
 }
 
 void scanner_fail(struct scanner *s, const char *reason)
@@ -46,7 +46,7 @@ bool scanner_take_adjacent(struct scanner *s, char c)
 
 bool scanner_take_keyword(struct scanner *s, const char *keyword)
 {
-    const bool is_next = scanner_peek(s) >= 0 && arg_is(term_span(s->at, analyzer_word_bytes(rest_of(s))), keyword);
+    const bool is_next = scanner_peek(s) >= 0 && arg_is(arg_span(s->at, analyzer_word_bytes(rest_of(s))), keyword);
     s->at += is_next ? strlen(keyword) : 0;
     return is_next;
 }
@@ -62,7 +62,7 @@ void scanner_expect(struct scanner *s, const char *text)
 
 struct iovec scanner_word(struct scanner *s)
 {
-    const struct iovec word = term_span(s->at, analyzer_word_bytes(rest_of(s)));
+    const struct iovec word = arg_span(s->at, analyzer_word_bytes(rest_of(s)));
     s->at += word.iov_len;
     return word;
 }
@@ -82,7 +82,7 @@ static const char *skip_all(const struct scanner *s, const char *at, const char 
 
 static const char *skip_word(const struct scanner *s, const char *at)
 {
-    return at + analyzer_word_bytes(term_span(at, (size_t)(s->end - at)));
+    return at + analyzer_word_bytes(arg_span(at, (size_t)(s->end - at)));
 }
 
 struct iovec scanner_compound(struct scanner *s)
@@ -91,7 +91,7 @@ struct iovec scanner_compound(struct scanner *s)
     bool is_compound = false;
 
     if (begin < s->plain_end) {
-        return term_span(begin, 0);
+        return arg_span(begin, 0);
     }
     while ((end = skip_word(s, at)) > at) {
         for (at = end; is_one_of(s, at, JOINTS) && !(*at == '-' && is_one_of(s, at + 1, OPERAND_MARKS)) &&
@@ -103,7 +103,7 @@ struct iovec scanner_compound(struct scanner *s)
     }
     s->plain_end = end;
     s->at = is_compound ? end : begin;
-    return term_span(begin, (size_t)(s->at - begin));
+    return arg_span(begin, (size_t)(s->at - begin));
 }
 
 size_t scanner_negative_bytes(const struct scanner *s)
@@ -113,7 +113,7 @@ size_t scanner_negative_bytes(const struct scanner *s)
     }
     const char *digits = s->at + 1 + is_one_of(s, s->at + 1, "."), *at = skip_all(s, digits, DIGITS);
     if (at == digits) {
-        return arg_is(term_span(s->at, (size_t)(skip_word(s, at) - s->at)), "-inf") ? 4 : 0;
+        return arg_is(arg_span(s->at, (size_t)(skip_word(s, at) - s->at)), "-inf") ? 4 : 0;
     }
     at = is_one_of(s, at, ".") ? skip_all(s, at + 1, DIGITS) : at;
     if (is_one_of(s, at, "eE")) {
@@ -179,7 +179,7 @@ struct iovec scanner_quoted(struct scanner *s)
         return arg_of("");
     }
     s->at = end + 1;
-    return term_span(begin, (size_t)(end - begin));
+    return arg_span(begin, (size_t)(end - begin));
 }
 
 struct iovec scanner_value(struct scanner *s)
@@ -194,7 +194,7 @@ struct iovec scanner_value(struct scanner *s)
     if (s->at == begin) {
         scanner_fail(s, "expected a value");
     }
-    return term_span(begin, (size_t)(s->at - begin));
+    return arg_span(begin, (size_t)(s->at - begin));
 }
 
 double scanner_number(struct scanner *s)

@@ -45,7 +45,7 @@ struct selector {
 /* False: the record has not exactly one such term. */
 static bool only_term(const struct search_record *record, uint8_t head, struct iovec *value)
 {
-    const uint32_t i = search_record_rank(record, term_span(&head, 1));
+    const uint32_t i = search_record_rank(record, arg_span(&head, 1));
     if (i == record->n_terms || term_head_of(search_record_term(record, i)) != head) {
         return false;
     }
@@ -69,7 +69,7 @@ struct order_key select_sort_key(struct query *q, uint32_t id)
     } else if ((field->type != SEARCH_NUMERIC || !only_term(record, term_head(field->number, TERM_VALUE), &key.text)) &&
                query_open(q, record)) {
         key.is_missing = !search_source_sort_key(&q->source, field, &q->text);
-        key.text = term_span(q->text.data, key.is_missing ? 0 : q->text.len);
+        key.text = arg_span(q->text.data, key.is_missing ? 0 : q->text.len);
         query_close(q);
     }
     return key;

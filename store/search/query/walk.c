@@ -26,7 +26,7 @@ bool walk_is_in_range(const struct query *q)
     }
     for (enum term_kind kind = TERM_VALUE; kind <= TERM_KINDS; kind++) {
         const uint8_t head = term_head(field->number, kind);
-        ranks[kind] = postings_rank(&q->index->content.terms, term_span(&head, 1));
+        ranks[kind] = postings_rank(&q->index->content.terms, arg_span(&head, 1));
     }
     return ranks[TERM_VALUE + 1] - ranks[TERM_VALUE] == ranks[TERM_SORT + 1] - ranks[TERM_SORT];
 }
@@ -44,7 +44,7 @@ static bool walk_begin(const struct query *q, struct cursor *cursor)
     } else if (q->is_descending) {
         border[0]++;
     }
-    const uint64_t rank = postings_rank(&c->terms, term_span(border, is_range ? sizeof border : 1));
+    const uint64_t rank = postings_rank(&c->terms, arg_span(border, is_range ? sizeof border : 1));
     return rank >= q->is_descending && tree_at(&c->terms, rank - q->is_descending, cursor);
 }
 

@@ -268,7 +268,7 @@ static struct window_result *result_at(struct query *q, size_t depth)
     if (result == NULL) {
         search_fail(&q->error, QUERY_NO_MEMORY);
     } else {
-        buffer_add(&q->results, term_span((const void *)&result, sizeof result));
+        buffer_add(&q->results, arg_span((const void *)&result, sizeof result));
     }
     return result;
 }

@@ -197,7 +197,7 @@ unsigned dictionary_compact(struct dictionary *d, struct memory *memory, uint32_
     }
     const unsigned cost = word_list_compact(&(*slot)->list, memory, move);
     return cost +
-           memory_defrag_block(memory, MEMORY_FIXED, term_span(*slot, word_bytes((*slot)->len)), move, (void *)slot);
+           memory_defrag_block(memory, MEMORY_FIXED, arg_span(*slot, word_bytes((*slot)->len)), move, (void *)slot);
 }
 
 size_t dictionary_array_bytes(const struct dictionary *d)

@@ -48,7 +48,7 @@ static inline struct word *dictionary_word(const struct dictionary *d, uint32_t 
 
 static inline struct iovec word_term(const struct word *word)
 {
-    return term_span(word->bytes, word->len);
+    return arg_span(word->bytes, word->len);
 }
 
 /* What queries need of a word or stem. Valid until the dictionary changes. */

@@ -44,7 +44,7 @@ static void tally_word(struct texts *t, uint32_t number, enum side side, bool is
         word = dictionary_word(&t->dictionary, number);
         if (word->tally >= count_tallies(t) || tallies_begin(t)[word->tally].number != number) {
             word->tally = (uint32_t)count_tallies(t);
-            buffer_add(&t->tallies, term_span(&(struct tally){.number = number}, sizeof(struct tally)));
+            buffer_add(&t->tallies, arg_span(&(struct tally){.number = number}, sizeof(struct tally)));
         }
         tallies_begin(t)[word->tally].counts[side]++;
         tallies_begin(t)[word->tally].was_spelled |= is_spelled;
@@ -79,7 +79,7 @@ static uint64_t tally_words(struct texts *t, struct nodes *nodes, struct iovec w
 
     for (struct reader r = reader_of(words); reader_has_more(&r); work += WORK_TOKEN) {
         const uint32_t number = number_of(t, nodes, (struct token){.spelling = take_text(&r, SIZE_MAX)});
-        buffer_add(&t->numbers, term_span(&number, sizeof number));
+        buffer_add(&t->numbers, arg_span(&number, sizeof number));
         tally_word(t, number, AFTER, false);
     }
     return work;

@@ -61,7 +61,7 @@ static inline struct text texts_of(const struct texts *texts, uint32_t id)
 static inline struct iovec texts_block(const struct texts *texts, uint32_t id)
 {
     const struct text text = texts_of(texts, id);
-    return term_span(texts->blocks[id], (size_t)(text.tokens - texts->blocks[id]) + text.len);
+    return arg_span(texts->blocks[id], (size_t)(text.tokens - texts->blocks[id]) + text.len);
 }
 
 static inline bool texts_need_sweep(const struct texts *texts)

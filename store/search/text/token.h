@@ -30,11 +30,11 @@ static inline struct token token_take(const uint8_t **at)
     const uint32_t head = word_take_varint(at);
     if ((head & 1) == 0) {
         *at += head / 2;
-        return (struct token){.spelling = term_span(*at - head / 2, head / 2)};
+        return (struct token){.spelling = arg_span(*at - head / 2, head / 2)};
     }
     earlier -= head / 2;
     const uint32_t len = word_take_varint(&earlier) / 2;
-    return (struct token){.spelling = term_span(earlier, len)};
+    return (struct token){.spelling = arg_span(earlier, len)};
 }
 
 /* Returns the token's term, which is empty at the end of a value. */

@@ -60,7 +60,7 @@ struct json_node json_root(const struct json_document *document)
             return root;
         }
     }
-    return json_node_of(json_span("null", 4));
+    return json_node_of(arg_span("null", 4));
 }
 
 enum json_kind json_kind(const struct json_node *node)
@@ -88,19 +88,19 @@ enum json_kind json_kind(const struct json_node *node)
 
 double json_as_real(const struct json_node *node)
 {
-    return json_number_read(json_span(node->text, node->len)).real;
+    return json_number_read(arg_span(node->text, node->len)).real;
 }
 
 struct iovec json_as_bytes(const struct json_node *node, struct json_buffer *scratch)
 {
     const char *at = node->text + 1, *end = node->text + node->len - 1;
     if (memchr(at, '\\', node->len - 2) == NULL) {
-        return json_span(at, node->len - 2);
+        return arg_span(at, node->len - 2);
     }
     scratch->len = 0;
     uint8_t *to = json_buffer_reserve(scratch, node->len);
     if (to == NULL) {
-        return json_span(at, 0);
+        return arg_span(at, 0);
     }
     while (at < end) {
         to[scratch->len++] = json_string_next(&at);
@@ -123,7 +123,7 @@ size_t json_count_bytes(struct json_document *document, const struct json_node *
 
 struct json_node json_name(const struct json_node *member)
 {
-    return json_node_of(json_span(member->text - member->name_len, member->name_len - 1));
+    return json_node_of(arg_span(member->text - member->name_len, member->name_len - 1));
 }
 
 /* --- Arrays and objects ------------------------------------------------------------------------------------------- */
@@ -327,10 +327,10 @@ bool json_write(struct json_document *document, const struct json_node *node, st
 struct iovec json_as_text(struct json_document *document, const struct json_node *node, struct json_buffer *scratch)
 {
     if (!json_is_split(node)) {
-        return json_span(node->text, node->len);
+        return arg_span(node->text, node->len);
     }
     scratch->len = 0;
-    return json_write(document, node, scratch) ? json_buffer_bytes(scratch) : json_span("null", 4);
+    return json_write(document, node, scratch) ? json_buffer_bytes(scratch) : arg_span("null", 4);
 }
 
 /* Compares two values without their children: containers only by kind and number of children. */
@@ -338,7 +338,7 @@ static bool is_alike(struct json_document *document, const struct json_node *a, 
                      bool is_strict)
 {
     const enum json_kind kind = json_kind(a);
-    const struct iovec x = json_span(a->text, a->len), y = json_span(b->text, b->len);
+    const struct iovec x = arg_span(a->text, a->len), y = arg_span(b->text, b->len);
     if (kind != json_kind(b)) {
         return false;
     }
@@ -372,7 +372,7 @@ static bool comparison_pair(struct comparison *c, struct json_document *document
         return json_next(document, &c->b);
     }
     const struct json_node name = json_name(&c->a.node);
-    return json_member(document, &c->parent_b, json_span(name.text, name.len), &c->b.node);
+    return json_member(document, &c->parent_b, arg_span(name.text, name.len), &c->b.node);
 }
 
 bool json_is_equal(struct json_document *document, const struct json_node *a, const struct json_node *b, bool is_strict)

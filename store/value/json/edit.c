@@ -75,8 +75,8 @@ void json_plan_replace(struct json_plan *plan, const struct json_node *node, str
 
 void json_plan_extend(struct json_plan *plan, const struct json_node *string, struct iovec suffix)
 {
-    const struct iovec parts[] = {json_span(string->text, string->len - 1),
-                                  json_span((char *)suffix.iov_base + 1, suffix.iov_len - 1)};
+    const struct iovec parts[] = {arg_span(string->text, string->len - 1),
+                                  arg_span((char *)suffix.iov_base + 1, suffix.iov_len - 1)};
     plan_edit(plan, splice_of(string, string->offset, string->offset + string->len), (struct chunks){parts, 2});
 }
 
@@ -106,8 +106,8 @@ static void plan_children(struct json_plan *plan, const struct json_node *parent
         const uint32_t offset = has_next ? next.offset : parent->offset + parent->len - 1;
         edit = splice_of(parent, offset, offset);
     }
-    const struct iovec parts[] = {json_span(around, 1), name, json_span(":", name.iov_len > 0), text,
-                                  json_span(around + 1, 1)};
+    const struct iovec parts[] = {arg_span(around, 1), name, arg_span(":", name.iov_len > 0), text,
+                                  arg_span(around + 1, 1)};
     edit.name_len = (uint32_t)name.iov_len;
     plan_edit(plan, edit, (struct chunks){parts, sizeof parts / sizeof parts[0]});
 }
@@ -129,10 +129,10 @@ static struct iovec without_nulls(struct json_plan *plan, const struct json_node
 {
     struct json_parse parse = {.store = plan->document->store, .is_patch = true};
     if (json_kind(patch) != JSON_OBJECT || !json_work(plan->document, patch->len)) {
-        return json_span(patch->text, patch->len);
+        return arg_span(patch->text, patch->len);
     }
     scratch->len = 0;
-    (void)json_parse(json_span(patch->text, patch->len), scratch, &parse);
+    (void)json_parse(arg_span(patch->text, patch->len), scratch, &parse);
     (void)json_check(plan->document, parse.error.status);
     return json_buffer_bytes(scratch);
 }
@@ -155,7 +155,7 @@ void json_plan_merge(struct json_plan *plan, const struct json_node *node, struc
         }
         for (json_children(document, &m.patch, 0, &members); json_next(document, &members);) {
             const struct json_node quoted = json_name(&members.node);
-            const struct iovec name = json_span(quoted.text, quoted.len);
+            const struct iovec name = arg_span(quoted.text, quoted.len);
             const bool exists = json_member(document, &m.target, name, &old);
             const bool removes = json_kind(&members.node) == JSON_NULL;
             if (exists && removes) {
@@ -335,7 +335,7 @@ uint64_t json_plan_apply(struct json_plan *plan, struct value_change *change)
             json_layout_remove(&layout, edit->id, (uint32_t)edit->label, edit->end);
         } else {
             json_layout_insert(&layout, edit->id, edit->start,
-                               json_span(plan->texts.data + edit->text_at, edit->text_len));
+                               arg_span(plan->texts.data + edit->text_at, edit->text_len));
         }
         applied++;
     }

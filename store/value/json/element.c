@@ -44,7 +44,7 @@ struct json_node json_element_read(struct iovec element)
 
 uint64_t json_split_id(const struct json_node *node)
 {
-    struct reader r = read_from(json_span(node->text, node->len));
+    struct reader r = read_from(arg_span(node->text, node->len));
     return take_number(&r);
 }
 
@@ -116,7 +116,7 @@ static unsigned map_items(struct iovec element, uint32_t seed, struct value_map_
     if (node.name_len == 0) {
         return 0;
     }
-    const struct iovec name = json_span(node.text - node.name_len, node.name_len - 1);
+    const struct iovec name = arg_span(node.text - node.name_len, node.name_len - 1);
     items[0] = (struct value_map_item){name_hash(node.id, name, seed), node.label};
     return 1;
 }
@@ -151,7 +151,7 @@ bool json_element_find_member(const struct value *value, uint64_t id, struct iov
 
 static bool is_canonical(const uint8_t *from, const uint8_t *end)
 {
-    const struct iovec text = json_span((const char *)from, (size_t)(end - from));
+    const struct iovec text = arg_span((const char *)from, (size_t)(end - from));
     struct json_buffer again = {0};
     struct json_parse parse = {0};
     const bool is_same = json_parse(text, &again, &parse) && arg_equal(text, json_buffer_bytes(&again));

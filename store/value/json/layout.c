@@ -155,7 +155,7 @@ static struct labels spread(struct json_layout *layout, uint64_t id, uint64_t ra
 /* An embedding is read and written whole, and would be much larger as elements. */
 static bool is_vector(const struct json_node *node)
 {
-    const struct iovec inside = json_span(node->text + 1, node->len - 2);
+    const struct iovec inside = arg_span(node->text + 1, node->len - 2);
     return node->len <= JSON_INLINE_VALUES_MAX * JSON_NUMBER_BYTES &&
            memchr(inside.iov_base, '"', inside.iov_len) == NULL &&
            memchr(inside.iov_base, '[', inside.iov_len) == NULL && json_values_bound(inside) <= JSON_INLINE_VALUES_MAX;
@@ -166,8 +166,8 @@ static void write_element(struct json_layout *layout, const struct json_node *no
 {
     uint8_t key[JSON_KEY_BYTES_MAX], reference[1 + NUMBER_BYTES_MAX] = {JSON_REFERENCE};
     struct iovec parts[] = {{key, json_element_key(key, node->id, node->label)},
-                            json_span(node->text - node->name_len, node->name_len),
-                            json_span(node->text, node->len)};
+                            arg_span(node->text - node->name_len, node->name_len),
+                            arg_span(node->text, node->len)};
     struct cursor cursor;
     if (node->len > JSON_INLINE_BYTES_MAX && json_kind(node) >= JSON_ARRAY && !is_vector(node)) {
         note_last_id(layout);

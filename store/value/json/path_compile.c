@@ -179,7 +179,7 @@ static void read_quoted(struct compiler *c, enum path_op op)
         (void)fail(c, "the string lacks its closing quote");
         return;
     }
-    emit_string(c, op, json_span(content, (size_t)(c->at - content)), quote);
+    emit_string(c, op, arg_span(content, (size_t)(c->at - content)), quote);
     c->at++;
 }
 
@@ -200,7 +200,7 @@ static void read_bare_name(struct compiler *c)
     if (len == 0) {
         (void)fail(c, "expected a name, * or [");
     } else if (!is_ascii) {
-        emit_string(c, PATH_NAME, json_span(name, len), '"');
+        emit_string(c, PATH_NAME, arg_span(name, len), '"');
     } else {
         json_buffer_add_char(texts, '"');
         json_buffer_add(texts, name, len);
@@ -361,7 +361,7 @@ static enum state read_literal(struct compiler *c)
         const char *refusal = c->has_regex ? "regular expressions are not supported in functions: use =~" : NO_REGEX;
         return fail(c, take(c, "match(") || take(c, "search(") ? refusal : "expected @, $, a literal or a function");
     }
-    emit_json(c, PATH_LITERAL, json_span(literal, (size_t)(c->at - literal)));
+    emit_json(c, PATH_LITERAL, arg_span(literal, (size_t)(c->at - literal)));
     return AFTER_OPERAND;
 }
 

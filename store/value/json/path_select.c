@@ -73,7 +73,7 @@ static void set_truth(struct machine *m, bool truth)
 {
     keep_from(m, height(m));
     if (truth) {
-        add(m, json_node_of(json_span("true", 4)));
+        add(m, json_node_of(arg_span("true", 4)));
     }
 }
 
@@ -82,7 +82,7 @@ static void set_number(struct machine *m, uint64_t n)
     char *text = m->numbers[m->n_lists - 1];
     const size_t len = json_number_write(text, (struct json_number){.is_integer = true, .integer = (int64_t)n});
     keep_from(m, height(m));
-    add(m, json_node_of(json_span(text, len)));
+    add(m, json_node_of(arg_span(text, len)));
 }
 
 static struct loop *innermost(struct machine *m)
@@ -95,7 +95,7 @@ static struct loop *innermost(struct machine *m)
 
 static struct iovec text_of(const struct json_path *path, const struct path_step *step)
 {
-    return json_span(path->texts.data + step->text_at, step->text_len);
+    return arg_span(path->texts.data + step->text_at, step->text_len);
 }
 
 /* Moves `node` to the child with the step's name or index. */
@@ -181,7 +181,7 @@ static bool is_less(struct json_document *document, const struct json_node *a, c
 {
     const enum json_kind kind = json_kind(a) == json_kind(b) ? json_kind(a) : JSON_NULL;
     if (kind == JSON_NUMBER) {
-        return json_number_compare(json_span(a->text, a->len), json_span(b->text, b->len)) < 0;
+        return json_number_compare(arg_span(a->text, a->len), arg_span(b->text, b->len)) < 0;
     }
     if (kind != JSON_STRING || !json_work(document, a->len < b->len ? a->len : b->len)) {
         return false;

@@ -6,6 +6,7 @@
 
 #include <stdint.h>
 
+#include "store/arg.h"
 #include "store/value/json/buffer.h"
 
 #define JSON_DEPTH_MAX 128u
@@ -25,11 +26,6 @@ bool json_parse(struct iovec text, struct json_buffer *to, struct json_parse *pa
 
 /* Appends UTF-8 as a canonical string. */
 void json_quote(struct iovec bytes, struct json_buffer *to);
-
-static inline struct iovec json_span(const char *from, size_t len)
-{
-    return (struct iovec){.iov_base = (void *)(uintptr_t)from, .iov_len = len};
-}
 
 /* Returns the end of the value that begins at `at`, and ends at or before `end`. A string need not be valid. */
 const char *json_skip(const char *at, const char *end);

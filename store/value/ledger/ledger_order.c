@@ -3,6 +3,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "store/arg.h"
 #include "store/value/zset.h"
 
 struct iovec ledger_label(struct iovec element)
@@ -63,12 +64,12 @@ static int compare(const struct wanted *wanted, struct iovec element)
         return stream_kind_rank((unsigned)wanted->number) < stream_kind_rank((unsigned)kind) ? -1 : 1;
     }
     if (!is_named(kind)) {
-        return zset_compare_names(wanted->bytes, ledger_label(element));
+        return arg_compare(wanted->bytes, ledger_label(element));
     }
     struct iovec name;
     (void)packed_read((const uint8_t *)element.iov_base + 1, &name);
     const uint64_t other = mark_of(kind, name);
-    return wanted->mark != other ? (wanted->mark < other ? -1 : 1) : zset_compare_names(wanted->bytes, name);
+    return wanted->mark != other ? (wanted->mark < other ? -1 : 1) : arg_compare(wanted->bytes, name);
 }
 
 static struct wanted want_label(uint64_t kind, struct iovec label)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/arg.h"
 #include "store/entry/allocate.h"
 #include "store/value/stream/stream_element.h"
 #include "store/value/stream/stream_queue.h"
@@ -116,7 +117,7 @@ static int compare(const struct wanted *wanted, struct iovec element)
 {
     const uint64_t section = section_of(element);
     return wanted->number != section ? (wanted->number < section ? -1 : 1)
-                                     : zset_compare_names(wanted->bytes, label_of(element));
+                                     : arg_compare(wanted->bytes, label_of(element));
 }
 
 static struct wanted want_label(uint64_t section, struct iovec label)
