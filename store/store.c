@@ -72,7 +72,7 @@ void store_footprint(const struct store *store, struct store_footprint *footprin
 
     search_add_footprint(store, &held, &used);
     *footprint = (struct store_footprint){.bytes = held,
-                                          .overhead_bytes = used > logical ? used - logical : 0,
+                                          .overhead_bytes = saturating_sub(used, logical),
                                           .spare_bytes = search_graph_bytes(store),
                                           .has_garbage = store->local.cut != NULL || store->nodes.dead != NULL ||
                                                          store->running.applying};
@@ -306,7 +306,7 @@ void store_stats(const struct store *store, struct store_stats *stats)
     }
     uint64_t bytes = memory_bytes(store->memory), used_bytes = 0;
     search_add_footprint(store, &bytes, &used_bytes);
-    stats->entry_bytes = bytes > stats->table_bytes ? bytes - stats->table_bytes : 0;
+    stats->entry_bytes = saturating_sub(bytes, stats->table_bytes);
 }
 
 uint64_t store_mismatches(const struct store *store)

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "store/commands/real.h"
 
 static locale_t c_locale_enter(locale_t *previous)
@@ -26,11 +27,6 @@ static void c_locale_leave(locale_t c, locale_t previous)
     freelocale(c);
 }
 
-static bool is_space(char c)
-{
-    return c == ' ' || (c >= '\t' && c <= '\r');
-}
-
 bool number_parse_real(struct iovec text, unsigned level, long double *value)
 {
     char copy[NUMBER_TEXT_BYTES_MAX];
@@ -39,7 +35,7 @@ bool number_parse_real(struct iovec text, unsigned level, long double *value)
     }
     memcpy(copy, text.iov_base, text.iov_len);
     copy[text.iov_len] = '\0';
-    if (is_space(copy[0])) {
+    if (char_is_space(copy[0])) {
         return false;
     }
 
@@ -117,7 +113,7 @@ bool number_parse_double(struct iovec text, double *value)
     }
     memcpy(copy, text.iov_base, text.iov_len);
     copy[text.iov_len] = '\0';
-    if (is_space(copy[0]) || parse_any(copy, value, &error) != copy + text.iov_len || isnan(*value)) {
+    if (char_is_space(copy[0]) || parse_any(copy, value, &error) != copy + text.iov_len || isnan(*value)) {
         return false;
     }
     return error != ERANGE || (!isinf(*value) && fpclassify(*value) != FP_ZERO);

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "store/keyspace/shortage/exhausted.h"
 
 /* As realloc, but ends the process if memory is exhausted. */
@@ -32,6 +33,16 @@ static inline void *must_calloc(size_t n, size_t element_bytes)
         memory_exhausted(n * element_bytes);
     }
     return block;
+}
+
+/* As array_reserve, but ends the process if memory is exhausted. */
+static inline void *must_reserve(void *array, unsigned n, unsigned *capacity, size_t element_bytes)
+{
+    void *reserved = array_reserve(array, n, capacity, element_bytes);
+    if (reserved == NULL) {
+        memory_exhausted(2 * element_bytes * n);
+    }
+    return reserved;
 }
 
 #endif

@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
+#include "store/entry/allocate.h"
 #include "store/keyspace/keys.h"
-#include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/state.h"
 #include "store/ledger_search.h"
 #include "store/prefixes/conversion/marker.h"
@@ -22,9 +22,8 @@ void ledger_marks_add(struct store *store, const struct key *ledger)
     if (store->is_speculative) {
         return;
     }
-    if (store->local.ledger_marks == NULL &&
-        (store->local.ledger_marks = calloc(RANGES / 64, sizeof(uint64_t))) == NULL) {
-        memory_exhausted(RANGES / 8);
+    if (store->local.ledger_marks == NULL) {
+        store->local.ledger_marks = must_calloc(RANGES / 64, sizeof(uint64_t));
     }
     const uint64_t range = range_of(store, ledger);
     store->local.ledger_marks[range / 64] |= UINT64_C(1) << range % 64;

@@ -88,17 +88,6 @@ static unsigned index_of(const struct settings *settings, struct iovec name, boo
     return low;
 }
 
-static void ensure_capacity(struct settings *settings)
-{
-    if (settings->n < settings->capacity) {
-        return;
-    }
-    const unsigned capacity = settings->capacity == 0 ? 16 : settings->capacity * 2;
-    struct setting **at = must_realloc(settings->at, capacity * sizeof(struct setting *));
-    settings->at = at;
-    settings->capacity = capacity;
-}
-
 static void count(struct settings *settings, const struct store_setting *added)
 {
     settings->bytes += setting_bytes(added);
@@ -124,7 +113,7 @@ void settings_put(struct settings *settings, const struct store_setting *setting
         discount(settings, &old);
         free(settings->at[place]);
     } else {
-        ensure_capacity(settings);
+        settings->at = must_reserve(settings->at, settings->n, &settings->capacity, sizeof(struct setting *));
         memmove(settings->at + place + 1, settings->at + place, (settings->n - place) * sizeof(struct setting *));
         settings->n++;
     }

@@ -1,4 +1,5 @@
 /* The codecs of lists, sets, sorted sets, hashes and streams. */
+#include "base/number.h"
 #include "store/rdb/codec.h"
 #include "store/rdb/stream.h"
 #include "store/rdb/types.h"
@@ -142,11 +143,6 @@ struct hash_layout {
     uint64_t first_ms; /* for Redis: the earliest deadline of a field that is written */
 };
 
-static uint64_t deadline_for_redis(uint64_t deadline_ms)
-{
-    return deadline_ms < REDIS_DEADLINE_MS_MAX ? deadline_ms : REDIS_DEADLINE_MS_MAX;
-}
-
 static struct hash_layout layout_of(const struct rdb_saving *s)
 {
     uint64_t first_ms = KEYSPACE_NO_DEADLINE;
@@ -165,7 +161,7 @@ static struct hash_layout layout_of(const struct rdb_saving *s)
         }
     }
     return (struct hash_layout){first_ms != KEYSPACE_NO_DEADLINE ? RDB_DEADLINES_OF_REDIS : RDB_NO_DEADLINES,
-                                deadline_for_redis(first_ms)};
+                                min_u64(first_ms, REDIS_DEADLINE_MS_MAX)};
 }
 
 static bool save_field(const struct rdb_saving *s, const struct hash_layout *layout, struct iovec element)
@@ -177,7 +173,8 @@ static bool save_field(const struct rdb_saving *s, const struct hash_layout *lay
     }
     if (layout->deadlines == RDB_DEADLINES_OF_REDIS) {
         const bool is_timed = field.deadline_ms != KEYSPACE_NO_DEADLINE;
-        rdb_write_length(s->writer, is_timed ? deadline_for_redis(field.deadline_ms) - layout->first_ms + 1 : 0);
+        rdb_write_length(s->writer,
+                         is_timed ? min_u64(field.deadline_ms, REDIS_DEADLINE_MS_MAX) - layout->first_ms + 1 : 0);
     }
     const bool goes_on = rdb_save_text(s, field.name) && rdb_save_text(s, field.value);
     if (layout->deadlines == RDB_DEADLINES_OF_VALKEY) { /* "no deadline" is UINT64_MAX, Valkey's -1 */

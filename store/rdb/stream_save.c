@@ -6,7 +6,7 @@
 #include "base/levels.h"
 #include "store/arg.h"
 #include "store/command.h"
-#include "store/entry/allocate.h"
+#include "store/merge/buffer.h"
 #include "store/rdb/stream.h"
 #include "store/value/stream/stream_producer.h"
 #include "store/value/stream/stream_queue.h"
@@ -20,36 +20,26 @@ enum { ENTRY_HAS_NAMES_OF_NODE = 2 };
 /* --- Listpacks ---------------------------------------------------------------------------------------------------- */
 
 struct listpack {
-    uint8_t *data;
-    size_t len, capacity;
+    struct buffer bytes;
     unsigned n;
 };
-
-static uint8_t *extend(struct listpack *pack, size_t more)
-{
-    if (pack->capacity - pack->len < more) {
-        pack->capacity = 2 * pack->capacity + more + NODE_BYTES_MAX;
-        pack->data = must_realloc(pack->data, pack->capacity);
-    }
-    return pack->data + pack->len;
-}
 
 /* Behind each element stands its length, so that the list can be read from its end: 7 bits a byte, the highest first,
  * bit 7 set in all but the first. */
 static void add_length(struct listpack *pack, size_t len)
 {
     const unsigned n = rdb_listpack_length_bytes(len);
-    uint8_t *to = extend(pack, n);
+    uint8_t *to = buffer_tail_space(&pack->bytes, n);
     for (unsigned i = 0; i < n; i++) {
         to[i] = (uint8_t)((len >> 7 * (n - 1 - i) & 127) | (i > 0 ? 128 : 0));
     }
-    pack->len += n;
+    pack->bytes.len += n;
     pack->n++;
 }
 
 static void add_integer(struct listpack *pack, int64_t value)
 {
-    uint8_t *to = extend(pack, 9);
+    uint8_t *to = buffer_tail_space(&pack->bytes, 9);
     size_t len = 1;
     if (value >= 0 && value < 128) {
         to[0] = (uint8_t)value;
@@ -62,7 +52,7 @@ static void add_integer(struct listpack *pack, int64_t value)
         }
         len += width;
     }
-    pack->len += len;
+    pack->bytes.len += len;
     add_length(pack, len);
 }
 
@@ -74,7 +64,7 @@ static void add_text(struct listpack *pack, struct iovec text)
         add_integer(pack, integer);
         return;
     }
-    uint8_t *to = extend(pack, 5 + len);
+    uint8_t *to = buffer_tail_space(&pack->bytes, 5 + len);
     size_t head = len < 64 ? 1 : len < 4096 ? 2 : 5;
     if (head == 1) {
         to[0] = (uint8_t)(0x80 | len);
@@ -90,28 +80,28 @@ static void add_text(struct listpack *pack, struct iovec text)
     if (len > 0) {
         memcpy(to + head, text.iov_base, len);
     }
-    pack->len += head + len;
+    pack->bytes.len += head + len;
     add_length(pack, head + len);
 }
 
 static void pack_begin(struct listpack *pack)
 {
-    pack->len = pack->n = 0;
-    (void)extend(pack, RDB_LISTPACK_HEAD);
-    pack->len = RDB_LISTPACK_HEAD;
+    pack->bytes.len = pack->n = 0;
+    (void)buffer_tail_space(&pack->bytes, RDB_LISTPACK_HEAD);
+    pack->bytes.len = RDB_LISTPACK_HEAD;
 }
 
 static bool pack_write(struct store *store, struct listpack *pack, struct rdb_writer *w)
 {
-    *extend(pack, 1) = 255;
-    pack->len++;
+    *buffer_tail_space(&pack->bytes, 1) = 255;
+    pack->bytes.len++;
     for (unsigned i = 0; i < 4; i++) {
-        pack->data[i] = (uint8_t)(pack->len >> 8 * i);
+        pack->bytes.data[i] = (uint8_t)(pack->bytes.len >> 8 * i);
     }
     const unsigned n = pack->n < UINT16_MAX ? pack->n : UINT16_MAX; /* UINT16_MAX means "count unknown" */
-    pack->data[4] = (uint8_t)n;
-    pack->data[5] = (uint8_t)(n >> 8);
-    return rdb_write_string(store, w, (struct iovec){.iov_base = pack->data, .iov_len = pack->len});
+    pack->bytes.data[4] = (uint8_t)n;
+    pack->bytes.data[5] = (uint8_t)(n >> 8);
+    return rdb_write_string(store, w, buffer_bytes(&pack->bytes));
 }
 
 /* --- Nodes -------------------------------------------------------------------------------------------------------- */
@@ -233,7 +223,7 @@ static bool write_entries(struct store *store, const struct value *stream, struc
         const unsigned n = node_measure(&next, &more);
         goes_on = write_node(store, w, &pack, &cursor, n);
     }
-    free(pack.data);
+    buffer_fini(&pack.bytes);
     return goes_on;
 }
 

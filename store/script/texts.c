@@ -215,17 +215,6 @@ bool script_texts_evict_for(struct script_texts *texts, const struct script_text
     return true;
 }
 
-static void grow(struct script_texts *texts)
-{
-    if (texts->n < texts->capacity) {
-        return;
-    }
-    const unsigned capacity = texts->capacity == 0 ? 16 : texts->capacity * 2;
-    struct script_row **rows = must_realloc(texts->rows, capacity * sizeof(struct script_row *));
-    texts->rows = rows;
-    texts->capacity = capacity;
-}
-
 void script_texts_put(struct script_texts *texts, const struct script_text *text)
 {
     bool found;
@@ -234,7 +223,7 @@ void script_texts_put(struct script_texts *texts, const struct script_text *text
     if (text->origin == SCRIPT_EVALUATED && texts->n_evaluated == SCRIPT_EVALUATED_MAX) {
         remove_oldest(texts);
     }
-    grow(texts);
+    texts->rows = must_reserve(texts->rows, texts->n, &texts->capacity, sizeof(struct script_row *));
     const unsigned place = index_of(texts, name_of(row), &found);
     memmove(texts->rows + place + 1, texts->rows + place, (texts->n - place) * sizeof(struct script_row *));
     texts->rows[place] = row;

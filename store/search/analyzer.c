@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <utf8proc.h>
 
+#include "base/number.h"
 #include "base/text.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/search/term.h"
@@ -167,11 +168,6 @@ struct iovec analyzer_stem(const struct analyzer *a, struct iovec word)
     return len > 0 ? arg_span(stem, (size_t)len) : word;
 }
 
-static unsigned smaller(unsigned a, unsigned b)
-{
-    return a < b ? a : b;
-}
-
 /* Runs the Levenshtein automaton, whose state is a row of the matrix of distances, until all edits are used up. From
  * there on, a near word must continue with one of a few endings of the pattern. */
 bool analyzer_is_near(struct iovec pattern, struct iovec word, unsigned edits, struct analyzer_skip *skip)
@@ -195,8 +191,8 @@ bool analyzer_is_near(struct iovec pattern, struct iovec word, unsigned edits, s
         for (unsigned i = 0; i < n; i++) {
             const unsigned replaced = diagonal + (codes[i] != code);
             diagonal = row[i + 1];
-            row[i + 1] = smaller(replaced, smaller(row[i], diagonal) + 1);
-            best = smaller(best, row[i + 1]);
+            row[i + 1] = (unsigned)min_u64(replaced, min_u64(row[i], diagonal) + 1);
+            best = (unsigned)min_u64(best, row[i + 1]);
         }
     }
     *skip = (struct analyzer_skip){.kept = best == edits && is_utf8 ? at : 0};

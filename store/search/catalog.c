@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "store/entry/allocate.h"
 #include "store/keyspace/pause.h"
-#include "store/keyspace/shortage/exhausted.h"
 #include "store/plant.h"
 #include "store/search/backfill.h"
 #include "store/search/hidden.h"
@@ -82,8 +82,8 @@ static struct iovec text_name(char to[1 + SCRIPT_INDEX_NAME_MAX], struct iovec n
 
 static void insert(struct store *store, struct search_index *index)
 {
-    if (store->local.search == NULL && (store->local.search = calloc(1, sizeof *store->local.search)) == NULL) {
-        memory_exhausted(sizeof *store->local.search);
+    if (store->local.search == NULL) {
+        store->local.search = must_calloc(1, sizeof *store->local.search);
     }
     struct search_index **indexes = store->local.search->indexes;
     unsigned i = store->local.search->n++;

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "store/keyspace/shortage/exhausted.h"
+#include "store/entry/allocate.h"
 
 uint8_t *snapshot_slots_encode(uint8_t *to, const struct slots *slots)
 {
@@ -30,8 +30,8 @@ bool snapshot_slots_decode(struct slots_reader *reader, const struct snapshot_re
         reader->len + record->value_len > SLOTS_BYTES_MAX) {
         return false;
     }
-    if (reader->bytes == NULL && (reader->bytes = malloc(SLOTS_BYTES_MAX)) == NULL) {
-        memory_exhausted(SLOTS_BYTES_MAX);
+    if (reader->bytes == NULL) {
+        reader->bytes = must_malloc(SLOTS_BYTES_MAX);
     }
     memcpy(reader->bytes + reader->len, payload, record->value_len);
     reader->len += record->value_len;

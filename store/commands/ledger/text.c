@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/levels.h"
+#include "base/text.h"
 #include "store/value/ledger/ledger_order.h"
 #include "store/value/ledger/ledger_retention.h"
 
@@ -179,13 +180,9 @@ void ledger_reply_amount(struct store_call *call, unsigned flags, int128 amount)
 
 void ledger_reply_hex(struct store_call *call, struct iovec bytes)
 {
-    const uint8_t *from = bytes.iov_base;
-    char text[2 * DUE_BYTES_MAX];
+    char text[2 * DUE_BYTES_MAX + 1];
     assert(bytes.iov_len <= DUE_BYTES_MAX);
-    for (size_t i = 0; i < bytes.iov_len; i++) {
-        text[2 * i] = hex_digits[from[i] >> 4];
-        text[2 * i + 1] = hex_digits[from[i] & 15];
-    }
+    hex_format(text, bytes.iov_base, bytes.iov_len);
     reply_bulk(call, (struct iovec){text, 2 * bytes.iov_len});
 }
 

@@ -1,5 +1,6 @@
 /* The commands on Memcached's items (store/item.h). */
 #include "base/levels.h"
+#include "base/text.h"
 #include "store/entry/allocate.h"
 #include "store/item.h"
 
@@ -349,22 +350,17 @@ void cmd_item_delete(struct store_call *call)
 
 /* --- Counters ----------------------------------------------------------------------------------------------------- */
 
-static bool is_space(char c)
-{
-    return c == ' ' || (c >= '\t' && c <= '\r');
-}
-
 /* As in Memcached, white space and a plus sign may precede the digits. They end at white space, or at a NUL. */
 static bool parse_counter(struct store *store, const struct key *key, uint64_t *counter)
 {
     const struct plain plain = plain_open(store, key);
     char *at = plain.bytes.iov_base, *const end = at + plain.bytes.iov_len;
-    while (at < end && is_space(*at)) {
+    while (at < end && char_is_space(*at)) {
         at++;
     }
     at += at < end && *at == '+';
     char *const digits = at;
-    while (at < end && !is_space(*at) && *at != '\0') {
+    while (at < end && !char_is_space(*at) && *at != '\0') {
         at++;
     }
     const bool is_number = arg_digits((struct iovec){digits, (size_t)(at - digits)}, counter);

@@ -15,7 +15,7 @@
 
 struct search_index *search_index_new(struct iovec stored, uint64_t secret_seed, struct search_error *error)
 {
-    struct search_index *index = memset(must_realloc(NULL, sizeof *index), 0, sizeof *index);
+    struct search_index *index = must_calloc(1, sizeof *index);
     if (!search_definition_init(&index->definition, stored, error)) {
         search_definition_fini(&index->definition);
         free(index);
