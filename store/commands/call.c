@@ -174,6 +174,12 @@ void reply_row(struct store_call *call)
     reply_aggregate(call, STORE_ROW, 2);
 }
 
+void reply_integer_field(struct store_call *call, const char *name, uint64_t value)
+{
+    reply_text(call, name);
+    reply_integer(call, (int64_t)value);
+}
+
 void reply_help(struct store_call *call, const char *const *lines, size_t n)
 {
     reply_array(call, n);

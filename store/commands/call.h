@@ -44,6 +44,8 @@ void reply_set_close(struct store_call *call, size_t n); /* as reply_array_close
 /* As reply_array_close, for a table whose rows begin with reply_row: see STORE_TABLE in store/reply.h. */
 void reply_table_close(struct store_call *call, size_t n);
 void reply_row(struct store_call *call);
+/* Replies two elements: the name of a field, and its value. */
+void reply_integer_field(struct store_call *call, const char *name, uint64_t value);
 /* Replies the lines of a HELP subcommand. */
 void reply_help(struct store_call *call, const char *const *lines, size_t n);
 /* Validates the timeout argument, if the command is a blocking one. Returns false after an error reply. */

@@ -23,6 +23,13 @@ static inline struct key *keyspace_find_any(const struct store *store, struct io
     return table_find(&store->table, keyspace_hash(store, name), name.iov_base, name.iov_len);
 }
 
+/* As keyspace_find_any, in a database that need not be selected. */
+static inline struct key *keyspace_find_stored(const struct store *store, unsigned database, struct iovec name)
+{
+    const struct table *table = database_table(store, database);
+    return table->n_keys > 0 ? table_find(table, keyspace_hash(store, name), name.iov_base, name.iov_len) : NULL;
+}
+
 /* Turns a result of keyspace_find_any into that of keyspace_find: maybe NULL, never a stub if the value is needed. */
 struct key *keyspace_with_value(const struct store *store, struct key *key);
 

@@ -100,27 +100,21 @@ struct key *keyspace_with_value(const struct store *store, struct key *key)
     return key != NULL && key_is_cold(key) ? tier_resolve(store, store->selected, key, true) : key;
 }
 
-static struct key *find_in(const struct store *store, unsigned database, struct iovec name)
-{
-    const struct table *table = database_table(store, database);
-    return table->n_keys > 0 ? table_find(table, keyspace_hash(store, name), name.iov_base, name.iov_len) : NULL;
-}
-
 const struct key *keyspace_find_any_in(const struct store *store, unsigned database, struct iovec name)
 {
-    struct key *found = find_in(store, database, name);
+    struct key *found = keyspace_find_stored(store, database, name);
     return found != NULL && key_is_cold(found) ? tier_resolve(store, database, found, false) : found;
 }
 
 const struct key *keyspace_find_header(const struct store *store, unsigned database, struct iovec name)
 {
-    const struct key *found = find_in(store, database, name);
+    const struct key *found = keyspace_find_stored(store, database, name);
     return found != NULL && !keyspace_is_dead(store, found) ? found : NULL;
 }
 
 const struct key *keyspace_find_in(const struct store *store, unsigned database, struct iovec name)
 {
-    struct key *found = find_in(store, database, name);
+    struct key *found = keyspace_find_stored(store, database, name);
     if (found == NULL || keyspace_is_dead(store, found)) {
         return NULL;
     }

@@ -7,15 +7,9 @@
 #include "store/value/set.h"
 #include "store/value/zset.h"
 
-static struct key *find_in(const struct store *store, unsigned database, struct iovec name)
-{
-    const struct table *table = database_table(store, database);
-    return table->n_keys > 0 ? table_find(table, keyspace_hash(store, name), name.iov_base, name.iov_len) : NULL;
-}
-
 struct key *hidden_find(const struct store *store, struct iovec name)
 {
-    return find_in(store, DATABASE_CELLS, name);
+    return keyspace_find_stored(store, DATABASE_CELLS, name);
 }
 
 void merge_prefetch(const struct store *store, unsigned database, const struct iovec *names, unsigned n)
@@ -97,7 +91,7 @@ struct key *merged_find(struct merged *key, enum hidden_kind kind)
 
 struct key *merged_shown(const struct merged *key)
 {
-    return find_in(key->store, key->database, key->name);
+    return keyspace_find_stored(key->store, key->database, key->name);
 }
 
 struct key *merged_body(struct merged *key)

@@ -29,7 +29,7 @@ void api_push_error(lua_State *lua, const char *text)
     lua_setfield(lua, -2, "err");
 }
 
-static int fail(lua_State *lua, const char *text)
+int api_raise(lua_State *lua, const char *text)
 {
     api_push_error(lua, text);
     return lua_error(lua);
@@ -336,11 +336,11 @@ static int api_status_reply(lua_State *lua)
 static int api_setresp(lua_State *lua)
 {
     if (lua_gettop(lua) != 1) {
-        return fail(lua, "redis.setresp() requires one argument.");
+        return api_raise(lua, "redis.setresp() requires one argument.");
     }
     const lua_Number proto = lua_tonumber(lua, 1);
     if (proto != 2 && proto != 3) {
-        return fail(lua, "RESP version must be 2 or 3.");
+        return api_raise(lua, "RESP version must be 2 or 3.");
     }
     interpreter_engine(lua)->proto = (int)proto;
     return 0;
@@ -353,7 +353,7 @@ static int api_sha1hex(lua_State *lua)
     char sha[SCRIPT_SHA_BYTES];
     struct iovec text;
     if (lua_gettop(lua) != 1) {
-        return fail(lua, "wrong number of arguments");
+        return api_raise(lua, "wrong number of arguments");
     }
     text.iov_base = (void *)(uintptr_t)lua_tolstring(lua, 1, &text.iov_len);
     if (text.iov_base == NULL) {
@@ -369,14 +369,14 @@ static int api_log(lua_State *lua)
     const struct store_scripts *s = interpreter_engine(lua);
     const int n = lua_gettop(lua);
     if (n < 2) {
-        return fail(lua, "redis.log() requires two arguments or more.");
+        return api_raise(lua, "redis.log() requires two arguments or more.");
     }
     if (!lua_isnumber(lua, 1)) {
-        return fail(lua, "First argument must be a number (log level).");
+        return api_raise(lua, "First argument must be a number (log level).");
     }
     const lua_Number level = lua_tonumber(lua, 1);
     if (!(level >= 0 && level <= 3)) {
-        return fail(lua, "Invalid debug level.");
+        return api_raise(lua, "Invalid debug level.");
     }
     luaL_Buffer line;
     luaL_buffinit(lua, &line);
@@ -409,14 +409,14 @@ static int api_replicate_commands(lua_State *lua)
 static int api_set_repl(lua_State *lua)
 {
     if (lua_gettop(lua) != 1) {
-        return fail(lua, "redis.set_repl() requires two arguments.");
+        return api_raise(lua, "redis.set_repl() requires two arguments.");
     }
     const lua_Number flags = lua_tonumber(lua, 1);
     if (!(flags >= 0 && flags <= 3)) {
-        return fail(lua, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
+        return api_raise(lua, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
     }
     if (flags != 3) {
-        return fail(lua, "every change is replicated here: use redis.REPL_ALL");
+        return api_raise(lua, "every change is replicated here: use redis.REPL_ALL");
     }
     return 0;
 }
@@ -426,16 +426,16 @@ static int api_acl_check_cmd(lua_State *lua)
     struct iovec argv[ARGS_INLINE] = {{0}};
     const int argc = lua_gettop(lua);
     if (argc == 0) {
-        return fail(lua, "Please specify at least one argument for this redis lib call");
+        return api_raise(lua, "Please specify at least one argument for this redis lib call");
     }
     if (argc > ARGS_INLINE || !read_args(lua, argv, argc)) {
-        return fail(lua, "redis.acl_check_cmd() requires strings");
+        return api_raise(lua, "redis.acl_check_cmd() requires strings");
     }
     const struct store_script_node *node = interpreter_engine(lua)->host.node;
     bool is_allowed;
     if (store_command_find(argv[0].iov_base, argv[0].iov_len) == NULL &&
         (node == NULL || node->find(node->ctx, argv, (unsigned)argc, &is_allowed) == NULL)) {
-        return fail(lua, "Invalid command passed to redis.acl_check_cmd()");
+        return api_raise(lua, "Invalid command passed to redis.acl_check_cmd()");
     }
     lua_pushboolean(lua, check_user(interpreter_engine(lua), argv, (unsigned)argc) == NULL);
     return 1;

@@ -144,6 +144,8 @@ enum sandbox_view {
 };
 /* Pushes the environment table of functions, and switches it to the globals of `view`. */
 void sandbox_push_functions(lua_State *lua, enum sandbox_view view);
+/* Pops a value, and stores it in the registry under `key`. */
+void sandbox_set_registry(lua_State *lua, char *key);
 
 /* --- api ---------------------------------------------------------------------------------------------------------- */
 
@@ -153,6 +155,8 @@ void api_open(lua_State *lua);
 void api_open_loading(lua_State *lua, enum sandbox_view view);
 /* Pushes a table with the field `err`. A text of the form "-CODE text" keeps its code; any other gets the code ERR. */
 void api_push_error(lua_State *lua, const char *text);
+/* Raises the table of api_push_error as a Lua error, and so never returns. */
+int api_raise(lua_State *lua, const char *text);
 
 /* --- convert ------------------------------------------------------------------------------------------------------ */
 

@@ -19,14 +19,6 @@ static void push_registry(lua_State *lua, char *key)
     lua_rawget(lua, LUA_REGISTRYINDEX);
 }
 
-/* Pops a value, and stores it in the registry under `key`. */
-static void set_registry(lua_State *lua, char *key)
-{
-    lua_pushlightuserdata(lua, key);
-    lua_insert(lua, -2);
-    lua_rawset(lua, LUA_REGISTRYINDEX);
-}
-
 static void push_lower(lua_State *lua, const char *name, size_t len)
 {
     luaL_Buffer lower;
@@ -55,18 +47,12 @@ const struct script_texts *libraries_texts(const struct store_scripts *s)
 
 /* --- redis.register_function -------------------------------------------------------------------------------------- */
 
-static int refuse(lua_State *lua, const char *error)
-{
-    api_push_error(lua, error);
-    return lua_error(lua);
-}
-
 /* Converts the table of flags on top of the stack to a bit mask. */
 static unsigned read_flags(lua_State *lua)
 {
     unsigned flags = 0;
     if (!lua_istable(lua, -1)) {
-        refuse(lua, "flags argument to redis.register_function must be a table representing function flags");
+        api_raise(lua, "flags argument to redis.register_function must be a table representing function flags");
     }
     for (int i = 1;; i++) {
         lua_rawgeti(lua, -1, i);
@@ -76,7 +62,7 @@ static unsigned read_flags(lua_State *lua)
         }
         const unsigned flag = lua_type(lua, -1) == LUA_TSTRING ? shebang_flag(lua_tostring(lua, -1)) : 0;
         if (flag == 0) {
-            refuse(lua, "unknown flag given");
+            api_raise(lua, "unknown flag given");
         }
         flags |= flag;
         lua_pop(lua, 1);
@@ -87,7 +73,7 @@ static unsigned read_flags(lua_State *lua)
 static void take_text(lua_State *lua, const char *field, const char *error)
 {
     if (!lua_isstring(lua, -1)) {
-        refuse(lua, error);
+        api_raise(lua, error);
     }
     lua_pushvalue(lua, -1);
     (void)lua_tostring(lua, -1); /* a number becomes a string */
@@ -98,7 +84,7 @@ static void need_field(lua_State *lua, const char *field, const char *error)
 {
     lua_getfield(lua, 2, field);
     if (lua_isnil(lua, -1)) {
-        refuse(lua, error);
+        api_raise(lua, error);
     }
     lua_pop(lua, 1);
 }
@@ -115,7 +101,7 @@ static void read_named(lua_State *lua)
             take_text(lua, "description", "description argument given to redis.register_function must be a string");
         } else if (strcmp(field, "callback") == 0) {
             if (!lua_isfunction(lua, -1)) {
-                refuse(lua, "callback argument given to redis.register_function must be a function");
+                api_raise(lua, "callback argument given to redis.register_function must be a function");
             }
             lua_pushvalue(lua, -1);
             lua_setfield(lua, 2, "callback");
@@ -123,7 +109,7 @@ static void read_named(lua_State *lua)
             lua_pushinteger(lua, (lua_Integer)read_flags(lua));
             lua_setfield(lua, 2, "flags");
         } else {
-            refuse(lua, "unknown argument given to redis.register_function");
+            api_raise(lua, "unknown argument given to redis.register_function");
         }
     }
     need_field(lua, "name", "redis.register_function must get a function name argument");
@@ -133,10 +119,10 @@ static void read_named(lua_State *lua)
 static void read_pair(lua_State *lua)
 {
     if (!lua_isstring(lua, 1)) {
-        refuse(lua, "first argument to redis.register_function must be a string");
+        api_raise(lua, "first argument to redis.register_function must be a string");
     }
     if (!lua_isfunction(lua, 2)) {
-        refuse(lua, "second argument to redis.register_function must be a function");
+        api_raise(lua, "second argument to redis.register_function must be a function");
     }
     lua_newtable(lua);
     lua_insert(lua, 1);
@@ -151,11 +137,11 @@ int functions_register(lua_State *lua)
 {
     const int n = lua_gettop(lua);
     if (n < 1 || n > 2) {
-        return refuse(lua, "wrong number of arguments to redis.register_function");
+        return api_raise(lua, "wrong number of arguments to redis.register_function");
     }
     if (n == 1 && !lua_istable(lua, 1)) {
-        return refuse(lua, "calling redis.register_function with a single argument is only applicable to Lua table "
-                           "(representing named arguments).");
+        return api_raise(lua, "calling redis.register_function with a single argument is only applicable to Lua table "
+                              "(representing named arguments).");
     }
     if (n == 1) {
         read_named(lua);
@@ -167,17 +153,17 @@ int functions_register(lua_State *lua)
     lua_getfield(lua, function, "name");
     name.iov_base = (void *)(uintptr_t)lua_tolstring(lua, -1, &name.iov_len);
     if (!libraries_name_is_valid(name)) {
-        return refuse(lua, LIBRARY_NAME_ERROR);
+        return api_raise(lua, LIBRARY_NAME_ERROR);
     }
     push_registry(lua, &loading_key);
     if (!lua_istable(lua, -1)) {
-        return refuse(lua, "redis.register_function can only be called on FUNCTION LOAD command");
+        return api_raise(lua, "redis.register_function can only be called on FUNCTION LOAD command");
     }
     push_lower(lua, name.iov_base, name.iov_len);
     lua_pushvalue(lua, -1);
     lua_rawget(lua, -3);
     if (!lua_isnil(lua, -1)) {
-        return refuse(lua, "Function already exists in the library");
+        return api_raise(lua, "Function already exists in the library");
     }
     lua_pop(lua, 1);
     lua_pushvalue(lua, function);
@@ -209,7 +195,7 @@ bool libraries_push_new(lua_State *lua, struct iovec code, enum sandbox_view vie
         return give_load_error(lua, "compiling function", reply);
     }
     lua_newtable(lua);
-    set_registry(lua, &loading_key);
+    sandbox_set_registry(lua, &loading_key);
     sandbox_push_functions(lua, view);
     lua_setfenv(lua, -2);
     lua_pushcfunction(lua, interpreter_explain_error);
@@ -219,7 +205,7 @@ bool libraries_push_new(lua_State *lua, struct iovec code, enum sandbox_view vie
     lua_pop(lua, 1);
     push_registry(lua, &loading_key);
     lua_pushnil(lua); /* a function that has kept register_function can't use it any more */
-    set_registry(lua, &loading_key);
+    sandbox_set_registry(lua, &loading_key);
     if (status != 0) {
         lua_pop(lua, 1);
         return give_load_error(lua, "registering functions", reply);
@@ -261,9 +247,9 @@ static int load_main(lua_State *lua)
     struct script_text text;
     s->n_functions = 0;
     lua_newtable(lua);
-    set_registry(lua, &libraries_key);
+    sandbox_set_registry(lua, &libraries_key);
     lua_newtable(lua);
-    set_registry(lua, &functions_key);
+    sandbox_set_registry(lua, &functions_key);
     for (unsigned i = 0; script_texts_at(libraries_texts(s), i, &text); i++) {
         if (text.origin == SCRIPT_LIBRARY) {
             lua_settop(lua, 1);

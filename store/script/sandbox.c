@@ -481,8 +481,7 @@ static void shield_all(lua_State *lua)
     lua_pop(lua, 1);
 }
 
-/* Pops a value, and stores it in the registry under `key`. */
-static void set_registry(lua_State *lua, char *key)
+void sandbox_set_registry(lua_State *lua, char *key)
 {
     lua_pushlightuserdata(lua, key);
     lua_insert(lua, -2);
@@ -509,10 +508,10 @@ static void open_functions(lua_State *lua)
     }
     refuse_unknown_in(lua, lua_gettop(lua));
     lua_pushvalue(lua, -1);
-    set_registry(lua, &view_keys[SANDBOX_RUNNING]);
+    sandbox_set_registry(lua, &view_keys[SANDBOX_RUNNING]);
     shield(lua);
     lua_pushvalue(lua, -1);
-    set_registry(lua, &functions_key);
+    sandbox_set_registry(lua, &functions_key);
 
     lua_pushlightuserdata(lua, &view_keys[SANDBOX_RUNNING]);
     lua_rawget(lua, LUA_REGISTRYINDEX);
@@ -535,7 +534,7 @@ static void open_loading(lua_State *lua, enum sandbox_view view)
     }
     lua_setfield(lua, -2, "redis");
     refuse_unknown_in(lua, lua_gettop(lua));
-    set_registry(lua, &view_keys[view]);
+    sandbox_set_registry(lua, &view_keys[view]);
 }
 
 void sandbox_push_functions(lua_State *lua, enum sandbox_view view)

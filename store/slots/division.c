@@ -143,13 +143,6 @@ bool store_division_set(struct store *store, const char *name, const char *text)
     return true;
 }
 
-static void attach(struct store *store, struct slots *slots)
-{
-    slots->is_counting = true;
-    slots_count_rest(store, slots);
-    slots_attach(store, slots);
-}
-
 void store_division_own(struct store *store, unsigned shard, unsigned n_shards, const struct together *together)
 {
     uint8_t owners[KEY_SLOTS];
@@ -171,7 +164,7 @@ void store_division_assign(struct store *store, unsigned shard, const uint8_t ow
         slots->owners[slot] = owners[slot];
         slots->epochs[slot] = 1;
     }
-    attach(store, slots);
+    slots_attach_counted(store, slots);
 }
 
 void store_division_show(struct store *store, const struct slot_set *shown)
@@ -182,6 +175,6 @@ void store_division_show(struct store *store, const struct slot_set *shown)
         for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
             slots->epochs[slot] = slot_set_has(shown, slot);
         }
-        attach(store, slots);
+        slots_attach_counted(store, slots);
     }
 }

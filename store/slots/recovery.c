@@ -50,13 +50,6 @@ static bool is_first_group(const struct store *store)
     return !prefixes_find(&store->prefixes, arg_of(""), &rest) || rest.state != STORE_PREFIX_AWAY;
 }
 
-static void attach(struct store *store, struct slots *slots)
-{
-    slots->is_counting = true;
-    slots_count_rest(store, slots);
-    slots_attach(store, slots);
-}
-
 void store_recovery_table(struct store *store, unsigned shard, const struct together *together)
 {
     if (store->slots == NULL) {
@@ -65,7 +58,7 @@ void store_recovery_table(struct store *store, unsigned shard, const struct toge
         for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
             table->epochs[slot] = shard == 0 && store->revision > 0;
         }
-        attach(store, table);
+        slots_attach_counted(store, table);
     }
 }
 
@@ -103,7 +96,7 @@ void store_recovery_widen(struct store *store, const struct store *of, const str
         }
     }
     slots->prepared.ids = of->slots->prepared.ids;
-    attach(store, slots);
+    slots_attach_counted(store, slots);
     for (unsigned i = 0; i < of->slots->prepared.n_marks; i++) {
         (void)prepared_mark(store, &of->slots->prepared.marks[i]);
     }

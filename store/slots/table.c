@@ -31,6 +31,13 @@ void slots_free(struct slots *slots)
     free(slots);
 }
 
+void slots_attach_counted(struct store *store, struct slots *slots)
+{
+    slots->is_counting = true;
+    slots_count_rest(store, slots);
+    slots_attach(store, slots);
+}
+
 void slots_attach(struct store *store, struct slots *slots)
 {
     slots_free(store->slots);

@@ -64,6 +64,8 @@ struct slots *slots_new(unsigned shard);
 void slots_free(struct slots *slots);
 /* The store takes `slots`, which may be NULL, and frees the table that it had. */
 void slots_attach(struct store *store, struct slots *slots);
+/* As slots_attach, for a new table whose keys have not been counted. Counts them first, which may pause. */
+void slots_attach_counted(struct store *store, struct slots *slots);
 /* Recomputes the derived fields. Call after changing the replicated fields of the store's table. */
 void slots_refresh(struct store *store);
 /* As slots_refresh, if only move.batches or `prepared` has changed. */

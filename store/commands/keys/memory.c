@@ -38,23 +38,17 @@ void memory_usage(struct store_call *call)
     }
 }
 
-static void reply_metric(struct store_call *call, const char *name, uint64_t value)
-{
-    reply_text(call, name);
-    reply_integer(call, (int64_t)value);
-}
-
 void memory_stats(struct store_call *call)
 {
     struct store_stats stats;
     const uint64_t keys = store_keys(call->store), bytes = store_memory(call->store);
     store_stats(call->store, &stats);
     reply_map(call, 5);
-    reply_metric(call, "total.allocated", stats.table_bytes + stats.entry_bytes);
-    reply_metric(call, "overhead.total", stats.table_bytes);
-    reply_metric(call, "keys.count", keys);
-    reply_metric(call, "keys.bytes-per-key", keys > 0 ? bytes / keys : 0);
-    reply_metric(call, "dataset.bytes", bytes);
+    reply_integer_field(call, "total.allocated", stats.table_bytes + stats.entry_bytes);
+    reply_integer_field(call, "overhead.total", stats.table_bytes);
+    reply_integer_field(call, "keys.count", keys);
+    reply_integer_field(call, "keys.bytes-per-key", keys > 0 ? bytes / keys : 0);
+    reply_integer_field(call, "dataset.bytes", bytes);
 }
 
 void memory_doctor(struct store_call *call)

@@ -46,7 +46,7 @@ static void reply_limits(struct store_call *call, const struct value *ledger, st
     for (const struct ledger_limit *limit = limits.at; limit < limits.at + limits.n; limit++) {
         const struct limit_usage used = ledger_limit_used(limit);
         reply_map(call, 5);
-        ledger_reply_integer_field(call, "seconds", limit->seconds);
+        reply_integer_field(call, "seconds", limit->seconds);
         reply_amount_field(call, "amount", flags, limit->most.amount, limit->most.amount != LIMIT_NONE);
         reply_amount_field(call, "count", 0, limit->most.count, limit->most.count != LIMIT_NONE);
         reply_amount_field(call, "used-amount", flags, used.amount, true);

@@ -24,9 +24,9 @@ static void reply_consumers(struct store_call *call, const struct value *ledger,
         reply_map(call, call->level >= LEVEL_CHAIN ? 6 : 5);
         reply_text(call, "name");
         reply_bulk(call, consumer.name);
-        ledger_reply_integer_field(call, "n", consumer.n);
+        reply_integer_field(call, "n", consumer.n);
         ledger_reply_id_field(call, "entry", consumer.entry);
-        ledger_reply_integer_field(call, "lag", head->journal.added - consumer.n);
+        reply_integer_field(call, "lag", head->journal.added - consumer.n);
         ledger_reply_id_field(call, "oldest", id_after(ledger, head, consumer.n));
         if (call->level >= LEVEL_CHAIN && ledger_reply_field(call, "seal", consumer.seal.iov_len > 0)) {
             reply_bulk(call, consumer.seal);
@@ -72,26 +72,26 @@ void cmd_ledger_info(struct store_call *call)
     if (ledger_reply_field(call, "keep", (head.flags & LEDGER_KEEPS) != 0)) {
         reply_integer(call, (int64_t)head.keep_s);
     }
-    ledger_reply_integer_field(call, "dedup", head.dedup_s);
-    ledger_reply_integer_field(call, "timedids", (head.flags & LEDGER_TIMED_IDS) != 0);
-    ledger_reply_integer_field(call, "wide", (head.flags & LEDGER_WIDE) != 0);
-    ledger_reply_integer_field(call, "noarchive", (head.flags & LEDGER_NO_ARCHIVE) != 0);
-    ledger_reply_integer_field(call, "accounts", ledger_count(&ledger, ELEMENT_ACCOUNT));
-    ledger_reply_integer_field(call, "entries", entries);
-    ledger_reply_integer_field(call, "added", head.journal.added);
+    reply_integer_field(call, "dedup", head.dedup_s);
+    reply_integer_field(call, "timedids", (head.flags & LEDGER_TIMED_IDS) != 0);
+    reply_integer_field(call, "wide", (head.flags & LEDGER_WIDE) != 0);
+    reply_integer_field(call, "noarchive", (head.flags & LEDGER_NO_ARCHIVE) != 0);
+    reply_integer_field(call, "accounts", ledger_count(&ledger, ELEMENT_ACCOUNT));
+    reply_integer_field(call, "entries", entries);
+    reply_integer_field(call, "added", head.journal.added);
     ledger_reply_id_field(call, "first-entry", id_after(&ledger, &head, head.journal.added - entries));
     ledger_reply_id_field(call, "last-entry", head.journal.last);
     ledger_reply_id_field(call, "last-trimmed", head.journal.deleted);
-    ledger_reply_integer_field(call, "tombstones", head.tombstones);
-    ledger_reply_integer_field(call, "watermark", ledger_watermark_ms(&ledger));
-    ledger_reply_integer_field(call, "bytes", value_bytes(&ledger));
+    reply_integer_field(call, "tombstones", head.tombstones);
+    reply_integer_field(call, "watermark", ledger_watermark_ms(&ledger));
+    reply_integer_field(call, "bytes", value_bytes(&ledger));
     reply_text(call, "consumers");
     reply_consumers(call, &ledger, &head);
     if (call->level >= LEVEL_CHAIN) {
         reply_chain(call, &ledger, &head, call->argc > 2 ? n : head.journal.added);
     }
     if (call->level >= LEVEL_TERMS) {
-        ledger_reply_integer_field(call, "suspended", (head.flags & LEDGER_SUSPENDED) != 0);
+        reply_integer_field(call, "suspended", (head.flags & LEDGER_SUSPENDED) != 0);
     }
 }
 

@@ -98,7 +98,7 @@ void cmd_ledger_refusals(struct store_call *call)
     (void)ledger_find(&s.ledger, s.bytes[0], (struct iovec){s.bytes + 1, s.from.iov_len - 1}, &cursor);
     bool more = advance_to_older(&s, &cursor, s.bytes[0] == ELEMENT_DUE);
     reply_map(call, 3);
-    ledger_reply_integer_field(call, "time", s.time_ms);
+    reply_integer_field(call, "time", s.time_ms);
     reply_text(call, "refusals");
     reply_array_open(call);
     for (; more && s.count > 0 && keyspace_should_continue(call->store, 4 * KEYSPACE_WORK_KEY); s.count--) {

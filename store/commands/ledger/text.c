@@ -186,12 +186,6 @@ void ledger_reply_hex(struct store_call *call, struct iovec bytes)
     reply_bulk(call, (struct iovec){text, 2 * bytes.iov_len});
 }
 
-void ledger_reply_integer_field(struct store_call *call, const char *name, uint64_t number)
-{
-    reply_text(call, name);
-    reply_integer(call, (int64_t)number);
-}
-
 void ledger_reply_hex_field(struct store_call *call, const char *name, struct iovec bytes, bool applies)
 {
     if (ledger_reply_field(call, name, applies)) {

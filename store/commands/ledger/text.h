@@ -93,7 +93,6 @@ static inline bool ledger_reply_field(struct store_call *call, const char *name,
     }
     return applies;
 }
-void ledger_reply_integer_field(struct store_call *call, const char *name, uint64_t number);
 /* Replies a field with `bytes` in hexadecimal, or with null unless it `applies`. */
 void ledger_reply_hex_field(struct store_call *call, const char *name, struct iovec bytes, bool applies);
 /* Replies a field with an entry id, or with null if the id is 0-0. */

@@ -101,9 +101,9 @@ void ledger_reply_result(struct store_call *call, const struct key *key, const s
     } else if (call->reply != NULL) {
         reply_map(call, (detail == LEDGER_WITH_BALANCES ? 3u : 2u) + result->overrules);
         ledger_reply_id_field(call, "entry", result->id);
-        ledger_reply_integer_field(call, "replayed", result->replayed);
+        reply_integer_field(call, "replayed", result->replayed);
         if (result->overrules) {
-            ledger_reply_integer_field(call, "overrules", 1);
+            reply_integer_field(call, "overrules", 1);
         }
         if (detail == LEDGER_WITH_BALANCES) {
             reply_balances(call, key, result->id);

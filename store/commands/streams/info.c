@@ -11,20 +11,9 @@
 /* Entries that FULL shows without COUNT. */
 #define FULL_COUNT 10
 
-static void reply_name(struct store_call *call, const char *name)
-{
-    reply_text(call, name);
-}
-
-static void reply_count(struct store_call *call, const char *name, uint64_t count)
-{
-    reply_name(call, name);
-    reply_integer(call, (int64_t)count);
-}
-
 static void reply_position(struct store_call *call, const char *name, struct stream_id id)
 {
-    reply_name(call, name);
+    reply_text(call, name);
     stream_reply_id(call, id);
 }
 
@@ -46,7 +35,7 @@ static void reply_edge(struct store_call *call, const char *name, const struct v
 {
     struct cursor cursor;
     struct stream_id id;
-    reply_name(call, name);
+    reply_text(call, name);
     if (find_edge(stream, last, &cursor, &id)) {
         journal_reply_entry(call, stream, cursor.element, 0);
     } else {
@@ -76,12 +65,12 @@ static void reply_producers(struct store_call *call, const struct value *stream)
         n_records += n;
         more = stream_next(&cursor) && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
-    reply_count(call, "idmp-duration", producers.duration_s);
-    reply_count(call, "idmp-maxsize", producers.records_max);
-    reply_count(call, "pids-tracked", n_producers);
-    reply_count(call, "iids-tracked", n_records);
-    reply_count(call, "iids-added", producers.added);
-    reply_count(call, "iids-duplicates", producers.duplicates);
+    reply_integer_field(call, "idmp-duration", producers.duration_s);
+    reply_integer_field(call, "idmp-maxsize", producers.records_max);
+    reply_integer_field(call, "pids-tracked", n_producers);
+    reply_integer_field(call, "iids-tracked", n_records);
+    reply_integer_field(call, "iids-added", producers.added);
+    reply_integer_field(call, "iids-duplicates", producers.duplicates);
 }
 
 /* Begins a map with the fields that all forms have, which `n_more` others will follow. A ledger has no producers. */
@@ -96,12 +85,12 @@ static void reply_stream(struct store_call *call, const struct value *stream, si
     journal_head_read(stream, &head);
     (void)find_edge(stream, false, &cursor, &first);
     reply_map(call, (has_producers ? 13 : 7) + n_more);
-    reply_count(call, "length", length);
-    reply_count(call, "radix-tree-keys", nodes);
-    reply_count(call, "radix-tree-nodes", nodes + 1);
+    reply_integer_field(call, "length", length);
+    reply_integer_field(call, "radix-tree-keys", nodes);
+    reply_integer_field(call, "radix-tree-nodes", nodes + 1);
     reply_position(call, "last-generated-id", head.last);
     reply_position(call, "max-deleted-entry-id", head.deleted);
-    reply_count(call, "entries-added", head.added);
+    reply_integer_field(call, "entries-added", head.added);
     reply_position(call, "recorded-first-entry-id", first);
     if (has_producers) {
         reply_producers(call, stream);
@@ -128,13 +117,13 @@ static void reply_progress(struct store_call *call, const struct stream_group *g
                            const struct stream_extent *extent)
 {
     uint64_t lag;
-    reply_name(call, "entries-read");
+    reply_text(call, "entries-read");
     if (group->entries_read != STREAM_READ_UNKNOWN) {
         reply_integer(call, (int64_t)group->entries_read);
     } else {
         reply_null(call);
     }
-    reply_name(call, "lag");
+    reply_text(call, "lag");
     if (stream_group_lag(group, extent, &lag)) {
         reply_integer(call, (int64_t)lag);
     } else {
@@ -150,11 +139,11 @@ static void reply_pending(struct store_call *call, const struct value *stream, e
     struct cursor cursor;
     const uint64_t n = stream_count(stream, kind, section);
     bool more = stream_first(stream, kind, section, &cursor);
-    reply_count(call, "pel-count", n);
+    reply_integer_field(call, "pel-count", n);
     if (kind == STREAM_PENDING && has_new_fields(call)) {
-        reply_count(call, "nacked-count", stream_count(stream, STREAM_TAKEN, group));
+        reply_integer_field(call, "nacked-count", stream_count(stream, STREAM_TAKEN, group));
     }
-    reply_name(call, "pending");
+    reply_text(call, "pending");
     reply_array(call, n < count ? n : count);
     for (; more && count > 0; count--) {
         stream_pending_read(cursor.element, &pending);
@@ -180,22 +169,23 @@ static void reply_full_group(struct store_call *call, const struct value *stream
     struct cursor cursor;
     stream_extent_read(stream, call->level, &extent);
     reply_map(call, has_new_fields(call) ? 8 : 7);
-    reply_name(call, "name");
+    reply_text(call, "name");
     reply_bulk(call, group->name);
     reply_position(call, "last-delivered-id", group->last);
     reply_progress(call, group, &extent);
     reply_pending(call, stream, STREAM_PENDING, group->number, group->number, count);
-    reply_name(call, "consumers");
+    reply_text(call, "consumers");
     reply_array(call, stream_count(stream, STREAM_CONSUMER, group->number));
     bool more = stream_first(stream, STREAM_CONSUMER, group->number, &cursor);
     while (more) {
         stream_consumer_read(cursor.element, &consumer);
         reply_map(call, has_new_fields(call) ? 5 : 4);
-        reply_name(call, "name");
+        reply_text(call, "name");
         reply_bulk(call, consumer.name);
-        reply_count(call, "seen-time", consumer.seen_ms);
+        reply_integer_field(call, "seen-time", consumer.seen_ms);
         if (has_new_fields(call)) {
-            reply_count(call, "active-time", stream_consumer_active_ms(stream, &consumer)); /* STREAM_NEVER is -1 */
+            /* The client gets STREAM_NEVER as -1. */
+            reply_integer_field(call, "active-time", stream_consumer_active_ms(stream, &consumer));
         }
         reply_pending(call, stream, STREAM_TAKEN, consumer.number, group->number, count);
         more = stream_next(&cursor) && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
@@ -217,10 +207,10 @@ void xinfo_groups(struct store_call *call)
     while (more) {
         stream_group_read(cursor.element, &group);
         reply_map(call, 6);
-        reply_name(call, "name");
+        reply_text(call, "name");
         reply_bulk(call, group.name);
-        reply_count(call, "consumers", stream_count(&stream, STREAM_CONSUMER, group.number));
-        reply_count(call, "pending", stream_count(&stream, STREAM_PENDING, group.number));
+        reply_integer_field(call, "consumers", stream_count(&stream, STREAM_CONSUMER, group.number));
+        reply_integer_field(call, "pending", stream_count(&stream, STREAM_PENDING, group.number));
         reply_position(call, "last-delivered-id", group.last);
         reply_progress(call, &group, &extent);
         more = stream_next(&cursor) && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
@@ -248,16 +238,16 @@ void xinfo_consumers(struct store_call *call)
     while (more) {
         stream_consumer_read(cursor.element, &consumer);
         reply_map(call, has_new_fields(call) ? 4 : 3);
-        reply_name(call, "name");
+        reply_text(call, "name");
         reply_bulk(call, consumer.name);
-        reply_count(call, "pending", stream_count(&stream, STREAM_TAKEN, consumer.number));
-        reply_count(call, "idle", now > consumer.seen_ms ? now - consumer.seen_ms : 0);
+        reply_integer_field(call, "pending", stream_count(&stream, STREAM_TAKEN, consumer.number));
+        reply_integer_field(call, "idle", now > consumer.seen_ms ? now - consumer.seen_ms : 0);
         if (has_new_fields(call)) {
             const uint64_t active_ms = stream_consumer_active_ms(&stream, &consumer);
-            reply_count(call, "inactive",
-                        active_ms == STREAM_NEVER ? STREAM_NEVER
-                        : now > active_ms         ? now - active_ms
-                                                  : 0);
+            reply_integer_field(call, "inactive",
+                                active_ms == STREAM_NEVER ? STREAM_NEVER
+                                : now > active_ms         ? now - active_ms
+                                                          : 0);
         }
         more = stream_next(&cursor) && keyspace_should_continue(call->store, KEYSPACE_WORK_KEY);
     }
@@ -278,9 +268,9 @@ static void reply_full(struct store_call *call, const struct value *stream, int6
     struct stream_group group;
     struct cursor cursor;
     reply_stream(call, stream, 2);
-    reply_name(call, "entries");
+    reply_text(call, "entries");
     stream_reply_range(call, stream, border, (struct stream_page){.count = count});
-    reply_name(call, "groups");
+    reply_text(call, "groups");
     reply_array(call, count_groups(stream));
     bool more = count_groups(stream) > 0 && stream_first(stream, STREAM_GROUP, 0, &cursor);
     while (more) {
@@ -318,7 +308,7 @@ void xinfo_stream(struct store_call *call)
         return;
     }
     reply_stream(call, &stream, 3);
-    reply_count(call, "groups", count_groups(&stream));
+    reply_integer_field(call, "groups", count_groups(&stream));
     reply_edge(call, "first-entry", &stream, false);
     reply_edge(call, "last-entry", &stream, true);
 }
