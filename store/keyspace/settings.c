@@ -70,12 +70,6 @@ static struct setting *setting_new(const struct store_setting *from)
 
 /* --- The table ---------------------------------------------------------------------------------------------------- */
 
-static int compare(struct iovec a, struct iovec b)
-{
-    const int order = memcmp(a.iov_base, b.iov_base, a.iov_len < b.iov_len ? a.iov_len : b.iov_len);
-    return order != 0 ? order : (a.iov_len > b.iov_len) - (a.iov_len < b.iov_len);
-}
-
 /* The index of the setting, or at which it would be inserted. */
 static unsigned index_of(const struct settings *settings, struct iovec name, bool *found)
 {
@@ -83,7 +77,7 @@ static unsigned index_of(const struct settings *settings, struct iovec name, boo
     *found = false;
     while (low < high) {
         const unsigned middle = low + (high - low) / 2;
-        const int order = compare(name_of(settings->at[middle]), name);
+        const int order = arg_compare(name_of(settings->at[middle]), name);
         if (order == 0) {
             *found = true;
             return middle;
@@ -92,17 +86,6 @@ static unsigned index_of(const struct settings *settings, struct iovec name, boo
         high = order < 0 ? high : middle;
     }
     return low;
-}
-
-static void ensure_capacity(struct settings *settings)
-{
-    if (settings->n < settings->capacity) {
-        return;
-    }
-    const unsigned capacity = settings->capacity == 0 ? 16 : settings->capacity * 2;
-    struct setting **at = must_realloc(settings->at, capacity * sizeof(struct setting *));
-    settings->at = at;
-    settings->capacity = capacity;
 }
 
 static void count(struct settings *settings, const struct store_setting *added)
@@ -130,7 +113,7 @@ void settings_put(struct settings *settings, const struct store_setting *setting
         discount(settings, &old);
         free(settings->at[place]);
     } else {
-        ensure_capacity(settings);
+        settings->at = must_reserve(settings->at, settings->n, &settings->capacity, sizeof(struct setting *));
         memmove(settings->at + place + 1, settings->at + place, (settings->n - place) * sizeof(struct setting *));
         settings->n++;
     }

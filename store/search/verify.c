@@ -27,8 +27,8 @@ static bool agrees_with_draft(struct search_index *index, uint32_t id)
 
     term_store(due, fresh->due_ms);
     bool agrees =
-        record != NULL && arg_equal(term_span(record, record->bytes), term_span(fresh, fresh->bytes)) &&
-        (fresh->due_ms == KEYSPACE_NO_DEADLINE || postings_contain(&c->deadlines, term_span(due, sizeof due), id));
+        record != NULL && arg_equal(arg_span(record, record->bytes), arg_span(fresh, fresh->bytes)) &&
+        (fresh->due_ms == KEYSPACE_NO_DEADLINE || postings_contain(&c->deadlines, arg_span(due, sizeof due), id));
     for (uint32_t i = 0; agrees && i < fresh->n_terms; i++) {
         const struct iovec term = search_record_term(fresh, i);
         agrees = postings_contain(&c->terms, term, id);
@@ -61,7 +61,7 @@ static bool check_keys(const struct store *store, struct search_index *index)
 {
     struct check check = {.index = index, .time_ms = store->time_ms, .is_sound = true};
     index->cursor = table_walk(database_table(store, 0), index->cursor % TABLE_CURSOR_END, check_key_cb, &check);
-    store->search->idle_steps = check.work / (2 * PAUSE_EVERY);
+    store->local.search->idle_steps = check.work / (2 * PAUSE_EVERY);
     return check.is_sound;
 }
 
@@ -124,7 +124,7 @@ static bool check_words(struct search_catalog *catalog, struct search_index *ind
 
 void store_search_verify(struct store *store)
 {
-    struct search_catalog *catalog = store->search;
+    struct search_catalog *catalog = store->local.search;
     if (catalog == NULL) {
         return;
     }
