@@ -105,7 +105,9 @@ static void print_absent(const json_t *reply)
     for (size_t i = 0; is_its_cluster && unknown_shard(reply) == NULL && i < json_array_size(hosts); i++) {
         const char *name = object_text(json_array_get(hosts, i), "host");
         if (row_of(reply, name) == NULL) {
-            printf("No node of %s has reported. If it is gone for good: lockstep host remove %s\n", name, name);
+            printf("No node of %s has reported. A new host takes some seconds. If it is gone for good: lockstep host "
+                   "remove %s\n",
+                   name, name);
         }
     }
     json_decref(cluster);

@@ -52,9 +52,11 @@ void hosts_add_problems(const struct cluster_status *cluster_status, json_t *pro
         if (host.nodes > 1 && host.answering == 0 && host.first == at.node) {
             (void)snprintf(text, sizeof text,
                            "host %s is down: none of its %u nodes answers (node %s: %s). Start them, or repair the "
-                           "network. If the host is lost, see lockstep member replace",
+                           "network. If the host is lost, see %s",
                            node_member_host(&at.node->member), host.nodes,
-                           NODE_NAME(at.node->member.id, at.view->shard), at.node->error);
+                           NODE_NAME(at.node->member.id, at.view->shard), at.node->error,
+                           at.node->member.place.pool_nodes != 0 ? "lockstep host add and lockstep host remove"
+                                                                 : "lockstep member replace");
             (void)json_array_append_new(problems, json_from_text(text));
         }
     }
