@@ -1,5 +1,5 @@
-/* Commands whose keys are in several shards. Each kind finds all errors before it changes a key, as the command does.
- */
+/* Commands whose keys are in several shards. Each kind of command finds all errors before it changes a key, as it does
+ * within one shard. */
 #include <stdlib.h>
 
 #include "store/commands/call.h"
@@ -52,7 +52,7 @@ struct presence {
     unsigned n_keys, n_present, first_present;
 };
 
-/* Finds out which keys of a write exist. False: the request was aborted, or an error has been replied. */
+/* Finds out which keys of a write exist. Returns false if the request was aborted, or has replied with an error. */
 static bool find_keys(const struct cross_call *call, struct presence *p)
 {
     const size_t first = cross_probe_keys(call);
@@ -67,7 +67,7 @@ static bool find_keys(const struct cross_call *call, struct presence *p)
     return ok;
 }
 
-/* As cross_syntax_ok. But as within one shard, a protected ledger refuses a write before its arguments are read. */
+/* Like cross_syntax_ok, but a protected ledger refuses a write before its arguments are read, as within one shard. */
 static bool is_valid(const struct cross_call *call)
 {
     const size_t begin = call->reply->len;
@@ -81,7 +81,7 @@ static bool is_valid(const struct cross_call *call)
 
 /* --- Split, and check first --------------------------------------------------------------------------------------- */
 
-/* NULL: the request has ended. */
+/* Splits the request by shard. If that fails, aborts the request and returns NULL. */
 static struct store_split *split_new(const struct cross_call *call)
 {
     struct store_split *split = store_split_new(&call->request, cross_shard_of, call->scripts);
@@ -91,7 +91,7 @@ static struct store_split *split_new(const struct cross_call *call)
     return split;
 }
 
-/* Returns the first ticket. */
+/* Sends each part to its shard, and returns the ticket of the first part. */
 static size_t send_parts(const struct cross_call *call, const struct store_split *split, enum operation_kind kind)
 {
     const size_t first = next_ticket(call);
@@ -113,7 +113,7 @@ static void run_parts(const struct cross_call *call)
     }
 }
 
-/* False: the request has ended, or an error is replied. */
+/* True if all parts pass a dry run. Otherwise the request has ended, or has replied with an error. */
 static bool parts_would_succeed(const struct cross_call *call)
 {
     struct store_split *split = split_new(call);
@@ -152,7 +152,7 @@ static bool has_option(const struct store_request *r, const char *option)
     return false;
 }
 
-/* MSETNX and MSETEX. */
+/* Runs MSETNX or MSETEX. */
 static void run_conditional_set(const struct cross_call *call)
 {
     const struct store_request *r = &call->request;
@@ -189,7 +189,7 @@ static void drop_claim(struct store_request *part)
 static void run_group_read(const struct cross_call *call)
 {
     struct store_split *split = split_new(call);
-    bool claims = true; /* as in Redis: until the first stream whose history is read */
+    bool claims = true; /* as in Redis, CLAIM applies until the first stream whose history is read */
     if (split == NULL) {
         return;
     }
@@ -241,8 +241,8 @@ static void send_key_command(const struct cross_call *call, const char *command,
     cross_send(call, operation_of(OPERATION_RUN, argv, word.iov_base != NULL ? 3 : 2, call->request.database), flags);
 }
 
-/* The three tickets from `first` on are the probes of source and destination, and the read of the element. False: the
- * request has ended, or an error is replied. */
+/* Checks the types of source and destination. The three tickets from `first` on are the probes of both keys, and the
+ * read of the element. Returns false if the request has ended, or has replied with an error. */
 static bool types_fit(const struct cross_call *call, size_t first, const char *type)
 {
     if (!cross_all_succeed(call, first, first + 3)) {

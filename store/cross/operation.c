@@ -91,14 +91,15 @@ static bool puts_key(const struct store_request *r)
     return (r->command->flags & COMMAND_INTERNAL) != 0 && arg_is(r->argv[0], CROSS_PUT_COMMAND);
 }
 
-/* A put without a value removes the key. */
+/* True if the request is a put without a value, which removes the key. */
 static bool removes_key(const struct store_request *r)
 {
     return puts_key(r) && r->argc == 3;
 }
 
-/* RENAME and SMOVE are allowed when memory is full, but across shards they add data to the destination's shard. So
- * CROSS_PUT_COMMAND must not use the extra memory that a speculation allows other internal commands. */
+/* Returns how much memory the operation may use, or UINT64_MAX if it is not checked. RENAME and SMOVE are allowed when
+ * memory is full, but across shards they add data to the destination's shard. So CROSS_PUT_COMMAND must not use the
+ * extra memory that a speculation allows other internal commands. */
 static uint64_t memory_needed(const struct store_scripts *s, const struct operation *operation)
 {
     const struct store_request *r = &operation->request;
@@ -120,7 +121,7 @@ static bool lacks_memory(const struct store_scripts *s, const struct operation *
            !ledger_repeats(s->store, r->database, r->command, r->argv, r->argc);
 }
 
-/* The error if the operation adds to a full database, or NULL. */
+/* Returns an error if the operation adds to a full database, and otherwise NULL. */
 static const char *database_refusal(const struct store_scripts *s, const struct operation *operation)
 {
     const bool checks =

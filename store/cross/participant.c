@@ -58,7 +58,7 @@ static void end_request(struct store_scripts *s, struct store_batch *effects)
     budget_begin_request(s);
 }
 
-/* Takes an operation from the front of `rest`. False: it is malformed. */
+/* Takes an operation from the front of `rest`. Returns false if it is malformed. */
 static bool take(struct iovec *rest, struct store_request_reader *reader, struct operation *operation, unsigned *number)
 {
     uint8_t *head = rest->iov_base;
@@ -76,7 +76,7 @@ static bool take(struct iovec *rest, struct store_request_reader *reader, struct
     return true;
 }
 
-/* Returns the number of replies that it has added: 0 or 1. */
+/* Locks and executes one operation. Returns the number of replies that it has added: 0 or 1. */
 static unsigned run_operation(struct store_scripts *s, const struct operation *operation, struct reply_record *reply)
 {
     const size_t begin = reply->len;
@@ -89,12 +89,12 @@ static unsigned run_operation(struct store_scripts *s, const struct operation *o
     }
     const bool is_quiet = (operation->flags & OPERATION_QUIET) != 0 || s->ended != NULL;
     reply->len = is_quiet ? begin : reply->len;
-    s->overlay.reads = false; /* no read is running that the pause below could cancel */
+    s->overlay.reads = false; /* the read has ended, so the pause below must not cancel it */
     (void)keyspace_should_continue(s->overlay.store, KEYSPACE_WORK_KEY);
     return !is_quiet;
 }
 
-/* Returns the number of replies. */
+/* Runs the operations of one frame, and returns the number of replies. */
 static size_t run_frame(struct store_scripts *s, struct iovec rest, struct store_batch *effects,
                         struct reply_record *reply)
 {
@@ -124,7 +124,7 @@ static void write_outcome(struct store_reply *to, enum store_failure_kind kind, 
     to->ops->integer(to, detail);
 }
 
-/* `end` is where the replies end. They are dropped if the record has overflowed. */
+/* Appends the failure to the replies, which end at offset `end`. Drops the replies if the record has overflowed. */
 static void write_failure(struct store_scripts *s, struct reply_record *reply, size_t end)
 {
     const char *error = s->ended;

@@ -7,13 +7,13 @@
 #include "store/commands/number.h"
 #include "store/cross.h"
 
-/* The most arguments of all parts together. Each part repeats the command's options. */
+/* The maximum number of arguments of all parts together. Each part repeats the command's options. */
 #define ARGS_MAX ((size_t)8 * 1024 * 1024)
 #define COUNT_BYTES 24u
 
 /* --- Splitting ---------------------------------------------------------------------------------------------------- */
 
-/* Each key comes with `width` arguments in all: the second one is its value, or its stream id. */
+/* Where a command has its keys. Each key takes `width` arguments: itself, and then its value or stream id, if any. */
 struct layout {
     unsigned first, n_keys, step, width;
     bool is_by_key; /* each key gets a part of its own */
@@ -87,7 +87,7 @@ struct store_split *store_split_new(const struct store_request *command,
     const size_t of_keys = (size_t)l.n_keys * l.width, n_words = parts_max * (command->argc - of_keys) + of_keys;
     const size_t bytes = sizeof(struct store_split) + parts_max * (sizeof(struct store_split_part) + COUNT_BYTES) +
                          n_words * sizeof(struct iovec) + l.n_keys * sizeof(unsigned);
-    unsigned part_of_shard[STORE_SHARDS_MAX] = {0}; /* the part's index plus 1; 0: none yet */
+    unsigned part_of_shard[STORE_SHARDS_MAX] = {0}; /* the part's index plus 1, or 0 if the shard has no part yet */
     assert(l.n_keys > 0);
     struct store_split *split = n_words <= ARGS_MAX ? malloc(bytes) : NULL;
     if (split == NULL) {

@@ -56,7 +56,7 @@ void transcript_begin(struct store_scripts *s)
     }
 }
 
-/* Takes the next reply; empty if the participant has failed before it. */
+/* Takes the next reply. The result is empty if the participant failed before that reply. */
 static struct iovec take_reply(struct store_transcript_part *part)
 {
     const uint8_t *from = part->found.at;
@@ -120,13 +120,13 @@ bool transcript_reply(struct store_scripts *s, unsigned shard, const struct oper
         return true;
     }
     if (found.iov_len > 0) {
-        to->reply.ops->bulk_chunk(&to->reply, found.iov_base, found.iov_len); /* appends them as they are */
+        to->reply.ops->bulk_chunk(&to->reply, found.iov_base, found.iov_len); /* appends the recorded bytes unchanged */
     } else {
         guess(operation, &to->reply);
     }
     if (found.iov_len == 0 && !part->differs) {
         exchange_take_failure(s, shard, part->reply);
-        speculation_fail(s, STORE_FAILURE_BROKEN); /* if the report has no failure, it lacks a reply */
+        speculation_fail(s, STORE_FAILURE_BROKEN); /* a report that names no failure is missing a reply */
     }
     return !part->differs;
 }

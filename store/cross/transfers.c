@@ -1,6 +1,6 @@
-/* A request across shards is refused for lack of memory or disk space. If it is a retry of transfers, its client must
- * not be told that nothing was transferred (store/commands/ledger/idmp_lookup.h). So the shard of each ledger is asked.
- */
+/* Handles a request across shards that is refused for lack of memory or disk space. If it is a retry of transfers, its
+ * client must not be told that nothing was transferred (store/commands/ledger/idmp_lookup.h). So the shard of each
+ * ledger is asked whether it has the transfer. */
 #include "store/arg.h"
 #include "store/command.h"
 #include "store/commands/ledger/idmp_lookup.h"

@@ -24,7 +24,7 @@
 #include "store/reply_discard.h"
 #include "store/slots/table.h"
 
-/* Argument vectors above this are not kept between entries. */
+/* An argument vector with more elements than this is not kept between entries. */
 #define ARGV_KEPT 4096u
 
 static void argv_reserve(struct store *store, unsigned n)
@@ -133,7 +133,7 @@ static void apply_guarded(struct store *store, const uint8_t *at, unsigned level
     request_end(store);
 }
 
-/* A CRDT store refuses a transaction as a whole. True if it has refused this one. */
+/* Returns true if a CRDT store refuses the transaction, which it always does as a whole. */
 __attribute__((noinline)) static bool is_refused(struct store *store, const uint8_t *at, struct store_reply *reply)
 {
     const char *error = store_merge_refusal(store, read_request(store, at));
@@ -211,7 +211,7 @@ static uint32_t execute_effects(struct store *store, const uint8_t *at, unsigned
     return checksum;
 }
 
-/* False: the record has no known checksum, and was not applied. */
+/* Applies a record of effects, and verifies its checksum. Returns false and applies nothing if no checksum is known. */
 __attribute__((noinline)) static bool apply_effects(struct store *store, const uint8_t *at, unsigned level,
                                                     struct store_reply *reply, const struct store_apply_hooks *hooks)
 {
@@ -243,7 +243,7 @@ __attribute__((always_inline)) static inline void apply_record(struct store *sto
     }
 }
 
-/* The record with plain arguments, until the next call or end_expansion. */
+/* Returns the record with its arguments decompressed. The result is valid until the next call or end_expansion. */
 static inline const uint8_t *expanded(struct store *store, const struct entry_header *entry, const uint8_t *at)
 {
     if ((entry->flags & ENTRY_IS_COMPRESSED) == 0) {
@@ -445,7 +445,8 @@ static bool apply_whole_until(struct store *store, const void *data, uint64_t re
     return is_below;
 }
 
-/* Returns the entry to apply: this one, or the joined entry if this is its last part. `iov_base` NULL: none yet. */
+/* Returns the entry to apply: this one, or the joined entry if this is its last part. While parts are still missing,
+ * `iov_base` is NULL. */
 static struct iovec whole_of(struct store *store, const void *data, size_t len)
 {
     assert(len >= ENTRY_HEADER_BYTES);

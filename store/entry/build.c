@@ -14,7 +14,7 @@
 
 /* store_batch_clear keeps a buffer of up to this size. */
 #define CLEARED_BYTES_KEPT ((size_t)64 * 1024)
-/* Effects are copied in steps of this size. Fresh memory is slow to touch. */
+/* Effects are copied in steps of this size. The first write to newly allocated memory is slow. */
 #define COPY_CHUNK_BYTES ((size_t)256 * 1024)
 
 void store_batch_init(struct store_batch *batch, size_t bytes_max)
@@ -78,7 +78,7 @@ static const struct store_command *find(const struct iovec *argv, unsigned argc)
     return argc > 0 ? store_command_find(argv[0].iov_base, argv[0].iov_len) : NULL;
 }
 
-/* Bytes of a command's record; 0: store_entry_check would refuse it. */
+/* Returns the size of a command's record, or 0 if store_entry_check would refuse it. */
 static inline size_t command_bytes(const struct store_command *command, struct store_queued queued)
 {
     size_t bytes = RECORD_HEADER_BYTES;
@@ -108,7 +108,7 @@ static inline uint8_t *put_command(uint8_t *at, const struct store_command *comm
     return end;
 }
 
-/* Bytes of a transaction's record; 0: it would be refused. */
+/* Returns the size of a transaction's record, or 0 if store_entry_check would refuse it. */
 __attribute__((noinline)) static size_t transaction_bytes(const struct store_request *request)
 {
     size_t bytes = TRANSACTION_HEADER_BYTES;
@@ -150,7 +150,7 @@ __attribute__((noinline)) static void put_transaction(uint8_t *at, const struct 
     }
 }
 
-/* The size of the request's record; 0: store_entry_check would refuse it. */
+/* Returns the size of the request's record, or 0 if store_entry_check would refuse it. */
 size_t store_request_bytes(const struct store_request *request)
 {
     const struct store_queued single = {request->argv, request->argc, request->database};
@@ -325,7 +325,8 @@ enum store_status store_batch_seal(struct store_batch *batch, uint64_t time_ms, 
     }
     size_t bytes = store_batch_bytes(batch);
     level = level < STORE_LEVEL_MAX ? level : STORE_LEVEL_MAX; /* a level may bring nothing new for the store */
-    level = level == 4 ? 3 : level; /* level 4 brought nothing, and its versions refuse entries that name it */
+    /* Level 4 added nothing to the store, and its releases refuse entries that name it. */
+    level = level == 4 ? 3 : level;
     memset(batch->data, 0, ENTRY_HEADER_BYTES);
     batch->data[0] = ENTRY_VERSION;
     batch->data[2] = (uint8_t)(level > 1 ? level : 0);

@@ -10,7 +10,7 @@ struct reader {
     size_t left;
 };
 
-/* What the entry allows its records. */
+/* The limits that an entry sets for its records. */
 struct rules {
     unsigned level;
     size_t compressible; /* remaining budget for the plain bytes of compressed arguments */
@@ -35,7 +35,7 @@ static bool skip_bytes(struct reader *reader)
     return len <= STORE_VALUE_BYTES_MAX && skip(reader, ARGUMENT_HEADER_BYTES + len);
 }
 
-/* The size of the compressed argument that comes next, with its header. SIZE_MAX: it is not valid. */
+/* Returns the size of the next compressed argument with its header, or SIZE_MAX if it is not valid. */
 __attribute__((noinline, cold)) static size_t check_compressed(struct reader reader, struct rules *rules)
 {
     const uint32_t word = reader.left >= ARGUMENT_HEADER_BYTES ? entry_load32(reader.at) : 0;
@@ -52,7 +52,7 @@ __attribute__((noinline, cold)) static size_t check_compressed(struct reader rea
     return ARGUMENT_HEADER_BYTES + bytes.iov_len;
 }
 
-/* Takes one record's header off; `body` gets the rest of the record. */
+/* Consumes one record. `header` gets its header, and `body` the rest. */
 static bool take_record(struct reader *reader, struct record_header *header, struct reader *body)
 {
     if (reader->left < RECORD_HEADER_BYTES) {
@@ -165,7 +165,7 @@ enum store_status store_entry_check(const void *data, size_t len)
         return STORE_VERSION;
     }
     if (entry.time_ms > INT64_MAX) {
-        return STORE_MALFORMED; /* deadlines are computed in 64 bits with a sign */
+        return STORE_MALFORMED; /* deadlines are computed as signed 64-bit numbers */
     }
     if (is_part) {
         return part_is_valid(bytes, len) ? STORE_OK : STORE_MALFORMED;

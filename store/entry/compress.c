@@ -21,7 +21,8 @@ static bool is_candidate(struct store_request_reader *reader, const uint8_t *at)
     return command != NULL && (command->flags & COMMAND_SETS_STRINGS) != 0;
 }
 
-/* The end offset of the last record within ENTRY_COMPRESSIBLE_BYTES that may have something to compress; 0: none. */
+/* Returns the end offset of the last record within ENTRY_COMPRESSIBLE_BYTES that may have something to compress, or 0
+ * if there is none. */
 static size_t candidates_end(struct store_request_reader *reader, const uint8_t *entry, size_t len)
 {
     size_t found = 0;

@@ -48,7 +48,7 @@ size_t store_entry_cut(void *data, size_t len, uint32_t kept)
         }
         from += bytes;
     }
-    entry[1] = count > 0 ? entry[1] : 0; /* without records it is a tick, also if it was a part */
+    entry[1] = count > 0 ? entry[1] : 0; /* an entry without records is a tick, even if it was a part */
     entry_store32(entry + 4, count);
     return (size_t)(entry_cut_request_ids(entry, len, kept, to) - entry);
 }

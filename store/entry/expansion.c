@@ -12,12 +12,12 @@ struct source {
 };
 
 struct expansion {
-    uint8_t *record; /* after the sources */
+    uint8_t *record; /* the expanded record, which is stored after `sources` */
     size_t n;
     struct source sources[]; /* in the order of the arguments */
 };
 
-/* True: the argument is compressed. */
+/* Reads the argument at `*at`, and advances past it. Returns true if it is compressed. */
 static bool take_argument(const uint8_t **at, struct iovec *argument)
 {
     const uint32_t word = entry_load32(*at);
@@ -27,7 +27,7 @@ static bool take_argument(const uint8_t **at, struct iovec *argument)
     return (word & ARGUMENT_IS_COMPRESSED) != 0;
 }
 
-/* Returns the number of compressed arguments. */
+/* Sets `*plain_bytes` to the record's expanded size, and returns the number of compressed arguments. */
 static size_t measure(const uint8_t *record, size_t *plain_bytes)
 {
     size_t n = 0;

@@ -1,4 +1,4 @@
-/* Which keys an entry touches by name, without applying it: what local reads and pipelined speculation must know of
+/* Finds the keys that an entry names, without applying it. Local reads and pipelined speculation need to know them for
  * entries that are not applied yet. */
 #include "store/arg.h"
 #include "store/entry/format.h"

@@ -11,7 +11,7 @@
 #include "store/snapshot/format.h"
 #include "store/request_ids.h"
 
-/* The entry's header, and the offset in the whole entry. */
+/* A part begins with the entry's header, followed by the part's offset in the whole entry. */
 #define PART_HEAD_BYTES (ENTRY_HEADER_BYTES + 4u)
 /* Heartbeats wait behind a part, so it is kept small. */
 #define PART_BYTES_MAX ((size_t)1024 * 1024)
@@ -26,7 +26,7 @@ struct store_part store_part_new(struct iovec whole, size_t offset, size_t bytes
     uint8_t *part = malloc(PART_HEAD_BYTES + bytes);
 
     if (part != NULL) {
-        memcpy(part, whole.iov_base, ENTRY_HEADER_BYTES); /* for the level and the time */
+        memcpy(part, whole.iov_base, ENTRY_HEADER_BYTES); /* the part has the level and the time of the whole entry */
         part[1] = ENTRY_IS_PART | (offset + bytes == whole.iov_len ? ENTRY_IS_LAST_PART : 0u);
         entry_store32(part + 4, 0);
         entry_store32(part + ENTRY_HEADER_BYTES, (uint32_t)offset);

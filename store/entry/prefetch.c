@@ -16,7 +16,8 @@
 
 /* Elements with longer names are not prefetched, since reading the name twice would cost more than it saves. */
 #define PREFETCH_NAME_BYTES_MAX 256u
-/* A shorter value arrives with its key. The CPU fetches the rest of a longer one by itself, once it is being read. */
+/* The range of value bytes to prefetch. A shorter value is loaded with its key. The CPU fetches the rest of a longer
+ * one by itself, once it is being read. */
 #define PREFETCH_VALUE_BYTES_MIN 256u
 #define PREFETCH_VALUE_BYTES_MAX 2048u
 #define LINE_BYTES 64u
@@ -83,7 +84,7 @@ struct searches {
     unsigned n_members;
     struct ledger_prefetch transfers[PREFETCH_RECORDS];
     unsigned n_transfers;
-    /* The key that was looked up last: many commands change the same one. */
+    /* The key that was looked up last, since many commands in a row change the same key. */
     const struct key *key;
     uint64_t hash;
 };
@@ -239,7 +240,8 @@ void prefetch_next(struct prefetch *ahead, const struct store *store, bool eleme
         struct record_header header = record_header_load(record);
         struct iovec key;
         ahead->at += header.bytes;
-        if (header.kind == RECORD_TRANSACTION && header.number != 0 && header.n > 0) { /* effects: the first one */
+        /* For a record of effects, prefetch for its first command. */
+        if (header.kind == RECORD_TRANSACTION && header.number != 0 && header.n > 0) {
             record += TRANSACTION_HEADER_BYTES;
             header = record_header_load(record);
         }

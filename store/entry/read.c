@@ -83,7 +83,7 @@ static bool grow(void **array, size_t *capacity, size_t needed, size_t size)
     return array_resize((void *)array, capacity, needed * 2, size);
 }
 
-/* One command's arguments, its name first, to iov[used..]. NULL: out of memory. */
+/* Stores one command's name and arguments in iov[used..]. Returns NULL if memory is exhausted. */
 static inline const uint8_t *take_command(struct store_request_reader *r, const uint8_t *at, size_t used,
                                           unsigned *argc)
 {

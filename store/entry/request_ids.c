@@ -9,8 +9,8 @@
 
 #define REQUEST_ID_BYTES 32u
 #define TAG_BYTES 32u
-#define HAS_TAG 1u      /* in byte 26 */
-#define LENGTH_BYTES 4u /* the last ones of the entry */
+#define HAS_TAG 1u      /* a flag in byte 26 of a request id */
+#define LENGTH_BYTES 4u /* the size of the length field that ends the entry */
 #define REPLIES_BYTES_MAX                                                                                              \
     (STORE_REQUEST_IDS_BYTES_MAX - STORE_REQUEST_IDS_RECORDS_MAX * REQUEST_ID_BYTES - LENGTH_BYTES)
 static_assert(sizeof(struct store_tag) == TAG_BYTES, "format");

@@ -25,7 +25,7 @@ static size_t kind_of(struct iovec word)
     return kind;
 }
 
-/* Parse conditions from argv[*at] on, up to the first argument that begins none. */
+/* Parse conditions from argv[*at] on, up to the first argument that does not begin a condition. */
 static const char *read_conditions(struct guard *guard, const struct iovec *argv, unsigned argc, unsigned database,
                                    unsigned *at)
 {
@@ -97,7 +97,7 @@ static bool is_internal(struct iovec word)
     return arg_is(word, GUARD_EXEC_COMMAND) || arg_is(word, GUARD_READ_COMMAND);
 }
 
-/* Further guards, from argv[*at] on. */
+/* Parse further guards, from argv[*at] on. */
 static const char *read_more_guards(struct guard *guard, const struct iovec *argv, unsigned argc, unsigned database,
                                     unsigned *at)
 {

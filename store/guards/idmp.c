@@ -102,8 +102,8 @@ uint64_t store_idmp_charged_bytes(const struct store *store, unsigned database)
     return scope != IDMP_SCOPE_ALL ? store->idmp_bytes[scope] : store_idmp_record_bytes(store);
 }
 
-/* The arguments of IDMP_LOOKUP_COMMAND: producer, id, hash, refusal; for a transaction, the number of commands after
- * its guards and of guards that reply OK; then the transfers. */
+/* The arguments of IDMP_LOOKUP_COMMAND are the producer, id, hash and refusal, and last the transfers. For a
+ * transaction, two counts precede the transfers: the commands after its guards, and the guards that reply OK. */
 #define LOOKUP_ARGS 5u
 #define LOOKUP_ARGS_WITH_COUNTS 7u
 #define NO_TRANSACTION (-1)

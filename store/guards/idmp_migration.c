@@ -15,7 +15,7 @@
 /* Added to the deadlines, so that no record expires early if the clocks of the two groups differ. */
 #define MARGIN_MS 60000u
 #define BYTES_MAX ((size_t)1024 * 1024)
-/* Buckets of the table that are looked at in one call. */
+/* The maximum number of table buckets that one call scans. */
 #define BUCKETS_MAX 4096u
 
 struct search {

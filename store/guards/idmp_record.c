@@ -17,7 +17,7 @@
 #include "store/settings.h"
 #include "store/tenants.h"
 
-/* The head of a value: hash, flags, length of the subject. */
+/* A record's value begins with the hash, the flags and the length of the subject. */
 #define HEAD_BYTES 10u
 #define FLAG_TOO_LARGE 1u
 /* A transaction's hash input begins with this value, which is no command's number. */

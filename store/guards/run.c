@@ -98,7 +98,8 @@ static bool compares_value(enum guard_kind kind)
     return kind == GUARD_IFEQ || kind == GUARD_IFNE || kind == GUARD_FENCE;
 }
 
-/* Such a revision is rare: the log has not assigned it yet, so the client must have guessed it. */
+/* True if an IFREV on a speculatively written key names a revision that the log has not assigned yet. That is rare,
+ * since the client must have guessed the revision. */
 bool guard_names_future_revision(const struct store *speculation, const struct guard *guard)
 {
     bool ahead = false;
@@ -373,7 +374,7 @@ static void run_all(struct store *store, const struct guarded *guarded, const st
     }
 }
 
-/* False if the transaction must not run: an idempotency record has answered it, or it was refused. */
+/* True if the transaction may run. It may not if an idempotency record has answered it, or a guard has refused it. */
 static bool guards_let_pass(struct store *store, struct guarded *guarded, const struct store_request *transaction,
                             unsigned level, struct store_reply *reply)
 {

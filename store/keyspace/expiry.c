@@ -41,8 +41,8 @@ static bool expiry_is_suspended(const struct store *store, const struct key *key
     return marker_stops_time(store, key) || (store->slots != NULL && slots_stop_time(store, key));
 }
 
-/* Removes the keys that expire next, as far as they are dead and in the selected database, and at most `max`. Returns
- * how many. */
+/* Removes up to `max` keys in expiry order, as long as they have expired and are in the selected database. Returns
+ * their number. */
 static unsigned expire_some(struct store *store, uint64_t max)
 {
     struct key *keys[KEYSPACE_EXPIRE_MAX];

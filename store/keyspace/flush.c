@@ -125,14 +125,16 @@ static void remove_one_by_one(struct store *store, struct mutation *m)
             keyspace_release(store, key);
             (void)pause_after(store, KEYSPACE_WORK_KEY);
         }
-        cursor = doomed.n <= DOOMED_MAX ? next : cursor; /* there are more at the same cursor */
+        cursor = doomed.n <= DOOMED_MAX ? next : cursor; /* rescan the cursor if its keys did not all fit */
     }
 }
 
-/* Discard all memory at once, but keep the idempotency records. False: the keys must be removed one by one. */
+/* Discard all memory at once, but keep the idempotency records. Returns false if the keys must be removed one by one
+ * instead. */
 static bool clear_all_but_idmp(struct store *store)
 {
-    if (!idmp_stash_is_worthwhile(store) || (store->merge != NULL && !store->is_speculative)) { /* CRDT cells stay */
+    /* CRDT cells must survive. */
+    if (!idmp_stash_is_worthwhile(store) || (store->merge != NULL && !store->is_speculative)) {
         return false;
     }
     struct idmp_stash *receipts = idmp_stash_take(store);

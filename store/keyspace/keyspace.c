@@ -1,4 +1,4 @@
-/* Keys in blocks of memory, in the table and in the expiry queue. Every change goes through mutation.h. */
+/* Stores keys in blocks of memory, in the table and in the expiry queue. Every change goes through mutation.h. */
 #include "store/keyspace/keyspace.h"
 
 #include <assert.h>
@@ -78,7 +78,7 @@ void keyspace_release(struct store *store, struct key *key)
     memory_release(store->memory, MEMORY_KEY, key, view.bytes);
 }
 
-/* A block with its header and name; the value and the deadline are the caller's to fill in. `type` is as for
+/* Allocate a block with its header and name; the value and the deadline are the caller's to fill in. `type` is as for
  * key_header_write. */
 static struct key *block_new(struct store *store, unsigned type, struct iovec name, size_t value_len, bool has_deadline)
 {
@@ -87,7 +87,7 @@ static struct key *block_new(struct store *store, unsigned type, struct iovec na
     size_t header = key_header_bytes(type, name.iov_len, value_len, has_deadline);
     const size_t bytes = header + name.iov_len + value_len;
     if (bytes > PAUSE_EVERY) {
-        pause_give_back(store, 2 * bytes); /* with pauses, which memory_alloc would not make */
+        pause_give_back(store, 2 * bytes); /* unlike memory_alloc, this pauses while it frees memory */
         search_free_graphs_for(store, bytes);
     }
     struct key *key = memory_alloc(store->memory, MEMORY_KEY, bytes);
@@ -126,7 +126,7 @@ static struct key *block_relocate(struct store *store, struct key *key, struct i
     return moved;
 }
 
-/* A block like `key`'s under another name, without its revision and deadline. */
+/* Returns a copy of `key`'s block under another name, without its revision and deadline. */
 static struct key *block_copy(struct store *store, const struct key *key, struct iovec name)
 {
     struct iovec value = key_value(key);
@@ -282,7 +282,7 @@ static void put_key(struct mutation *m, struct store *store, uint64_t hash, stru
     }
 }
 
-/* Overwrites a string in place. False: there is no key, or its block can't be reused for this value. */
+/* Overwrites a string in place. Returns false if there is no key, or its block can't be reused for this value. */
 __attribute__((always_inline)) static inline bool overwrite(struct store *store, struct key *old, struct iovec value,
                                                             uint64_t deadline_ms, enum store_event event)
 {
@@ -305,7 +305,8 @@ bool put_in_place(struct store *store, struct key *key, struct iovec value, uint
     return key != NULL && !keyspace_is_dead(store, key) && overwrite(store, key, value, deadline_ms, event);
 }
 
-/* False: the value stays plain. In a store that merges, cells refer to the plain bytes. */
+/* Stores a string in compressed or flagged form. Returns false and stores nothing if neither applies. A CRDT store
+ * never compresses, since its cells refer to the plain bytes. */
 __attribute__((noinline)) static bool set_encoded(struct store *store, struct iovec name, struct flagged_string string,
                                                   uint64_t deadline_ms, enum store_event event)
 {

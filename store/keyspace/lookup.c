@@ -82,7 +82,7 @@ uint64_t key_revision(const struct key *key)
     return key_revision_get(key);
 }
 
-/* What the caller of a lookup gets for a key of the selected database, or for NULL. */
+/* Completes a lookup in the selected database: with tiering, it passes `key`, which may be NULL, to tier_found. */
 static inline struct key *with_value(const struct store *store, uint64_t hash, struct key *key)
 {
     return store->local.tier != NULL ? tier_found(store, hash, key) : key;

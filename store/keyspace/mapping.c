@@ -68,7 +68,7 @@ struct mapping *mapping_grow(struct mapping *mapping, size_t bytes)
 
 struct mapping *mapping_new_aligned(size_t bytes, bool allows_huge_pages)
 {
-    uint8_t *address = map(bytes + MAPPING_ALIGNMENT, PROT_NONE); /* ulimit -d does not count that */
+    uint8_t *address = map(bytes + MAPPING_ALIGNMENT, PROT_NONE); /* ulimit -d does not count PROT_NONE mappings */
     const size_t before = -(uintptr_t)address % MAPPING_ALIGNMENT;
     struct mapping *mapping = (void *)(address + before);
 
@@ -80,7 +80,7 @@ struct mapping *mapping_new_aligned(size_t bytes, bool allows_huge_pages)
         memory_exhausted(bytes);
     }
     if (!allows_huge_pages) {
-        (void)madvise(mapping, bytes, MADV_NOHUGEPAGE); /* before the first write */
+        (void)madvise(mapping, bytes, MADV_NOHUGEPAGE); /* this must precede the first write */
     }
     mapping->bytes = bytes;
     return mapping;

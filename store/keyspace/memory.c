@@ -23,13 +23,14 @@
 #define PAGE_BYTES MAPPING_PAGE_BYTES
 #define REGION_PAGES 64u
 #define REGION_BYTES (PAGE_BYTES * REGION_PAGES)
-#define FINE_MAX 64u /* classes of 2 bytes up to here */
+#define FINE_MAX 64u /* up to this size, classes are 2 bytes apart */
 #define FINE_MIN 16u
 #define N_FINE ((FINE_MAX - FINE_MIN) / 2 + 1)
 #define N_CLASSES (N_FINE + 6 * 32)
-/* Discarded regions that memory_keep_region keeps. */
+/* The number of discarded regions that memory_keep_region keeps. */
 #define KEPT_REGIONS 4u
-/* Free pages whose memory memory_give_back leaves, so that a class at a page boundary doesn't fault it in and out. */
+/* The number of free pages that memory_give_back leaves resident, so that a class at a page boundary doesn't fault a
+ * page in and out. */
 #define WARM_PAGES_MAX 16u
 
 /* A class is sparse if its free blocks exceed 1/N of the used ones, and a page or two. Hash table slots are compacted
@@ -50,9 +51,9 @@ static_assert(REGION_BYTES == SPAN_BYTES && MEMORY_SMALL_MAX == SPAN_BLOCK_ABOVE
 struct page {
     struct page *next, *prev; /* in the list of its class, while it has a free block */
     uint32_t mark;            /* offset in the page from which no block was ever allocated */
-    uint16_t free;            /* offset + 1 of the first freed block, 0: none */
+    uint16_t free;            /* offset + 1 of the first freed block, or 0 if there is none */
     uint16_t used;            /* blocks in use; 0: the page is free */
-    uint16_t class;           /* with the kind, see `class_of_kind` */
+    uint16_t class;           /* the size class combined with the kind, as class_of_kind returns it */
     bool listed;
 };
 
@@ -65,7 +66,7 @@ struct class
 };
 
 struct region {
-    struct mapping mapping; /* its gaps are neither free nor used */
+    struct mapping mapping; /* pages in the mapping's gaps are neither free nor used */
     uint64_t free_pages;    /* bit mask */
     uint64_t warm_pages;    /* free pages that still have their memory */
     struct page pages[REGION_PAGES];
@@ -81,7 +82,7 @@ struct memory {
     struct class classes[MEMORY_KINDS * N_CLASSES];
     /* The page that is being emptied, unlisted; its free blocks are in a bit mask instead of its list. */
     struct page *victim;
-    uint32_t victim_next; /* the first block not looked at */
+    uint32_t victim_next; /* the first block of `victim` that has not been examined */
     uint32_t moves_owed;
     uint64_t victim_free[PAGE_BYTES / FINE_MIN / 64];
     struct link warm; /* regions with a warm page */
@@ -93,9 +94,9 @@ struct memory {
     struct link doomed; /* mappings that are being unmapped incrementally */
     size_t n_free_pages, n_pages;
     unsigned n_warm_pages;
-    bool keeps_region; /* memory_keep_region */
+    bool keeps_region; /* set by memory_keep_region */
     size_t large_bytes, visited_bytes;
-    size_t limit_bytes, grain_bytes; /* see mapping.h */
+    size_t limit_bytes, grain_bytes; /* the address space limit and the grain (mapping.h) */
 };
 
 struct memory *memory_new(void)
@@ -159,7 +160,7 @@ size_t memory_usable(size_t size)
 
 /* --- Regions and pages -------------------------------------------------------------------------------------------- */
 
-/* A discarded region or span of this size, whose memory is probably resident. NULL: the caller is to map one. */
+/* Returns a discarded region or span of this size, whose memory is probably resident, or NULL if there is none. */
 static struct mapping *region_reuse(struct memory *memory, size_t bytes)
 {
     struct link *link = memory->dead.next;
@@ -305,7 +306,8 @@ static void page_give(struct memory *memory, struct page *page)
     }
 }
 
-/* Unmaps the grain with page `i`. False: it has the region's description, or a page in use. */
+/* Unmaps the grain that contains page `i`. Returns false if that grain holds the region's description or a used
+ * page. */
 static bool grain_unmap(struct memory *memory, struct region *region, unsigned i)
 {
     const unsigned n = (unsigned)(memory->grain_bytes / PAGE_BYTES);
@@ -374,7 +376,7 @@ static void *small_alloc(struct memory *memory, unsigned class)
 static bool class_is_sparse(const struct memory *memory, unsigned class)
 {
     if (class < N_CLASSES) {
-        return false; /* MEMORY_FIXED */
+        return false; /* blocks of the kind MEMORY_FIXED never move */
     }
     const struct class *c = &memory->classes[class];
     uint32_t page = (uint32_t)(PAGE_BYTES / class_bytes(class));
@@ -556,7 +558,7 @@ size_t memory_fragmented(const struct memory *memory)
 
 static void *medium_alloc(struct memory *memory, size_t size)
 {
-    /* Spans can't use free pages, so as many go back to the system now. */
+    /* Spans can't use free pages, so return as many bytes of free pages to the system now. */
     for (size_t at = 0; at < size && memory->n_warm_pages > WARM_PAGES_MAX; at += PAGE_BYTES) {
         page_purge(memory);
     }
@@ -700,7 +702,7 @@ static bool has_spare_region(const struct memory *memory)
     return link != &memory->dead;
 }
 
-/* The next thing to unmap. NULL: there is none. */
+/* Returns the next mapping to unmap, or NULL if there is none. */
 static struct mapping *next_doomed(struct memory *memory)
 {
     if (list_empty(&memory->doomed)) {

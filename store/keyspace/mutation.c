@@ -32,7 +32,7 @@ uint64_t mutation_due_ms(const struct key *key)
     return field < own ? field : own;
 }
 
-/* For a key that stub_is_concerned. */
+/* Updates the tiering counters for a key that is a stub, or may become one (stub_is_concerned). */
 __attribute__((noinline)) static void count_uncommon(struct store *store, const struct key *key, uint64_t by)
 {
     const uint64_t saving = by * stub_saving_slow(key);

@@ -9,8 +9,8 @@
 
 #define CHUNK_BYTES (4 * MAPPING_PAGE_BYTES)
 
-/* Most of a long string in a speculation is never copied in (store/speculation/overlay.c), and must not become resident
- * here. */
+/* Copies a chunk. A speculation skips a chunk of zeros: most of a long string is never copied into the overlay
+ * (store/speculation/overlay.c), and must not become resident here. */
 static void copy_chunk(struct store *store, uint8_t *to, const uint8_t *from, size_t len)
 {
     if (len > 0 && !(store->is_speculative && from[0] == 0 && memcmp(from, from + 1, len - 1) == 0)) {

@@ -14,7 +14,7 @@ struct setting {
     uint64_t revision;
     enum store_setting_type type;
     uint32_t name_len, value_len;
-    char bytes[]; /* name, value */
+    char bytes[]; /* the name, followed by the value */
 };
 
 /* --- One setting -------------------------------------------------------------------------------------------------- */

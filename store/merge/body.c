@@ -87,7 +87,7 @@ void body_drop(struct merge *merge)
     }
 }
 
-/* Selects the database of the body, and gives its name there. */
+/* Selects the database of the body, and returns the body's name there. */
 static struct iovec select_body_database(struct merge *merge, bool is_shelved)
 {
     database_select(merge->store, is_shelved ? DATABASE_CELLS : merge->key.database);
@@ -126,11 +126,11 @@ void body_note(struct merge *merge, struct iovec element, const struct iovec *va
     buffer_add_text(&merge->edits, value != NULL ? *value : (struct iovec){0});
 }
 
-/* Some edits of one kind, and the arguments of the command that would make them. */
+/* A batch of edits of one kind, and the arguments of the command that would make them. */
 struct chunk {
     struct value_change change;
     enum keyspace_type type;
-    bool puts; /* false: the edits remove elements */
+    bool puts; /* true if the edits put elements, false if they remove them */
     struct iovec argv[2 + 2 * CHUNK_ELEMENTS];
     unsigned argc, n;
     char scores[CHUNK_ELEMENTS][NUMBER_DOUBLE_BYTES_MAX];
@@ -178,7 +178,7 @@ static void chunk_end(struct chunk *chunk, struct store *store)
                                                  [KEYSPACE_ZSET] = {STORE_EVENT_ZREM, STORE_EVENT_ZADD}};
     const enum store_event event = events[chunk->type][chunk->puts];
     const struct store_call *outer = store->running.call;
-    chunk->argv[0] = arg_of(store_event_name(event)); /* also the name of the command */
+    chunk->argv[0] = arg_of(store_event_name(event)); /* the event's name is also the command's */
     const struct store_call call = {.store = store,
                                     .command = store_command_find(chunk->argv[0].iov_base, chunk->argv[0].iov_len),
                                     .argv = chunk->argv,

@@ -14,7 +14,7 @@ void cmd_merge(struct store_call *call);
 
 /* --- Origins ------------------------------------------------------------------------------------------------------ */
 
-/* Parses an origin. False: the argument is not a 32-bit number. */
+/* Parses an origin. Returns false if the argument is not a 32-bit number. */
 static bool origin_parse(struct iovec arg, uint32_t *origin)
 {
     uint64_t number = 0;
@@ -92,7 +92,7 @@ static const char *run_retire(struct store_call *call)
     return NULL;
 }
 
-/* Names who gets an origin's shares. That takes effect when the origin is sealed. */
+/* Sets the recipient of an origin's shares. This takes effect when the origin is sealed. */
 static const char *run_set_recipient(struct store_call *call)
 {
     struct merge *merge = call->store->merge;
@@ -124,7 +124,8 @@ uint64_t store_merge_staged_bytes(const struct store *store)
     return stage != NULL ? key_value_bytes(stage) : 0;
 }
 
-/* A payload's chunks are consecutive in the log. So any other payload discards those that a former leader has left. */
+/* Drops the staged chunks. A payload's chunks are consecutive in the log, so any other payload discards those that a
+ * former leader has left. */
 static void stage_drop(struct store *store)
 {
     struct key *stage = hidden_find(store, stage_name);

@@ -6,7 +6,8 @@
 #include "store/merge/slots/scope.h"
 #include "store/plant.h"
 
-/* Far in the future, but low enough that time and counter stay below STORE_MERGE_SEALED. */
+/* The latest time in a timestamp. It is far in the future, but low enough that time and counter stay below
+ * STORE_MERGE_SEALED. */
 #define TIMESTAMP_TIME_MS_MAX (UINT64_C(1) << 43)
 
 /* The name_set group in `touched` for the labels of the key with this index. Lower groups hold keys, by database. */
@@ -175,7 +176,7 @@ static void key_write(struct merge *merge, struct record_writer *writer, uint32_
     record_end(writer);
 }
 
-/* Encodes the current delta. False: it is larger than `bytes_max`. */
+/* Encodes the current delta. Returns false if it is larger than `bytes_max`. */
 static bool crdt_delta_write(struct merge *merge, const struct vector *before, size_t bytes_max)
 {
     struct record_writer writer = {.to = &merge->step,

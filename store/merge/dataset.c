@@ -120,7 +120,8 @@ uint64_t merge_victim_bytes(const struct store *store, const struct store_victim
 
 /* --- Snapshots ---------------------------------------------------------------------------------------------------- */
 
-/* Checking all elements of a large hash would stall the loader. Whoever reads cells takes a damaged one for empty. */
+/* Validates a key's cells, but only the first ones of a large hash: checking all would stall the loader. Readers treat
+ * a damaged cell as empty. */
 static bool cells_are_valid(const struct key *key)
 {
     struct cell cell = {0};

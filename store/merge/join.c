@@ -11,21 +11,21 @@
 #include "store/merge/bounded/lots.h"
 #include "store/value/hash.h"
 
-/* Stands in the place of a type if the key is to be removed. */
+/* A placeholder for the type of a key that is to be removed. */
 #define NO_TYPE KEYSPACE_LEDGER
 
 enum { MINE, THEIRS, JOINED };
 
 struct join {
     struct merge *merge;
-    struct iovec cells; /* of the record; a terminator alone if there is none */
+    struct iovec cells; /* the record's cells, or only a terminator if there is no record */
     bool is_whole;
     bool tidies_all;
     struct vector mine, theirs; /* what each side has seen of the key */
     enum keyspace_type type;    /* the type that the key keeps */
     const struct key *body;     /* the body before the join, until the edits are made */
     bool has_lost;              /* cleaning up has removed a value */
-    uint64_t premature;         /* incarnation_find_premature */
+    uint64_t premature;         /* the result of incarnation_find_premature */
 };
 
 static const struct iovec no_label;
@@ -136,8 +136,8 @@ static enum keyspace_type choose_type(struct join *j, unsigned types)
 
 /* --- Elements ----------------------------------------------------------------------------------------------------- */
 
-/* Cleans up cells[JOINED], and notes what becomes of the element in the body. `old` is borrowed by the cell. False: the
- * cell is as it was. */
+/* Cleans up cells[JOINED], and notes what becomes of the element in the body. `old` is borrowed by the cell. Returns
+ * false if the cell is unchanged. */
 static bool reconcile_element(struct join *j, struct iovec label, unsigned changes, struct body_value *old)
 {
     struct merge *merge = j->merge;

@@ -84,7 +84,7 @@ static void join_all(struct merge *merge, struct reader r, const struct vector *
     }
 }
 
-/* NULL, or the error. */
+/* Reads and checks the payload's source origin. Returns an error, or NULL on success. */
 static const char *take_source(const struct merge *merge, struct reader *r, uint32_t *source)
 {
     *source = take_origin(r);
@@ -194,13 +194,13 @@ static const char *apply_begin(struct merge *merge, struct reader *r)
 }
 
 struct batch {
-    uint64_t from, to; /* positions */
+    uint64_t from, to; /* the range of positions that the batch covers */
     struct vector seen, source;
     struct contexts inherited; /* the source's contexts */
     struct contexts after;     /* this group's contexts after the batch */
 };
 
-/* Reads up to the records. NULL, or the error. */
+/* Reads the fields that precede a batch's records. Returns an error, or NULL on success. */
 static const char *batch_read(const struct merge *merge, struct reader *r, struct batch *batch)
 {
     uint32_t source;

@@ -17,7 +17,7 @@
 
 /* --- Options ------------------------------------------------------------------------------------------------------ */
 
-/* The options of SET and MSETEX, from argv[i] on. */
+/* Reads the options of SET and MSETEX, from argv[i] on. */
 static void read_set_options(struct rule *rule, const struct iovec *argv, unsigned argc, uint64_t i)
 {
     static const char *const times[] = {"EX", "PX", "EXAT", "PXAT"};
@@ -86,7 +86,7 @@ static void refine_copy(struct rule *rule, const struct iovec *argv, unsigned ar
     read_replace(rule, argv, argc, 3);
 }
 
-/* The command itself refuses a payload that is damaged. */
+/* Refuses to restore lists, streams and fields with deadlines. RESTORE itself refuses a damaged payload. */
 static void refine_restore(struct rule *rule, const struct iovec *argv, unsigned argc)
 {
     const uint8_t *payload = argv[3].iov_base;
@@ -106,7 +106,7 @@ static void refine_sort(struct rule *rule, const struct iovec *argv, unsigned ar
     rule->follow = store_command_stored_key(argv, argc, 2) > 0 ? FOLLOW_REFUSED : FOLLOW_NOTHING;
 }
 
-/* The options of ZADD, ZINCRBY and GEOADD. A member is the last of `step` arguments. */
+/* Reads the options of ZADD, ZINCRBY and GEOADD. A member is the last of `step` arguments. */
 static void refine_zadd(struct rule *rule, const struct iovec *argv, unsigned argc)
 {
     unsigned i = 2;
@@ -133,9 +133,9 @@ static void refine_zadd(struct rule *rule, const struct iovec *argv, unsigned ar
 
 /* --- The table ---------------------------------------------------------------------------------------------------- */
 
-/* A write without a row is refused, unless it is one of the nodes' own. */
+/* A write without a row is refused, unless it is an internal command. */
 static const struct row {
-    const char *names; /* of commands, each followed by a blank */
+    const char *names; /* command names, each followed by a space */
     struct rule rule;
     void (*refine)(struct rule *rule, const struct iovec *argv, unsigned argc);
 } rows[] = {
@@ -278,7 +278,7 @@ static bool is_guard(const struct store_request *one)
            (one->command->flags & (COMMAND_GUARD | COMMAND_WRITE)) == (COMMAND_GUARD | COMMAND_WRITE);
 }
 
-/* `waived` has the flags of the command's rule that are ignored. */
+/* Returns the error that refuses one command, or NULL. The rule flags in `waived` are ignored. */
 static const char *command_refusal(const struct merge *merge, struct store_request one, unsigned waived)
 {
     if (one.command != NULL) {
@@ -376,6 +376,6 @@ uint64_t merge_growth(const struct store *store, const struct store_request *req
     for (unsigned i = rule.first; rule.step > 0 && i < request->argc; i += rule.step) {
         bytes += request->argv[i].iov_len + CELL_BYTES / 4;
     }
-    /* A float that is incremented may be there three times: as the assignment, as the hint, and in the body. */
+    /* A float that is incremented may be stored three times: as the assignment, as the hint, and in the body. */
     return bytes + (rule.follow == FOLLOW_COUNT ? CELL_BYTES + 2 * growth : 0);
 }

@@ -20,7 +20,7 @@ struct write {
     const struct store_call *call;
     struct rule rule;
     struct written written;
-    unsigned database; /* of the keys that it writes */
+    unsigned database; /* the database of the keys that the command writes */
     uint64_t revision; /* the store's revision before the command */
     bool has_changed;  /* the command has changed some key */
     int64_t by;        /* the signed increment, if the key is a bounded counter */
@@ -84,7 +84,7 @@ struct following {
     bool has_written; /* some element has been given a value */
 };
 
-/* Records the write in one element's cell. False: the cell is unchanged. */
+/* Records the write in one element's cell. Returns false if the cell is unchanged. */
 static bool follow_cell(struct following *f, struct cell *cell, struct iovec element)
 {
     struct merge *merge = f->write->merge;
@@ -323,7 +323,8 @@ void write_adopt_all(struct merge *merge)
 
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
 
-/* Sets `w->by`. The command itself refuses an argument that is no integer. */
+/* Sets `w->by`, and returns an error if the bounded counter refuses that increment, or else NULL. The command itself
+ * refuses an argument that is not an integer. */
 static const char *bounded_refusal(struct write *w)
 {
     const struct store_call *call = w->call;
@@ -347,7 +348,7 @@ static const char *bounded_refusal(struct write *w)
     return error;
 }
 
-/* NULL, or the error. */
+/* Finds and checks the command's rule, and saves the old values that it needs. Returns an error, or NULL on success. */
 static const char *prepare(struct write *w, const struct store_request *request)
 {
     unsigned databases[COMMAND_DATABASES];

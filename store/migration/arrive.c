@@ -29,8 +29,8 @@
 /* The most keys by which a table is enlarged at once. */
 #define RESERVE_KEYS_MAX (UINT64_C(1) << 26)
 
-/* Each function below that takes a record returns NULL, or what is wrong with it. `key` is what has the record's name,
- * dead or alive, or NULL. */
+/* Each function below that takes a record returns NULL, or a text that says what is wrong with it. `key` is the
+ * existing key with the record's name, even if it has expired, or NULL. */
 
 /* --- Whole keys --------------------------------------------------------------------------------------------------- */
 
@@ -41,7 +41,7 @@ static void remove_if_any(struct store *store, struct key *key)
     }
 }
 
-/* For a small value whose elements have deadlines: true if they give the queue of deadlines a time. */
+/* True if a small value, whose type allows deadlines on elements, has a next deadline for the expiry queue. */
 static bool has_next_deadline(const struct batch_record *r)
 {
     uint8_t block[offsetof(struct key, rest) + 8 + KEY_DEADLINE_BYTES + 1 + VALUE_SMALL_BYTES];
@@ -105,7 +105,7 @@ static const char *put_idmp_record(struct store *store, const struct batch_recor
 
 /* --- Keys in pieces ----------------------------------------------------------------------------------------------- */
 
-/* The number at the front of the body; UINT64_MAX: there is none. */
+/* Returns the number at the front of the body, or UINT64_MAX if there is none. */
 static uint64_t number_of(const struct batch_record *r)
 {
     return r->body.iov_len >= 8 ? entry_load64(r->body.iov_base) : UINT64_MAX;
@@ -186,7 +186,8 @@ static const char *put_index(struct store *store, const struct batch_record *r)
     return NULL;
 }
 
-/* Keys arrive in the order of their hashes. A table that grew with them would have them all in a few segments. */
+/* Enlarges the table in advance. Keys arrive in the order of their hashes, so a table that grew with them would have
+ * them all in a few segments. */
 static const char *reserve(struct store *store, const struct batch_record *r)
 {
     const uint64_t n_keys = store->table.n_keys + (number_of(r) < RESERVE_KEYS_MAX ? number_of(r) : RESERVE_KEYS_MAX);

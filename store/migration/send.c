@@ -1,10 +1,10 @@
 /* The source of a move. A step does the first of these that has work:
  *
- * 1. It encodes loaded scripts, and the definitions of indexes whenever they have changed. 2. It walks the tables in
- * the order of their cursors, and encodes small keys at once. Large ones go to the backlog. 3. It encodes keys of the
- * backlog as they are now: small ones whole, and of large ones a chunk at a time.
+ * 1. It encodes loaded scripts, and the definitions of indexes whenever they have changed.
+ * 2. It walks the tables in cursor order, and encodes small keys at once. Large ones go to the backlog.
+ * 3. It encodes keys of the backlog as they are now: small ones whole, and large ones a chunk at a time.
  *
- * A change to a key behind the walk puts its name into the backlog, so many changes of a key are sent as one. If the
+ * A change to an already walked key puts its name into the backlog, so many changes of a key are sent as one. If the
  * backlog is long, 2 and 3 alternate. */
 #include "store/migration/send.h"
 
@@ -23,7 +23,7 @@
 #include "store/tier/lookup.h"
 #include "store/tier/state.h"
 
-/* The work of one step, in bytes copied; and what other work counts as in bytes. */
+/* The work budget of one step, in bytes copied. Other work is converted to bytes as well. */
 #define STEP_WORK (256 * 1024)
 #define KEY_WORK 128
 #define CHUNK_WORK 8192
@@ -37,29 +37,29 @@
 #define UNWALKED_MAX 64u
 /* If fewer bytes of a large value changed during a pass, they go to the backlog instead of another pass. */
 #define PASS_BYTES_MIN ((uint64_t)128 * 1024)
-/* The target enlarges its table for so many keys or more. */
+/* The target enlarges its table in advance only for at least this many keys. */
 #define RESERVE_KEYS_MIN 1024u
 #define POSITION_END (TABLE_CURSOR_END * SLOTS_DATABASES)
 
 struct store_migration {
     struct store *store;
     struct slot_set slots;
-    uint64_t epoch;                 /* of the move */
+    uint64_t epoch;                 /* the epoch of the move */
     struct migration_choice choice; /* replaces `slots` and `epoch` if its `wants` is set */
     bool is_broken, is_sealed;
     /* Scripts */
-    bool has_scripts; /* all were encoded */
+    bool has_scripts; /* all scripts have been encoded */
     unsigned next_script;
     char last_script[SCRIPT_SHA_BYTES];
     /* Indexes */
     uint64_t indexes_digest;
     unsigned indexes_left; /* index definitions that are still to be encoded */
     /* The walk */
-    uint64_t position;   /* a database, above a cursor in it. Keys below have been walked */
+    uint64_t position;   /* the database in the high part, its cursor in the low part; keys below have been walked */
     uint64_t n_unwalked; /* tracked keys with unwalked_bytes */
     struct backlog backlog;
     bool backlog_has_turn;
-    uint64_t remembered_bytes;     /* of the trees that were remembered although they can be spilled */
+    uint64_t remembered_bytes;     /* the size of the trees that were remembered although they can be spilled */
     struct tier_fetch *unfinished; /* the cold value that is being sent, in many steps */
     struct read_ahead cold; /* keys that the walk has passed, and that are sent when their values have been read */
     /* The open batch, and the running step */
@@ -72,7 +72,8 @@ struct store_migration {
 
 /* --- Records ------------------------------------------------------------------------------------------------------ */
 
-/* Reserves space for the next record, and returns where its body is to be written. NULL: out of memory. */
+/* Reserves space for the next record, and returns where its body is to be written. Returns NULL if memory is
+ * exhausted. */
 static uint8_t *reserve_body(struct store_migration *m, const struct batch_record *record)
 {
     const size_t needed = m->len + BATCH_RECORD_BYTES_MAX + record->name.iov_len + record->body.iov_len;
@@ -216,7 +217,7 @@ static bool add_of_string(struct store_migration *m, struct tracked *tracked, co
     return pages_left(pages, value.iov_len) == 0;
 }
 
-/* True: the target has the key as it is now. */
+/* Adds the key, its next chunk or its removal to the batch. Returns true if the target's key is then up to date. */
 static bool add_of_key(struct store_migration *m, struct tracked *tracked, const struct key *key)
 {
     struct batch_record record =
@@ -240,8 +241,8 @@ static bool add_of_key(struct store_migration *m, struct tracked *tracked, const
     return is_equal;
 }
 
-/* The walk has sent a large value once, and `left` bytes have changed meanwhile. As a backlog they would go in a burst.
- * So the walk makes another pass, as long as each is at most half of the last. */
+/* The walk has sent a large value once, and `left` bytes have changed meanwhile. In the backlog, they would be sent in
+ * a burst. So the walk makes another pass, as long as each pass is at most half of the last. */
 static void end_pass(struct store_migration *m, struct tracked *tracked, uint64_t left)
 {
     const bool repeats = left >= PASS_BYTES_MIN && left <= tracked->pass_bytes / 2;
@@ -268,7 +269,7 @@ static const struct key *open_key(struct store_migration *m, const struct key *k
     return opened;
 }
 
-/* `stub`: NULL for none. */
+/* Sets the cold value that is being sent, and releases the previous one. `stub` may be NULL. */
 static void set_unfinished(struct store_migration *m, const struct key *stub)
 {
     struct tier_fetch *old = m->unfinished;
@@ -280,7 +281,8 @@ static void set_unfinished(struct store_migration *m, const struct key *stub)
 }
 
 /* Decides whether to remember what the target has of a key that is up to date. A tree that is remembered stays in
- * memory when its key is spilled. So with tiering, only some are, of those that have changed since the walk. */
+ * memory when its key is spilled. So with tiering, only some of the trees that have changed since the walk are
+ * remembered. */
 static bool remember(struct store_migration *m, struct tracked *tracked, const struct key *key)
 {
     if ((tracked->delta == NULL && tracked->pages.len == 0) || key_value_bytes(key) < REMEMBERED_BYTES_MIN) {
@@ -393,7 +395,8 @@ static bool walk_cb(void *ctx, struct key *key)
     return goes_on(m) && m->n_unwalked < UNWALKED_MAX;
 }
 
-/* Sends the first cold key, unless it has changed, and so has gone to the backlog. False: it is still being read. */
+/* Sends the first cold key, unless it has changed, and so has gone to the backlog. Returns false if it is still being
+ * read. */
 static bool cold_step(struct store_migration *m)
 {
     unsigned database;
@@ -446,7 +449,7 @@ static void table_step(struct store_migration *m)
     m->work -= KEY_WORK;
 }
 
-/* False: the walk has ended, or waits for cold values. */
+/* Advances the walk by one step. Returns false if it has ended, or waits for cold values. */
 static bool walk_step(struct store_migration *m)
 {
     if (m->position < POSITION_END && !read_ahead_is_full(&m->cold, m->store) && !read_ahead_has_begun(&m->cold)) {

@@ -1,7 +1,7 @@
 /* Observers are notified of an expiry only when it is reclaimed, but reads see it at once. */
 #include "store/overdue/expire.h"
 
-/* A backlog of more overdue keys is not searched, since every entry would have to repeat the search. */
+/* A backlog of more overdue keys than this is not searched, since every entry would have to repeat the search. */
 #define KEYS_MAX 16384u
 
 struct search {

@@ -14,8 +14,8 @@
 #include "store/slots.h"
 #include "store/succession.h"
 
-#define PREFIX 2u /* argument: the prefix */
-#define PAIRS 3u  /* argument: the first pair of prefix and group, for `open`, or the revision before the pairs */
+#define PREFIX 2u /* the index of the prefix in argv */
+#define PAIRS 3u  /* the index of the first prefix and group for `open`, or of the revision before these pairs */
 
 /* --- What a change depends on ------------------------------------------------------------------------------------- */
 
@@ -134,7 +134,7 @@ static bool has_idmp_records(struct store *store, struct iovec prefix)
     return search.found;
 }
 
-/* A move could bring keys of the prefix after the check. */
+/* True if slots are moving. A move could bring keys of the prefix after the check. */
 static bool is_moving(const struct store *store)
 {
     return store_is_sharded(store) && store_move(store)->stage != STORE_MOVE_NONE &&
@@ -154,7 +154,7 @@ static bool read_number(struct store_call *call, unsigned at, uint64_t *number)
     return true;
 }
 
-/* A revision of another group, and its token in the next argument. */
+/* Parses another group's revision from argv[at], and its token from the next argument. */
 static bool read_counters(struct store_call *call, unsigned at, uint64_t *revision, uint64_t *token)
 {
     if (!read_number(call, at, revision) || !read_number(call, at + 1, token)) {
@@ -185,8 +185,8 @@ static struct store_prefix row_of_pair(const struct iovec *pair)
         .prefix = pair[0], .state = here ? STORE_PREFIX_OPEN : STORE_PREFIX_AWAY, .group = pair[1]};
 }
 
-/* Pairs of prefix and group, up to the last argument. Each prefix must begin with `within`. The table needs capacity
- * for them and `other_rows`. */
+/* Checks the pairs of prefix and group, up to the last argument. Each prefix must begin with `within`. The table needs
+ * capacity for them and `other_rows`. */
 static bool check_pairs(struct store_call *call, unsigned first, struct iovec within, unsigned other_rows)
 {
     if ((call->argc - first) % 2 != 0) {
@@ -340,8 +340,8 @@ static bool read_given(struct store_call *call, uint64_t *revision)
     return true;
 }
 
-/* `revision` and `token` are the giver's, and may be 0. `rules` is empty unless it is a merge prefix. Pairs follow from
- * argv[pairs] on. */
+/* Opens a prefix that was given to this group. `revision` and `token` are the giving group's, and may be 0. `rules` is
+ * empty unless it is a merge prefix. Pairs of prefix and group follow from argv[pairs] on. */
 static void open_after(struct store_call *call, uint64_t revision, uint64_t token, struct iovec rules, unsigned pairs)
 {
     struct store_prefix row = {.prefix = call->argv[PREFIX], .state = STORE_PREFIX_OPEN, .group = rules}, known;
@@ -375,7 +375,8 @@ static void open_prefix(struct store_call *call)
     }
 }
 
-/* Also handles the subcommand `merge`, which has the merge rules before the pairs. */
+/* Opens a prefix with the giving group's revision and token. The subcommand `merge` has merge rules before the
+ * pairs. */
 static void receive(struct store_call *call)
 {
     const bool merges = arg_is(call->argv[1], "merge");
@@ -454,7 +455,7 @@ static void copy(struct store_call *call)
     reply_ok(call);
 }
 
-/* Gives this group all prefixes, unless it has a table. For a cluster that began with this group alone. */
+/* Gives this group all prefixes, unless it has a table. This is for a cluster that began with this group alone. */
 static void all(struct store_call *call)
 {
     if (call->store->prefixes.n == 0) {
@@ -544,7 +545,7 @@ static void follow(struct store_call *call)
     reply_ok(call);
 }
 
-/* Drops the table of prefixes. For a new cluster that was made from the dataset of one group. */
+/* Drops the table of prefixes. This is for a new cluster that was made from the dataset of one group. */
 static void only(struct store_call *call)
 {
     if (call->store->settings.n_markers > 0 && call->store->merge == NULL) {

@@ -23,8 +23,9 @@ static bool is_closed(const struct store *receiver, struct iovec prefix)
            row.prefix.iov_len < prefix.iov_len;
 }
 
-/* Parts of the prefix that have a row at the giver. Those that it has given to the receiver before are opened, too:
- * they may not be open yet, and the receiver must keep them if it gives away more than them later. */
+/* Adds the longer prefixes within `prefix` that have a row in the giving group. Those that it has given to the receiver
+ * before are opened, too: they may not be open yet, and the receiver must keep them if it later gives away the
+ * enclosing prefix. */
 static unsigned add_parts(const struct store_prefix_opening *o, struct iovec prefix, struct iovec *argv, unsigned argc)
 {
     struct store_prefix row;

@@ -19,7 +19,8 @@
 #define CLOCK_BEGIN_MS UINT64_C(1577836800000) /* 2020 */
 #define REVISIONS_PER_MS 128u
 #define SKEW_MS 1000u /* allowed clock skew between the host that has made a group and its leader */
-/* When the revision was last lifted. Not the store's time: a wrong clock of a tool's host must not expire keys. */
+/* The setting that records when the revision was last lifted. The store's time is not used for this, since a wrong
+ * clock on a tool's host must not expire keys. */
 #define LIFTED_SETTING "lifted-ms"
 
 static bool follows_first_shard(const struct store *store)
@@ -142,7 +143,8 @@ static uint64_t lifted_ms_of(const struct store *store)
     return store_setting_number(store, LIFTED_SETTING, &time_ms) ? time_ms : 0;
 }
 
-/* If the settings are full, the next lift may add a margin that it does not need. */
+/* Records the time of a lift. If the settings are full it is not recorded, and the next lift may add a needless
+ * margin. */
 static void note_lift(struct store *store, uint64_t time_ms)
 {
     char text[24];

@@ -33,7 +33,8 @@ static struct store_prefix view(const struct prefix_row *row)
                                  .revision = row->revision};
 }
 
-/* A letter, then letters, digits and hyphens, all in lower case. That of a merge group ends with its mark. */
+/* A group's name is a letter, then letters, digits and hyphens, all in lower case. A merge group's name ends with its
+ * mark. */
 static bool is_group_name(struct iovec name)
 {
     const char *text = name.iov_base;
@@ -144,7 +145,7 @@ bool prefixes_at(const struct prefixes *p, unsigned i, struct store_prefix *row)
 
 /* --- Changing ----------------------------------------------------------------------------------------------------- */
 
-/* Changes are rare, so what follows from the rows is computed anew. */
+/* Recomputes everything that is derived from the rows, which rarely change. */
 static void update(struct prefixes *p)
 {
     p->digests = p->gifts = p->oldest = 0;

@@ -40,7 +40,7 @@ void prepared_fini(struct prepared *prepared)
     }
 }
 
-/* The position of the source's batch, or n_held. */
+/* The position of the source's batch, or n_held if there is none. */
 static unsigned find_held(const struct prepared *p, unsigned source)
 {
     unsigned i = 0;
@@ -51,7 +51,7 @@ static unsigned find_held(const struct prepared *p, unsigned source)
     return i;
 }
 
-/* The position of the mark, or n_marks. */
+/* The position of the mark, or n_marks if there is none. */
 static unsigned find_mark(const struct prepared *p, unsigned source, unsigned shard)
 {
     unsigned i = 0;

@@ -145,7 +145,7 @@ static void record_open(struct store_reply *r)
 
     assert(record->n_open < STORE_OPEN_MAX);
     record->open[record->n_open++] = record->len;
-    put_head(record, REPLY_ARRAY, 0); /* written again at the end */
+    put_head(record, REPLY_ARRAY, 0); /* a placeholder, which is overwritten when the aggregate ends */
 }
 
 static void record_close(struct store_reply *r, enum store_aggregate kind, size_t n)
@@ -215,7 +215,7 @@ void reply_record_clear(struct reply_record *record)
 
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
 
-/* Bytes that follow the kind, without those of a text. */
+/* The number of bytes that follow the kind, not counting a text. */
 static size_t fixed_bytes(enum reply_kind kind)
 {
     switch (kind) {
@@ -243,7 +243,7 @@ static uint64_t inner(const struct reply_element *element)
     return element->kind == REPLY_MAP ? 2 * (uint64_t)element->n : element->n;
 }
 
-/* False: the bytes are malformed. */
+/* Reads the next element. Returns false if the bytes are malformed. */
 static bool take(struct reply_reader *reader, struct reply_element *element)
 {
     uint32_t n = 0;

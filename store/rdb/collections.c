@@ -29,7 +29,7 @@ static bool save_elements(const struct rdb_saving *s, bool (*save)(const struct 
     return goes_on;
 }
 
-/* `add` returns false for an element that is there already, which Redis refuses, too. */
+/* `add` returns false for an element that is a duplicate, which Redis refuses too. */
 static bool load_elements(struct rdb_reader *reader, const struct rdb_type *type, struct value_change *change,
                           bool (*add)(struct value_change *change, const struct rdb_element *element))
 {

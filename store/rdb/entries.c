@@ -14,7 +14,7 @@
 
 enum { ENTRY_DELETED = 1, ENTRY_HAS_NAMES_OF_NODE = 2 };
 #define ID_BYTES 16u
-/* Texts that are read between two reports of work. */
+/* The number of strings to read between two reports of work. */
 #define TEXTS_PER_REPORT 256u
 
 static bool next_text(struct rdb_packed *packed, struct rdb_text *text)
@@ -28,7 +28,7 @@ static bool next_integer(struct rdb_packed *packed, int64_t *value)
     return next_text(packed, &text) && arg_integer(text.bytes, value);
 }
 
-/* Each field takes at least 2 bytes. */
+/* Reads a number of fields. Each field takes at least 2 bytes, which bounds the number. */
 static bool next_count(struct rdb_packed *packed, unsigned *n)
 {
     int64_t value;
@@ -149,7 +149,7 @@ enum rdb_next rdb_entries_next(struct rdb_entries *e, struct rdb_entry *entry)
     do {
         while (e->left == 0) {
             if (e->packed.at != e->packed.end) {
-                return RDB_MALFORMED; /* more than the node says */
+                return RDB_MALFORMED; /* the node holds more entries than its header says */
             }
             if (e->nodes == 0) {
                 return RDB_END;

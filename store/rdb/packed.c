@@ -13,7 +13,7 @@
 
 #define END 255u
 
-/* The highest byte first. */
+/* Loads a big-endian number of `n` bytes. */
 static uint64_t load_reverse(const uint8_t *from, unsigned n)
 {
     uint64_t value = 0;
@@ -42,7 +42,7 @@ bool rdb_packed_open(struct rdb_packed *packed, enum rdb_packing packing, struct
     return *packed->end == END && (packing == RDB_ZIPMAP || le_get(from, 4) == len);
 }
 
-/* Take `n` bytes. NULL: there are fewer. */
+/* Consumes `n` bytes. Returns NULL if fewer are left. */
 static const uint8_t *take(struct rdb_packed *packed, uint64_t n)
 {
     const uint8_t *at = packed->at;
@@ -70,8 +70,8 @@ static bool take_integer(struct rdb_packed *packed, unsigned width, struct rdb_t
     return at != NULL;
 }
 
-/* Before a text stands its length, 254 and 4 bytes if it is long. Between the length of a value and the value is the
- * number of unused bytes after it. */
+/* Reads a zipmap string. Its length precedes it, as one byte, or as 254 and 4 bytes if it is long. A value's length is
+ * followed by the number of unused bytes after the value. */
 static bool take_zipmap(struct rdb_packed *packed, struct rdb_text *text)
 {
     const bool is_value = packed->width;
@@ -89,7 +89,7 @@ static bool take_zipmap(struct rdb_packed *packed, struct rdb_text *text)
            (!is_value || take(packed, *unused) != NULL);
 }
 
-/* Before an entry stands the length of the previous one, in 1 or 5 bytes. */
+/* Reads a ziplist entry, which begins with the length of the previous one, in 1 or 5 bytes. */
 static bool take_ziplist(struct rdb_packed *packed, struct rdb_text *text)
 {
     const uint8_t *previous = take(packed, 1);
@@ -120,7 +120,7 @@ static bool take_ziplist(struct rdb_packed *packed, struct rdb_text *text)
     return width > 0 && take_integer(packed, width, text);
 }
 
-/* Behind an entry stands its length, 7 bits a byte. These are the bounds of redis-server 7.0. */
+/* A listpack entry is followed by its length, with 7 bits per byte. These are the bounds of redis-server 7.0. */
 unsigned rdb_listpack_length_bytes(size_t entry)
 {
     return entry <= 127 ? 1 : entry < 16383 ? 2 : entry < 2097151 ? 3 : entry < 268435455 ? 4 : 5;

@@ -12,7 +12,7 @@
 
 /* --- Checksum ----------------------------------------------------------------------------------------------------- */
 
-#define POLYNOMIAL UINT64_C(0x95ac9329ac4bc9b5) /* reflected */
+#define POLYNOMIAL UINT64_C(0x95ac9329ac4bc9b5) /* in reflected bit order */
 
 /* tables[i][b]: what the byte b does to the checksum when i more bytes follow. */
 static uint64_t tables[8][256];
@@ -130,7 +130,7 @@ size_t rdb_put_length(uint8_t to[RDB_LENGTH_BYTES_MAX], uint64_t length)
     return 1 + n;
 }
 
-/* `*special`: the value says how the text is stored. */
+/* Reads a length. If `*special` is set on return, `*value` is not a length, but says how a string is encoded. */
 static bool take_length(struct rdb_reader *r, uint64_t *value, bool *special)
 {
     uint64_t first, rest;
@@ -144,7 +144,7 @@ static bool take_length(struct rdb_reader *r, uint64_t *value, bool *special)
             return false;
         }
         *value = *value << 8 | rest;
-    } else if (first == LONG_32 || first == LONG_64) { /* the highest byte first */
+    } else if (first == LONG_32 || first == LONG_64) { /* these are big-endian */
         const unsigned n = first == LONG_32 ? 4 : 8;
         if (!rdb_take_number(r, n, &rest)) {
             return false;
@@ -184,9 +184,9 @@ bool rdb_skip_lengths(struct rdb_reader *r, unsigned n)
 
 /* --- Texts -------------------------------------------------------------------------------------------------------- */
 
-/* LZF: runs of bytes as they are, and references to what came before. Returns their length, which is above `to_len` if
- * the output does not fit; MALFORMED if the bytes are. This is not liblzf's function, since a long text must be read
- * with pauses. */
+/* Decompresses LZF, which consists of literal runs and back references. Returns the output's length, which exceeds
+ * `to_len` if it does not fit, or MALFORMED for invalid input. This does not use liblzf, since a long string must be
+ * read with pauses. */
 #define MALFORMED SIZE_MAX
 static size_t decompress(const struct rdb_reader *r, const uint8_t *end, uint8_t *to, size_t to_len)
 {
@@ -210,7 +210,7 @@ static size_t decompress(const struct rdb_reader *r, const uint8_t *end, uint8_t
         }
         const size_t fits = len < to_len - done ? len : to_len - done;
         const uint8_t *source = back > 0 ? to + done - back : from;
-        for (size_t i = 0; i < fits; i++) { /* the two may overlap */
+        for (size_t i = 0; i < fits; i++) { /* source and destination may overlap */
             to[done + i] = source[i];
         }
         from += back > 0 ? 0 : len;
@@ -230,7 +230,7 @@ static size_t decompress(const struct rdb_reader *r, const uint8_t *end, uint8_t
 /* Three LZF bytes expand to at most 264. A string that claims a higher ratio is refused before allocating. */
 #define EXPANSION_MAX 88u
 
-/* The two lengths in front of a compressed text. */
+/* Reads the compressed and the plain length that precede a compressed string. */
 static bool take_lengths(struct rdb_reader *r, uint64_t *packed, uint64_t *whole)
 {
     return rdb_take_length(r, packed) && rdb_take_length(r, whole) && *packed <= r->left &&

@@ -89,7 +89,7 @@ bool rdb_write_string(struct store *store, struct rdb_writer *w, struct iovec te
     return goes_on;
 }
 
-/* Most texts are short, and may be numbers. */
+/* Writes a string. A short one, which is the common case, may be encoded as a number. */
 bool rdb_save_text(const struct rdb_saving *s, struct iovec text)
 {
     if (text.iov_len > CHUNK_BYTES) {

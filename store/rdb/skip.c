@@ -1,5 +1,5 @@
-/* How long a value is, and how much memory it may take: without reading its texts, so that a leader can ask before it
- * puts a RESTORE into the log. */
+/* Finds a value's length and a bound on its memory without reading its strings, so that a leader can check both before
+ * it puts a RESTORE into the log. */
 #include "store/keyspace/keyspace.h"
 #include "store/rdb/modules/module.h"
 #include "store/rdb/types.h"
@@ -9,7 +9,7 @@
 /* An element takes at most this many times the bytes that it has in a text with packed elements: the integer -32768
  * takes 2 bytes in an intset, and 7 in a set. */
 #define UNPACKED 4u
-/* A score or a deadline, and the length in front of a field's name. */
+/* The maximum size of a score or a deadline, plus the length in front of a field's name. */
 #define FIELD_BYTES_MAX 16u
 
 struct bound {
@@ -72,14 +72,14 @@ static bool skip_nodes(struct rdb_reader *r, const struct rdb_type *type, struct
 /* Bytes to peek at in a stream node. The field names that its entries share are usually within its first bytes. */
 #define NODE_PEEK_BYTES_MIN 128u
 #define NODE_PEEK_BYTES_MAX 1024u
-/* Most bytes to peek at in all nodes together: about 50 ms, in which the leader does nothing else. */
+/* The maximum bytes to peek at in all nodes together. That takes about 50 ms, in which the leader does nothing else. */
 #define PEEKED_BYTES_MAX ((uint64_t)8 * 1024 * 1024)
 /* The size of an entry without fields: in an RDB node, and in a stream. */
 #define ENTRY_BYTES_MIN 8u
 #define ENTRY_HEAD_BYTES 32u
 
-/* A consumer group of a stream: its name, its last id, the entries that were delivered and not acknowledged, and its
- * consumers with the ids of theirs. */
+/* Skips a stream's consumer group: its name, its last id, its pending entries, and its consumers with the ids of their
+ * pending entries. */
 static bool skip_group(struct rdb_reader *r, unsigned version, struct bound *bound)
 {
     uint64_t n, pending;

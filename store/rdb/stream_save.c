@@ -24,8 +24,8 @@ struct listpack {
     unsigned n;
 };
 
-/* Behind each element stands its length, so that the list can be read from its end: 7 bits a byte, the highest first,
- * bit 7 set in all but the first. */
+/* Appends an element's length after it, so that the list can be read backwards. Each byte has 7 bits, the highest
+ * first, and bit 7 is set in all bytes but the first. */
 static void add_length(struct listpack *pack, size_t len)
 {
     const unsigned n = rdb_listpack_length_bytes(len);
@@ -123,7 +123,7 @@ static unsigned node_measure(struct cursor *cursor, bool *more)
 struct fields {
     struct stream_id id;
     const uint8_t *at, *end;
-    unsigned n; /* names */
+    unsigned n; /* the number of field names */
 };
 
 static void fields_read(struct fields *fields, struct iovec element)
@@ -149,7 +149,7 @@ static bool same_names(const struct fields *a, const struct fields *b)
     return same;
 }
 
-/* False: the read was cancelled. */
+/* Adds one entry to the node's listpack. Returns false if the read was cancelled. */
 static bool add_entry(struct store *store, struct listpack *pack, const struct fields *node, const struct fields *entry)
 {
     const bool same = same_names(node, entry);
@@ -179,7 +179,7 @@ static void write_raw_id(struct rdb_writer *w, struct stream_id id)
     rdb_write(w, bytes, sizeof bytes);
 }
 
-/* `cursor` is on the first of `n` entries. False: the read was cancelled. */
+/* Writes a node of `n` entries, from `cursor` on. Returns false if the read was cancelled. */
 static bool write_node(struct store *store, struct rdb_writer *w, struct listpack *pack, struct cursor *cursor,
                        unsigned n)
 {

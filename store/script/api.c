@@ -47,7 +47,8 @@ static size_t write_number(double value, char digits[64])
     return (size_t)snprintf(digits, 64, "%.17g", value);
 }
 
-/* The arguments as strings; numbers on the stack become strings. False: one of them is something else. */
+/* Reads the arguments as strings, and converts numbers on the stack. Returns false if one is neither string nor
+ * number. */
 static bool read_args(lua_State *lua, struct iovec *argv, int argc)
 {
     char digits[64];
@@ -236,7 +237,7 @@ static void run_command(struct store_scripts *s, const struct store_command *com
     }
 }
 
-/* Execute the command in argv, and push what the script gets. False: it is an error. */
+/* Executes the command in argv, and pushes its reply for the script. Returns false if the reply is an error. */
 static bool execute(lua_State *lua, struct iovec *argv, unsigned argc)
 {
     struct store_scripts *s = interpreter_engine(lua);
@@ -276,7 +277,8 @@ static bool execute(lua_State *lua, struct iovec *argv, unsigned argc)
     return reply->data[0] != REPLY_ERROR;
 }
 
-/* Leaves the reply on the stack. False: it is an error. */
+/* Executes the command whose arguments are on the stack, and leaves its reply there. Returns false for an error
+ * reply. */
 static bool call(lua_State *lua)
 {
     struct iovec inline_args[ARGS_INLINE];
@@ -286,7 +288,7 @@ static bool call(lua_State *lua)
         return false;
     }
     struct iovec *argv = inline_args;
-    if (argc > ARGS_INLINE) { /* the memory is Lua's: an error may leave this function at any time */
+    if (argc > ARGS_INLINE) { /* let Lua own the memory, since an error may unwind this function at any time */
         argv = lua_newuserdata(lua, (size_t)argc * sizeof *argv);
     }
     if (!read_args(lua, argv, argc)) {

@@ -15,8 +15,8 @@
 
 /* --- To Lua ------------------------------------------------------------------------------------------------------- */
 
-/* An aggregate whose elements follow. Its table is on the stack, and above it the key of a map that waits for its
- * value. */
+/* An aggregate that is being filled. Its table is on the stack. For a map, the key that awaits its value is above
+ * it. */
 struct filling {
     enum reply_kind kind; /* REPLY_ARRAY, REPLY_MAP or REPLY_SET */
     uint64_t left;
@@ -178,12 +178,13 @@ void convert_to_lua(lua_State *lua, const struct reply_record *record, int proto
 /* A table that is being written to the reply. It is on the stack, and above it the last key of a map or set. */
 struct giving {
     enum store_aggregate kind;
-    int next; /* of an array: the next index */
+    int next; /* for an array, the next index */
     size_t left;
-    bool value_next; /* of a map: the last key's value is written next */
+    bool value_next; /* for a map, true if the last key's value is written next */
 };
 
-/* Pushes the field `name` of the table on top of the stack. False, and nothing is pushed, unless it has this type. */
+/* Pushes the field `name` of the table on top of the stack. Returns false and pushes nothing if the field has another
+ * type. */
 static bool push_kind(lua_State *lua, const char *name, int type)
 {
     lua_pushstring(lua, name);

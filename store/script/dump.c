@@ -32,7 +32,7 @@ void functions_dump(struct store_scripts *s, struct reply_record *reply)
     free(data);
 }
 
-/* False: an error has been replied. */
+/* Restores the next library. On failure, replies with an error and returns false. */
 static bool restore_one(struct store_scripts *s, struct rdb_reader *reader, bool replaces, struct reply_record *reply)
 {
     const struct library_options options = {.replaces = replaces, .is_restore = true};
@@ -58,10 +58,10 @@ static bool restore_one(struct store_scripts *s, struct rdb_reader *reader, bool
 struct restore {
     struct rdb_reader reader;
     bool flushes, replaces;
-    bool keeps; /* false: the changes are undone in any case */
+    bool keeps; /* if false, the changes are undone even on success */
 };
 
-/* Restores all libraries or none. False: an error has been replied. */
+/* Restores all libraries or none. On failure, replies with an error and returns false. */
 static bool restore_all(struct store_scripts *s, struct restore r, struct reply_record *reply)
 {
     struct libraries_before before;

@@ -1,4 +1,4 @@
-/* The commands of clients that are scripts, or change what scripts there are. */
+/* The client commands that run scripts, or change the set of cached scripts. */
 #include <stdio.h>
 #include <string.h>
 
@@ -81,12 +81,12 @@ static void note_use(struct store_scripts *s, const char *sha)
     }
 }
 
-/* The bytes of texts, and of those with a certain owner. */
+/* The total size of all script texts, and of those with a given owner. */
 struct text_sums {
     size_t all, own;
 };
 
-/* Adds those of `texts` that are neither flushed nor evictable when the entry adds a text. */
+/* Adds to `sums` the sizes of those `texts` that are neither flushed nor evictable when the entry adds a text. */
 static void add_what_stays(const struct store_scripts *s, const struct script_texts *texts,
                            const struct script_text *added, struct text_sums *sums)
 {
@@ -178,7 +178,7 @@ static void run_eval(struct store_scripts *s, const struct iovec *argv, unsigned
     }
 }
 
-/* Converts a client's SHA-1 to lower case. False: the argument is not a SHA-1. */
+/* Converts a client's SHA-1 to lower case. Returns false if the argument is not a SHA-1. */
 static bool read_sha(struct iovec word, char sha[SCRIPT_SHA_BYTES])
 {
     for (size_t i = 0; i < SCRIPT_SHA_BYTES && word.iov_len == SCRIPT_SHA_BYTES; i++) {
@@ -212,7 +212,8 @@ static void run_evalsha(struct store_scripts *s, const struct iovec *argv, unsig
 
 /* --- lockstep.writes ---------------------------------------------------------------------------------------------- */
 
-/* The flags of what EVAL, EVALSHA or FCALL would run. 0: it is unknown. Errors go to `errors`. */
+/* Returns the flags of the script that EVAL, EVALSHA or FCALL would run, or 0 if it is unknown. Errors go to
+ * `errors`. */
 static unsigned flags_of(struct store_scripts *s, struct iovec command, struct iovec script,
                          struct reply_record *errors)
 {

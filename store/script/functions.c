@@ -309,7 +309,7 @@ static void give_function(lua_State *lua, struct store_reply *reply)
 }
 
 struct listing {
-    const struct iovec *pattern; /* NULL: all */
+    const struct iovec *pattern; /* the pattern of library names, or NULL for all libraries */
     bool with_code;
     size_t steps; /* the remaining budget for glob matching */
     struct reply_record *reply;

@@ -1,5 +1,5 @@
-/* The Lua state. It lives from one script to the next, and keeps what it has compiled. It is made anew after a script
- * that was ended for good, and when it holds too much. */
+/* The Lua state. It lives from one script to the next, and keeps what it has compiled. It is recreated after a script
+ * was aborted, and when it uses too much memory. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,7 +8,7 @@
 
 /* The most compiled scripts that are cached. Above this, all are dropped. */
 #define COMPILED_MAX 1000u
-/* A Lua state that uses more memory after a script is recreated. */
+/* A Lua state that uses more memory than this after a script is recreated. */
 #define KEPT_BYTES (SCRIPT_MEMORY_MAX / 4)
 
 static const char memory_error[] = "ERR the script uses too much memory: not executed";
@@ -41,7 +41,7 @@ void interpreter_enter(struct store_scripts *s, lua_State *lua)
                           : SCRIPT_INSTRUCTIONS_PER_POLL / (int)(part > 0 ? part : 1);
     s->current = lua;
     if (lua_gethookcount(lua) != steps || lua_gethook(lua) != hook) {
-        (void)lua_sethook(lua, hook, LUA_MASKCOUNT, steps); /* begins to count anew */
+        (void)lua_sethook(lua, hook, LUA_MASKCOUNT, steps); /* this restarts the instruction count */
     }
 }
 
@@ -144,7 +144,7 @@ static int open_main(lua_State *lua)
     return 0;
 }
 
-/* False: out of memory. */
+/* Creates the Lua state unless it exists. Returns false if memory is exhausted. */
 static bool open_state(struct store_scripts *s)
 {
     if (s->lua != NULL) {
@@ -169,7 +169,7 @@ static void push_compiled(lua_State *lua)
     lua_rawgeti(lua, LUA_REGISTRYINDEX, REGISTRY_COMPILED);
 }
 
-/* Pushes the compiled script, and compiles it if needed. False: an error has been replied. */
+/* Pushes the compiled script, and compiles it if needed. On failure, replies with an error and returns false. */
 static bool push_function(lua_State *lua, const struct script_run *run)
 {
     struct store_scripts *s = interpreter_engine(lua);

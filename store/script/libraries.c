@@ -89,7 +89,7 @@ static void need_field(lua_State *lua, const char *field, const char *error)
     lua_pop(lua, 1);
 }
 
-/* The arguments as fields of one table: push the function's table. */
+/* Reads arguments that are given as fields of one table, and pushes the function's table. */
 static void read_named(lua_State *lua)
 {
     lua_newtable(lua);

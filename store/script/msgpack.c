@@ -186,7 +186,7 @@ static struct packing begin_table(lua_State *lua, struct bytes *to)
     return p;
 }
 
-/* Pack the value on top of the stack, and take it from there. */
+/* Pack the value on top of the stack, and pop it. */
 static void pack_one(lua_State *lua, struct bytes *to)
 {
     struct packing open[PACK_DEPTH_MAX];
@@ -234,7 +234,7 @@ struct unpacking {
     size_t left;
 };
 
-/* A table whose elements follow. It is on the stack, and above it the key of a map that waits for its value. */
+/* A table that is being filled. It is on the stack. For a map, the key that awaits its value is above it. */
 struct filling {
     bool is_array;
     size_t left;
@@ -276,7 +276,7 @@ static void push_float(lua_State *lua, struct unpacking *from, bool is_double)
     lua_pushnumber(lua, is_double ? wide : (double)narrow);
 }
 
-/* Pushes a value whose type byte is from 0xc0 to 0xdf. True: it is an array or map, which `*f` describes. */
+/* Pushes a value whose type byte is from 0xc0 to 0xdf. Returns true if it is an array or map, which `*f` describes. */
 static bool push_kind(lua_State *lua, struct unpacking *from, unsigned kind, struct filling *f)
 {
     switch (kind) {
@@ -391,7 +391,8 @@ static void unpack_one(lua_State *lua, struct unpacking *from)
     } while (n_open > 0);
 }
 
-/* Unpack at most `limit` values from `offset` on; 0: all. With a limit the next offset comes first, -1 at the end. */
+/* Unpacks at most `limit` values from `offset` on, or all if `limit` is 0. With a limit, the first result is the next
+ * offset, or -1 at the end. */
 static int unpack_values(lua_State *lua, lua_Number limit, lua_Number offset)
 {
     size_t len;

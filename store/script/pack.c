@@ -30,7 +30,7 @@ struct format {
 struct option {
     char letter;
     size_t bytes;
-    size_t padding; /* before it */
+    size_t padding; /* the alignment bytes before the value */
 };
 
 static size_t read_number(lua_State *lua, struct format *f, size_t otherwise)
@@ -81,7 +81,7 @@ static size_t read_bytes(lua_State *lua, struct format *f, char letter)
     }
 }
 
-/* Handles an option that sets byte order or alignment, or a blank. False: `letter` is no such option. */
+/* Handles an option that sets byte order or alignment, or a blank. Returns false if `letter` is no such option. */
 static bool read_control(lua_State *lua, struct format *f, char letter)
 {
     switch (letter) {
@@ -102,7 +102,8 @@ static bool read_control(lua_State *lua, struct format *f, char letter)
     }
 }
 
-/* The next option that stands for a value or a byte. `done` bytes are before it. False: there is none. */
+/* Reads the next option that stands for a value or a byte, at offset `done` of the data. Returns false if none is
+ * left. */
 static bool next_option(lua_State *lua, struct format *f, size_t done, struct option *option)
 {
     while (*f->at != '\0') {
@@ -220,7 +221,7 @@ static int struct_pack(lua_State *lua)
     return 1;
 }
 
-/* Push the string at `at`; returns its bytes in the data. */
+/* Pushes the string at offset `at`, and returns how many bytes of the data it takes. */
 static size_t push_text(lua_State *lua, const char *data, size_t len, size_t at, struct option *o)
 {
     if (o->letter == 's') {

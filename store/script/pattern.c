@@ -85,7 +85,7 @@ static bool in_class(int c, int class)
     return in != (isupper(class) != 0);
 }
 
-/* `p` is at the opening bracket of the set, `end` at the closing one. */
+/* True if `c` is in the set. `p` is at the opening bracket of the set, `end` at the closing one. */
 static bool in_set(int c, const char *p, const char *end)
 {
     const bool wanted = p[1] != '^';
@@ -135,7 +135,7 @@ static void push_choice(struct pattern_match *m, struct pattern_choice choice)
         if (m->choices_capacity >= PATTERN_CHOICES_MAX) {
             luaL_error(m->lua, "pattern too complex");
         }
-        /* The memory is Lua's: an error may leave this function at any time. */
+        /* Let Lua own the memory, since an error may unwind this function at any time. */
         struct pattern_choice *grown = lua_newuserdata(m->lua, 4 * (size_t)m->choices_capacity * sizeof *grown);
         memcpy(grown, m->choices, m->n_choices * sizeof *grown);
         m->choices = grown;
@@ -145,7 +145,7 @@ static void push_choice(struct pattern_match *m, struct pattern_choice choice)
     m->choices[m->n_choices++] = choice;
 }
 
-/* Backtracks to the newest choice after a mismatch, and takes its next alternative. False: none is left. */
+/* Backtracks to the newest choice after a mismatch, and takes its next alternative. Returns false if none is left. */
 static bool choose_again(struct pattern_match *m, const char **at, const char **pattern)
 {
     while (m->n_choices > 0) {
@@ -210,7 +210,7 @@ static void end_capture(struct pattern_match *m, const char *at)
     push_choice(m, (struct pattern_choice){.kind = CHOICE_REOPEN, .capture = i});
 }
 
-/* %bxy: from an x to the y that belongs to it. NULL: there is none. */
+/* Matches %bxy, the text from an x to its balancing y. Returns the end of the match, or NULL if there is none. */
 static const char *match_balanced(struct pattern_match *m, const char *at, const char *p)
 {
     if (m->pattern_end - p < 2) {
@@ -234,7 +234,7 @@ static const char *match_balanced(struct pattern_match *m, const char *at, const
     return NULL;
 }
 
-/* %f[set]: between a character that is not in the set and one that is. */
+/* Matches %f[set], the position between a character that is not in the set and one that is. */
 static bool match_frontier(struct pattern_match *m, const char *at, const char **p)
 {
     if (**p != '[') {
@@ -247,7 +247,7 @@ static bool match_frontier(struct pattern_match *m, const char *at, const char *
     return !in_set(before, set, end - 1) && in_set(after, set, end - 1);
 }
 
-/* %1: the same text as a capture. */
+/* Matches a back reference such as %1. Returns the end of the match, or NULL if there is none. */
 static const char *match_again(struct pattern_match *m, const char *at, char digit)
 {
     const int i = digit - '1';
@@ -263,7 +263,7 @@ static const char *match_again(struct pattern_match *m, const char *at, char dig
     return at + len;
 }
 
-/* Matches an item with its quantifier: ?, *, + or -. NULL: it does not match. */
+/* Matches an item with its quantifier: ?, *, + or -. Returns NULL if it does not match. */
 static const char *match_item(struct pattern_match *m, const char *at, const char **p)
 {
     const char *item = *p, *end = item_end(m, item);
@@ -295,7 +295,7 @@ static const char *match_item(struct pattern_match *m, const char *at, const cha
     return at;
 }
 
-/* %b, %f, %1 and the like, or an item that begins with the escape character. */
+/* Matches %b, %f, %1 and the like, or an item that begins with the escape character. */
 static const char *match_escaped(struct pattern_match *m, const char *at, const char **p)
 {
     const char kind = *p + 1 == m->pattern_end ? '\0' : (*p)[1];

@@ -6,7 +6,7 @@
 #include "store/script/x86_numbers.h"
 #include "store/script/libraries.h"
 
-/* splitmix64 (Steele, Lea, Flood: Fast splittable pseudorandom number generators). From 0 to below 1. */
+/* Returns a number in [0, 1), by splitmix64 (Steele, Lea, Flood: Fast splittable pseudorandom number generators). */
 static lua_Number next(struct store_scripts *s)
 {
     uint64_t z = s->random += UINT64_C(0x9e3779b97f4a7c15);

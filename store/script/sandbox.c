@@ -152,7 +152,8 @@ int sandbox_call_original(lua_State *lua)
     return lua_gettop(lua);
 }
 
-/* The upvalue is a function that changes its first argument. */
+/* Wraps a function that changes its first argument, so that it refuses a shield. The upvalue is the original
+ * function. */
 static int changes_table(lua_State *lua)
 {
     return push_shown(lua, 1) ? refuse_argument(lua) : sandbox_call_original(lua);
@@ -169,7 +170,7 @@ static void check_end(lua_State *lua)
     }
 }
 
-/* An error of redis.call is a table. Scripts get its text, as before Redis 7. */
+/* Wraps pcall. An error of redis.call is a table, but scripts get its text, as before Redis 7. */
 static int safe_pcall(lua_State *lua)
 {
     luaL_checkany(lua, 1);
@@ -184,8 +185,8 @@ static int safe_pcall(lua_State *lua)
     return lua_gettop(lua);
 }
 
-/* Lua would call the handler where the error is raised. That may be inside the hook, and there no other hook could end
- * the handler. So it is called afterwards. */
+/* Replaces xpcall. Lua would call the handler where the error is raised. That may be inside the hook, and there no
+ * other hook could end the handler. So it is called afterwards. */
 static int safe_xpcall(lua_State *lua)
 {
     luaL_checkany(lua, 2);
@@ -204,7 +205,7 @@ static int safe_xpcall(lua_State *lua)
     return lua_gettop(lua);
 }
 
-/* coroutine.resume catches errors as well. */
+/* Wraps coroutine.resume, which like pcall could otherwise catch the error that aborts the script. */
 static int safe_resume(lua_State *lua)
 {
     lua_State *coroutine = lua_tothread(lua, 1);
@@ -236,7 +237,7 @@ static int call_wrapped(lua_State *lua)
     return lua_error(lua);
 }
 
-/* The upvalues are resume and create. */
+/* Replaces coroutine.wrap. The upvalues are coroutine.resume and coroutine.create. */
 static int safe_wrap(lua_State *lua)
 {
     lua_pushvalue(lua, lua_upvalueindex(1));
@@ -247,7 +248,7 @@ static int safe_wrap(lua_State *lua)
     return 1;
 }
 
-/* Each call may take long. */
+/* Wraps collectgarbage to poll the host first, since each call may take long. */
 static int safe_collectgarbage(lua_State *lua)
 {
     interpreter_poll(lua);
@@ -286,8 +287,8 @@ static int safe_unpack(lua_State *lua)
     return n > 0 ? (int)n : 0;
 }
 
-/* bit.tohex gives at most 8 digits, in capital letters for a negative number. The original writes behind its buffer for
- * the lowest one (CVE-2024-31449). */
+/* Limits the digit count of bit.tohex to the range -8 to 8; a negative count selects capital letters. The original
+ * overflows its buffer for the lowest negative count (CVE-2024-31449). */
 static int safe_tohex(lua_State *lua)
 {
     const lua_Number digits = lua_tonumber(lua, 2);
@@ -323,7 +324,7 @@ static int safe_loadstring(lua_State *lua)
     return compiled(lua, luaL_loadbuffer(lua, text, len, name));
 }
 
-/* The argument is a function that returns chunks of the text, until there are no more. */
+/* Replaces load. The argument is a function that returns chunks of the text, until there are no more. */
 static int safe_load(lua_State *lua)
 {
     luaL_Buffer text;
@@ -381,7 +382,7 @@ static int counted_less(lua_State *lua)
     return 1;
 }
 
-/* The upvalue is Lua's own function, so that equal elements come out in the same order. */
+/* Wraps table.sort. The upvalue is Lua's own sort, so that equal elements come out in the same order. */
 static int safe_sort(lua_State *lua)
 {
     if (push_shown(lua, 1)) {
@@ -471,9 +472,9 @@ static void shield_all(lua_State *lua)
         lua_setglobal(lua, libraries[i]);
     }
     lua_getglobal(lua, "redis");
-    lua_setglobal(lua, "server"); /* its name in Valkey */
+    lua_setglobal(lua, "server"); /* Valkey calls the table `server` */
     lua_pushliteral(lua, "");
-    if (lua_getmetatable(lua, -1)) { /* of strings: ("x"):upper() */
+    if (lua_getmetatable(lua, -1)) { /* the metatable of strings, which ("x"):upper() uses */
         push_nothing(lua);
         lua_setfield(lua, -2, "__metatable");
         lua_pop(lua, 1);

@@ -123,7 +123,7 @@ static void exchange_numbers(uint64_t *a, uint64_t *b)
 void database_exchange(struct store *store, unsigned a, unsigned b)
 {
     const unsigned selected = store->selected;
-    database_select(store, a); /* both must exist */
+    database_select(store, a); /* selecting creates a database, and both must exist */
     database_select(store, b);
     put_away(store);
     struct database *x = &store->databases[a], *y = &store->databases[b];

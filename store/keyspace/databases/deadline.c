@@ -83,7 +83,7 @@ static inline unsigned winner_of(const struct deadline_group *group, unsigned no
 /* --- Matches ------------------------------------------------------------------------------------------------------ */
 
 struct match {
-    bool is_lost; /* by the first of the two */
+    bool is_lost; /* the first of the two seats has lost */
     uint32_t margin;
 };
 
@@ -126,8 +126,9 @@ static inline struct match play(struct deadline a, struct deadline b)
     return names_play(a.key, b.key);
 }
 
-/* A seat has changed. `*behind` is the margin by which its new key would lose to the old one, or MARGIN_UNKNOWN. It
- * becomes the same for the group's new and old winner. False: the winner of the group has not changed. */
+/* Replay the matches of a seat that has changed. On entry, `*behind` is the margin by which the seat's new key would
+ * lose to its old one, or MARGIN_UNKNOWN. On return, it is that margin for the group's new and old winner. Returns
+ * false if the group's winner has not changed. */
 static inline bool group_replay(struct deadline_group *group, unsigned seat, uint32_t *behind)
 {
     unsigned winner = seat;
@@ -173,11 +174,11 @@ static void put(struct deadlines *deadlines, uint32_t i, struct deadline deadlin
 #define TIER_CACHED 2u
 /* Each removal reads the removed key, the key that fills its slot, and the keys of a tie or two. */
 #define PREFETCH_KEYS_MAX (6 * DEADLINE_PREFETCH)
-/* In a key's block: about where names begin to differ. */
+/* The offset in a key's block at which names typically begin to differ. */
 #define PREFETCH_NAME_AT 40u
 
 struct subtree {
-    uint32_t margin; /* by which its winner is behind the soonest key */
+    uint32_t margin; /* the margin by which the subtree's winner loses to the soonest key */
     uint32_t group;
     uint16_t tier, node;
 };
@@ -201,7 +202,7 @@ static inline void forecast_offer(struct forecast *forecast, struct subtree subt
     forecast->next[k] = subtree;
 }
 
-/* The seats in TIER_CACHED of keys that leave next. Returns how many. */
+/* Fills `seats` with the seats in TIER_CACHED of the keys that leave next, and returns their number. */
 static unsigned forecast_seats(const struct deadlines *deadlines, uint32_t seats[DEADLINE_PREFETCH])
 {
     struct forecast forecast = {.next = {{.tier = (uint16_t)(deadlines->n_tiers - 1), .node = 1}}, .n = 1};
@@ -268,7 +269,7 @@ static void rehearse(const struct deadlines *deadlines, uint32_t i, struct wante
     }
 }
 
-/* Each step is made for all keys side by side, so that their cache and TLB misses overlap. */
+/* Each step is done for all keys before the next step, so that their cache and TLB misses overlap. */
 void deadlines_prefetch(const struct deadlines *deadlines)
 {
     const struct deadline_group *groups[DEADLINE_PREFETCH];
@@ -323,7 +324,7 @@ static void tier_push(struct deadline_tier *tier, struct memory *memory)
     tier->groups[tier->n++] = group;
 }
 
-/* Tier 0 is to have `n_groups`, one more or one less than now. The groups that come or go are vacant. */
+/* Resize tier 0 to `n_groups`, which is one more or one less than now. Added and removed groups are vacant. */
 static void resize(struct deadlines *deadlines, uint32_t n_groups)
 {
     const unsigned n_tiers = deadlines->n_tiers;
@@ -337,7 +338,7 @@ static void resize(struct deadlines *deadlines, uint32_t n_groups)
         deadlines->n_tiers = n_groups > 0 ? i + 1 : deadlines->n_tiers;
         n_groups = n_groups > 1 ? (n_groups + SEATS - 1) / SEATS : 0;
     }
-    if (deadlines->n_tiers > n_tiers) { /* a new top, for the winner of the old one */
+    if (deadlines->n_tiers > n_tiers) { /* a new top tier gets the winner of the old one */
         struct deadline_group *top = deadlines->tiers[n_tiers].groups[0];
         uint32_t behind = MARGIN_UNKNOWN;
         seat_set(top, 0, deadlines->first);
@@ -380,7 +381,8 @@ void deadlines_change(struct deadlines *deadlines, uint32_t place, struct key *k
     put(deadlines, place, (struct deadline){.at_ms = at_ms, .key = key}, MARGIN_UNKNOWN);
 }
 
-/* Remove a key; the last key fills the gap. `behind` is the margin by which that loses to the removed key, if known. */
+/* Remove a key; the last key fills the gap. `behind` is the margin by which the last key loses to the removed key, if
+ * known. */
 static void vacate(struct deadlines *deadlines, uint32_t place, uint32_t behind)
 {
     assert(place < deadlines->n);
@@ -465,8 +467,9 @@ void deadlines_each_due(const struct deadlines *deadlines, uint64_t time_ms, boo
     }
 }
 
-/* Follows the soonest key from the root down, and offers the rivals that it has beaten. If one of them does not suit
- * either, `random` decides which of the two to follow. Returns the deadline of the best that suited, or `best_ms`. */
+/* Follows the soonest key from the root down, and passes each rival that it has beaten to `suits`. If a rival is
+ * unsuitable too, `random` decides which of the two to follow. Returns the earliest deadline of a suitable key, or
+ * `best_ms`. */
 static uint64_t walk(const struct deadlines *deadlines, uint64_t random, uint64_t best_ms,
                      bool (*suits)(void *ctx, const struct key *key), void *ctx)
 {

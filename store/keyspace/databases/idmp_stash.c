@@ -15,7 +15,7 @@
 struct idmp_stash {
     struct idmp_stash *next;
     size_t bytes;
-    uint8_t key[]; /* struct key is not aligned */
+    uint8_t key[]; /* a copy of the key's block; struct key needs no alignment */
 };
 
 bool idmp_stash_is_worthwhile(const struct store *store)

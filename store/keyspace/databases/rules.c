@@ -13,7 +13,7 @@
 void store_set_database_rules(struct store *store, const struct store_database_rules *rules)
 {
     if (store->local.uses != NULL && rules->protected_databases != store->local.rules.protected_databases) {
-        uses_note_flush(store); /* the sample for the forecast is of other databases */
+        uses_note_flush(store); /* the forecast's sample was taken from other databases */
     }
     store->local.rules = *rules;
 }

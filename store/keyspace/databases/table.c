@@ -9,8 +9,8 @@
 #include "store/entry/allocate.h"
 
 #define CHUNK_SEGMENTS 256u
-/* Keys per segment on average; one that is due to be split holds twice as many, in slots that still fit a small block.
- * More makes a split longer, fewer makes more descriptors. */
+/* The average number of keys per segment. A segment that is due to be split holds twice as many, and its slots still
+ * fit a small block. A higher value makes splits slower, and a lower one needs more descriptors. */
 #define SEGMENT_KEYS 192u
 #define SEGMENT_CAPACITY_MIN 15u
 #define CAPACITY_UNIT 16u
@@ -19,12 +19,12 @@
 #define FILL_GROWN 224u
 #define FILL_SPARSE 176u
 #define POINTER_MASK ((UINT64_C(1) << 48) - 1)
-/* Cursors are the upper 48 bits of a point, so that clients which read them as signed numbers can. */
+/* Cursors are the upper 48 bits of a point, so that clients can parse them as signed numbers. */
 #define CURSOR_SHIFT 16u
-/* Keys prefetched while a segment is split. */
+/* How many keys ahead a segment's split prefetches. */
 #define SPLIT_AHEAD 12u
 #define DEPTH_MAX (48u - 16u - 1u)
-/* Keys fetched ahead of table_walk. */
+/* How many keys ahead table_walk prefetches. */
 #define WALK_AHEAD 12u
 /* Slots that a lookup compares at a time. */
 #define SKIP_SLOTS 8u
@@ -94,7 +94,7 @@ static inline unsigned slot_tag(uint64_t slot)
     return (unsigned)(slot >> 48);
 }
 
-/* Where a tag's run begins; grows with the tag. */
+/* The home index of a tag, at which its run begins. It grows with the tag. */
 static inline unsigned home_of(unsigned tag, unsigned capacity)
 {
     return (unsigned)((uint64_t)tag * capacity >> 16);
@@ -115,8 +115,8 @@ static unsigned capacity_for(uint64_t n, unsigned fill)
     /* Round up, so that the slots and the 8-byte header before them fill a multiple of the unit. */
     uint64_t unit = CAPACITY_UNIT;
     if (slots >= MEMORY_SMALL_MAX / sizeof(uint64_t)) {
-        /* Each size of larger blocks maps a span of its own, so there are only four per doubling. Deletes in the order
-         * of a scan make such segments: those ahead of it are merged while they are full. */
+        /* Each size of large block maps its own span, so use only four sizes per doubling. Deletes in scan order create
+         * such large segments, since the segments ahead of the scan are merged while they are full. */
         unit = UINT64_C(1) << (61 - __builtin_clzll(slots));
     }
     uint64_t words = (slots + 1 + unit - 1) / unit * unit;
@@ -258,7 +258,7 @@ static void segment_put(const struct table *table, struct segment *segment, uint
         segment->slots[place] = slot;
         return;
     }
-    /* The run goes on at the front: everything moves up by one there too. */
+    /* The run wraps around to the front, so shift the slots there up by one too. */
     unsigned wrapped = 0;
     while (segment->slots[wrapped] != 0) {
         wrapped++;
@@ -382,7 +382,7 @@ static void table_push_segment(struct table *table)
     }
 }
 
-/* Slots that the next bit of the hash sends to the other segment. */
+/* Counts the slots that the next bit of the hash sends to the other segment. */
 static unsigned segment_count_upper(const struct segment *segment)
 {
     unsigned n = 0;
@@ -506,8 +506,9 @@ __attribute__((noinline)) static struct key *find_alike(const struct table *tabl
     return key_name_is(found, key->name.iov_base, key->name.iov_len) ? found : NULL;
 }
 
-/* Where the search for a tag begins: behind the slots of smaller tags that have pushed it from its home. A full segment
- * has several of them. They are counted without a branch, which the processor would mispredict once in each lookup. */
+/* Returns where the search for a tag begins: after the slots of smaller tags that have displaced it from its home. A
+ * full segment has several of them. They are counted without a branch, which the CPU would mispredict once in each
+ * lookup. */
 static inline unsigned segment_skip(const struct segment *segment, unsigned tag, unsigned home)
 {
     const uint64_t least = (uint64_t)tag << 48;
@@ -560,7 +561,7 @@ struct spot {
     unsigned tag, home;
 };
 
-/* The block of the first slot with the tag. NULL: there is none before the end of the segment. */
+/* Returns the block of the first slot with the tag, or NULL if there is none before the end of the segment. */
 static inline const char *likely_key(const struct spot *spot)
 {
     const struct segment *segment = spot->segment;
@@ -571,8 +572,8 @@ static inline const char *likely_key(const struct spot *spot)
     return slot_tag(segment->slots[place]) == spot->tag ? (const char *)slot_key(segment->slots[place]) : NULL;
 }
 
-/* A prefetch holds up the instructions behind it until its address is translated, which mostly misses the TLB. So the
- * prefetches of all keys stand side by side: then their translations overlap. */
+/* A prefetch stalls the instructions after it until its address is translated, which mostly misses the TLB. So the
+ * prefetches of all keys are issued together, which makes their translations overlap. */
 __attribute__((always_inline)) static inline void spots_prefetch(const struct table *table, const uint64_t *hashes,
                                                                  unsigned n, struct spot *spots)
 {
@@ -674,7 +675,7 @@ bool table_contains(const struct table *table, uint64_t hash, const struct key *
     return segment->slots[place] == slot;
 }
 
-/* Visit the slots of the first tag from `from` on; gives that tag, or 0x10000 if there is none. */
+/* Visit the slots of the first tag from `from` on. Returns that tag, or 0x10000 if there is none. */
 static unsigned segment_scan(const struct segment *segment, unsigned from, void (*each)(void *ctx, struct key *key),
                              void *ctx)
 {
@@ -696,7 +697,8 @@ static unsigned segment_scan(const struct segment *segment, unsigned from, void 
         }
         found = slot_tag(slot);
         for (unsigned ahead = place + WALK_AHEAD; ahead < place + WALK_AHEAD + 2 && ahead < capacity; ahead++) {
-            __builtin_prefetch(slot_key(segment->slots[ahead])); /* two, since empty slots fetch none */
+            /* Prefetch two slots, since an empty one fetches nothing. */
+            __builtin_prefetch(slot_key(segment->slots[ahead]));
         }
         each(ctx, slot_key(slot));
     }

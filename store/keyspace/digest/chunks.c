@@ -41,7 +41,7 @@ uint64_t chunks_sum(const uint8_t *value, size_t len, size_t from, size_t to)
     return begin < end ? chunks_sum_from(begin / DIGEST_CHUNK_BYTES, value + begin, end - begin) : 0;
 }
 
-/* Within the first `n` bytes of name and value: the number of value bytes that are in complete chunks. */
+/* Returns how many value bytes lie in complete chunks within the first `n` bytes of name and value. */
 static size_t bytes_ended(const struct key_view *view, size_t n)
 {
     const size_t read = n > view->name_len ? n - view->name_len : 0;

@@ -12,8 +12,8 @@
 #error "digests and entries are defined on little-endian words"
 #endif
 
-/* In digests the types of settings begin here, and those of keys are below. The origins of scripts and the states of
- * prefixes follow. */
+/* The first type number that digests use for settings. Key types are below it, and the origins of scripts and the
+ * states of prefixes are above. */
 #define SETTING_TYPES 128u
 #define SCRIPT_ORIGINS 160u
 #define PREFIX_STATES 192u

@@ -60,8 +60,8 @@ static struct fill *bucket_of(const struct tokens *t, const uint64_t hash[2])
     return &t->fills[hash[1] % FILL_BUCKETS * FILLS_PER_BUCKET];
 }
 
-/* The same on all nodes, whatever the seeds of their tables are. Two names with the same hash share a fill: then a
- * client is refused without need. */
+/* Hashes a name equally on all nodes, whatever the seeds of their tables are. Two names with the same hash share a
+ * fill, so a client may be refused needlessly. */
 static void hash_name(unsigned database, struct iovec name, uint64_t hash[2])
 {
     const XXH128_hash_t h = XXH3_128bits_withSeed(name.iov_base, name.iov_len, database);
@@ -87,7 +87,7 @@ static void leave(struct tokens *t, struct fill *fill)
     *fill = (struct fill){0};
 }
 
-/* A free place, or that of the fill whose lease ends first. */
+/* Returns a free entry of the bucket. If there is none, evicts the fill whose lease ends first. */
 static struct fill *claim_entry(struct tokens *t, const uint64_t hash[2])
 {
     struct fill *bucket = bucket_of(t, hash), *first = bucket;

@@ -6,20 +6,22 @@
 #include "store/search/hooks.h"
 #include "store/value/value.h"
 
-/* Keys and leaves in one step. */
+/* The number of keys and leaves that one step visits. */
 #define STEP_BLOCKS 256u
-/* A pass starts only if it can free GAIN_BYTES_MIN and 1/GAIN_PART of the used bytes (short of memory: _SHORT). */
+/* A pass starts only if it can free GAIN_BYTES_MIN and 1/GAIN_PART of the used bytes. When memory is short,
+ * 1/GAIN_PART_SHORT is enough. */
 #define GAIN_BYTES_MIN ((size_t)2 * 1024 * 1024)
 #define GAIN_PART 4u
 #define GAIN_PART_SHORT 16u
-/* While the used bytes fall by this part from one plan to the next, a pass would move what is about to be deleted. */
+/* Unless memory is short, no pass starts while the used bytes fall by 1/SHRINKING_PART from one plan to the next: it
+ * would move data that is about to be deleted. */
 #define SHRINKING_PART 1024u
-/* Under a limit on address space, memory counts as short once holes take this part of it. */
+/* Under a limit on address space, memory counts as short once holes take 1/LIMIT_PART of the limit. */
 #define LIMIT_PART 32u
-/* Then a byte of new holes pays for visiting so many bytes, so holes grow by at most this part of the data in a pass.
- */
+/* When memory is short, each byte of new holes pays for visiting this many bytes. So during a pass, holes grow by at
+ * most 1/VISITS_PER_HOLE of the data. */
 #define VISITS_PER_HOLE 24u
-/* Admission counts deleted data as free, so a snapshot may keep only this part of the limit of it. */
+/* A snapshot may keep deleted data up to 1/SNAPSHOT_PART of the limit, since admission counts that data as free. */
 #define SNAPSHOT_PART 16u
 #define UNPAID_BYTES_MAX ((int64_t)1024 * 1024)
 
@@ -60,7 +62,7 @@ static void move_large(void *ctx, enum memory_kind kind, void *to, void *from, s
     memcpy(view.value, &to, sizeof to);
 }
 
-/* Compact a large collection. False: the budget ran out before its end. */
+/* Compact a large collection. Returns false if the budget ran out before its end. */
 static bool compact_collection(struct store *store, struct key *key, unsigned *budget)
 {
     struct compaction *c = &store->local.compaction;
@@ -79,11 +81,11 @@ static bool compact_collection(struct store *store, struct key *key, unsigned *b
     return true;
 }
 
-/* The keys at one cursor. */
+/* The state of a visit to the keys at one cursor. */
 struct visit {
     struct store *store;
     unsigned budget;
-    uint64_t n; /* met so far */
+    uint64_t n; /* the number of keys seen so far */
 };
 
 static void compact_key(void *ctx, struct key *key)
@@ -121,7 +123,7 @@ bool compaction_step(struct store *store)
 
     while (c->is_running && v.budget > 0) {
         if (c->database >= store->n_databases) {
-            c->database = DATABASES_ALL; /* a new one waits for the next pass */
+            c->database = DATABASES_ALL; /* a database that is created from now on waits for the next pass */
             if (search_compact(store, v.budget)) {
                 end_pass(store);
             }

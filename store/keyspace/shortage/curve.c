@@ -4,16 +4,17 @@
 
 /* At most one key in so many is sampled, which bounds the cost per command. */
 #define SCALE_MIN 16u
-/* A ranking that leaves more keys halves the sampling rate. Below SCALE_CHEAP a smaller sample has to do. */
+/* If a ranking leaves more keys than this, the sampling rate is halved. Below SCALE_CHEAP, a smaller sample
+ * suffices. */
 #define KEYS_HIGH (CURVE_KEYS_MAX * 5 / 8)
 #define KEYS_ENOUGH 1024u
 #define SCALE_CHEAP 64u
-/* With fewer keys the dataset has shrunk, and the rate doubles again. */
+/* If the sample has fewer keys than this, the dataset has shrunk, and the sampling rate doubles again. */
 #define KEYS_LOW 128u
 #define TOUCHES_MIN 128u
-/* Evicted keys are kept up to a distance of so many times the memory. */
+/* Evicted keys are kept up to a distance of this many times the memory. */
 #define REACH 5u
-/* A bin is about a twelfth of its values wide. A size covers the bins of which it covers half. */
+/* A bin's width is about a twelfth of its values. A memory size counts as covering a bin if it covers half of it. */
 #define HALF_BIN_PART 24u
 #define HALF_LIFE_MS (UINT64_C(5) * 60 * 1000)
 

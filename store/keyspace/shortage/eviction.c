@@ -13,7 +13,7 @@
 #include "store/search/hooks.h"
 #include "store/slots/table.h"
 
-/* Keys that volatile-ttl compares; and the most slots that any policy probes to find keys. */
+/* SAMPLES is the number of keys that volatile-ttl compares. No policy probes more than TRIES slots to find keys. */
 #define SAMPLES 16u
 #define TRIES 256u
 /* LRU and LFU sample batches of keys until a score reaches store->local.victim_bar. The bar falls by 1/BAR_PART with
@@ -23,7 +23,7 @@
 #define BATCHES_MEAN 3u
 #define BATCHES_MAX 16u
 #define BAR_PART 64u
-/* Keys that are scanned sequentially if sampling finds none that may be evicted. */
+/* The number of keys to scan sequentially if sampling finds none that may be evicted. */
 #define SCANNED 4096u
 /* The size of the table that marks chosen victims: more than the evictions in a full queue. A victim whose mark is
  * overwritten may be chosen again, in vain. */
@@ -42,7 +42,7 @@ void store_set_policy(struct store *store, enum store_policy policy)
     }
 }
 
-/* Revisions are unique, so they tell which keys were chosen lately. */
+/* Returns the mark that identifies a key as a recently chosen victim. It uses the key's revision, which is unique. */
 static uint64_t mark_of(const struct store *store, uint64_t revision)
 {
     return revision << 16 | store->local.chosen_round;
@@ -107,13 +107,13 @@ static bool stays(const struct store *store, const struct key *key)
 struct choice {
     struct store *store;
     struct store_victim *victim;
-    unsigned databases;  /* bit mask: those that may lose a key, and have candidates */
-    uint64_t candidates; /* in these databases */
+    unsigned databases;  /* a bit mask of the databases that may lose a key and have candidates */
+    uint64_t candidates; /* the number of candidates in these databases */
     const struct key *best;
     uint64_t merit;
-    unsigned database; /* of the next key */
+    unsigned database; /* the database of the next key */
     unsigned found, looked_at;
-    unsigned wanted; /* keys to be found */
+    unsigned wanted; /* the number of keys to find */
 };
 
 static uint64_t candidates_in(const struct store *store, unsigned database)
@@ -132,7 +132,7 @@ static void find_databases(struct choice *choice, unsigned allowed)
     }
 }
 
-/* Databases take part by the number of their keys, so that all keys are equally likely. */
+/* Chooses a database, weighted by its number of keys, so that all keys are equally likely. */
 static unsigned choose_database(const struct choice *choice)
 {
     struct store *store = choice->store;
@@ -176,8 +176,8 @@ static void consider_cb(void *ctx, struct key *key)
     consider(ctx, key);
 }
 
-/* Some keys lead the queue though others are better victims: those that stay, and hashes with a field that expires
- * before they do. Many of them can hide the best ones from a search, so samples are taken as well. */
+/* Some keys lead the queue though others are better victims: those that are never evicted, and hashes with a field that
+ * expires before they do. Many of them can hide the best ones from a search, so samples are taken as well. */
 static bool suits_cb(void *ctx, const struct key *key)
 {
     struct choice *choice = ctx;
@@ -201,7 +201,7 @@ static void search(struct choice *choice)
     }
 }
 
-/* Consider a batch of keys at random. In three passes, so that their cache misses overlap. */
+/* Consider a batch of keys at random. This takes three passes, so that their cache misses overlap. */
 static void sample(struct choice *choice)
 {
     struct store *store = choice->store;
@@ -318,7 +318,7 @@ bool store_choose_victim_in(struct store *store, unsigned databases, bool again,
     return choice.best != NULL;
 }
 
-/* Any of the cells may belong to the victims. */
+/* All CRDT cells count as evictable, since any of them may belong to a victim. */
 uint64_t store_evictable_bytes(const struct store *store)
 {
     uint64_t bytes = search_evictable_bytes(store) + database_bytes(store, DATABASE_CELLS);

@@ -6,7 +6,7 @@
 
 #define BUCKETS_FIRST 1024u
 #define BUCKET_BYTES (RECENCY_WAYS * sizeof(struct recency_record))
-/* Fixed, so that the table keeps the history that would show a learned bonus to be wrong. */
+/* This bonus is fixed, so that the table keeps the history that would show a learned bonus to be wrong. */
 #define BONUS 2.0
 /* Each record is visited once in so many ticks, and its age is capped so that it can't wrap before the next visit. */
 #define SWEEP_TICKS BUCKETS_FIRST

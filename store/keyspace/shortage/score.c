@@ -7,7 +7,7 @@
 #define BONUS_FIRST 8.0
 #define BONUS_MAX 32.0
 #define BONUS_STEP 1.2
-/* Adjustments of the bonus while as many keys are evicted as there are. */
+/* How often the bonus is adjusted per turnover, in which as many keys are evicted as the store holds. */
 #define STEPS_PER_TURNOVER 8u
 
 struct score_weights score_weights_of(double bonus)
@@ -32,7 +32,7 @@ void score_tuner_note_reuse(struct score_tuner *tuner, struct score_input key)
     }
 }
 
-/* Without any hits, as during a scan, the bonus rises. */
+/* Adjusts the bonus. Without any hits, as during a scan, it rises. */
 static void adjust(struct score_tuner *tuner)
 {
     const bool new_keys_earn_more = (double)tuner->kinds[0].hits * (double)tuner->kinds[1].ages >

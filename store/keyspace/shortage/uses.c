@@ -34,11 +34,11 @@ struct uses {
     struct recency recency;
     struct score_tuner tuner;
     uint64_t random;
-    uint64_t uses_left, volatile_uses_left, evictions; /* of the current tick */
+    uint64_t uses_left, volatile_uses_left, evictions; /* these count within the current tick */
     struct {
-        uint64_t offered, evictions; /* since the last one was taken */
+        uint64_t offered, evictions; /* counted since the last report was taken */
         bool is_urgent;
-        uint64_t words[REPORT_USES_MAX]; /* a hash, with LFU's count as its lowest byte */
+        uint64_t words[REPORT_USES_MAX]; /* each is a key's hash, with LFU's count as its lowest byte */
     } report;
     struct curve curve;
     uint64_t protected_hits, protected_misses; /* the part of store_stats that the curve leaves out */
@@ -151,7 +151,7 @@ static unsigned next_reuses(struct uses *u, const struct recency_record *record)
     return reuses + (reuses < COUNT_MAX - COUNT_NEW && random_below(u, (uint64_t)(reuses + 1) * LOG_FACTOR) == 0);
 }
 
-/* Record a use. `record` is the key's, or NULL. False: nothing has changed, as for most uses of a hot key. */
+/* Record a use. `record` is the key's, or NULL. Returns false if nothing has changed, as for most uses of a hot key. */
 static inline bool update(struct store *store, uint64_t hash, struct recency_record *record, unsigned reuses)
 {
     struct uses *u = store->local.uses;
@@ -359,7 +359,7 @@ void uses_note_stats_reset(struct store *store)
     curve_forget_reads(&store->local.uses->curve, &store->local.stats);
 }
 
-/* The most that `database-limits` lets the tracked databases with keys hold together. */
+/* The total bytes that `database-limits` allows for the tracked databases that have keys. */
 static uint64_t tracked_bytes_max(const struct store *store)
 {
     uint64_t sum = 0;

@@ -39,8 +39,8 @@ bool removals_copy(const struct removals *r, struct removals *to)
     return true;
 }
 
-/* The same on all nodes: whoever applies the same entries must come to the same result, also a tool with another seed
- * for its table. */
+/* This hash is the same on all nodes. Every process that applies the same entries must get the same result, even a tool
+ * whose table has another seed. */
 static uint64_t hash_of(unsigned database, struct iovec name)
 {
     return XXH3_64bits_withSeed(name.iov_base, name.iov_len, database);
@@ -96,7 +96,7 @@ bool removals_after(const struct removals *r, unsigned database, struct iovec na
     const uint64_t *removals = bucket_of(r, hash)->removals;
     for (unsigned i = 0; i < REMOVALS_PER_BUCKET; i++) {
         if (removals[i] >> REMOVAL_TAG_BITS <= revision) {
-            return false; /* this one and all that ever left the bucket are not later */
+            return false; /* neither this removal nor any that has left the bucket is later than `revision` */
         }
         if (((removals[i] ^ hash) & TAG_MASK) == 0) {
             return true;

@@ -13,8 +13,8 @@ static bool has_revision(const struct store *store, struct iovec name, uint64_t 
     return has;
 }
 
-/* The store's revision. If a key of this name in another database has that revision, an earlier one will do: after
- * SWAPDB that key must not look like the one that was watched. */
+/* Returns the revision at which to watch an absent key: normally the store's. If a key of this name in another database
+ * has that revision, returns an earlier one, so that after SWAPDB that key does not look like the watched one. */
 static uint64_t revision_of_none(const struct store *store, struct iovec name)
 {
     uint64_t revision = store->revision;
@@ -44,7 +44,7 @@ bool watch_is_unchanged(const struct store *store, const struct store_watch *wat
     const struct table *table = database_table(store, watch->database);
     const uint64_t hash = table_hash(&store->table, name.iov_base, name.iov_len);
     const struct key *dead = table->n_keys > 0 ? table_find(table, hash, name.iov_base, name.iov_len) : NULL;
-    if (dead != NULL) { /* it expired, and will be removed later: was it dead already? */
+    if (dead != NULL) { /* the key has expired, but is not removed yet; check if it had expired when it was watched */
         return key_revision(dead) < revision && (level < LEVEL_DATABASES || revision >= store->removals.since);
     }
     return !removals_after(&store->removals, watch->database, name, revision);

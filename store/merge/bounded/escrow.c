@@ -8,7 +8,7 @@
 #include "store/plant.h"
 #include "store/shares.h"
 
-/* A receiver folds transfers into its share with its next write, or when there are more than so many. */
+/* A receiver folds transfers into its share with its next write, or when there are more than this many. */
 #define TRANSFERS_MAX 4u
 
 void cmd_frozen(struct store_call *call);
@@ -226,7 +226,7 @@ struct plan {
     unsigned n;
 };
 
-/* Plans transfers to other regions. False: this group transfers nothing. */
+/* Plans transfers to other regions. Returns false if this group transfers nothing. */
 static bool make_plan(const struct merge *merge, const struct cell *head, struct plan *plan)
 {
     uint64_t room = INT64_MAX;
@@ -315,7 +315,7 @@ struct store_shares store_shares_of(const struct store *store, unsigned database
 struct unit_totals {
     struct store *store;
     struct cell head;
-    uint64_t units[STORE_MERGE_ORIGINS_MAX]; /* of `merge->origins` */
+    uint64_t units[STORE_MERGE_ORIGINS_MAX]; /* indexed like `merge->origins` */
 };
 
 static void count_cb(void *ctx, const struct key *key)

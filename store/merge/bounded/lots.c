@@ -3,10 +3,11 @@
 #include "base/levels.h"
 #include "store/plant.h"
 
-/* A group with more shares and transfers keeps only the newest lot of each origin. */
+/* A group with more shares and transfers than this keeps only the newest lot of each origin. */
 #define OWNED_MAX 16u
 
-/* Never 0. Stamps of one origin give different lots, and those of two origins collide with a chance of 2^-62. */
+/* Returns the lot's name, which is never 0. Timestamps of one origin give different lots, and those of two origins
+ * collide with a chance of 2^-62. */
 uint64_t lots_name(struct dot dot)
 {
     return 1 + (dot.timestamp + dot.origin * UINT64_C(0x9e3779b97f4a7c15)) % (UINT64_C(1) << 62);

@@ -248,7 +248,7 @@ unsigned cell_join(struct cell *to, struct cell_side mine, struct cell_side thei
 
 /* --- Markers ------------------------------------------------------------------------------------------------------ */
 
-/* Of all reset markers about an origin, the one that has seen the most. */
+/* Returns the reset marker about this origin that has seen the most. */
 static const struct version *newest_marker(const struct cell *cell, uint32_t about)
 {
     const struct version *newest = NULL;

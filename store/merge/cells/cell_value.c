@@ -8,7 +8,7 @@
 #include "store/commands/real.h"
 
 #define LEVEL LEVEL_MERGE
-/* The most bytes of a cell's losing assignments. A head is stored as a string, whose size is limited. */
+/* The maximum size of a cell's losing assignments. A head is stored as a string, whose size is limited. */
 #define LOSERS_BYTES_MAX ((size_t)STORE_VALUE_BYTES_MAX / 2)
 
 double score_of(struct iovec bytes)
@@ -98,7 +98,7 @@ static long double real_of(struct amount amount)
     return add_finite(real_round(LEVEL, (long double)amount.integer), amount.real);
 }
 
-/* False: the value is no finite number. */
+/* Parses a value as an amount. Returns false if it is not a finite number. */
 static bool amount_parse(struct iovec value, enum keyspace_type type, struct amount *amount)
 {
     int64_t integer;
@@ -220,7 +220,7 @@ struct iovec cell_show(struct cell *cell, enum keyspace_type type, struct cell_t
     return hint_of(cell, &value) ? value : amount_format(sum_of(cell, base), type, text);
 }
 
-/* Computes the origin's total after the increment. False: it is not finite. */
+/* Computes the origin's total after the increment. Returns false if it is not finite. */
 static bool total_after(const struct cell_increment *increment, struct amount *total)
 {
     struct amount old = {0}, new;
@@ -274,7 +274,7 @@ static uint64_t first_timestamp(const struct version *total)
     return total->dot.timestamp - total->number;
 }
 
-/* Finds `total` in the cell, perhaps with later increments added. NULL: the cell does not have it. */
+/* Finds `total` in the cell, perhaps with later increments added. Returns NULL if the cell does not have it. */
 static const struct version *find_total(const struct cell *cell, const struct version *total)
 {
     for (unsigned i = 0; i < cell->n; i++) {
@@ -287,7 +287,7 @@ static const struct version *find_total(const struct cell *cell, const struct ve
     return NULL;
 }
 
-/* Adds the increments that no longer count in the joined cell. False: there are none. */
+/* Adds the increments that no longer count in the joined cell. Returns false if there are none. */
 static bool add_lost(const struct cell *cell, const struct cell_loss *loss, struct amount *sum)
 {
     bool has_lost = false;

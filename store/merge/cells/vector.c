@@ -57,7 +57,7 @@ void vector_write(struct buffer *to, const struct vector *vector, const struct v
     }
 }
 
-/* A copy of the reader can stay in registers. */
+/* This works on a local copy of the reader, which can stay in registers. */
 void vector_read(struct reader *r, struct vector *vector)
 {
     struct reader from = *r;

@@ -1,5 +1,6 @@
-/* The leader's side of a comparison (docs/internals/MERGE.md). The source stands still, but its keys may move in memory
- * between two calls, and the own store goes on changing. So the walk keeps only names, ranks and positions. */
+/* The leader's side of a comparison (docs/internals/MERGE.md). The source does not change, but its keys may move in
+ * memory between two calls, and this group's store goes on changing. So the walk keeps only names, ranks and
+ * positions. */
 #include <stdlib.h>
 
 #include "store/arg.h"
@@ -100,7 +101,7 @@ static bool elements_differ(struct comparison *c, const struct key *own_key, con
     return differs;
 }
 
-/* `name` is that of the head. */
+/* True if the key differs between this group and the source. `name` is the name of the key's head. */
 static bool key_differs(struct store_merger *merger, struct iovec name, uint64_t position)
 {
     struct comparison *c = &merger->comparison;
@@ -175,10 +176,10 @@ static void list_differences(struct store_merger *merger)
 /* --- Which cells differ ------------------------------------------------------------------------------------------- */
 
 struct sides {
-    struct value own, theirs; /* HIDDEN_ELEMENTS */
+    struct value own, theirs; /* each side's hash of element cells (HIDDEN_ELEMENTS) */
 };
 
-/* A cell of `their_key` that differs: measures it, or adds it to the record. */
+/* Measures a differing cell of `their_key`, or adds it to the record. */
 static void take_cell(struct comparison *c, struct iovec label, struct iovec theirs)
 {
     struct store_merger *merger = c->source->merger;
@@ -197,7 +198,7 @@ static size_t work_of(size_t bytes)
     return 1 + bytes / 512;
 }
 
-/* Adds the source's differing cells to the record. False: the next call has to continue. */
+/* Adds the source's differing cells to the record. Returns false if the next call has to continue. */
 static bool write_their_cells(struct comparison *c, struct sides *sides)
 {
     struct cursor cursor;
@@ -240,7 +241,7 @@ static bool write_own_cells(struct comparison *c, struct sides *sides)
     return true;
 }
 
-/* Opens the next key that differs. True: its elements are equal on both sides. */
+/* Opens the next key that differs. Returns true if it is newly begun, and its elements are equal on both sides. */
 static bool open_key(struct store_merger *merger, struct sides *sides)
 {
     struct comparison *c = &merger->comparison;
@@ -260,7 +261,8 @@ static bool open_key(struct store_merger *merger, struct sides *sides)
     return elements_are_equal(own, theirs);
 }
 
-/* False: the key is unfinished, and the next call has to continue. */
+/* Writes the open key's remaining cells, and advances to the next key. Returns false if the next call has to
+ * continue. */
 static bool finish_key(struct comparison *c, struct sides *sides)
 {
     if (c->key_stage == KEY_THEIR_CELLS && write_their_cells(c, sides)) {
@@ -274,7 +276,7 @@ static bool finish_key(struct comparison *c, struct sides *sides)
     return true;
 }
 
-/* Writes the record of the next key that differs, or a part of it. False: it has to go on in the next call. */
+/* Writes the record of the next key that differs, or a part of it. Returns false if the next call has to continue. */
 static bool write_key(struct store_merger *merger)
 {
     struct sides sides;

@@ -108,8 +108,8 @@ bool deltas_are_connected(const struct merger_copy *copy)
     return crdt_delta_is_mergeable(&header, records, &own->vector, &own->contexts);
 }
 
-/* The vector that this group must cover before it can merge the copy's deltas, or NULL if it does. A delta that does
- * not fit into memory is a gap too: a comparison skips what has been deleted since. */
+/* Returns the vector that this group must cover before it can merge the copy's deltas, or NULL if it already does. A
+ * delta that does not fit into memory counts as a gap too, since a comparison skips what has been deleted since. */
 static const struct vector *wanted_by(const struct merger_copy *copy, struct crdt_delta_header *header)
 {
     const struct vector *planned = &copy->merger->planned;

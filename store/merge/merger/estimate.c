@@ -4,9 +4,9 @@
 #include "store/merge/slots/scope.h"
 #include "store/merge/crdt_delta.h"
 
-/* The lengths that a collection stores with an element, in the body and among the cells. */
+/* The size of the length fields that a collection stores with an element, in the body and among the cells. */
 #define ELEMENT_BYTES 6u
-/* A counter's value in the body. */
+/* The size of a counter's value in the body. */
 #define NUMBER_BYTES 8u
 
 enum { MINE, THEIRS, JOINED };
@@ -88,7 +88,7 @@ int64_t estimate_cell(struct estimate *e, struct iovec label, struct iovec their
     return after - bytes_of(e, &e->cells[MINE], label);
 }
 
-/* The elements that a delete removes without listing them are left out: there may be millions. */
+/* The estimate omits the elements that a delete removes without listing them, since there may be millions. */
 int64_t estimate_delta(struct estimate *e, const struct merge *own, struct iovec step)
 {
     struct reader r = reader_of(step);

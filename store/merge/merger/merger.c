@@ -8,11 +8,11 @@
 #include "store/merge/merger/state.h"
 #include "store/plant.h"
 
-/* Nothing is proposed for so long after a command has failed: its cause may last. */
+/* Nothing is proposed for this long after a command has failed, since the cause may persist. */
 #define BACKOFF_MS 100u
-/* A copy that never catches up is compared when its gap has lasted for so many heartbeats. */
+/* A copy that never catches up is compared when its gap has lasted for this many heartbeats. */
 #define CATCH_UP_BEATS_MAX 5u
-/* The most bytes that a command has besides its payload. */
+/* The maximum size of a command without its payload. */
 #define ARGS_BYTES 64u
 
 struct store_merger *store_merger_new(const struct store_merger_config *config)
@@ -135,7 +135,7 @@ static enum store_merger_next propose_payload(struct store_merger *merger, struc
     return propose(merger, "stage", 4, command);
 }
 
-/* False: no origin is due to be retired. */
+/* Proposes to retire the origins that are due. Returns false if there are none. */
 static bool propose_retirements(struct store_merger *merger, struct store_merger_command *command)
 {
     uint32_t origins[STORE_MERGE_ORIGINS_MAX];
@@ -172,7 +172,7 @@ void store_merger_ended(struct store_merger *merger, bool is_ok)
     }
 }
 
-/* Copies the node's view into the merger. False: a queue has more deltas to drop. */
+/* Copies the node's view into the merger. Returns false if a queue has more deltas to drop. */
 static bool take_view(struct store_merger *merger, const struct store_merger_view *view)
 {
     bool is_trimmed = true;
@@ -215,7 +215,7 @@ static void plan(struct store_merger *merger)
     (void)vector_join(&merger->planned, &merger_own(merger)->vector);
 }
 
-/* NULL: no comparison is due. */
+/* Returns the next copy for which a comparison is due, or NULL if there is none. */
 static struct merger_copy *copy_to_compare(struct store_merger *merger, bool for_seal)
 {
     struct merger_copy *due = NULL;

@@ -72,7 +72,8 @@ static bool uses_copy_progress(const struct horizon *horizon, unsigned i)
     return horizon->regions[i].passed_ms > horizon->regions[i].merged_ms;
 }
 
-/* The key's deadline with the extensions that wait for memory. UINT64_MAX: one of them keeps it alive. */
+/* Returns the key's deadline, including the TTL extensions whose deltas wait for memory. Returns UINT64_MAX if such an
+ * extension keeps the key alive. */
 static uint64_t extended_ms(struct store_merger *merger, const struct horizon *horizon, const struct merged *key,
                             uint64_t deadline_ms)
 {
@@ -87,7 +88,7 @@ static uint64_t extended_ms(struct store_merger *merger, const struct horizon *h
     return deadline_ms;
 }
 
-/* True if this region is the one to purge the key. Two regions that purge it do no harm, but twice the work. */
+/* True if this region is the one to purge the key. Two regions that purge it do no harm, but duplicate the work. */
 static bool is_ours(struct store_merger *merger, const struct horizon *horizon, const struct merged *key)
 {
     uint32_t setter = 0;

@@ -11,7 +11,7 @@ bool store_merge_sheds_hidden(const struct store *store)
 void store_merge_share_uses(struct store *store, struct iovec uses)
 {
     if (store->merge != NULL && store->local.merge_sink == NULL &&
-        uses.iov_len > 0) { /* not in a copy, which has a sink */
+        uses.iov_len > 0) { /* skip copies, which are the stores that have a sink */
         buffer_clear(&store->merge->uses);
         buffer_add(&store->merge->uses, uses);
     }

@@ -34,7 +34,7 @@ static uint64_t rename_lot(const struct store_merge_aliases *aliases, const stru
     return lot;
 }
 
-/* `to` borrows from `bytes`. */
+/* Decodes the cell in `bytes` into `to`, with aliases in place of origins. `to` borrows from `bytes`. */
 static void rename_cell(struct merge *merge, const struct store_merge_aliases *aliases, struct iovec bytes,
                         struct cell *to)
 {

@@ -14,7 +14,7 @@
     "ERR the merge groups of the two shards have different origins: if that lasts, run lockstep region recover"
 
 struct handover {
-    struct merge source;          /* only its state */
+    struct merge source;          /* the source group; only its state is filled in */
     struct slot_set kept, gained; /* the slots of the group, and of the source */
     const struct together *together;
     bool continues_origin; /* the source has written under the group's origin, and has stopped */
@@ -98,7 +98,7 @@ static void find_common(const struct merge *merge, const struct handover *h, str
     }
 }
 
-/* Adds to `h->after` what these slots have seen in the group `side`. False: the list of contexts is full. */
+/* Adds to `h->after` what these slots have seen in the group `side`. Returns false if the list of contexts is full. */
 static bool keep_seen(struct handover *h, const struct merge *side, const struct slot_set *slots,
                       const struct vector *common)
 {

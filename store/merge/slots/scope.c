@@ -21,7 +21,8 @@ bool scope_includes(const struct scope *outer, const struct scope *inner)
            (outer->together == inner->together || slot_set_count(&outer->slots) == KEY_SLOTS);
 }
 
-/* Given slots are undecided too: the source takes them back if the move's target is lost (store/recovery.h). */
+/* Slots that have been handed over are undecided too: the source takes them back if the move's target is lost
+ * (store/recovery.h). */
 bool scope_is_undecided(const struct store *store)
 {
     const struct slots *slots = store->slots;

@@ -16,7 +16,7 @@
 #define SYNTAX "ERR syntax error"
 #define FENCED "TRYAGAIN another attempt to convert the prefix has begun"
 #define FULL "ERR the settings of the cluster are full: delete some users"
-/* The clocks of two groups may differ, and no idempotency record may end early. */
+/* The margin added to the deadlines of idempotency records, so that none expires early if two groups' clocks differ. */
 #define RECORD_MARGIN_MS 60000u
 
 enum argument { ACTION = 1, RULES = 1, PREFIX, ATTEMPT, BATCH, RECEIVER = BATCH, ARGC_WITH_BATCH };
@@ -33,7 +33,7 @@ static bool read_marker(const struct store_call *call, struct store_marker *mark
 
 /* --- Batches ------------------------------------------------------------------------------------------------------ */
 
-/* Finds a staged command; NULL if a batch may not have it. Each allowed one writes only its first argument. */
+/* Returns a staged command, or NULL if it is not allowed in a batch. An allowed one writes only its first argument. */
 static const struct store_command *command_of(const struct staged *s, bool only_deletes)
 {
     static const char *const words[] = {"set",
@@ -65,7 +65,7 @@ static const struct store_command *command_of(const struct staged *s, bool only_
     return command != NULL && store_command_arity_ok(command, s->argc) ? command : NULL;
 }
 
-/* Returns NULL, or the error; so do the functions below. */
+/* Checks that a batch may write this key. Like the functions below, it returns an error, or NULL on success. */
 static const char *check_key(const struct store_call *call, struct iovec name)
 {
     const struct store *store = call->store;
@@ -207,7 +207,8 @@ static const char *run_stage(struct store_call *call)
     return error;
 }
 
-/* A key has a body, a head and perhaps cells of elements, each with its name. */
+/* Estimates the memory that a batch adds. A key has a body, a head and perhaps cells of elements, each with its
+ * name. */
 uint64_t growth_stage(struct store_growth *growth, const struct iovec *argv, unsigned argc)
 {
     enum { HEAD_BYTES = 128, CELL_BYTES = 32 };
@@ -272,7 +273,8 @@ static const char *run_convert(struct store_call *call)
     return NULL;
 }
 
-/* The errors of arrive_apply have no code. */
+/* Replies with the store's revision, or with the error. The errors of arrive_apply have no code, so they get one
+ * here. */
 static void reply_outcome(struct store_call *call, const char *error)
 {
     if (error != NULL) {

@@ -9,8 +9,8 @@
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/parking.h"
 
-/* The name ends in the hash of the prefix. The value is the attempt in so many digits, 1 if it is complete or else 0,
- * the receiver padded with spaces, and the prefix. */
+/* A marker's name ends in the hash of the prefix. Its value consists of the attempt in ATTEMPT_DIGITS digits, 1 if it
+ * is complete or else 0, the receiver padded with spaces, and the prefix. */
 #define NAME_BYTES (sizeof SETTINGS_MARKER + 16)
 #define ATTEMPT_DIGITS 20u
 #define HEAD_BYTES (ATTEMPT_DIGITS + 1 + STORE_PREFIX_GROUP_BYTES_MAX)

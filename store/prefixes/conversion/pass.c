@@ -1,6 +1,7 @@
 /* Passes over the keys of a prefix (store/conversion.h). A copy notes the names of keys that change, and sends these
  * keys again, in rounds. A large collection that is written steadily would never be done that way. So once it is in the
- * queue, the commands that change it follow it there. That is for merge groups; other receivers get records.h. */
+ * queue, the commands that change it follow it there. This applies to merge groups; other receivers get records
+ * (records.h). */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,13 +27,13 @@
 struct store_pass {
     struct store_pass_config config;
     struct store_observer observer;
-    unsigned database; /* of the walk; STORE_DATABASES: it has ended */
+    unsigned database; /* the database being walked, or STORE_DATABASES once the walk has ended */
     uint64_t cursor, keys;
     unsigned visits;
-    /* The groups of these sets are databases. */
-    struct name_set changed;  /* for the next round */
-    struct name_set round;    /* sent up to `round_at` */
-    struct name_set streamed; /* large collections; marked: the queue has all their changes */
+    /* These sets group their names by database. */
+    struct name_set changed;  /* the keys to send in the next round */
+    struct name_set round;    /* the keys of this round, sent up to `round_at` */
+    struct name_set streamed; /* large collections; one is marked if the queue has all its changes */
     uint32_t round_at;
     unsigned rounds;
     bool has_caught_up, is_sealed;
@@ -108,7 +109,7 @@ static bool is_large(const struct key *key)
     return key != NULL && key_type(key) != KEYSPACE_STRING && key_large(key) != NULL;
 }
 
-/* Queues a change as the command that repeats it. False: there is no such command, or it is too long. */
+/* Queues a change as the command that repeats it. Returns false if there is no such command, or it is too long. */
 static bool queue_delta(struct store_pass *p, const struct store_change *change)
 {
     struct store_effect effect;
@@ -196,7 +197,7 @@ static void open_and_take(struct store_pass *p, unsigned database, const struct 
     tier_close(p->config.store, key, opened);
 }
 
-/* Continues staging a large collection. True: none is left, and the queue can take further keys. */
+/* Continues staging a large collection. Returns true if none is left, so that the queue can take further keys. */
 static bool drain_large_collection(struct store_pass *p)
 {
     while (p->bulk.large != NULL && queued_bytes(p) < batch_bytes(p)) {

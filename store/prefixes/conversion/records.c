@@ -5,7 +5,7 @@
 #include "store/migration/arrive.h"
 #include "store/migration/send.h"
 
-/* Each batch takes a round trip between regions. */
+/* Batches are large, since each takes a round trip between regions. */
 #define BATCH_BYTES_MAX ((size_t)512 * 1024)
 #define LATE_BATCHES_MAX 1024u
 
@@ -74,7 +74,8 @@ void records_next(struct records *records, struct buffer *to)
     }
 }
 
-/* The key by which a record is routed. Empty, for all shards, if an idempotency record has only a truncated key. */
+/* The key by which a record is routed. For an idempotency record with only a truncated key, it is empty, which means
+ * all shards. */
 static struct iovec key_of(const struct batch_record *record)
 {
     if (record->database != DATABASE_IDMP) {

@@ -15,7 +15,7 @@
 #include "store/value/hll.h"
 #include "store/value/zset.h"
 
-/* A command takes no further element once it has so many bytes. */
+/* A command takes no further element once it has this many bytes. */
 #define CHUNK_BYTES 4096u
 /* The most bytes that an entry has besides a name and the last value. */
 #define OVERHEAD_BYTES ((size_t)CHUNK_BYTES + 4096)
@@ -110,7 +110,8 @@ void staged_write_delete(struct buffer *out, unsigned database, struct iovec nam
     staged_write(out, &command);
 }
 
-/* The command borrows `score`. */
+/* Appends one element to the command's arguments. A sorted set's score is stored in `*score`, which the command
+ * borrows. */
 static void add_element(struct staged *command, enum keyspace_type type, struct iovec element, double *score)
 {
     struct hash_field field;
@@ -131,7 +132,7 @@ static void add_element(struct staged *command, enum keyspace_type type, struct 
     }
 }
 
-/* One command, with the elements from `*rank` on. */
+/* Writes one command, with the elements from `*rank` on. */
 static void write_elements(struct buffer *out, unsigned database, struct iovec name, const struct value *value,
                            uint64_t *rank)
 {

@@ -51,7 +51,7 @@ static bool save(const struct rdb_saving *s)
     return goes_on;
 }
 
-/* `*text`: where its bits are, which are skipped. */
+/* Reads one layer, but skips its bits. `*text` gets their position. */
 static bool take_layer(struct rdb_reader *r, struct bloom_layer *layer, struct rdb_reader *text)
 {
     uint64_t capacity, hashes, bits, power, items, length;
@@ -78,7 +78,7 @@ static bool take_layer(struct rdb_reader *r, struct bloom_layer *layer, struct r
     return true;
 }
 
-/* Reads the whole value. `*layers`: where the first layer is. */
+/* Reads the whole value. `*layers` gets the position of the first layer. */
 static bool take_header(struct rdb_reader *r, struct bloom_header *header, struct rdb_reader *layers)
 {
     uint64_t items = 0, n_layers = 0, flags = 0, expansion = (uint64_t)BLOOM_DEFAULTS.expansion;

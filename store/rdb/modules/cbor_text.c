@@ -47,7 +47,7 @@ struct converter {
     struct json_buffer *to;
     unsigned depth;
     struct container {
-        uint64_t left; /* items; in a map, names count too */
+        uint64_t left; /* the number of items left; in a map, names count too */
         bool is_map;
     } open[JSON_DEPTH_MAX];
 };
@@ -145,7 +145,7 @@ static void put_unsigned(struct converter *c, uint64_t value)
     put_literal(c, text);
 }
 
-/* Redis, too, reads what JSON lacks as null. */
+/* A number that JSON can't represent becomes null, as in Redis. */
 static void put_number(struct converter *c, struct json_number number)
 {
     char text[JSON_NUMBER_BYTES];
@@ -177,7 +177,7 @@ static void put_string(struct converter *c, const uint8_t *text, size_t len)
 
 struct float_format {
     unsigned fraction_bits, exponent_bits;
-    int digits; /* with fewer, rounding gives the same number or no candidate */
+    int digits; /* the fewest decimal digits to try: fewer round to the same number or to no candidate */
 };
 
 /* The value of a float's bits without the sign. The bits of infinity give the number that would follow the largest
@@ -253,7 +253,7 @@ static bool put_typed_array(struct converter *c, uint64_t tag)
 
 /* --- Structure ---------------------------------------------------------------------------------------------------- */
 
-/* A value is complete: writes the separator, after the brackets of all containers that end here. */
+/* Ends a value: closes all containers that end here, and then writes the separator. */
 static void end_value(struct converter *c)
 {
     for (; c->depth > 0; c->depth--) {

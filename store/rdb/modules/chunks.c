@@ -6,7 +6,7 @@
 #include "store/rdb.h"
 #include "store/value/json/text.h"
 
-#define APPEND_ARGS 3u /* before the values */
+#define APPEND_ARGS 3u /* the number of arguments before the values */
 #define APPEND_VALUES_MAX 4096u
 
 static struct iovec number_of(char text[NUMBER_INTEGER_BYTES_MAX], uint64_t number)
@@ -54,13 +54,13 @@ struct splitter {
     struct iovec argv[APPEND_ARGS + APPEND_VALUES_MAX];
 };
 
-/* The next name or value, which stays in the container. */
+/* Returns the container's next name or value without consuming it. */
 static struct iovec peek(const struct container *c)
 {
     return arg_span(c->at, (size_t)(json_skip(c->at, c->end) - c->at));
 }
 
-/* Also goes past the separator. */
+/* Consumes and returns the next name or value, and skips the separator after it. */
 static struct iovec take(struct container *c)
 {
     const struct iovec text = peek(c);

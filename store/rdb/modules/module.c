@@ -10,7 +10,8 @@ static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvw
 #define LETTER_BITS 6u
 #define VERSION_BITS 10u
 
-/* What a text may add to a value beside its bytes: two partial pages of a filter, and a part of the header. */
+/* The memory that a string may add to a value beside its bytes: two partial pages of a filter, and a part of the
+ * header. */
 #define TEXT_BYTES_MORE 1024u
 
 static const struct module {
@@ -60,7 +61,7 @@ const struct rdb_type *rdb_module_type(const struct rdb_reader *value)
 
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
 
-/* `*length` is that of a text. */
+/* Skips one field. If it is a string, `*length` gets its length. */
 static bool skip_field(struct rdb_reader *r, uint64_t tag, uint64_t *length)
 {
     bool is_compressed;
