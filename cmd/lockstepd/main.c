@@ -65,7 +65,7 @@ struct program {
     struct node_dir *dir;
     struct node *node;
     struct sessions *sessions;
-    struct health_startup *startup; /* until `health` takes over */
+    struct health_startup *startup; /* answers health checks until `health` takes over */
     struct health_port *health;
     struct memcached_port *memcached;
     struct sentinel *sentinel;
@@ -82,7 +82,7 @@ struct program {
     bool restarts; /* re-execute the program when the node has stopped */
 };
 
-/* Prints help or version. False: neither was asked for. */
+/* Prints help or version. Returns false if neither was asked for. */
 static bool asked_to_explain(int argc, char **argv)
 {
     for (int i = 1; i < argc; i++) {
@@ -152,7 +152,7 @@ static int read_config(struct config *config, int argc, char **argv, bool check_
         return 0;
     }
     const enum config_bind bind = config_resolve(config, error);
-    /* Not EXIT_CONFIG, after which systemd gives up: the address or its name may come later. */
+    /* The address or its name may appear later, so don't exit with EXIT_CONFIG, after which systemd gives up. */
     if (!check_only && (bind == CONFIG_BIND_ABSENT || (bind == CONFIG_BIND_OK && !config_can_listen(config, error)))) {
         return refuse(config, error, EXIT_PORT);
     }
@@ -444,7 +444,8 @@ static int run_on_loop(struct program *program)
     (void)uv_run(&program->loop, UV_RUN_DEFAULT);
     (void)uv_loop_close(&program->loop);
     if (program->becomes_spare && program->release.first_shard[0] != '\0') {
-        (void)pool_node_remember(program->config.dir, program->release.first_shard); /* else it asks its seeds */
+        /* If this write fails, the spare asks its seeds instead. */
+        (void)pool_node_remember(program->config.dir, program->release.first_shard);
     }
     if (program->becomes_spare) {
         program->restarts = spare_become(program->dir, &program->claimant);
@@ -539,7 +540,7 @@ static int start(struct program *program)
     return code;
 }
 
-/* Returns only on failure. */
+/* Re-executes the program. Returns only on failure. */
 static int restart(void)
 {
     program_exec();

@@ -3,7 +3,7 @@
 
 #include "cmd/lockstepd/executor/internal.h"
 
-/* Of a longer queue only so many requests are checked. */
+/* At most this many requests of a queue are checked. */
 #define CHECKED_MAX 32u
 
 static void check_request(const struct exec_request *request)

@@ -10,7 +10,7 @@
 struct node_command {
     struct exec_request request; /* must be the first member */
     struct reply_record reply;
-    executor_prefix_cb *done; /* NULL: nobody wants the reply */
+    executor_prefix_cb *done; /* receives the reply; NULL if nobody wants it */
     void *ctx;
     bool changes_prefixes;
 };

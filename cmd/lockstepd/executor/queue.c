@@ -48,7 +48,8 @@ void queue_make_due(struct exec_session *s)
 
 void queue_keep_requests(struct exec_session *s)
 {
-    if (!s->detached) { /* or what was dropped could leave a gap */
+    /* A detached session may have dropped requests already, so keeping later ones could leave a gap. */
+    if (!s->detached) {
         s->kept_until = s->executor->scheduler.failovers + 1;
     }
 }
@@ -85,7 +86,8 @@ static const uint8_t transitions[EXEC_STATES] = {
     [EXEC_REMOTE] = REPORTED | TO(EXEC_WRITE) | TO(EXEC_PIGGYBACKED), /* found in this node's log */
 };
 
-/* `sign` is 1 for the state that a request enters, and -1 for the one that it leaves. */
+/* Updates the counters for the request's state. `sign` is 1 for the state that a request enters, and -1 for the one
+ * that it leaves. */
 static inline void count(const struct exec_request *request, uint64_t sign)
 {
     struct exec_session *s = request->session;
@@ -283,7 +285,7 @@ static void give_error(struct exec_request *request)
     }
 }
 
-/* Returns a declined request to its owner. False: it was not declined, or the owner does not take it back. */
+/* Gives a declined request back to its owner. Returns false if it was not declined, or the owner refuses it. */
 static bool give_back(struct exec_request *request)
 {
     const struct exec_session *s = request->session;
@@ -391,7 +393,8 @@ static void fail(struct exec_request *request, enum exec_outcome outcome, const 
     }
 }
 
-/* Converting a prefix that has keys freezes it until all regions have them, which may take as long as a slot move. */
+/* True if the request waits for the conversion of a prefix. Converting a prefix that has keys freezes it until all
+ * regions have them, which may take as long as a slot move. */
 static bool awaits_conversion(const struct executor *ex, enum exec_outcome outcome)
 {
     return (outcome == EXEC_FROZEN || outcome == EXEC_OTHER_PREFIXES) &&
@@ -455,7 +458,8 @@ static uint64_t deadline_for_shard(struct exec_request *request, uint64_t now_us
 {
     const struct executor *ex = request->session->executor;
     const uint64_t first_us = shard_wait_began_us(request, now_us), ran_us = request->session->progress_us;
-    const uint64_t began_us = first_us > ran_us ? first_us : ran_us; /* nor do queries and turns */
+    /* Time that the session has spent on queries and turns does not count either. */
+    const uint64_t began_us = first_us > ran_us ? first_us : ran_us;
     const uint64_t open_us = ex->transactions != NULL ? ex->transactions->busy_us : 0;
 
     return (began_us > open_us ? began_us : open_us) +
@@ -536,7 +540,8 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
                                        .is_late = request->history.losses >= LOSSES_MAX || now_us >= deadline_us};
 
     if (!exec_outcome_parks(outcome, &facts)) {
-        s->kept_until = s->detached ? 0 : s->kept_until; /* what a closed connection sent has no gaps */
+        /* A closed connection's later requests are no longer kept, since they must not run after a gap. */
+        s->kept_until = s->detached ? 0 : s->kept_until;
         fail_for(request, outcome);
         return;
     }

@@ -7,7 +7,7 @@
 
 #include "store/arg.h"
 
-/* From this size on, a copy costs more than a system call. */
+/* A string of at least this size counts as long: copying it costs more than a system call. */
 #define LONG_STRING_BYTES ((size_t)32 * 1024)
 
 static struct render *render_of(struct store_reply *r)

@@ -89,7 +89,7 @@ bool exec_is_permitted(struct exec_request *request, const struct store_request 
 {
     struct exec_session *s = request->session;
 
-    /* Nobody updates the user of a detached session. */
+    /* The `user` of a detached session is no longer updated, so a match with it proves nothing. */
     if ((request->user.id == s->user.id && request->user.mark == s->user.mark && !s->detached) || s->owner == NULL) {
         return true;
     }

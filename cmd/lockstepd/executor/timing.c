@@ -97,7 +97,7 @@ void timing_proposed(struct executor *ex, const struct exec_batch *batch)
     }
 }
 
-/* The first trace of the list if its entry is at or before `index`, else NULL. */
+/* Returns the first trace of the list if its entry is at or before `index`, or else NULL. */
 static struct trace *first_up_to(const struct list *list, uint64_t index)
 {
     struct trace *first = list_empty(list) ? NULL : LIST_OWNER(list->next, struct trace, link);

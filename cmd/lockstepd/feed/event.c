@@ -24,13 +24,13 @@ enum event_flag {
 };
 
 struct event {
-    uint32_t bytes; /* with this header; then come the word, the name and the payload */
+    uint32_t bytes; /* the size including this header, which the word, the name and the payload follow */
     uint8_t flags;
     uint8_t part;
     uint8_t database;
     uint8_t word_len;
     uint32_t name_len;
-    uint32_t has_fields; /* 1: an event of a shard. Its payload is names and values of fields, separated by blanks */
+    uint32_t has_fields; /* 1 for a shard's event, whose payload is field names and values, separated by blanks */
     uint64_t revision;
     uint64_t deadline_ms;
 };
@@ -45,7 +45,7 @@ static void write_args(struct resp_buffer *to, const struct iovec *words, unsign
     }
 }
 
-/* Append an event up to its payload, and reserve `room` bytes for the payload. NULL: out of memory. */
+/* Append an event up to its payload, and reserve `room` bytes for the payload. Returns NULL if out of memory. */
 static char *begin(struct resp_buffer *to, const struct event *event, const char *word, struct iovec name, size_t room)
 {
     char *at = resp_buffer_reserve(to, sizeof *event + event->word_len + name.iov_len + room);

@@ -122,7 +122,7 @@ static void changed_cb(void *ctx, const struct store_change *change)
         return;
     }
     if (change->revision <= feed_ring_end(feed->ring)) {
-        return; /* an entry that was applied before the node started */
+        return; /* this entry was already applied before the node started */
     }
     if (change->event == STORE_EVENT_SLOTS) {
         begin_if_joined(feed, change);
@@ -184,7 +184,8 @@ static void turn_on(struct feed *feed)
     feed->is_on = true;
 }
 
-/* The ring keeps its events of later changes: the node is replaying its log after a start, and will reach them. */
+/* Turns the feed off. The ring keeps its events of later changes, since a node that is replaying its log after a start
+ * will reach them. */
 static void turn_off(struct feed *feed)
 {
     store_unobserve(feed->store, &feed->observer);

@@ -34,7 +34,7 @@ static void work_done_cb(uv_work_t *work, int status)
     r->ready(r);
 }
 
-/* Collect the other thread's result. True: it found enough, or there was no memory. */
+/* Collect the other thread's result. Returns true if it found enough, or ran out of memory. */
 static bool take_result(struct feed_reader *r, struct feed *feed)
 {
     const bool is_damaged = r->n_places > 0 && r->n_read == 0 && !r->search.entries.failed;

@@ -21,7 +21,7 @@ enum block_state { BLOCK_WAITS, BLOCK_IS_WRITTEN_NOW, BLOCK_WRITTEN };
 
 struct block {
     struct feed_location location;
-    char *events; /* NULL: only in the file */
+    char *events; /* NULL if the events are only in the file */
     enum block_state state;
     bool dropped; /* the block was dropped while it was being written */
 };
@@ -32,9 +32,9 @@ struct job {
     struct feed_ring *ring;
     struct block *blocks[JOB_BLOCKS_MAX];
     unsigned n;
-    uint64_t remove_below; /* remove files with lower numbers; 0: none */
+    uint64_t remove_below; /* files with lower numbers are removed; 0 removes none */
     bool syncs;
-    int error; /* of errno; 0: none */
+    int error; /* an errno value, or 0 on success */
     struct ring_file file;
 };
 
@@ -47,12 +47,12 @@ struct feed_ring {
     size_t first, n, capacity;
     size_t n_cold;            /* how many of the blocks are only in files */
     size_t kept, waiting;     /* bytes of blocks in memory: already written, and not yet written */
-    uint64_t begin, end;      /* revisions */
-    uint64_t bytes;           /* in files */
-    uint64_t oldest, newest;  /* file numbers */
+    uint64_t begin, end;      /* the range of revisions in the ring */
+    uint64_t bytes;           /* the total size of the files */
+    uint64_t oldest, newest;  /* the numbers of the oldest and the newest file */
     uint64_t removed;         /* files below this one are gone */
-    uint32_t newest_len;      /* 0: the next block begins another file */
-    uint64_t written, synced; /* revisions */
+    uint32_t newest_len;      /* the newest file's length, or 0 if the next block begins a new file */
+    uint64_t written, synced; /* the revisions up to which events are written, and synced */
     uint64_t sync_to;         /* the revision up to which a sync was requested */
     bool is_busy;             /* the job runs */
     bool has_failed;          /* the last job has failed */
@@ -85,7 +85,7 @@ static void block_free(struct block *block)
     free(block);
 }
 
-/* False: out of memory. */
+/* Appends a block to the ring. Returns false if memory is exhausted. */
 static bool push(struct feed_ring *ring, struct block *block)
 {
     if (ring->first > 0 && ring->first + ring->n == ring->capacity) {

@@ -33,7 +33,7 @@ static_assert(sizeof(struct file_head) == RING_FILE_HEAD_BYTES, "part of the for
 struct block_head {
     uint32_t magic, len;
     uint64_t begin, end;
-    uint64_t checksum; /* of the fields above and of the events */
+    uint64_t checksum; /* covers the fields above and the events */
 };
 static_assert(sizeof(struct block_head) == RING_BLOCK_HEAD_BYTES, "part of the format");
 
@@ -63,7 +63,7 @@ void ring_file_fini(struct ring_file *file)
     }
 }
 
-/* 0, or the errno. */
+/* Writes all pieces at offset `at`. Returns 0 or an errno value. */
 static int write_all(int fd, struct iovec *pieces, int n, off_t at)
 {
     while (n > 0) {
@@ -147,7 +147,8 @@ static bool read_all(int fd, void *to, size_t len, uint64_t at)
     return true;
 }
 
-/* The block at `at`, in `events` from the front. False: it is not whole, or memory is exhausted. */
+/* Reads the block at offset `at` into `head` and `events`. Returns false if the block is torn or damaged, or memory is
+ * exhausted. */
 static bool read_block(int fd, uint64_t at, uint64_t file_bytes, struct block_head *head, struct resp_buffer *events)
 {
     events->len = 0;
@@ -191,8 +192,9 @@ bool ring_file_read(const char *dir, const struct feed_location *place, struct r
 
 /* --- What is there ------------------------------------------------------------------------------------------------ */
 
-/* Only the last file may be torn, and is read as a whole. The others became durable before the next one began. A
- * damaged block is found when somebody reads it. `*whole_bytes` is where the whole blocks end. False: out of memory. */
+/* Scans the blocks of a file, and sets `*whole_bytes` to where the intact ones end. Only the last file may be torn, so
+ * only it is read in full: the others became durable before the next one began. A damaged block in those is found when
+ * it is read. Returns false if memory is exhausted. */
 static bool scan_blocks(struct ring_files *files, int fd, uint64_t number, uint64_t bytes, uint64_t *whole_bytes)
 {
     struct feed_location place = {.file = number, .at = RING_FILE_HEAD_BYTES};
@@ -258,7 +260,7 @@ static bool scan_file(struct ring_files *files, const char *dir, uint64_t number
     return ok;
 }
 
-/* Returns the number in the name of a feed file; 0: it is not a feed file. */
+/* Returns the number in the name of a feed file, or 0 if it is not a feed file. */
 static uint64_t number_of(const struct dirent *entry)
 {
     uint64_t number = 0;
@@ -291,7 +293,8 @@ void ring_files_remove(const char *dir, uint64_t below)
 bool ring_files_scan(struct ring_files *files, const char *dir, const uint8_t group[FEED_RING_UUID_BYTES])
 {
     struct dirent **entries = NULL;
-    const int n = scandir(dir, &entries, is_ours, alphasort); /* the names are equally long */
+    /* All names have the same length, so alphabetical order is numerical order. */
+    const int n = scandir(dir, &entries, is_ours, alphasort);
     bool ok = n >= 0 || errno != ENOMEM;
 
     files->last = n > 0 ? number_of(entries[n - 1]) : 0;

@@ -22,35 +22,37 @@
 #include "store/arg.h"
 
 #define OBSERVE_MS 100u
-/* An election may take longer than READINESS_DOWN_MS, but rarely so many election timeouts. */
+/* An outage must also last this many election timeouts. An election may take longer than READINESS_DOWN_MS, but rarely
+ * that long. */
 #define OUTAGE_ELECTION_TIMEOUTS 3u
-/* A staler replica still serves `session` and `stale` reads, but shows that the region is partitioned. */
+/* The maximum age of a healthy replica. A staler replica still serves `session` and `stale` reads, but shows that the
+ * region is partitioned. */
 #define COPY_AGE_MS_MAX 1000u
 
 /* One way to use the keys of a group: on the leader, or in this node's copy. */
 struct service {
     struct readiness steady;
-    const char *trouble; /* why it does not work now; NULL: it does */
+    const char *trouble; /* why the service does not work now, or NULL if it works */
 };
 
 struct health_port {
     struct node *node;
     struct sessions *sessions;
-    struct http_server *server; /* NULL: there is no health port */
+    struct http_server *server; /* NULL if there is no health port */
     struct console *console;
     uv_timer_t timer;
     struct {
         struct service leader, copy;
         struct service member; /* this node reaches the leader, and has caught up with it */
-        bool is_home;          /* of this node's region */
-        bool has_caught_up;    /* since the start */
-        bool is_excused;       /* it does not count for /ready */
+        bool is_home;          /* the group's home is this node's region */
+        bool has_caught_up;    /* the replica has caught up at least once since the node started */
+        bool is_excused;       /* the group does not count for /ready */
         uint64_t progress_ms;  /* when it last loaded data or reached a leader; at first, the start */
     } groups[GROUPS_MAX];
     uint64_t no_outage_until_ms; /* until then health_outage does not observe again */
     bool leaving;
     bool https;
-    unsigned certificates; /* version that the server uses */
+    unsigned certificates; /* the version of the certificates that the server uses */
 };
 
 /* --- What is observed --------------------------------------------------------------------------------------------- */
@@ -120,7 +122,7 @@ static bool load_keys(const struct config *c, const char **error)
     return http_keys_load(c->tls_cert_file, c->tls_key_file, error);
 }
 
-/* The node has read a new certificate. */
+/* Reloads the health port's TLS keys if the node has read a new certificate. */
 static void follow_certificate(struct health_port *h)
 {
     const struct config *c = node_config(h->node);
@@ -263,7 +265,8 @@ static char *not_ready_cb(void *ctx)
     return page.body;
 }
 
-/* After the start, the outage lasts until the group has a leader. Requests can then wait while the node catches up. */
+/* Returns the reason for an outage of group `i`, or NULL if there is none. After the start, the outage lasts until the
+ * group has a leader. Requests can then wait while the node catches up. */
 static const char *outage_of_group(const struct health_port *h, unsigned i)
 {
     const struct service *member = &h->groups[i].member;
@@ -297,7 +300,7 @@ const char *health_outage(void *health)
     return why;
 }
 
-/* The group of a prefix. */
+/* Answers the health check for the group that owns a prefix. */
 static struct http_answer prefix_page(const struct health_port *h, const char *prefix, bool write)
 {
     const struct group *group = node_group_of_key(h->node, arg_of(prefix));

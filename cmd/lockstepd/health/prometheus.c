@@ -11,7 +11,7 @@
 #include "cmd/lockstepd/metrics/users.h"
 #include "cmd/lockstepd/session/session.h"
 
-/* Markdown's backquotes are left out. */
+/* Writes the first sentence of `text`, without Markdown's backquotes. */
 static void write_first_sentence(struct resp_buffer *out, const char *text)
 {
     const char *end = strstr(text, ". ");
@@ -24,7 +24,7 @@ static void write_first_sentence(struct resp_buffer *out, const char *text)
     }
 }
 
-/* Labels after the name are left out. */
+/* Writes the HELP and TYPE lines of a metric, without any labels that follow its name. */
 static void write_head(struct resp_buffer *out, const char *name, const char *type, const char *help)
 {
     const int len = (int)strcspn(name, "{");
@@ -72,7 +72,7 @@ static void write_view(struct resp_buffer *out, enum metric_view view, struct sa
     }
 }
 
-/* A script can make errors of any bytes, and a label must be UTF-8. */
+/* True if the error code can be used as a label. A script can make errors of any bytes, but a label must be UTF-8. */
 static bool is_plain(const char *code)
 {
     return code[0] != '\0' &&
@@ -82,8 +82,8 @@ static bool is_plain(const char *code)
 /* The metrics of each command, with redis_exporter's names. */
 static const struct command_metric {
     const char *name, *help;
-    size_t offset; /* of a number in struct meter_row */
-    bool is_time;  /* in nanoseconds */
+    size_t offset; /* the offset of the value in struct meter_row */
+    bool is_time;  /* the value is a time in nanoseconds */
 } command_metrics[] = {
     {"redis_commands_total", "Calls of each command that this node has executed.", offsetof(struct meter_row, calls),
      false},
@@ -200,7 +200,7 @@ static void write_errors(struct resp_buffer *out, const struct sessions *owner)
 /* A metric with one series for each database, or for each user. */
 struct labelled_metric {
     const char *name, *type, *help;
-    size_t offset; /* of its number, in the struct that has those of one series */
+    size_t offset; /* the offset of the value in the struct that holds the values of one series */
 };
 
 #define OF_DATABASE(field) offsetof(struct database_metrics, field)
@@ -229,7 +229,7 @@ static void write_databases(struct resp_buffer *out, const struct sample *s)
     }
 }
 
-/* Those in seconds read microseconds. */
+/* The metrics of each user. Those that are reported in seconds come from fields in microseconds. */
 #define OF_USER(field) offsetof(struct user_metrics, field)
 static const struct labelled_metric user_rows[] = {
     {"lockstep_user_connections", "gauge", "Clients of this node that are logged in as each user.",

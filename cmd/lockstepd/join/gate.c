@@ -32,14 +32,14 @@ void gate_measure_data(struct node *node, struct join_requirements *terms)
         terms->data_bytes += store_charged_memory(group_store(node_group(node, i)));
         terms->disk_bytes += info.snapshot.file_bytes + info.log_bytes_since;
     }
-    /* With tiering the limit depends on the data, and only what is there already counts. */
+    /* With tiering the limit depends on the data, so it is raised only to the size of the existing data. */
     terms->limit_bytes = each * node_groups(node);
     if (c->maxmemory_cold > 0 && terms->data_bytes > terms->limit_bytes) {
         terms->limit_bytes = terms->data_bytes;
     }
 }
 
-/* `name` and `password` get the texts that the terms point to. */
+/* Returns the requirements for joining. They point to texts that are written to `name` and `password`. */
 static struct join_requirements find_requirements(const struct gate *gate, char name[RECORD_BYTES],
                                                   char password[RECORD_BYTES])
 {
@@ -126,7 +126,7 @@ bool gate_check(struct gate *gate, struct gate_candidate *c)
     }
     c->credential = applicant.credential;
     const bool admits = rules_admit(&terms, &applicant, c->refusal);
-    log_clean(c->refusal); /* it may repeat what the node has said */
+    log_clean(c->refusal); /* the refusal may quote text from the other node */
     return admits;
 }
 
@@ -182,7 +182,7 @@ bool gate_is_ready(struct gate *gate, const struct gate_request *request)
     return is_ready;
 }
 
-/* The first node whose probe has this outcome; NULL: none. */
+/* Returns the first node whose probe has this outcome, or NULL if there is none. */
 static const struct config_member *find_outcome(struct gate *gate, const struct gate_request *request,
                                                 enum join_probe_outcome outcome)
 {
@@ -258,7 +258,8 @@ bool gate_admit(struct gate *gate, struct call *call, const struct gate_request 
 
 /* --- This node as an applicant ------------------------------------------------------------------------------------ */
 
-/* Checks the proofs that this node would give as a spare. `config` has the password that is in force instead. */
+/* Checks the proofs that this node would give as a spare. They are made with the configured password, whereas
+ * `gate->config` has the password that is in force. */
 bool gate_refuses_own_credential(const struct gate *gate)
 {
     static struct config configured; /* too large for the stack */

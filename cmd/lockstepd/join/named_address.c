@@ -9,7 +9,8 @@
 
 static const char record_name[] = "named-replacement";
 
-/* The text includes the id that the new node has or will get, so it matches no later replacement. */
+/* Writes the record text for a running replacement. The text includes the id that the new node has or will get, so it
+ * matches no later replacement. */
 static void describe(const struct replica_info *info, const struct replacement *running, char text[RECORD_BYTES])
 {
     uint64_t new_id = info->next_id;
@@ -30,7 +31,8 @@ void named_address_record(struct group *first)
     records_write(first, record_name, text);
 }
 
-/* Only `member add` makes a learner that has no part in a replacement. */
+/* True if an operator has named this address. A learner that has no part in a replacement counts as named, since only
+ * `member add` makes one. */
 bool named_address_matches(struct group *first, const char *address)
 {
     const struct replacement *last = replacement_newest(group_replica(first));

@@ -12,7 +12,8 @@
 #include "cmd/lockstepd/node/spare/offer.h"
 #include "cmd/lockstepd/session/permissions.h"
 
-/* A chosen spare learns its id with its next offer, and each member that hangs delays that by a timeout. */
+/* The time that a chosen spare gets to start. It learns its id with its next offer, and each member that hangs delays
+ * that by a timeout. */
 #define START_S 10u
 /* Hanging members also delay a spare's offers, so this much time may pass between two of them. */
 #define FORGET_MS 15000u
@@ -41,7 +42,7 @@ static bool is_of_a_node(const struct replica_info *info, const struct tls *tls)
     return false;
 }
 
-/* Why the node could not become a member; NULL: it could. */
+/* Returns why the node could not become a member, or NULL if it could. */
 static const char *objection(const struct replica_info *info, const char *address, const struct tls *tls)
 {
     struct config_member spare = {0};
@@ -118,7 +119,8 @@ static bool was_met(struct group *first, const struct replica_info *info, const 
     return false;
 }
 
-/* However short its spare-after, a spare must not take over from another one that is still starting. */
+/* Returns the spare-after time that applies to the offer. However short its own is, a spare must not take over from
+ * another one that is still starting. */
 static uint64_t after_us(const struct gate *gate, const struct offer *offer)
 {
     const bool replaces = replacement_newest(group_replica(gate->first_group))->stage == REPLACEMENT_RUNNING;
@@ -197,8 +199,8 @@ void offers_report_choice(struct gate *gate, struct session *session, const char
 
 /* --- One offer ---------------------------------------------------------------------------------------------------- */
 
-/* The id of the member at this address; 0: there is none. `*is_expected`: the cluster waits for a node there, which an
- * operator's command has named, or which was admitted when its replacement began. */
+/* Returns the id of the member at this address, or 0 if there is none. Sets `*is_expected` if the cluster waits for a
+ * node there that an operator's command has named, or that was admitted when its replacement began. */
 static uint64_t find_member(struct group *first, const struct replica_info *info, const char *address,
                             bool *is_expected)
 {
@@ -265,7 +267,7 @@ static struct place place_of_spare(struct gate *gate, const char *address)
     return place;
 }
 
-/* Returns the id under which the spare is to start; 0: it waits. */
+/* Returns the id under which the spare is to start, or 0 if it has to wait. */
 static uint64_t pass_on(struct gate *gate, const struct replica_info *info, const struct offer *offer,
                         const char **problem)
 {
@@ -295,8 +297,8 @@ static void note_objection(struct gate *gate, const char *address, uint64_t proc
     }
 }
 
-/* A refused spare learns the members, too, so that each of them can warn of it. `problem` is what check has
- * returned. Returns the one for the answer. */
+/* Fills in the answer to an offer, and returns the problem to report in it. `problem` is the result of check(). A
+ * refused spare learns the members too, so that each of them can warn of it. */
 static const char *consider(struct gate *gate, const struct replica_info *info, const struct offer *offer,
                             const char *problem, struct offer_answer *answer)
 {

@@ -6,7 +6,7 @@
 
 #include "cmd/lockstepd/node/certificates.h"
 
-/* How versions before 0.5.0 refuse a challenge. */
+/* The text with which versions before 0.5.0 refuse a challenge. */
 static const char old_refusal[] = "it is not a Lockstep node";
 
 /* A probe's id in net/peer.h is its index in the list, plus 1. */
@@ -15,7 +15,8 @@ static uint64_t id_of(const struct join_probes *all, const struct join_probe *on
     return (uint64_t)(one - all->list) + 1;
 }
 
-/* The connection is closed in the next tick, since callbacks of net/peer.h must not do so. */
+/* Records the probe's outcome. The connection is closed in the next tick, since callbacks of net/peer.h must not close
+ * it. */
 static void conclude(struct join_probe *one, enum join_probe_outcome outcome)
 {
     if (one->state == JOIN_PROBE_DIALS) {
@@ -79,7 +80,7 @@ static bool frame_cb(void *ctx, uint64_t id, uint64_t connection, const void *fr
     return false; /* no link ever comes up */
 }
 
-/* With `peer-auth optional` the next attempt may succeed without TLS, so a failure does not end the interview. */
+/* With `peer-auth optional` the next attempt may succeed without TLS, so a failure does not end the probe. */
 static void failed_cb(void *ctx, uint64_t id, const char *why, bool has_answered)
 {
     struct join_probe *one = &((struct join_probes *)ctx)->list[id - 1];

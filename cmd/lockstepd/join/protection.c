@@ -15,12 +15,12 @@
 #include "store/settings.h"
 
 #define RECORD_PREFIX "protection-of-node-"
-/* Beside the bits of enum profile_safeguard. */
+/* This bit is used together with those of enum profile_safeguard. */
 #define NEEDS_CREDENTIAL 0x8000u
 
 struct protection {
     uint32_t bits;
-    char password[PASSWORD_HASH_BYTES]; /* its own `requirepass`; "": it has none, or inherits it */
+    char password[PASSWORD_HASH_BYTES]; /* the node's own `requirepass`, or "" if it has none or inherits it */
 };
 
 /* True if the ACL stores the user `default`. No node's `requirepass` has an effect then. */
@@ -55,7 +55,8 @@ static struct protection find_own(const struct gate *gate)
     return own;
 }
 
-/* This node comes first. A member without a record has no protection. Returns their number. */
+/* Fills `all` with the protection of this node and then of the other members, and returns the count. A member without a
+ * record has no protection. */
 static unsigned find_all(const struct gate *gate, struct protection all[REPLICA_SERVERS_MAX + 1])
 {
     char name[RECORD_BYTES], text[RECORD_BYTES], *rest;
@@ -114,7 +115,8 @@ static void find_password(const struct gate *gate, const struct protection *all,
     }
 }
 
-/* A safeguard that fewer than half of the members have may be that of a dead node, whose record can't change. */
+/* Requires this node's safeguards, and those that at least half of the members have. A rarer safeguard may be that of a
+ * dead node, whose record can't change. */
 void protection_find(const struct gate *gate, struct join_requirements *terms, char password[RECORD_BYTES])
 {
     struct protection all[REPLICA_SERVERS_MAX + 1];

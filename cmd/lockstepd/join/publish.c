@@ -15,7 +15,7 @@
 #include "cmd/lockstepd/node/shards/calls.h"
 #include "store/settings.h"
 
-/* The records of the newest ids stay, so that `lockstep member allow` can be repeated. */
+/* The records of this many of the newest ids are kept, so that `lockstep member allow` can be repeated. */
 #define RECENT_IDS 64u
 
 static bool is_in_first_shard(const struct gate *gate)

@@ -26,7 +26,8 @@ static void check_in(struct node *node, struct group *group, const struct place 
     if (votes) {
         const unsigned on_host = domains_count(others, n, spare, DOMAIN_HOST);
         fit->crowding += on_host * REPLICA_SERVERS_MAX + domains_count(others, n, spare, DOMAIN_ZONE);
-        /* Without the spare's host, a bare majority is left today. */
+        /* Today, losing the spare's host would leave a bare majority. With the spare as a voter, it would leave
+         * none. */
         fit->takes_majority = fit->takes_majority || (!was_there && on_host > 0 && n - on_host == (n + 1) / 2);
     }
 }

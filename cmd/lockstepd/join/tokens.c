@@ -10,7 +10,7 @@
 /* One of TOKENS_MAX records, which are reused as none can be deleted. Its text is "EXPIRY-MS KEY". */
 struct token {
     char name[RECORD_BYTES], text[RECORD_BYTES];
-    const char *key; /* NULL: this record is free */
+    const char *key; /* NULL if this record is free */
 };
 
 static void read_token(struct group *first, unsigned place, struct token *token)
@@ -23,7 +23,7 @@ static void read_token(struct group *first, unsigned place, struct token *token)
     token->key = *end == ' ' && expiry_ms > replica_time_left_from(group_replica(first)) ? end + 1 : NULL;
 }
 
-/* `key` NULL: any. */
+/* True if a token with this key exists. A NULL `key` matches any token. */
 static bool find(struct group *first, const char *key)
 {
     struct token token;

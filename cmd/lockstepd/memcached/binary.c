@@ -5,7 +5,7 @@
 #include <endian.h>
 
 #define RESPONSE_MAGIC 0x81
-/* As the expiration of a counter: don't create it. */
+/* As the expiration time of `incr` or `decr`, this value means that a missing counter is not created. */
 #define NO_VIVIFY UINT32_MAX
 
 struct header {
@@ -49,7 +49,7 @@ static const struct opcode {
     enum kind kind;
     enum verb verb;
     bool is_quiet, returns_key;
-    bool is_public; /* it needs no login */
+    bool is_public; /* the command needs no login */
 } opcodes[UINT8_MAX + 1] = {
 #define ITEM(loud, quiet, verb, key)                                                                                   \
     [loud] = {KIND_ITEM, verb, false, key, false}, [quiet] = {KIND_ITEM, verb, true, key, false}
@@ -319,7 +319,8 @@ static void run_other(const struct packet *packet)
     }
 }
 
-/* Needs the extras and the key. Refuses a value that is too large before it arrives. False: it must arrive first. */
+/* Runs a command on an item once its extras and key have arrived. A value that is too large is refused before it
+ * arrives. Returns false if the command has to wait for its value. */
 static bool run_item(struct packet *packet, bool has_arrived)
 {
     const struct request request = request_of(packet);
@@ -338,7 +339,7 @@ static bool run_item(struct packet *packet, bool has_arrived)
     return has_arrived;
 }
 
-/* Judges a request by its header. True: it was refused. */
+/* Checks a request's header. Returns true if the request was refused. */
 static bool refuses(const struct packet *packet, bool is_consistent)
 {
     const bool is_known = packet->opcode->kind != KIND_UNKNOWN;

@@ -19,7 +19,7 @@ static void add(struct words *words, const char *word)
     words->argv[words->argc++] = arg_of(word);
 }
 
-/* `name` is NULL for a number that is no option. */
+/* Appends a number, preceded by its option's name unless `name` is NULL. */
 static void add_number(struct words *words, const char *name, uint64_t number)
 {
     char *const end = words->numbers[words->n_numbers++] + DIGITS_MAX, *at = end;
@@ -140,7 +140,8 @@ bool command_refuse_large(struct translator *t, const struct request *request, s
     pending->is_too_large = request->verb == VERB_SET && !request->has_cas;
     if (pending->is_too_large) {
         const struct request expired = {.verb = VERB_SET, .key = request->key, .value = arg_of(""), .exptime = -1};
-        (void)command_submit(t, &expired, pending, (struct iovec){0}); /* unlike a deletion, it is surely permitted */
+        /* Remove the old value with an expired `set`, since the user may lack the permission to delete. */
+        (void)command_submit(t, &expired, pending, (struct iovec){0});
     }
     return pending->is_too_large;
 }

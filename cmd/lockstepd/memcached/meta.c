@@ -6,7 +6,7 @@
 #include "net/tls/base64.h"
 
 #define WORDS_MAX 19u
-#define OPAQUE_BYTES_MAX 32u /* with its O */
+#define OPAQUE_BYTES_MAX 32u /* including the flag's letter O */
 
 /* What `md` and `ma` say about any malformed flag. */
 #define ERROR_ANY_FLAG "CLIENT_ERROR invalid or duplicate flag"
@@ -42,7 +42,8 @@ static void put_flag(struct resp_buffer *out, const struct pending *p, struct io
     }
 }
 
-/* The context of `mg` with the flag C begins with the CAS value that the client has. */
+/* True if the client already has the item's current value. The context of `mg` with the flag C begins with the client's
+ * CAS value, which this removes. */
 static bool client_has_value(const struct pending *p, struct iovec *context, const struct answer *answer)
 {
     uint64_t cas = 0;
@@ -94,10 +95,10 @@ struct meta {
     struct request request;
     struct pending pending;
     struct context context;
-    char mode; /* the flag M; 0: none */
+    char mode; /* the value of the flag M, or 0 if it is absent */
     bool is_base64;
     bool is_malformed;                                           /* the error is about the syntax of a flag */
-    char key[KEY_BYTES_MAX];                                     /* decoded */
+    char key[KEY_BYTES_MAX];                                     /* the key after base64 decoding */
     char refusal[sizeof "CLIENT_ERROR flag ? is not supported"]; /* room for an error */
 };
 
@@ -107,7 +108,7 @@ static void context_add(struct context *context, struct iovec bytes)
     context->len += bytes.iov_len;
 }
 
-/* The functions that parse return NULL, or an error. */
+/* The parsing functions below return NULL on success, or else the text of an error. */
 
 static const char *decode_key(struct meta *m)
 {
@@ -169,7 +170,9 @@ static const char *parse_flag(struct meta *m, char letter, struct iovec token)
     case 'x':
         (void)snprintf(m->refusal, sizeof m->refusal, "CLIENT_ERROR flag %c is not supported", letter);
         return m->refusal;
-    default: /* h and l ask for what no node knows of all reads. Some clients always send them, so they are ignored */
+    /* The flags h and l are ignored. They ask about earlier reads of the item, and no node sees all of those. Some
+     * clients always send them. */
+    default:
         return letter != '\0' && strchr("cfhklstuLP", letter) != NULL ? NULL : "CLIENT_ERROR invalid flag";
     }
 }
@@ -252,7 +255,7 @@ void meta_get(struct line *line)
 
 void meta_set(struct line *line)
 {
-    static const char modes[] = "SERAP"; /* from VERB_SET on */
+    static const char modes[] = "SERAP"; /* the mode letters, in the order of the verbs from VERB_SET on */
     struct meta m;
     uint64_t len;
 

@@ -10,9 +10,10 @@
 #include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 
-/* With more unsent bytes, the keys of a `get` are handed out one at a time, so that the connection's limits apply. */
+/* While more than this many bytes are unsent, the keys of a `get` are handed out one at a time, so that the
+ * connection's limits apply. */
 #define BACKLOG_BYTES_MAX ((size_t)64 * 1024)
-/* More than a log entry needs beside the key and the value of an item. */
+/* An upper bound on what a log entry needs beside the key and the value of an item. */
 #define ENTRY_OVERHEAD_BYTES 1024u
 /* The pause after a failure to bind the port again. */
 #define RETRY_MS 1000u
@@ -22,12 +23,12 @@ struct memcached_port {
     struct sessions *sessions;
     memcached_outage *outage;
     void *outage_ctx;
-    unsigned number;   /* on which it listens; 0: it is closed */
-    uint64_t retry_ms; /* when to bind again, on the scale of uv_now; 0: the last attempt has not failed */
+    unsigned number;   /* the port number that is listened on, or 0 while the port is closed */
+    uint64_t retry_ms; /* when to bind again, on the uv_now clock; 0 unless the last attempt failed */
 };
 
 struct client {
-    struct translator translator; /* first */
+    struct translator translator; /* must be the first member */
     struct session *session;
     uint32_t first_logins; /* login.changes, as long as the client has the user that every connection starts with */
 };
@@ -166,7 +167,7 @@ static const struct server_codec codec = {
 
 /* --- Opening and closing ------------------------------------------------------------------------------------------ */
 
-/* The result is that of server_listen. */
+/* Opens the port, and returns the result of server_listen. */
 static int start_listening(struct memcached_port *port, const char **error)
 {
     const struct config *config = port->sessions->config;
@@ -180,8 +181,8 @@ static int start_listening(struct memcached_port *port, const char **error)
     return status;
 }
 
-/* A node that stops still answers the requests that it has begun. In an outage, those would keep their clients waiting,
- * and the closed connection tells them that the outcome is unknown. */
+/* Closes the port. A node that stops still answers the requests that it has begun. In an outage those would keep their
+ * clients waiting, so the connection is closed, which tells them that the outcome is unknown. */
 static void stop_listening(struct memcached_port *port)
 {
     struct sessions *sessions = port->sessions;
@@ -213,7 +214,7 @@ static void reopen(struct memcached_port *port, uint64_t now_ms)
     port->retry_ms = has_failed ? now_ms + RETRY_MS : 0;
 }
 
-/* NULL: the port should be open. */
+/* Returns why the port should be closed, or NULL if it should be open. */
 static const char *reason_to_close(const struct memcached_port *port)
 {
     const struct sessions *sessions = port->sessions;
@@ -229,7 +230,8 @@ static const char *reason_to_close(const struct memcached_port *port)
     return why == NULL && sessions->permissions->users_unknown ? "this node does not know the users yet" : why;
 }
 
-/* The node may have missed a change of memcached-database, and flush_all must not see the old value. */
+/* Resumes Memcached clients once the node has caught up with the cluster's settings. The node may have missed a change
+ * of memcached-database, and flush_all must not see the old value. */
 static void await_settings(struct sessions *sessions)
 {
     sessions->services->knows_item_database = node_inherit(sessions->node);
@@ -275,7 +277,7 @@ enum start_error memcached_port_open(struct sessions *sessions, memcached_outage
         free(port);
         return status == UV_EACCES ? START_DENIED : status == UV_ENOMEM ? START_IO : START_PORT;
     }
-    stop_listening(port); /* the port is free. It opens when the node serves */
+    stop_listening(port); /* this only checked that the port is free; it opens when the node serves */
     (void)uv_prepare_init(sessions->loop, &port->iteration);
     port->iteration.data = port;
     (void)uv_prepare_start(&port->iteration, iteration_cb);

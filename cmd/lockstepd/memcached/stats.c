@@ -6,9 +6,9 @@
 
 struct statistic {
     const char *name;
-    const char *field; /* of INFO, with the text up to the value. NULL: `value` is constant */
-    const char *value; /* if INFO lacks the field */
-    const char *plus;  /* another field, whose value is added; NULL: none */
+    const char *field; /* the INFO field, with all text up to its value; NULL if `value` is constant */
+    const char *value; /* the value to report if INFO lacks the field */
+    const char *plus;  /* another field whose value is added, or NULL */
 };
 
 #define CALLS(command) "cmdstat_" command ":calls="
@@ -76,7 +76,7 @@ bool stats_submit(struct translator *t, struct iovec argument, const struct pend
     return group != STATS_UNKNOWN;
 }
 
-/* The value after `field`, which begins a line. Empty: there is none. */
+/* Returns the value after `field`, which begins a line, or an empty value if there is no such line. */
 static struct iovec find(struct iovec info, const char *field)
 {
     char wanted[64];
@@ -120,7 +120,8 @@ static void give_all(const struct statistic *s, struct iovec info, const struct 
     }
 }
 
-/* The port's own counts. cmd_set is one of them because Prometheus's exporter subtracts the three of `cas` from it. */
+/* Reports the port's own counts. They include cmd_set, because Prometheus's exporter subtracts the three `cas` counts
+ * from it. */
 static void give_counts(const struct item_counts *counts, const struct stats_sink *sink)
 {
 #define HITS_AND_MISSES(name, kind)                                                                                    \

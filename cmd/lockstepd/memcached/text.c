@@ -3,7 +3,7 @@
 
 /* A `get` names all its keys in one line. */
 #define GET_LINE_BYTES_MAX ((size_t)16 * 1024 * 1024)
-/* Keys of a `get` that are submitted in one step. */
+/* The number of keys of a `get` that are submitted in one step. */
 #define GET_STEP_KEYS 32u
 
 #define ERROR_EXPTIME "CLIENT_ERROR invalid exptime argument"
@@ -25,9 +25,9 @@ void text_write_failure(const struct answer *answer, struct resp_buffer *out)
     put_text(out, "\r\n");
 }
 
-/* A client that has said `noreply` would take an error for the reply to its next request. As in Memcached, it does
- * not learn of a refusal. But if the outcome is unknown, it loses the connection. So it does at a node
- * without a leader, which would refuse all that follows, too. */
+/* Writes a one-line reply. A client that has sent `noreply` would take an error for the reply to its next request, so,
+ * as in Memcached, it does not learn of a refusal. But its connection is closed if the outcome is unknown, or if the
+ * node has no leader and would refuse all later requests too. */
 static void write_line(struct translator *t, const struct pending *p, struct iovec success, const struct answer *answer,
                        struct resp_buffer *out)
 {
@@ -105,8 +105,8 @@ struct command {
     const char *name;
     void (*run)(struct line *line, const struct command *command);
     void (*run_meta)(struct line *line);
-    uint8_t words_min, words_max; /* with the name */
-    uint8_t length_at;            /* the word that has the length of the data block; 0: there is none */
+    uint8_t words_min, words_max; /* the allowed number of words, including the command's name */
+    uint8_t length_at;            /* the index of the word with the data block's length, or 0 if there is none */
     bool takes_noreply, with_cas;
     enum verb verb;
 };
@@ -172,7 +172,7 @@ static void run_storage(struct line *line, const struct command *command)
     }
 }
 
-/* `touch`, `incr`, `decr` and `delete`. The last takes a time of 0, for the sake of old clients. */
+/* Runs `touch`, `incr`, `decr` or `delete`. For the sake of old clients, `delete` accepts a time of 0. */
 static void run_simple(struct line *line, const struct command *command)
 {
     struct request request = {.verb = command->verb, .key = line->words[1], .has_exptime = command->verb == VERB_TOUCH};
@@ -228,7 +228,7 @@ static void run_version(struct line *line, const struct command *command)
     line_reply(line, "VERSION " MEMCACHED_VERSION);
 }
 
-/* The node's own option decides what it logs. */
+/* Accepts `verbosity` but ignores the level, since the node's own option decides what it logs. */
 static void run_verbosity(struct line *line, const struct command *command)
 {
     uint64_t level;
@@ -326,7 +326,8 @@ static const struct command *command_find(const struct line *line)
 
 /* --- Lines -------------------------------------------------------------------------------------------------------- */
 
-/* A data block is skipped if its length can be read: it must never be taken for commands. */
+/* Refuses a command. Its data block is skipped if the length can be read, since data must never be taken for
+ * commands. */
 static void refuse(const struct line *line, const struct command *command, const char *error)
 {
     uint64_t len;
@@ -353,7 +354,7 @@ static void log_in(struct line *line, const struct command *command)
     struct iovec data;
     uint64_t len;
 
-    line->is_quiet = has_noreply(line, command); /* then its data is no password */
+    line->is_quiet = has_noreply(line, command); /* a `set` with noreply is never a login */
     if (command == NULL || line->is_quiet || strcmp(command->name, "set") != 0 || line->n_words < 5 ||
         !line_parse_length(line->words[4], &len)) {
         refuse(line, command, ERROR_NO_LOGIN);

@@ -43,7 +43,7 @@ bool translator_decode(struct translator *t, struct iovec input, size_t *used)
     return t->protocol == PROTOCOL_BINARY ? binary_decode(t, input, used) : text_decode(t, input, used);
 }
 
-/* False: out of memory, and the connection closes. */
+/* Queues a pending reply. Returns false if memory is exhausted, and the connection then closes. */
 static bool push(struct translator *t, struct pending pending, struct iovec context)
 {
     char *to = resp_buffer_reserve(&t->pending, sizeof pending + context.iov_len);
@@ -87,9 +87,10 @@ void translator_say(struct translator *t, struct iovec bytes)
 
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
 
-/* The functions that scan return the end of what they have read. NULL: it is incomplete, or `at` is NULL. */
+/* The functions that scan return the end of what they have read. They return NULL if the input is incomplete, or `at`
+ * is NULL. */
 
-/* The number after the type byte. */
+/* Scans the number after the type byte. */
 static char *scan_number(char *at, const char *end, int64_t *number)
 {
     if (at == NULL || end - at < 4) {
@@ -179,7 +180,7 @@ static void write_answer(struct translator *t, const struct answer *answer, stru
         t->n_writes -= !p.is_read;
         t->counts->results[p.counted][answer->result] += answer->failure == FAILURE_NONE;
         p.write(t, &p, (struct iovec){at + sizeof p, p.context_len}, answer, out);
-    } else if (t->protocol == PROTOCOL_BINARY) { /* the session tells why it closes */
+    } else if (t->protocol == PROTOCOL_BINARY) { /* the session reports why it closes the connection */
         binary_write_failure(&p, answer, out);
     } else {
         text_write_failure(answer, out);

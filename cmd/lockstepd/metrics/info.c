@@ -113,7 +113,7 @@ void info_groups_write(struct resp_buffer *out, struct sample *s, const struct g
     }
 }
 
-/* The balance, and one line for each holder. */
+/* Writes the balance of the memory account, and one line for each holder. */
 void info_account_write(struct resp_buffer *out, struct sample *s, const struct group_sample *g)
 {
     const struct account *a = s->owner->config->account;

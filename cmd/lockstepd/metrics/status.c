@@ -293,7 +293,7 @@ void status_successor_write(struct resp_buffer *out, struct sample *s, const str
     }
 }
 
-/* The number of the copy that a member has, as far as this node knows; 0: it has not met the member. */
+/* Returns the number of a member's copy as far as this node knows, or 0 if it has not met the member. */
 static unsigned copy_of(struct group *group, const struct replica_info *info, uint64_t id)
 {
     return id == info->id ? replica_copy(group_replica(group)) : known_nodes_copy(group_known_nodes(group), id);

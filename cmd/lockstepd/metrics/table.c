@@ -53,7 +53,7 @@ static double ratio(uint64_t a, uint64_t b)
     return b > 0 ? (double)a / (double)b : 0.0;
 }
 
-/* The sum or the largest of a member of `n` groups. */
+/* Returns the sum or the maximum of one field over `n` groups. */
 static uint64_t fold(const struct group_sample *g, unsigned n, const uint64_t *member, bool is_sum)
 {
     uint64_t result = 0;
@@ -78,7 +78,7 @@ static double hit_percent(const struct sample *s, unsigned size)
     return reads > 0 ? 100 * ratio(hits, reads) : -1;
 }
 
-/* Seconds until ledgers fill the first group. -1: no group will be full. */
+/* Returns the seconds until ledgers first fill some group, or -1 if no group will be full. */
 static int64_t ledgers_full_s(const struct group_sample *g, unsigned n)
 {
     uint64_t least = LEDGERS_NEVER;
@@ -267,7 +267,8 @@ static struct metric_value copy_age_ms(const struct group_sample *g, unsigned n)
     return (struct metric_value){.kind = METRIC_NUMBER, .number = oldest_ms};
 }
 
-/* `region recover` compares the newest entries of retired copies. While a snapshot is loaded, that is not known. */
+/* Returns the role to report for the group. `region recover` compares the newest entries of retired copies, so a copy
+ * is not reported as retired while it loads a snapshot and its newest entry is unknown. */
 static const char *group_role(const struct group_sample *g)
 {
     return group_is_silent(g->group) && !(g->is_loading && g->replica.last == 0) ? "retired"
@@ -298,14 +299,15 @@ static bool is_of_dev(void)
     return launcher != NULL && strcmp(launcher, "dev") == 0;
 }
 
-/* The nodes of `lockstep dev` have no configuration to which the option could be added. */
+/* True if the node should be configured with wait-for-init, but is not. The nodes of `lockstep dev` are exempt, since
+ * they have no configuration to which the option could be added. */
 static bool lacks_wait_for_init(const struct config *config)
 {
     return !config->wait_for_init && config->join == NULL && !is_of_dev();
 }
 
-/* A node with less than the default maxmemory takes less memory in proportion. Nodes on loopback without labels are
- * somebody's trial, and share a machine on purpose. */
+/* Returns how much of its host's memory the node claims. A node with less than the default maxmemory claims less in
+ * proportion. Nodes on loopback without labels claim none: they are a trial, and share a machine on purpose. */
 static uint64_t memory_claim(struct node *node, const struct config *c)
 {
     struct member self;

@@ -63,7 +63,7 @@ static void add_group(const struct sessions *owner, struct group *group, struct 
     }
 }
 
-/* 0: the user has not used this node. */
+/* Returns the user's weight in the ranking, or 0 if the user has not used this node. */
 static uint64_t weight_of(const struct user_metrics *u)
 {
     return u->cpu_us + u->work_us + u->requests + u->rejected_connections + u->connections * CONNECTION_WEIGHT_US;

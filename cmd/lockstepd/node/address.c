@@ -20,7 +20,7 @@ void address_format(const struct config_member *m, char text[REPLICA_ADDRESS_MAX
                    m->region[0] != '\0' ? " " : "", m->region);
 }
 
-/* "host:port" or "[host]:port"; overwrites `text`. */
+/* Parses "host:port" or "[host]:port". Overwrites `text`. */
 static bool parse_part(char *text, char host[HOST_BYTES], unsigned *port)
 {
     char *colon = strrchr(text, ':'), *end;
@@ -78,12 +78,12 @@ bool address_is_public(const char *host)
     static const struct {
         uint32_t network, mask;
     } closed[] = {
-        {0x7f000000, 0xff000000}, /* 127.0.0.0/8: this machine */
+        {0x7f000000, 0xff000000}, /* 127.0.0.0/8: loopback */
         {0x0a000000, 0xff000000}, /* 10.0.0.0/8 */
         {0xac100000, 0xfff00000}, /* 172.16.0.0/12 */
         {0xc0a80000, 0xffff0000}, /* 192.168.0.0/16 */
-        {0xa9fe0000, 0xffff0000}, /* 169.254.0.0/16: this link */
-        {0x64400000, 0xffc00000}, /* 100.64.0.0/10: behind a carrier's translation */
+        {0xa9fe0000, 0xffff0000}, /* 169.254.0.0/16: link-local */
+        {0x64400000, 0xffc00000}, /* 100.64.0.0/10: carrier-grade NAT */
     };
     struct in_addr four;
     struct in6_addr six;

@@ -13,7 +13,7 @@
 struct certificates {
     const struct config *config;
     struct tls_keys *clients;
-    struct tls_keys *nodes; /* NULL: nodes don't use TLS */
+    struct tls_keys *nodes; /* NULL if nodes don't use TLS */
     unsigned version;
     uint64_t look_ms, warn_ms; /* when to poll the files next, and when to warn next */
 };

@@ -16,7 +16,7 @@ static void say(const struct cluster_options *o, struct group *group, int level,
     log_write(o->config->log, level, group_term(group), text);
 }
 
-/* The next option from `*i` on that concerns the whole cluster, NULL after the last. */
+/* Returns the next cluster-wide option from index `*i` on, or NULL after the last. */
 static const struct config_option *next_option(unsigned *i)
 {
     const struct config_option *option = config_option_at(*i);

@@ -1,10 +1,8 @@
 /* Converting a directory of an older version moves the files of its group, one rename each, to the new folder
  * `group-1.new`. The last rename gives the folder its name. A start that finds `group-1.new` continues an interrupted
- * conversion.
- *
- * Older versions must not start on a directory that is partly converted. They take a directory for a new one if it has
- * neither the file `state` nor log files. So `state` is moved first, while the log files are still there. Then the mark
- * takes its place, and only then the log files are moved. */
+ * conversion. * Older versions must not start on a directory that is partly converted. They take a directory for a new
+ * one if it has neither the file `state` nor log files. So `state` is moved first, while the log files are still there.
+ * Then the marker file takes its place, and only then the log files are moved. */
 #include "cmd/lockstepd/node/dir_claim.h"
 
 #include <dirent.h>
@@ -51,8 +49,8 @@ static bool is_group_file(const char *name)
     return kind == NODE_FILE_SNAPSHOT || kind == NODE_FILE_LOG;
 }
 
-/* The name of a group's file that lies in the directory itself, `state` excepted; "" if there is none. Returns 0 or an
- * errno. */
+/* Sets `name` to a group's file other than `state` that lies in the directory itself, or to "" if there is none.
+ * Returns 0 or an errno. */
 static int find_group_file(const struct claim *d, char name[NAME_MAX + 1])
 {
     DIR *dir = opendir(d->path);
@@ -178,7 +176,7 @@ static enum start_error lock(struct claim *d)
     return START_OK;
 }
 
-/* The directory is new, or an older version may have changed files without their mirrors. */
+/* Takes over a directory that is new, or in which an older version may have changed files without their mirrors. */
 static enum start_error adopt(const struct claim *d)
 {
     const int error = data_dir_is_marked(d->path) ? 0 : data_dir_mark(d->path);

@@ -4,8 +4,8 @@
 
 /* Commands under way get at least this long to end, also with a short election timeout. */
 #define LEAVE_DRAIN_MS 1000u
-/* The longest time without commands that is waited for. A client that sends one meanwhile gets a refusal, which it can
- * retry elsewhere, instead of a broken connection. */
+/* A leaving node waits for a period without commands, which is at most this long. A client that sends a command
+ * meanwhile gets a refusal, which it can retry elsewhere, instead of a broken connection. */
 #define LEAVE_QUIET_MS_MAX 100u
 
 /* The longest election timeout of all groups. */
@@ -20,7 +20,7 @@ static uint64_t timeout_ms(const struct leave *l)
     return longest_ms;
 }
 
-/* False: the transfer is done, or it can't succeed any more. */
+/* True while the group's leadership transfer is not done, and can still succeed. */
 static bool transfer_pending(const struct leave *l, unsigned group, uint64_t now_ms)
 {
     struct replica_info info;
@@ -72,7 +72,7 @@ static uint64_t quiet_at_ms(const struct leave *l)
     return l->quiet_since_ms + (heartbeat_ms < LEAVE_QUIET_MS_MAX ? heartbeat_ms : LEAVE_QUIET_MS_MAX);
 }
 
-/* No command is under way, and none has come from clients or other nodes for a while. */
+/* True if no command is under way, and none has come from clients or other nodes for a while. */
 static bool is_quiet(struct leave *l, uint64_t now_ms)
 {
     uint64_t commands = 0, outstanding = 0;
@@ -93,7 +93,7 @@ static bool is_quiet(struct leave *l, uint64_t now_ms)
     return now_ms >= quiet_at_ms(l) && outstanding == 0 && !l->shards_are_busy;
 }
 
-/* True: both stages are over. */
+/* Advances the node's departure. Returns true once both stages are over. */
 static bool advance(struct leave *l, uint64_t now_ms)
 {
     if (!l->draining) {

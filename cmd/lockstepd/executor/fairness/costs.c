@@ -9,9 +9,9 @@
 #define UNKNOWN_NS 250000u
 /* A new sample makes up 1/SAMPLE_PART of the estimate. */
 #define SAMPLE_PART 4u
-/* After a much cheaper sample, no more than this remains of an estimate. */
+/* Before a sample is averaged in, the estimate is capped at SAMPLE_PART times the sample plus this much. */
 #define STALE_NS 1000000u
-/* So many bytes of a script's text or name tell it from others, together with its length. */
+/* A script is identified by this many sampled bytes of its text or name, together with its length. */
 #define SCRIPT_SAMPLES 8u
 
 void costs_init(struct costs *costs)
@@ -21,7 +21,7 @@ void costs_init(struct costs *costs)
     memset(costs, 0, sizeof *costs);
     costs->first = store_command_at(0);
     for (unsigned i = 0; (command = store_command_at(i)) != NULL; i++) {
-        const bool only_stores = (command->flags & COMMAND_DENYOOM) != 0 && command->growth == NULL; /* as SET */
+        const bool only_stores = (command->flags & COMMAND_DENYOOM) != 0 && command->growth == NULL; /* e.g. SET */
         assert(i < COST_COMMANDS);
         if (((command->flags & COMMAND_FAST) != 0 || only_stores) &&
             (command->flags & (COMMAND_SCRIPT | COMMAND_GUARD)) == 0) {
@@ -51,7 +51,7 @@ static unsigned magnitude(uint64_t n)
     return n == 0 ? 0 : (65u - (unsigned)__builtin_clzll(n)) / 2;
 }
 
-/* A hash of all that tells the write from others with its command; 0: there is nothing. */
+/* Returns a hash of what distinguishes the write from other uses of its command, or 0 if nothing does. */
 static uint64_t variant_of(const struct store_request *in, uint64_t growth)
 {
     uint64_t hash = growth >= COST_GROWTH_BYTES ? mix(0, magnitude(growth)) : 0;

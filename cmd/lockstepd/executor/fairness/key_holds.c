@@ -11,11 +11,11 @@
 #include "store/command_databases.h"
 #include "store/overdue.h"
 
-/* Further keys are not held, so that holds take at most a few megabytes. */
+/* The maximum number of held keys. It limits the memory for holds to a few megabytes. */
 #define HOLDS_MAX 131072u
 
-/* Each database has two hashes that stand for no key. Whoever writes there holds the first, and whoever has a command
- * such as FLUSHDB holds the second. */
+/* Each database has two pseudo-key hashes. A connection that writes to the database holds the first, and one with a
+ * command such as FLUSHDB holds the second. */
 #define SOME_KEY(database) (2 * (uint64_t)(database) + 1)
 #define ALL_KEYS(database) (2 * (uint64_t)(database) + 2)
 
@@ -24,7 +24,7 @@ struct key_hold {
     struct hashed by_key;
     struct list same; /* a ring of those holds, from the earliest to the latest */
     struct key_holder *holder;
-    struct key_hold *next; /* of the same holder */
+    struct key_hold *next; /* the next hold of the same holder */
 };
 
 static struct key_holder *holder_of(const struct hashed *at)
@@ -35,14 +35,15 @@ static struct key_holder *holder_of(const struct hashed *at)
 /* Scripts and functions count as one more database: a call writes there, and SCRIPT FLUSH covers it. */
 #define SCRIPTS STORE_DATABASES
 
-/* Sets of databases, by bit. */
+/* Sets of databases, with one bit for each database. */
 struct databases {
-    uint32_t written; /* the request may write there */
-    uint32_t covered; /* also to keys that it does not name */
-    uint32_t targets; /* its keys may be moved or copied there */
+    uint32_t written; /* databases that the request may write to */
+    uint32_t covered; /* databases in which it may also write to keys that it does not name */
+    uint32_t targets; /* databases to which its keys may be moved or copied */
 };
 
-/* Tenants may use SCRIPT LOAD, and it changes no result, so it keeps no order. */
+/* True if the subcommand changes the stored scripts or functions. SCRIPT LOAD does not count: tenants may use it, and
+ * it changes no result, so it needs no ordering. */
 static bool changes_scripts(const struct store_request *in)
 {
     return in->argc > 1 &&
@@ -72,7 +73,7 @@ static void add_databases(struct databases *found, const struct store_request *i
 struct hashes {
     void (*each)(void *ctx, uint64_t hash);
     void *ctx;
-    bool holds; /* false: the hashes that the request must wait for */
+    bool holds; /* true selects the hashes that the request holds, false those that it must wait for */
     struct databases databases;
 };
 
@@ -179,7 +180,7 @@ struct search {
     const struct buckets *holds;
     uint64_t before; /* only holders that hung up before this count */
     bool prefers_unsent;
-    struct key_holder *holder; /* the latest of them; NULL: none was found */
+    struct key_holder *holder; /* the latest such holder, or NULL if none was found */
 };
 
 /* A write waits for the latest holder, so that the holders of one key wake each other one by one. */

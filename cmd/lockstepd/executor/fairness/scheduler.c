@@ -18,7 +18,8 @@
 /* How long contention lasts after two sessions have written, and after two users have. */
 #define SESSIONS_US 10000000u
 #define USERS_US 1000000u
-/* A user whose writes follow those of others again within this time, plus a few commits, is expected back as soon. */
+/* A user is *frequent* if it resumes writing after other users twice within FREQUENT_US plus FREQUENT_COMMITS commit
+ * times. It is then expected to write again within the same time. */
 #define FREQUENT_US 25000u
 #define FREQUENT_COMMITS 4u
 /* The window without contention. It only limits how long the first write of another session waits. */
@@ -137,7 +138,8 @@ static void estimate(const struct executor *ex, struct exec_request *write, cons
     write->cost.ns = costs_saturate(write->cost.ns + more_ns);
 }
 
-/* Each user may pass the window with QUANTUM_NS of work in each commit. */
+/* True if `ns` fits the user's allowance, which is then charged. Each user may bypass the window with QUANTUM_NS of
+ * work per commit. */
 static bool take_allowance(const struct executor *ex, struct share *share, uint64_t ns)
 {
     if (share->passed_batch <= ex->scheduler.ended_batch) {
@@ -149,7 +151,7 @@ static bool take_allowance(const struct executor *ex, struct share *share, uint6
     return fits;
 }
 
-/* True if the write passes a full window. */
+/* True if the write may bypass a full window. */
 static bool overtakes(struct executor *ex, const struct exec_request *write)
 {
     return write->cost.ns == 0 || take_allowance(ex, ex->scheduler.writer, write->cost.ns);
@@ -186,8 +188,8 @@ enum exec_outcome scheduler_admit(struct executor *ex, struct exec_request *writ
         if (!overtakes(ex, write)) {
             return EXEC_QUEUED;
         }
-        write->cost.is_exempt =
-            true; /* such writes must not fill the window, or those that wait would never get a turn */
+        /* Such writes must not fill the window, or waiting writes would never get a turn. */
+        write->cost.is_exempt = true;
         if (s->contention >= CONTENTION_USERS && s->costly != share) {
             share_waited(share, s->flying_ns, s->costly, exec_now_us(ex));
         }
@@ -210,7 +212,7 @@ static struct exec_session *first_of(const struct lane *lane)
     return LIST_OWNER(lane->sessions.first, struct exec_session, flow);
 }
 
-/* A lane waits with the write of its first session. */
+/* Queues the lane at the cost of its first session's write, or dequeues it if it has no session. */
 static void update_lane(struct scheduler *s, struct lane *lane)
 {
     if (lane->sessions.first == NULL) {
@@ -332,7 +334,8 @@ void scheduler_measure(struct executor *ex, const struct exec_request *request, 
     const uint64_t work_ns = store_work_ns(ex->config.store);
     const uint64_t counted_ns = work_ns > probe.work_ns ? work_ns - probe.work_ns : 0;
 
-    if (counted_ns >= COST_TRIVIAL_NS || request->cost.ns > 0) { /* else it was estimated as trivial, and is */
+    /* A write that was estimated as trivial, and turned out to be so, needs no new estimate. */
+    if (counted_ns >= COST_TRIVIAL_NS || request->cost.ns > 0) {
         const bool is_timed = request->cost.ns >= COST_TRIVIAL_NS && counted_ns >= COST_TRIVIAL_NS;
         const uint64_t timed_ns = is_timed ? saturating_sub(work_clock_us(ex), probe.began_us) * 1000 : 0;
         scheduler_learn(ex, request, counted_ns, timed_ns);
@@ -390,7 +393,8 @@ bool scheduler_is_advancing(const struct executor *ex, uint64_t us)
     return exec_now_us(ex) - ex->scheduler.served_us < us;
 }
 
-/* Before a handover, sessions get turns. A leader that is cut off or stalled has given none for an election timeout. */
+/* Counts a failover if this node has lost its leadership while it gave no turns, as when it is cut off or stalled. An
+ * orderly handover does not count, since sessions get turns until then. */
 void scheduler_role_changed(struct executor *ex)
 {
     struct scheduler *s = &ex->scheduler;
@@ -411,7 +415,7 @@ bool scheduler_init(struct executor *ex)
         return false;
     }
     s->writer = s->shares.all[0];
-    s->writer_id = UINT64_MAX - 1; /* no user's: ids are odd or 0 */
+    s->writer_id = UINT64_MAX - 1; /* this matches no user, since ids are odd or 0 */
     return true;
 }
 

@@ -22,7 +22,7 @@ struct share *shares_find(const struct shares *shares, struct exec_user user)
     return NULL;
 }
 
-/* A share that no user needs. NULL: there is none, and no memory. */
+/* Returns a share that no user needs, or NULL if there is none and memory is exhausted. */
 static struct share *take_free(struct shares *shares)
 {
     struct share *oldest = shares->n < EXECUTOR_USERS_MAX ? calloc(1, sizeof *oldest) : NULL;

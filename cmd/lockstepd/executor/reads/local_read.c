@@ -167,7 +167,7 @@ bool executor_read_internal(struct executor *ex, struct exec_session *s, const s
 
 void executor_prefetch(struct executor *ex, unsigned database, const struct iovec *keys, unsigned n)
 {
-    if (ex->work.kind != WORK_ENTRY) { /* a table may be half changed */
+    if (ex->work.kind != WORK_ENTRY) { /* a table may be half changed while an entry is being applied */
         store_prefetch(ex->config.store, database, keys, n);
     }
 }
@@ -224,9 +224,9 @@ bool local_read_submit(struct executor *ex, struct exec_request *request, const 
     return true;
 }
 
-/* A follower asks only while clients wait for changes, or requests wait for entries. The question goes out with the
- * acknowledgement that the entry is on disk: that costs the leader least, and the entry is rarely committed earlier.
- * Under load each entry brings the commit index, so few questions are needed. */
+/* Asks the leader for its commit index. A follower asks only while clients wait for changes, or requests wait for
+ * entries. The question goes out with the acknowledgement that the entry is on disk: that costs the leader least, and
+ * the entry is rarely committed earlier. Under load each entry brings the commit index, so few questions are needed. */
 void local_reads_ask_for_newest(struct executor *ex)
 {
     struct local_reads *l = &ex->local_reads;

@@ -19,7 +19,7 @@ void lock_age_update(struct executor *ex)
     }
 }
 
-/* NULL: there is no batch, or its entry is still being applied. */
+/* Returns the age of the batch's locks, or NULL if `batch` is NULL or its entry is still being applied. */
 static const struct lock_age *age_of(const struct executor *ex, const struct store_prepared *batch)
 {
     const struct lock_age *age =

@@ -71,7 +71,7 @@ static const struct read_mode *find_key(const struct prefix_modes *modes, struct
 struct search {
     const struct prefix_modes *modes;
     const struct read_mode *otherwise;
-    const struct read_mode *found; /* NULL: there was no key yet */
+    const struct read_mode *found; /* the mode for the keys so far, or NULL before the first key */
     bool differ;
 };
 

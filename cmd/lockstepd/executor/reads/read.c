@@ -98,7 +98,7 @@ static void round_ended_cb(struct replica_read *read, enum replica_status status
 
 void reads_confirm(struct executor *ex)
 {
-    if (!ex->reads.needs_round || list_empty(&ex->reads.sessions)) { /* all may have become piggybacked reads */
+    if (!ex->reads.needs_round || list_empty(&ex->reads.sessions)) { /* all waiting reads may have been piggybacked */
         return;
     }
     struct round *round = malloc(sizeof *round);
@@ -116,9 +116,9 @@ void reads_confirm(struct executor *ex)
 
 /* --- Answering ---------------------------------------------------------------------------------------------------- */
 
-/* True if the session's client has so many unread replies that its reads should be deferred. They are not while a
- * write waits for them: the client may read nothing until it has sent its whole pipeline, and once it has hung up,
- * other clients may wait for that write. */
+/* True if the session's client has so many unread replies that its reads should be deferred. Reads are never deferred
+ * while a write waits for them: the client may read nothing until it has sent its whole pipeline, and once it has hung
+ * up, other clients may wait for that write. */
 static bool is_full(const struct exec_session *s)
 {
     return s->backlog != NULL && !s->detached && s->backlog(s) > EXEC_BACKLOG_BYTES &&
@@ -127,7 +127,8 @@ static bool is_full(const struct exec_session *s)
 
 enum read_action { ACTION_WAIT, ACTION_ANSWER, ACTION_PARK, ACTION_ASK_LEADER, ACTION_TIME_OUT, ACTION_REFUSE };
 
-/* For a read that can be answered once its cold values are there. The reads of a pipeline share one timeout. */
+/* Decides what to do with a read that can be answered once its cold values are loaded. The reads of a pipeline share
+ * one timeout. */
 static enum read_action cold_action(struct executor *ex, struct exec_request *read)
 {
     const enum exec_outcome outcome = cold_check_read(ex, read);
@@ -168,7 +169,7 @@ static enum read_action next_action(struct executor *ex, const struct exec_sessi
     return may_give_up && (is_refused || exec_now_us(ex) >= read->read.deadline_us) ? ACTION_ASK_LEADER : ACTION_WAIT;
 }
 
-/* Serves the session's waiting reads. True: some were served, and others still wait. May free the session. */
+/* Serves the session's waiting reads. Returns true if some were served and others still wait. May free the session. */
 static bool advance(struct executor *ex, struct exec_session *s)
 {
     enum read_action step;

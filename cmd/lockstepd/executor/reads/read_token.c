@@ -9,7 +9,7 @@
 
 #define UUID_DIGITS (UUID_TEXT_BYTES - 1)
 
-/* Returns the length of the part at the front, without the comma behind it; 0: it is malformed. */
+/* Parses the first part of a token. Returns its length without the following comma, or 0 if it is malformed. */
 static size_t read_part(struct iovec text, struct read_token_part *part)
 {
     const char *begin = text.iov_base;

@@ -139,8 +139,8 @@ void forward_submit(struct executor *ex, struct exec_request *request, const str
     }
     if (request->history.parked_until_us != 0 && exec_now_us(ex) < request->history.parked_until_us &&
         (request->outcome == EXEC_STALE_USER || request->outcome == EXEC_OTHER_PREFIXES)) {
-        request->history.parked_until_us =
-            0; /* this node has caught up, and the next change may come during a long wait */
+        /* Reset the timeout: this node has caught up, and the next change may come during a long wait. */
+        request->history.parked_until_us = 0;
     }
     choose_frame(ex, &request->session->route, request->record->len);
     const bool numbered = f->route.node_session != 0 && exec_is_logged(request);
@@ -177,7 +177,8 @@ void forward_hang_up(struct executor *ex, struct exec_session *s)
 {
     if (has_forwarded_write(s) && s->route.node != ex->config.id && !ex->stopping &&
         replica_feature_level(ex->replica) >= LEVEL_HUNG_UP) {
-        if (s->parked == 0) { /* not during a failover */
+        /* Keep the session's requests, unless some are parked, as during a failover. */
+        if (s->parked == 0) {
             queue_keep_requests(s);
         }
         send_frame(ex);
@@ -266,7 +267,7 @@ static void answered(struct executor *ex, struct exec_request *request, const st
     queue_answered(request, reply->outcome);
 }
 
-/* False: the reply is to a request that was not sent, or has a form that was not asked for. */
+/* Handles a reply. Returns false if it is for a request that was not sent, or has a form that was not asked for. */
 static bool receive_reply(struct executor *ex, uint64_t from, const struct wire_reply *reply)
 {
     const struct forward *f = &ex->forward;
@@ -335,7 +336,8 @@ void forward_peer_works(struct executor *ex, uint64_t peer)
     ex->forward.busy_us = exec_now_us(ex);
 }
 
-/* True if the request has timed out. It has not while its session is under a STOP, or has recently got a reply. */
+/* True if the request has timed out. A request does not time out while its session is under a STOP, or has recently
+ * received a reply. */
 static bool is_late(const struct executor *ex, const struct exec_request *request, uint64_t now_us)
 {
     const struct exec_session *s = request->session;
@@ -388,7 +390,7 @@ void forward_replies_lost(struct executor *ex, uint64_t peer)
     }
 }
 
-/* Only for when no write is in doubt: until then, the former leader may still answer a read and a later write. */
+/* Call this only when no write is in doubt. Until then, the former leader may still answer a read and a later write. */
 void forward_take_back_reads(struct executor *ex)
 {
     const struct ring *plain = &ex->forward.plain;

@@ -6,7 +6,7 @@
 #include "cmd/lockstepd/executor/internal.h"
 #include "consensus/plant.h"
 
-/* An outcome: the write's number u64, the length u32 of its recorded reply, and that reply. */
+/* A stored outcome consists of the write's number u64, the length u32 of its recorded reply, and that reply. */
 #define OUTCOME_HEAD_BYTES 12u
 #define CAPACITY_MIN 64u
 static_assert(sizeof(struct in_doubt_head) == 16, "wire format");
@@ -130,7 +130,7 @@ static void forget_down_to(struct in_doubt *all, size_t bytes)
     }
 }
 
-/* NULL: out of memory. */
+/* Finds or creates the outcomes of a tunnel. Returns NULL if memory is exhausted. */
 static struct outcomes *get(struct in_doubt *all, uint64_t tunnel)
 {
     struct outcomes *o = find(all, tunnel);
@@ -143,7 +143,7 @@ static struct outcomes *get(struct in_doubt *all, uint64_t tunnel)
     return o;
 }
 
-/* Make room for `bytes` more, and release the excess capacity left by a burst. False: out of memory. */
+/* Make room for `bytes` more, and release the excess capacity left by a burst. Returns false if memory is exhausted. */
 static bool reserve(struct in_doubt *all, struct outcomes *o, size_t bytes)
 {
     const size_t used = o->end - o->begin, needed = used + bytes, capacity = CAPACITY_MIN + needed + needed / 2;

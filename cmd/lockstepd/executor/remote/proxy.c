@@ -28,9 +28,9 @@ struct proxy {
     bool stopped;         /* the client's node has sent a STOP (stops.h) */
     bool is_outdated;     /* a request has ended with EXEC_OTHER_PREFIXES */
     struct list holding;  /* in proxies.holding, which keeps the proxy alive without requests */
-    uint64_t busy_due_us; /* when the next WIRE_BUSY is due; 0: no request has waited for long */
+    uint64_t busy_due_us; /* when the next WIRE_BUSY is due, or 0 if no request has waited for long */
     /* The reply that is being written. */
-    size_t item;                /* its offset in out->frame; SIZE_MAX: there is no reply */
+    size_t item;                /* its offset in out->frame, or SIZE_MAX if there is no reply */
     struct render render;       /* renders the reply into out->frame */
     struct reply_record record; /* used instead of `render` if the other node inspects the reply */
     struct resp_buffer apart;   /* holds the reply instead of out->frame once execution has paused */
@@ -74,7 +74,7 @@ static uint64_t backlog_cb(const struct exec_session *session)
     return p->stopped || reply_queue_is_full(p->out) ? UINT64_MAX : 0;
 }
 
-/* NULL: out of memory. */
+/* Finds or creates the proxy for session `id` of a peer. Returns NULL if memory is exhausted. */
 static struct proxy *proxy_get(struct executor *ex, struct reply_queue *out, uint64_t id)
 {
     struct proxy *p = proxy_find(&ex->proxies, out->peer, id);
@@ -138,7 +138,7 @@ void proxies_parked(struct executor *ex, uint64_t peer, uint64_t session)
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
 
 /* Finds or assigns a peer's reply queue. Node ids are never reused, so an idle queue may be reassigned to another node.
- * NULL: there are too many nodes. */
+ * Returns NULL if there are too many nodes. */
 static struct reply_queue *reply_queue_for(struct proxies *proxies, uint64_t peer)
 {
     struct reply_queue *unused = NULL;
@@ -232,7 +232,8 @@ static void replace_reply(struct proxy *p, struct exec_request *request)
     }
 }
 
-/* Frames without a node session get only the outcomes that 0.2.0 has. The text of the error says the rest. */
+/* Returns the outcome to report. Frames without a node session get only the outcomes that release 0.2.0 knows, and the
+ * text of the error gives the details. */
 static enum exec_outcome outcome_of(const struct executor *ex, const struct proxy_request *q)
 {
     const enum exec_outcome outcome = (enum exec_outcome)q->request.outcome;
@@ -328,7 +329,7 @@ void proxy_report(const struct exec_request *request, struct wire_call call, con
 
 /* --- Requests ----------------------------------------------------------------------------------------------------- */
 
-/* The bytes of a forwarded request, as a record. The caller frees *old after using them. NULL: malformed. */
+/* Returns a forwarded request as a record, or NULL if it is malformed. The caller frees *old after using the record. */
 static const uint8_t *record_of(const struct wire_request *wire, struct store_record **old)
 {
     *old = NULL;
@@ -343,7 +344,8 @@ static enum exec_outcome check_user_rules(const struct executor *ex, const struc
                                           const struct store_request *in)
 {
     const struct exec_user *user = &q->request.user;
-    const bool can_retry = q->route.node_session != 0; /* other nodes name a user for its scripts only */
+    /* A node without a node session names a user only for that user's scripts. */
+    const bool can_retry = q->route.node_session != 0;
 
     if (user->mark == 0 || ex->config.compare_user == NULL || (!can_retry && !store_request_has_script(in))) {
         return EXEC_UNDECIDED;
@@ -355,8 +357,9 @@ static enum exec_outcome check_user_rules(const struct executor *ex, const struc
     return rules == EXECUTOR_RULES_NEWER && can_retry && !PLANT(PLANT_STALE_USER) ? EXEC_STALE_USER : EXEC_UNDECIDED;
 }
 
-/* Any slot move would send a request in the coordinator's backlog back to its node, and cost it its queue position. So
- * this node checks its keys against its own slots only, until some request of the session is sent back. */
+/* Checks the ownership of a forwarded request's keys. If both nodes had to agree on all slots, any slot move would send
+ * a request in the coordinator's backlog back to its node, and cost it its queue position. So such a request is checked
+ * against this node's slots only, until some request of the session is sent back. */
 static enum exec_outcome check_ownership(struct executor *ex, struct proxy_request *q, const struct store_request *in)
 {
     struct proxy *p = (struct proxy *)q->request.session;
@@ -431,7 +434,7 @@ uint64_t proxy_keep_waiting(const struct exec_request *request, uint64_t now_us)
 /* A frame of requests. */
 struct arrival {
     const struct wire_route *route;
-    struct reply_queue *out; /* NULL: there are too many nodes */
+    struct reply_queue *out; /* the sender's reply queue, or NULL if there are too many nodes */
     uint64_t now_us;
 };
 

@@ -46,7 +46,8 @@ bool recovery_open(struct executor *ex, struct exec_request *write)
 
 /* --- Writes in doubt ---------------------------------------------------------------------------------------------- */
 
-/* No write below the floor will be executed any more, and this node has applied all that were. */
+/* Resolves the writes in doubt. Call it when no write below the floor can be executed any more, and this node has
+ * applied all that were executed. */
 static void end_doubts(struct executor *ex)
 {
     struct recovery *r = &ex->recovery;
@@ -93,7 +94,8 @@ void recovery_iteration_end(struct executor *ex)
         return;
     }
     const uint64_t leader = route_leader(ex), now_us = exec_now_us(ex);
-    const uint64_t again_us = r->barrier_us + (uint64_t)ex->config.election_timeout_ms * 1000; /* it may be refused */
+    /* A barrier may be refused, so it is sent again after an election timeout. */
+    const uint64_t again_us = r->barrier_us + (uint64_t)ex->config.election_timeout_ms * 1000;
     if (has_applied_all(ex)) {
         end_doubts(ex);
     } else if (leader != 0 && leader != ex->config.id && (r->barrier_us == 0 || now_us >= again_us)) {
@@ -104,7 +106,7 @@ void recovery_iteration_end(struct executor *ex)
 
 /* --- The log ------------------------------------------------------------------------------------------------------ */
 
-/* Could the request have changed something that this node has not applied just now? */
+/* True if the request may have made a change other than those that this node has just applied. */
 static bool hides_earlier_state(const struct exec_request *request)
 {
     if (!exec_may_change(request->command) || request->history.may_be_executed) {

@@ -94,7 +94,7 @@ static bool may_grow(const struct executor_config *config, const struct reply_qu
     return q->waiting_bytes < FULL_BYTES || account_reserve(config->account, 0, q->frame.len);
 }
 
-/* Queue the filled frame. The size limit does not apply to an empty queue. False: the frame is dropped. */
+/* Queue the filled frame. The size limit does not apply to an empty queue. Returns false if the frame is dropped. */
 static bool waiting_add(const struct executor_config *config, struct reply_queue *q)
 {
     struct reply_frame *frame = !reply_queue_waits(q) || may_grow(config, q) ? malloc(sizeof *frame) : NULL;
@@ -109,7 +109,7 @@ static bool waiting_add(const struct executor_config *config, struct reply_queue
     return true;
 }
 
-/* False: the frame is dropped. */
+/* Sends or queues the filled frame. Returns false if the frame is dropped. */
 static bool frame_send(const struct executor_config *config, struct reply_queue *q)
 {
     if (q->frame.failed) {

@@ -11,7 +11,7 @@
 
 struct stop {
     struct list link;             /* in stops.all */
-    struct exec_session *session; /* NULL: the session's owner is gone */
+    struct exec_session *session; /* NULL once the session's owner is gone */
     uint64_t session_id;
     uint64_t peer, term; /* the leader that was sent the STOP */
     bool is_refused;     /* the link did not take the GO; the loop wakes when it has room */

@@ -101,7 +101,7 @@ static size_t padded(size_t len)
     return (len + 7) & ~(size_t)7;
 }
 
-/* Append an item with room for `len` bytes, which the caller writes to the place returned. NULL: out of memory. */
+/* Appends an item with room for `len` bytes. Returns where the caller writes them, or NULL if memory is exhausted. */
 static inline char *append_item(struct resp_buffer *items, const void *item, size_t len)
 {
     const size_t fixed = sizeof(struct request_item), bytes = fixed + padded(len);
@@ -275,7 +275,8 @@ bool wire_reader_init(struct wire_reader *reader, const void *frame, size_t len)
            head.type <= WIRE_HUNG_UP;
 }
 
-/* The fixed part of an item, which ends with the length of what follows and 4 more bytes. */
+/* Copies the fixed part of the next item to `item`. That part ends with the payload's length and 4 more bytes. Returns
+ * the payload, or NULL if no whole item is left. */
 static inline const uint8_t *next_item(struct wire_reader *reader, void *item)
 {
     const size_t fixed = sizeof(struct request_item);

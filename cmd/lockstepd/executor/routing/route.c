@@ -25,8 +25,8 @@ void route_fini(struct executor *ex)
 
 /* --- The leader --------------------------------------------------------------------------------------------------- */
 
-/* A leader that has declined a request is treated as no leader for the rest of its term. So is a leader whose link is
- * down: its process has probably ended. */
+/* Returns the leader to send requests to, or 0. A leader that has declined a request is treated as no leader for the
+ * rest of its term. So is a leader whose link is down: its process has probably ended. */
 uint64_t route_leader(const struct executor *ex)
 {
     const struct route *route = &ex->route;
@@ -82,7 +82,8 @@ uint64_t route_leaderless_deadline_us(const struct executor *ex)
 
 bool executor_awaits_leader(const struct executor *ex)
 {
-    const uint64_t since_us = ex->route.leaderless_us; /* 0: the loss of the leader is not reported yet */
+    /* This is 0 if the loss of the leader has not been reported yet. */
+    const uint64_t since_us = ex->route.leaderless_us;
 
     return route_leader(ex) == 0 && (since_us == 0 || exec_now_us(ex) < route_leaderless_deadline_us(ex));
 }
@@ -164,9 +165,9 @@ static inline struct exec_route route_of(const struct executor *ex, const struct
                                request->user.mark};
 }
 
-/* A request on another route than the last one of its session could overtake requests that the leader declines because
- * they were checked against other prefixes or rules, or that were lost with a link. At the leader it could overtake a
- * read whose slot has closed since. */
+/* True if `next` differs from the session's last route. A request on a new route could overtake requests that the
+ * leader declines because they were checked against other prefixes or rules, or that were lost with a link. At the
+ * leader it could overtake a read whose slot has closed since. */
 static inline bool is_other_route(const struct executor *ex, const struct exec_session *s, struct exec_route next)
 {
     const struct exec_route *last = &s->route;
@@ -228,7 +229,8 @@ static enum exec_outcome check_ownership(const struct routing *r)
     return ownership_check_request(r->ex, r->request, r->in);
 }
 
-/* A node that doesn't know a command would stop when it applies the entry. */
+/* Checks the feature level that the request needs. A node that doesn't know a command would stop when it applies the
+ * entry. */
 static enum exec_outcome check_level(const struct routing *r)
 {
     const uint32_t needed = level_of(r->in);

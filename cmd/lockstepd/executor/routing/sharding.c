@@ -17,7 +17,8 @@
 
 /* A slot's load is execution time, in units of about what a plain GET costs a node. No request counts less than one. */
 #define LOAD_UNIT_NS 2000u
-/* The factors of that time: all nodes of a shard log and apply a write, but only one executes a read. */
+/* The weights of reads and writes in the load: all nodes of a shard log and apply a write, but only one executes a
+ * read. */
 #define READ_LOAD 1u
 #define WRITE_LOAD 4u
 
@@ -253,7 +254,7 @@ bool sharding_allow_read(const struct executor *ex, const struct store_request *
                             : check_slots(ex, in).outcome == EXEC_UNDECIDED;
 }
 
-/* Check for locked slots. A write also waits for its session's reads: it would overtake one that meets a lock. */
+/* Check for locked slots. A write also waits for its session's reads: it would overtake a read that hits a lock. */
 static enum exec_outcome check_locks(struct executor *ex, const struct exec_request *request,
                                      const struct store_request *in)
 {

@@ -37,7 +37,8 @@ static enum exec_outcome check_slot(const struct executor *ex, const struct exec
         return EXEC_SLOT_LOCKED;
     }
     if (state == STORE_SLOT_OPEN || (store_shard(store) != 0 && !is_one_shot)) {
-        return store_slot_is_locked(store, slot) && !is_one_shot ? EXEC_SLOT_LOCKED : EXEC_UNDECIDED; /* it claims */
+        /* A locked slot does not park a one-shot request: its batch queues for the slot (one_shot/claims.h). */
+        return store_slot_is_locked(store, slot) && !is_one_shot ? EXEC_SLOT_LOCKED : EXEC_UNDECIDED;
     }
     const unsigned owner = lanes_owner(ex, slot);
     return owner == store_shard(store)                ? EXEC_SLOT_MOVES
@@ -78,10 +79,11 @@ static void check_slot_cb(void *ctx, unsigned slot)
     }
 }
 
-/* True if the write would meet a lock of this shard. */
+/* True if the write would hit a lock of this shard. */
 static bool meets_lock(const struct executor *ex, const struct exec_request *request, const struct store_request *in)
 {
-    const bool has_reads = !list_empty(&request->session->reads); /* they would be piggybacked */
+    /* The session's waiting reads would be piggybacked on the write. */
+    const bool has_reads = !list_empty(&request->session->reads);
 
     return participant_blocks_write(ex, request, in) || claims_block_write(ex, in) ||
            (has_reads && ex->transactions->claims.has_closed) ||

@@ -9,7 +9,8 @@
 /* --- The horizon -------------------------------------------------------------------------------------------------- */
 
 /* The *horizon* is the batch id below which all batches are decided, with their outcomes in the store. (A leader
- * accepts proposals only after applying the entries of earlier terms.) False: this node can't tell. */
+ * accepts proposals only after applying the entries of earlier terms.) Returns false if this node can't determine
+ * it. */
 static bool find_horizon(const struct executor *ex, struct store_batch_id *horizon)
 {
     const struct coordinator *c = &ex->transactions->coordinator;
@@ -101,7 +102,7 @@ bool coordinator_ends_round(struct executor *ex)
 
 /* --- On the scripts' stack ---------------------------------------------------------------------------------------- */
 
-/* One of the batch's requests keeps the speculation from going on. If several have run it is unknown which, so the
+/* Handles a failure that one of the batch's requests has caused. If several have run, the culprit is unknown, so the
  * batch is split until that request comes first. */
 static void blame_first(struct executor *ex, struct store_failure failure)
 {
@@ -270,7 +271,7 @@ bool coordinator_is_full(const struct executor *ex)
                                 c->batch->replies.len >= STORE_REQUEST_IDS_BYTES_MAX / 4);
 }
 
-/* All reads must be done before the first participant is released. False: they must run again. */
+/* All reads must be done before the first participant is released. Returns false if they must run again. */
 static bool finish_reads(struct executor *ex)
 {
     struct coordinator *c = &ex->transactions->coordinator;

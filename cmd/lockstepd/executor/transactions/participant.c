@@ -60,7 +60,7 @@ static uint8_t flags_of_speculation(const struct executor *ex)
                      (txn_blocks_work(ex) ? TXN_BLOCKS_WORK : 0));
 }
 
-/* True: the last frame has run, and its reply waits for the vote. */
+/* Runs the coordinator's frames. Returns true if the last frame has run, and its reply waits for the vote. */
 static bool run_frames(struct executor *ex, struct store_batch *effects)
 {
     struct participant *p = &ex->transactions->participant;
@@ -154,7 +154,7 @@ bool participant_run(struct executor *ex, struct store_batch *entry)
 
 /* --- The speculation ---------------------------------------------------------------------------------------------- */
 
-/* A write carries the waiting reads of its session as piggybacked reads, which may meet the locks, too. */
+/* A write carries the waiting reads of its session as piggybacked reads, which may hit the locks, too. */
 bool participant_blocks_write(const struct executor *ex, const struct exec_request *request,
                               const struct store_request *in)
 {
@@ -418,7 +418,8 @@ static void resolve(struct executor *ex, struct store_batch_id id)
     }
 }
 
-/* A premature TXN_READY stalls the coordinator for an election timeout, so the log must be idle or have advanced. */
+/* True if this shard may send TXN_READY. A premature TXN_READY stalls the coordinator for an election timeout, so the
+ * log must be idle or have advanced. */
 static bool is_ready(const struct executor *ex)
 {
     const struct participant *p = &ex->transactions->participant;

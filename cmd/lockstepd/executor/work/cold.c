@@ -4,10 +4,11 @@
 #include "store/coroutine.h"
 #include "store/tier.h"
 
-/* A request that waits starts the reads of so many later ones of its session. */
+/* While a request waits, the cold values of up to this many later requests of its session are prefetched. */
 #define LOOK_AHEAD 64u
 
-/* Only a read on the event loop's own stack can be given up, and submitted. */
+/* Returns true if the read is aborted. Only an inline read, which runs on the event loop's own stack, can be aborted
+ * and then submitted as a request. */
 static bool aborts_cb(void *ctx)
 {
     struct work *w = &((struct executor *)ctx)->work;
@@ -38,7 +39,7 @@ void cold_prefetch(struct executor *ex, struct exec_request *request, const stru
     s->has_cold_read = s->has_cold_read || (state != STORE_TIER_READY && !exec_is_logged(request));
 }
 
-/* For the requests after `first` that found the buffer full when they came. */
+/* Prefetches cold values for the requests after `first` that found the buffer full when they arrived. */
 static void look_ahead(struct executor *ex, const struct exec_request *first)
 {
     const struct list *end = &first->session->queue;
@@ -59,7 +60,8 @@ static void look_ahead(struct executor *ex, const struct exec_request *first)
     store_request_reader_fini(&reader);
 }
 
-/* A command holds all its values at once, and can't be stopped while it looks them up. */
+/* True if there is memory for `cold_bytes` of values. A command holds all its values at once, and can't be stopped
+ * while it looks them up. */
 static bool fits(struct executor *ex, uint64_t cold_bytes)
 {
     return cold_bytes <= ex->config.tier->limits.buffer_bytes || account_reserve(ex->config.account, 0, cold_bytes);

@@ -14,7 +14,7 @@ static size_t reply_bytes(struct store_reply *sink)
     return sink->ops == &render_ops ? render_written((struct render *)sink) : record != NULL ? record->len : 0;
 }
 
-/* False: the sink is of a kind that can't take a reply back. */
+/* Discards the reply written so far. Returns false if this kind of sink can't do that. */
 static bool take_back(struct store_reply *sink)
 {
     struct reply_record *record = reply_record_of(sink);

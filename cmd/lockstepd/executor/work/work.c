@@ -50,7 +50,7 @@ static bool time_slice_is_over(struct work *w, uint64_t now_us)
     return now_us - w->began_us >= w->time_slice_us;
 }
 
-/* Pause the work. False: the rest of the reply is not wanted. */
+/* Pause the work. Returns false if the rest of the reply is not wanted. */
 static bool pause_here(struct executor *ex)
 {
     struct exec_request *request = ex->work.request;
@@ -86,7 +86,8 @@ static bool ask_cb(void *ctx)
         return true;
     }
     if (!coroutine_is_running(w->coroutine)) {
-        w->gave_up = true; /* an inline read can't pause: it will be submitted, and can then */
+        /* An inline read can't pause. It is submitted as a request instead, which can. */
+        w->gave_up = true;
     } else if (!w->hurries) {
         w->gave_up = !pause_here(ex) && w->kind == WORK_READ;
     }
@@ -95,11 +96,12 @@ static bool ask_cb(void *ctx)
 
 /* --- Running ------------------------------------------------------------------------------------------------------ */
 
-/* Start a piece of work, or with NULL resume the paused one. True: the work is done. */
+/* Starts a piece of work, or resumes the paused one if `function` is NULL. Returns true if the work is done. */
 static bool run(struct executor *ex, enum work_kind kind, void (*function)(void *ctx))
 {
     struct work *w = &ex->work;
-    /* A store to a mark in the data directory waits while that is frozen, so a read leaves it alone. */
+    /* Only entries set the mark. It may be mapped from the data directory, where a write blocks while the file system
+     * is frozen. */
     volatile uint32_t *is_running = kind == WORK_ENTRY ? &w->point->is_running : &(uint32_t){0};
 
     w->kind = kind;
@@ -169,7 +171,7 @@ static void go_on(struct executor *ex)
         applied = run(ex, WORK_ENTRY, apply_main);
     }
     if (applied && !w->catches_up) {
-        reads_answer(ex); /* or a run of entries that each pause would starve them */
+        reads_answer(ex); /* otherwise a series of entries that each pause would starve the reads */
     }
     if (applied) {
         replica_apply_finished(ex->replica); /* the replica may pass the next entry at once */

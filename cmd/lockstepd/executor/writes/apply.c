@@ -12,15 +12,16 @@
 
 struct applying {
     struct executor *executor;
-    struct exec_batch *batch;     /* NULL: the entry is of another leader, and only some records have requests */
+    /* The entry's batch. It is NULL for another leader's entry, in which only some records have requests. */
+    struct exec_batch *batch;
     struct list *requests;        /* writes and piggybacked reads that are not answered yet */
     struct reply_reader answers;  /* reads batch.replies */
-    struct exec_request *request; /* the request of the current record; NULL: it has none */
+    struct exec_request *request; /* the request of the current record, or NULL if it has none */
     uint64_t revision;            /* the store's revision before the current record */
     struct cost_probe probe;      /* taken before the current record */
     bool is_metered;              /* the record counts as a command of a client */
     bool has_mismatch;            /* the speculation's remaining replies may be wrong */
-    struct in_doubt_entry *tags;  /* NULL: the entry has none */
+    struct in_doubt_entry *tags;  /* the entry's tunnel tags, or NULL if it has none */
 };
 
 /* Execute the piggybacked reads in front of the next write. Returns that write. */
@@ -35,7 +36,7 @@ static struct exec_request *run_piggybacked_reads(const struct applying *a)
     return request;
 }
 
-/* The request of record `i`, after its piggybacked reads were answered. NULL: there is none. */
+/* Answers the reads that are piggybacked on record `i`. Returns the record's request, or NULL if it has none. */
 static inline struct exec_request *request_of(struct applying *a, unsigned i)
 {
     struct exec_request *first = exec_first(a->requests);
@@ -154,7 +155,7 @@ static void answer_from_speculation(struct applying *a, struct exec_request *req
     }
 }
 
-/* Scripts were timed when they ran. */
+/* Updates the cost estimate from an applied write. Scripts are skipped, since they were timed when they ran. */
 static void learn_cost(struct applying *a, const struct exec_request *write)
 {
     const uint64_t work_ns = store_work_ns(a->executor->config.store);
@@ -304,7 +305,8 @@ void apply_entry(struct executor *ex, const struct work_entry *logged)
 {
     if (logged->proposal == NULL && !pending_keys_checked(&ex->local_reads.pending, logged->index) &&
         store_entry_check(logged->data, logged->len) != STORE_OK) {
-        ex->work.point->is_running = false; /* this stop has its own advice, and must not lead to a drop */
+        /* This stop gives its own advice, and must not lead to the entry being dropped. */
+        ex->work.point->is_running = false;
         ex->config.env->ops->fail_stop(ex->config.env, ENV_CAUSE_GROUP, "a committed entry is not understood",
                                        "run the version that wrote it");
         return;

@@ -182,7 +182,8 @@ struct rewritten {
     uint64_t expires_us;
 };
 
-/* False: the entry takes no more, or memory is exhausted. */
+/* Adds the command to the new entry, or an IDMP lookup in its place if the request has expired. Returns false if the
+ * entry is full or memory is exhausted. */
 static bool rewrite_command(const struct executor *ex, const struct exec_request *request,
                             const struct store_request *in, struct rewritten *to)
 {

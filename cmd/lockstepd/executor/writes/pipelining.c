@@ -70,7 +70,7 @@ bool pipelining_is_on(const struct executor *ex)
            replica_accepts_growth(ex->replica) && admission_excess(ex, FREE_BYTES_MIN) == 0;
 }
 
-/* A monitor would see the calls of a script that is then postponed. */
+/* True if MONITOR is in use. It would show the calls of a script that is then postponed. */
 static bool is_monitored(const struct executor *ex)
 {
     const struct store_script_node *node = ex->config.script_node;

@@ -17,7 +17,7 @@
 struct reclaim {
     struct exec_request request; /* a transaction of expiry ops; must be the first member */
     struct list link;
-    unsigned steps;          /* expiry ops in `request`; 0: it is not submitted */
+    unsigned steps;          /* the number of expiry ops in `request`, or 0 if it is not submitted */
     uint64_t time_ms;        /* everything due by this cluster time must expire */
     bool is_for_speculation; /* retention must catch up too */
     uint64_t retry_us;
@@ -65,7 +65,8 @@ static bool has_one_for_speculation(const struct reclaims *all)
     return has;
 }
 
-/* NULL: too many keys, or no memory. A key keeps its first time, so that later requests can't prolong the wait. */
+/* Finds or adds the entry for a key. Returns NULL if there are too many keys or memory is exhausted. A key keeps its
+ * first time, so that later requests can't prolong the wait. */
 static struct reclaim *find_or_add(struct executor *ex, unsigned database, struct iovec name, uint64_t time_ms)
 {
     struct reclaims *all = &ex->reclaims;
@@ -162,8 +163,8 @@ enum exec_outcome reclaims_check(struct executor *ex, struct exec_request *reque
         v.waits = request->history.has_met_backlog =
             request->history.has_met_backlog && has_one_for_speculation(&ex->reclaims);
     } else if (request->history.overdue_ms != 0) {
-        v.time_ms =
-            request->history.overdue_ms; /* keep the first time, or newly expiring holds would starve the read */
+        /* Keep the first time, or newly expiring holds would starve the read. */
+        v.time_ms = request->history.overdue_ms;
     } else {
         v.time_ms = request->state == EXEC_PIGGYBACKED ? entry_time_ms(ex) : store_time_ms(ex->config.store);
     }

@@ -11,7 +11,7 @@ struct effects {
     struct reply_reader replies;
 };
 
-/* Take the next record, which is that of `write`. False: the record needs no request id. */
+/* Take the next record, which is that of `write`. Returns false if the record needs no request id. */
 static bool take_effects(struct effects *effects, const struct exec_request *write, struct store_request_id *stamp)
 {
     const bool is_idle = store_entry_skip(&effects->records) == 0;

@@ -75,7 +75,7 @@ static void refuse(struct exec_batch *to, struct exec_request *write, const stru
     }
 }
 
-/* Move the write to the batch `to`, or else park or refuse it. `failure` is NULL unless this write caused it. */
+/* Move the write to the batch `to`, or else park or refuse it. `failure` is NULL unless this write has failed. */
 static void keep_or_park_write(struct exec_batch *to, struct exec_request *write, const struct store_request *in,
                                const struct store_failure *failure)
 {
@@ -110,7 +110,7 @@ struct requeueing {
     struct list firsts; /* the first request of each session that has left */
 };
 
-/* A node's own commands can't be parked. */
+/* True if the write may leave its batch and be queued again. A node's own commands can't be parked. */
 static bool may_requeue(const struct exec_request *write, const struct store_request *in, enum rerun_scope scope)
 {
     const bool is_in_scope = scope == RERUN_ALL ? batch_needs_speculation(write, in) || admission_has_growth_rule(in)
@@ -119,7 +119,8 @@ static bool may_requeue(const struct exec_request *write, const struct store_req
     return scope == RERUN_LANE || (is_in_scope && !exec_is_of_node(write) && !PLANT(PLANT_BATCH_OVERTAKES));
 }
 
-/* Time in the backlog must not count as waiting for a move, or as silence of the leader. */
+/* Takes the write out of its batch, to be queued again. Time in the backlog must not count as waiting for a move, or as
+ * silence of the leader. */
 static void requeue(struct exec_request *write, const struct store_request *in, struct list *firsts)
 {
     if (!would_overtake(write)) {

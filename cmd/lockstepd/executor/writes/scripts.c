@@ -53,7 +53,7 @@ static const char *check_time(const struct executor *ex, uint64_t ran_ms)
     return crosses && cross_ms_max != 0 && ran_ms >= cross_ms_max ? ERROR_CROSS_SCRIPT_TIME : NULL;
 }
 
-/* True for a request that would need no speculation but for memory. The limits of scripts don't apply to it. */
+/* True for a request that is speculated only to measure its memory. The limits of scripts don't apply to it. */
 static bool is_without_scripts(const struct scripts *s)
 {
     return s->running.request != NULL && !s->running.has_script && !exec_reach_crosses(s->running.request->reach);
@@ -219,8 +219,9 @@ static enum store_speculation_result run_metered(struct executor *ex, const stru
     }
     const enum store_speculation_result result = run_one(s, request, scripts_left, effects);
     const bool is_guess = s->batch->lane != NULL && s->batch->lane->attempt.transcript.differs;
+    /* A transaction without scripts is answered here only if its guards have stopped it. */
     const bool is_done = result == STORE_SPECULATION_ANSWERED && !s->speculation.gives_up && !is_guess &&
-                         (request->command != NULL || !is_without_scripts(s)); /* else its guards have stopped it */
+                         (request->command != NULL || !is_without_scripts(s));
     s->running.request->history.is_metered = is_done && s->batch->lane != NULL;
     if (is_done && request->command == NULL) {
         count_transaction(meter, s->running.request, request);
@@ -326,7 +327,7 @@ static void end_request(struct executor *ex, bool is_applied)
     }
 }
 
-/* `next` is the request that would run; NULL: none is left. */
+/* True if the speculation may go on with the request `next`, which is NULL if none is left. */
 static bool accepts_more(struct executor *ex, const struct exec_request *next, const struct store_batch *effects,
                          bool coordinates)
 {
@@ -343,7 +344,7 @@ static bool accepts_more(struct executor *ex, const struct exec_request *next, c
     return !s->has_overrun && !(coordinates && s->speculation.n_run > 0 && coordinator_is_full(ex));
 }
 
-/* Call it when the speculation has succeeded. */
+/* Ends the reservations of the requests that have run. Call it when the speculation has succeeded. */
 static void end_reservations(struct executor *ex)
 {
     const struct exec_request *request = NULL;
@@ -356,7 +357,7 @@ static void end_reservations(struct executor *ex)
     }
 }
 
-/* False: the speculation has failed. */
+/* Runs the batch's requests speculatively. Returns false if the speculation has failed. */
 static bool run_requests(struct executor *ex, struct store_batch *effects)
 {
     struct scripts *s = &ex->scripts;
@@ -448,7 +449,7 @@ struct store_added scripts_end_speculation(struct executor *ex)
     return growth;
 }
 
-/* False: the batch gets no entry. */
+/* Runs the batch's speculation, and collects its effects. Returns false if the batch gets no log entry. */
 static bool speculate(struct executor *ex, struct exec_batch *batch, struct store_batch *effects)
 {
     struct scripts *s = &ex->scripts;
@@ -659,8 +660,8 @@ bool scripts_run(struct executor *ex, struct exec_batch *batch)
     }
     assert(!s->speculation.waits && !s->speculation.logs_time);
     s->batch = NULL;
-    if (batch->effects == NULL && s->speculation.is_early &&
-        batch->drains) { /* conflict: rerun after the log has drained */
+    /* After a conflict, the scripts run again once the log has drained. */
+    if (batch->effects == NULL && s->speculation.is_early && batch->drains) {
         reply_record_clear(&batch->replies);
         executor_schedule(ex);
         return false;

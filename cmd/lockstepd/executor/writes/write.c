@@ -26,7 +26,7 @@ static void close_open(struct writes *w)
     w->open = NULL;
 }
 
-/* False: out of memory. */
+/* Opens a new batch. Returns false if memory is exhausted. */
 static bool open_batch(struct executor *ex)
 {
     if (ex->writes.open == NULL) {
@@ -67,7 +67,8 @@ static enum store_status add(struct executor *ex, struct exec_request *request, 
     return status;
 }
 
-/* With a full disk, a script gets -UNKNOWN: there is no way to look up whether an earlier attempt ran. */
+/* Returns the error for a refused write. With a full disk, a script gets -UNKNOWN: there is no way to look up whether
+ * an earlier attempt ran. */
 static enum error_code refusal_of(const struct store_request *in, enum error_code error)
 {
     return error == ERROR_CODE(ERROR_NOSPACE) && store_request_has_script(in) ? ERROR_CODE(ERROR_UNKNOWN) : error;
@@ -130,7 +131,8 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
     const enum error_code error =
         is_sharded && exec_reach_crosses(request->reach) ? admit_across(ex) : admit(ex, &in, &substitute, &admitted);
     if (error == ERROR_CODE(ERROR_TRYAGAIN) && request->session != &ex->own) {
-        return EXEC_NOT_READY; /* not the node's own commands: evictions would wait behind them */
+        /* Park the request. The node's own commands are refused instead, since evictions would wait behind them. */
+        return EXEC_NOT_READY;
     }
     if (error != ERROR_NONE) {
         queue_refuse(request, admission_error_text(error, &admitted));
@@ -159,7 +161,7 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
         return EXEC_TAKEN;
     }
     if (!list_empty(&request->session->reads)) {
-        reads_piggyback(request); /* they must not see this command */
+        reads_piggyback(request); /* the waiting reads must not see this command */
     }
     if (ex->added != NULL) {
         ex->added(ex->added_ctx, ex, in);
@@ -196,7 +198,7 @@ static void unknown_cb(struct proposal *proposal)
     batch_lose(batch);
 }
 
-/* Propose a batch that has left the queue, or fail it. False: the replica is busy, so try again later. */
+/* Propose a batch that has left the queue, or fail it. Returns false if the replica is busy: try again later. */
 static bool propose_one(struct executor *ex, struct exec_batch *batch)
 {
     assert(ex->scripts.batch != batch);
@@ -278,7 +280,7 @@ static bool run_and_propose(struct executor *ex, struct exec_batch *batch)
     return (batch->scripts == 0 || scripts_run(ex, batch)) && propose_one(ex, batch);
 }
 
-/* The oldest batch of the queue, NULL if the queue is empty. */
+/* Removes and returns the oldest batch of the queue, or NULL if the queue is empty. */
 static struct exec_batch *queue_take(struct writes *w)
 {
     if (list_empty(&w->queue)) {
@@ -445,7 +447,8 @@ void writes_propose(struct executor *ex)
     }
     if (w->open != NULL && list_empty(&w->queue) && w->group_commit.entries < ex->limits.entries_in_flight &&
         may_close(ex)) {
-        executor_schedule_at(ex, group_commit_until_us(&w->group_commit)); /* should nothing else happen until then */
+        /* Wake up when the wait for more commands ends, in case nothing else happens until then. */
+        executor_schedule_at(ex, group_commit_until_us(&w->group_commit));
     }
 }
 

@@ -83,7 +83,8 @@ static void save(struct notices *n)
     write_begin(n);
 }
 
-/* Nodes of release 0.5.0 get only version 1. The others get version 2 first, so that version 1 changes nothing. */
+/* Sends the list to the other nodes. Nodes of release 0.5.0 get only format version 1. The others get version 2 first,
+ * so that version 1 changes nothing. */
 static void broadcast(struct notices *n)
 {
     for (unsigned version = repositories_version(&n->list); version > 0; version--) {

@@ -10,8 +10,8 @@
 #define HEAD "lockstep-repositories "
 #define END "end\n"
 
-/* A total order: two nodes may assign the same version, so other fields break ties. An entry that has lost its
- * rehearsal time sorts earlier. */
+/* True if `a` is newer than `b`. The order is total: two nodes may assign the same version, so other fields break ties.
+ * An entry that has lost its rehearsal time sorts earlier. */
 static bool is_later(const struct known_repository *a, const struct known_repository *b)
 {
     const uint64_t x[] = {a->version,    a->is_forgotten, a->point_ms,
@@ -37,7 +37,7 @@ static unsigned index_of(const struct repositories *list, const char *place)
     return i;
 }
 
-/* Replace the entry with the same location, or the last one of a full list. False: that entry is newer. */
+/* Replace the entry with the same location, or the last one of a full list. Returns false if that entry is newer. */
 static bool insert(struct repositories *list, const struct known_repository *entry)
 {
     unsigned i = index_of(list, entry->place);

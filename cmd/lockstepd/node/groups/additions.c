@@ -22,7 +22,7 @@
 
 static const char prefix[] = ADDITION_SETTING_PREFIX;
 
-/* This node's copy of the group; NULL: it has none. */
+/* Returns this node's copy of the group, or NULL if it has none. */
 static struct group *find_group(struct node *node, const char *name)
 {
     for (unsigned i = 0; i < node_groups(node); i++) {
@@ -33,7 +33,7 @@ static struct group *find_group(struct node *node, const char *name)
     return NULL;
 }
 
-/* False: the setting is about something else. */
+/* Parses a setting that records an added group. Returns false if the setting is about something else. */
 static bool read_addition(struct group *first, const struct store_setting *setting, struct addition *a)
 {
     const size_t len = sizeof prefix - 1;
@@ -90,7 +90,7 @@ static const struct addition *find_named(const struct additions *all, const char
     return NULL;
 }
 
-/* A merge group that never ran, and whose region has been removed since. */
+/* True for a merge group that never ran, and whose region has been removed since. */
 static bool is_abandoned(struct group *first, const struct addition *a)
 {
     struct replica_info info;
@@ -200,10 +200,10 @@ static bool is_silent(struct group *first, uint64_t id)
                    peer->ack_age_us > 2000 * (uint64_t)replica_election_timeout_ms(group_replica(first));
         }
     }
-    return true; /* it does not belong to the cluster any more */
+    return true; /* the group no longer belongs to the cluster */
 }
 
-/* The group of this name that is recorded already. */
+/* Finds the recorded group of this name. */
 static bool find_known(struct node *node, const char *name, struct addition *a)
 {
     struct additions all;
@@ -278,8 +278,8 @@ static bool has_prefixes(struct node *node, const char *name)
     return false;
 }
 
-/* For how long another node has been lost, at least, as the leader of the first group sees it. The node may have run
- * until its next heartbeat response was due, which is within half an election timeout of the last one. If it never
+/* Returns a lower bound on how long another node has been lost, as seen by the first group's leader. The node may have
+ * run until its next heartbeat response was due, which is within half an election timeout of the last one. If it never
  * responded, an election has passed since then, or it was removed. */
 static uint64_t silence_us(struct group *first, uint64_t id)
 {
@@ -324,7 +324,8 @@ static enum prefixes_given prefixes_given(struct node *node, const struct additi
     return given;
 }
 
-/* Find a node, other than the source, that has not responded lately to this node, the first group's leader; 0: none. */
+/* Returns a node other than the source that has not responded lately to this node, the first group's leader. Returns 0
+ * if there is none. */
 static uint64_t find_suspect(struct group *first, const struct addition *known)
 {
     /* The timeout is shorter than in is_silent, so that several partitioned nodes don't look like one lost node. */

@@ -23,7 +23,7 @@ struct fsm_view {
     struct fsm_snapshot *fsm;
     struct store_snapshot *snapshot;
     uint64_t revision;
-    uint64_t overhead_bytes; /* of the store when the snapshot began */
+    uint64_t overhead_bytes; /* the store's overhead when the snapshot began */
 };
 
 /* While memory is short, a snapshot may pin only a limited amount of values that writes have replaced. Each retry may

@@ -49,9 +49,9 @@ struct group {
     struct failures failures;
     struct apply_mark *mark;
     bool is_untidy;      /* compaction can free more of the store's memory */
-    uint64_t opened_ms;  /* uv_now scale */
+    uint64_t opened_ms;  /* when the group was opened, on the uv_now clock */
     uint64_t settings;   /* digest of the cluster's settings when the node was last notified */
-    bool retired, lost;  /* lost: retired for good */
+    bool retired, lost;  /* `lost` means retired for good */
     uint64_t retired_us; /* when the group was retired, on the env's now_us clock */
     void (*closed)(void *ctx);
     void *closed_ctx;
@@ -100,7 +100,7 @@ static bool is_limited(const struct group *group)
 
 /* Measures a group's work between begin_work() and end_work(), if its CPU time is limited. */
 struct work_slice {
-    struct share *share; /* NULL: not limited. The group's role may change meanwhile */
+    struct share *share; /* NULL if the work is not limited. The group's role may change meanwhile */
     uint64_t began_us, applied_us;
 };
 
@@ -473,8 +473,8 @@ static enum start_error open_executor(struct group *group)
     return START_OK;
 }
 
-/* The members that a new group begins with; returns their number. With regions, those at home vote, and the others
- * follow. */
+/* Lists the members that a new group begins with, and returns their number. With regions, those in the home region are
+ * voters, and the others are learners. */
 static unsigned first_servers(const struct group *group, const char *home,
                               struct replica_server servers[REPLICA_SERVERS_MAX])
 {

@@ -26,7 +26,7 @@ struct group_slot {
     bool servers_changed;  /* the links are updated at the end of the loop iteration */
     uint8_t renewed[16];   /* the uuid of a group that began while the cluster ran (renewal.h) */
     uint8_t uuid[16];      /* of the damaged group for which `group` is a placeholder */
-    char *placeholder_dir; /* the placeholder's folder; NULL: the group is not damaged */
+    char *placeholder_dir; /* the placeholder's folder, or NULL if the group is not damaged */
 };
 
 struct groups {
@@ -37,8 +37,8 @@ struct groups {
     bool is_founded; /* no group is empty */
     bool is_twin;
     char founding_logged[BOOTSTRAP_TEXT_BYTES];
-    struct share share;       /* for groups in which this node has no vote */
-    struct share merge_share; /* for the merge groups among those */
+    struct share share;       /* the CPU share of groups in which this node has no vote */
+    struct share merge_share; /* the CPU share of the merge groups among those */
     unsigned n;               /* the number of entries in `places` */
     unsigned witness;         /* where find_witness_cb began its last search */
     unsigned n_open;          /* groups that are not closed yet */
@@ -335,8 +335,8 @@ static bool has_met_cb(void *ctx, const struct known_node *node)
     return met;
 }
 
-/* All groups but the lost one record a loss, so contact with one of them is enough. If this node has only one group,
- * the first group's settings show whether others exist. */
+/* True if this node would know whether the group was lost. All groups but the lost one record a loss, so contact with
+ * one of them is enough. If this node has only one group, the first group's settings show whether others exist. */
 static bool would_know_cb(void *ctx, struct group *group)
 {
     struct groups *groups = ctx;

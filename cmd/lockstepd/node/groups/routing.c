@@ -10,7 +10,8 @@ static bool is_named(struct group *group, struct iovec name)
     return strlen(group_name(group)) == name.iov_len && memcmp(group_name(group), name.iov_base, name.iov_len) == 0;
 }
 
-/* The index of the group that owns a prefix, according to a row of group `i`. node_groups: this node lacks it. */
+/* Returns the index of the group that owns a prefix according to a row of group `i`, or node_groups() if this node
+ * lacks that group. */
 static unsigned owner_of(struct node *node, unsigned i, const struct store_prefix *row)
 {
     unsigned owner = 0;
@@ -36,7 +37,7 @@ static unsigned find(struct node *node, struct iovec key, bool *missing, struct 
 {
     const unsigned n = node_groups(node);
     unsigned owner = 0;
-    size_t longest = 0; /* length of the longest prefix plus 1; 0: there was none */
+    size_t longest = 0; /* the length of the longest prefix plus 1, or 0 if there was none */
 
     *missing = false;
     *found = (struct store_prefix){.state = STORE_PREFIX_OPEN};

@@ -49,7 +49,8 @@ static bool has_neighbour(const struct config *config, const char *text)
     return has;
 }
 
-/* A port that the operator has not asked for must keep no node from starting, also none that is down just now. */
+/* True if this node may take an inherited port. The operator has not asked for that port, so it must not keep any node
+ * from starting, even one that is down just now. */
 static bool is_free(const struct config *config, const char *text, const char *name, const char *port, char *error)
 {
     char host[CONFIG_TOKEN_BYTES], before[LINES_VALUE_BYTES] = "";
@@ -86,7 +87,7 @@ static void take(struct config *config, const char *cached, const struct config_
     }
 }
 
-/* The cache is written again once the node has caught up. */
+/* Asks a member for the cluster's settings, and caches them. The cache is written again once the node has caught up. */
 static void ask_member(const struct config *config, const char *folder, char text[LINES_BYTES])
 {
     char error[CONFIG_ERROR_MAX], line[2 * CONFIG_ERROR_MAX];

@@ -22,14 +22,14 @@ struct members {
     struct replica_info info;
     struct iovec records[REPLICA_SERVERS_MAX];
     char own_record[LINES_BYTES];
-    unsigned self; /* info.n_servers: this node is no member */
+    unsigned self; /* this node's index, or info.n_servers if it is not a member */
     unsigned n_voters;
     char ids[24]; /* a digest of the members and their votes */
     char uuid[33];
 };
 
-/* The option's value as the cluster stores it: "" stands for the default. An option whose default follows from others
- * has no such value. */
+/* True if `value` is the option's default, which the cluster stores as "". An option whose default follows from other
+ * options has no such value. */
 static bool is_default(const struct config_option *option, const char *value)
 {
     uint64_t size, fallback;
@@ -94,7 +94,8 @@ static struct iovec stored_record(const struct members *m, uint64_t id, char nam
 static void make_record(const struct inherited *h, struct members *m, struct iovec old)
 {
     char stored[LINES_VALUE_BYTES], *record = m->own_record;
-    bool is_needed = false; /* a record without options tells defaults from a record that is yet to come */
+    /* Even a record without options is useful: it distinguishes defaults from a record that is yet to come. */
+    bool is_needed = false;
 
     memcpy(record, h->named, LINES_BYTES);
     for (const struct config_option *option = NULL; (option = lines_next_option(option)) != NULL;) {
@@ -180,7 +181,7 @@ static void decide(const struct members *m, const struct config_option *option, 
     }
 }
 
-/* False: the cluster has all values already. */
+/* Stores the values that the cluster lacks. Returns false if it has all of them already. */
 static bool store_values(const struct members *m)
 {
     char name[STORE_SETTING_NAME_MAX], stored[LINES_VALUE_BYTES], wanted[LINES_VALUE_BYTES];
@@ -200,7 +201,7 @@ static bool store_values(const struct members *m)
 
 /* --- Inheriting --------------------------------------------------------------------------------------------------- */
 
-/* What this node would inherit if it started without naming the option. "": the default. */
+/* Sets `value` to what this node would inherit if it started without naming the option, or to "" for the default. */
 static void find_inheritance(const struct inherited *h, const struct members *m, const struct config_option *option,
                              char value[LINES_VALUE_BYTES])
 {
@@ -229,13 +230,14 @@ static void write_cache(struct inherited *h, const char *text)
     }
 }
 
-/* True if the option has changed. */
+/* Applies an inherited value. Returns true if the option has changed. */
 static bool take(struct inherited *h, struct group *group, const struct config_option *option, const char *value)
 {
     char before[LINES_VALUE_BYTES], now[LINES_VALUE_BYTES], text[CONFIG_ERROR_MAX];
 
     config_show(h->config, option, before, sizeof before);
-    (void)config_inherit(h->config, option, value[0] != '\0' ? value : NULL, text); /* else `status` reports it */
+    /* If this fails, `status` reports the difference. */
+    (void)config_inherit(h->config, option, value[0] != '\0' ? value : NULL, text);
     config_show(h->config, option, now, sizeof now);
     if (strcmp(before, now) != 0) {
         (void)snprintf(text, sizeof text, "%s is %.200s now, as in the cluster", option->name,
@@ -254,7 +256,8 @@ static bool follow(struct inherited *h, const struct members *m)
         find_inheritance(h, m, option, value);
         if (option->change == CONFIG_INHERITED_PORT && value[0] != '\0') {
             gets_ports = true;
-            if (h->config->inherited[config_option_number(option)]) { /* it yields that port to no later neighbour */
+            /* Record the port as taken, so that this node keeps it if another node comes to its host later. */
+            if (h->config->inherited[config_option_number(option)]) {
                 (void)config_get(h->config, option, port, sizeof port);
                 lines_add(text, LINES_FLAG, option->name, port);
             }
@@ -279,7 +282,8 @@ static bool follow(struct inherited *h, const struct members *m)
 
 /* --- Differences -------------------------------------------------------------------------------------------------- */
 
-/* Nodes on one host need different ports, so a node differs only if it has none. `port` gets one that others have. */
+/* True if this node is expected to have the port, because it is stored or most voters have it. `port` gets a number
+ * that others use. Nodes on one host need different ports, so a node differs only if it has none. */
 static bool is_port_expected(const struct members *m, const struct config_option *option, char port[LINES_VALUE_BYTES])
 {
     const bool is_stored = port[0] != '\0';
@@ -331,7 +335,7 @@ static void compare(const struct members *m, const struct config_option *option,
 
 /* --- The tick ----------------------------------------------------------------------------------------------------- */
 
-/* Changes with everything that the rules depend on. */
+/* Returns a digest of everything that the rules depend on. */
 static uint64_t digest_of(const struct members *m)
 {
     uint64_t digest = store_settings_digest(group_store(m->group)) + replica_is_leader(group_replica(m->group));

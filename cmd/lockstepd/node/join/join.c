@@ -36,7 +36,7 @@ size_t join_format(const struct config *config, const struct config_group *group
     return len + (size_t)snprintf(text + len, JOIN_TEXT_MAX - len, "end\n");
 }
 
-/* "group NAME UUID" for each group of a cluster with regions. Returns what follows. */
+/* Parses "group NAME UUID" for each group of a cluster with regions. Returns the text that follows. */
 static const char *parse_groups(const char *text, struct config_group groups[CONFIG_GROUPS_MAX], unsigned *n)
 {
     char hex[33];
@@ -93,8 +93,8 @@ static bool is_complete(const char *reply, size_t len)
     return body != NULL && (reply[0] != '$' || len >= (size_t)(body + 1 - reply) + strtoul(reply + 1, NULL, 10) + 2);
 }
 
-/* Send a request to the client port that `q` names, with or without TLS. `text` gets the string that is the reply.
- * False: `error` says why; retry. */
+/* Send a request to the client port that `q` names, with or without TLS. `text` gets the string that is the reply. On
+ * failure, returns false and sets `error`; the caller may retry. */
 static bool ask(const struct config *config, struct sync_request q, const char *request, struct iovec text, char *error)
 {
     char reply[2 * STORE_SETTING_VALUE_MAX];
@@ -148,8 +148,8 @@ bool join_ask_peer_port(const struct config *config, unsigned *port, char *error
 
 /* --- The file ----------------------------------------------------------------------------------------------------- */
 
-/* A directory that was begun for another cluster keeps the groups of that one. With them this node would misunderstand
- * which keys belong to which group. */
+/* True if the directory's groups match the cluster's. A directory that was begun for another cluster keeps that
+ * cluster's groups, with which this node would assign keys to the wrong groups. */
 static bool has_groups(const struct config *config, const struct node_dir *dir, char *error)
 {
     bool same = config->n_joined <= node_dir_groups(dir);

@@ -139,7 +139,7 @@ bool host_start_thread_pool(const struct config *config)
     return has_started;
 }
 
-/* Another arena would map 64 MiB for each thread. The log's thread makes one for the first line. */
+/* Another arena would map 64 MiB for each thread. The logging thread would create one for its first line. */
 static void limit_arenas(void)
 {
     struct rlimit space, data;

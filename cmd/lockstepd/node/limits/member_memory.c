@@ -15,8 +15,8 @@
 #define RETRY_TIER_MS 300u
 /* Available memory varies from start to start. A change below 1/TOLERANCE is not worth a log entry. */
 #define TOLERANCE 16u
-/* Until the data shows otherwise, a member expects that so many spillable bytes come with each other one. That guess
- * weighs as much as data that fills 1/GUESS_PART of its memory. */
+/* Until the data shows otherwise, a member expects that GUESS_RATIO spillable bytes come with each byte that can't be
+ * spilled. That guess weighs as much as data that fills 1/GUESS_PART of its memory. */
 #define GUESS_RATIO 64.0
 #define GUESS_PART 4096.0
 #define SMALL_NODE_SPARE_BYTES ((uint64_t)64 << 20)
@@ -30,7 +30,7 @@ void member_memory_init(struct member_memory *m, uint64_t id, uint64_t bytes)
     m->next_ms = 0;
 }
 
-/* The bound that member `id` has stored in the settings; 0: not known. */
+/* Returns the bound that member `id` has stored in the settings, or 0 if it is not known. */
 static uint64_t stored(struct group *group, const char *prefix, uint64_t id)
 {
     char name[NAME_MAX_BYTES], value[24];
@@ -69,9 +69,10 @@ static void consider(struct member_least *least, const struct member_bound *b, c
     least->expected_bytes = expected - least->bound.bytes * data->n_groups;
 }
 
-/* A node has about a fifth more than its bound beside its buffers, and a small one up to three quarters more. With
- * tiering, spillable values may fill the bound, and leave it only between commands. A voter like this node needs no
- * estimate of the peak: a measured write runs here first. */
+/* Lowers the free memory in `least` to that of a member with bound `b`. Apart from its buffers, a node has about a
+ * fifth more memory than its bound, and a small one up to three quarters more. With tiering, spillable values may fill
+ * the bound, and are spilled only between commands. A voter as large as this node needs no estimate of the peak, since
+ * a measured write runs here first. */
 static void consider_free(struct member_least *least, const struct member_bound *b, const struct member_bound *own,
                           const struct member_data *data)
 {
@@ -111,7 +112,7 @@ void member_memory_least(const struct member_memory *m, struct group *first, str
     }
 }
 
-/* False: the cluster knows the bound already. */
+/* Stores a bound in the settings. Returns false if the cluster knows the bound already. */
 static bool store_bound(const struct member_memory *m, struct group *group, const char *prefix, uint64_t bytes)
 {
     const uint64_t known = stored(group, prefix, m->own.id);
@@ -125,8 +126,8 @@ static bool store_bound(const struct member_memory *m, struct group *group, cons
     return true;
 }
 
-/* The bound of the disk goes first: with that of memory alone, a leader would evict what is cold. It changes while a
- * disk fills up, so it is stored again sooner. */
+/* The disk's bound is stored first: a leader that knew only the memory's bound would evict cold values. The disk's
+ * bound changes while the disk fills up, so it is stored again sooner. */
 void member_memory_tick(struct member_memory *m, struct group *group, uint64_t now_ms)
 {
     if (now_ms < m->next_ms || replica_is_loading(group_replica(group)) || !cluster_options_are_shared(group) ||

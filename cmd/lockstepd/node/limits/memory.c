@@ -249,7 +249,8 @@ static void limit_merges(const struct node_memory *m, const struct usage *u, boo
     merging_set_memory(node_merging(m->node), &memory);
 }
 
-/* If the least voter has tiering, `maxmemory` can only lower the limit: how much is safe depends on the data. */
+/* Sets the limit of group `i`. If the smallest voter has tiering, `maxmemory` can only lower the limit, since the safe
+ * amount depends on the data. */
 static void limit_group(struct node_memory *m, const struct usage *u, unsigned i, uint64_t each, uint64_t grace)
 {
     struct config *c = node_config(m->node);
@@ -335,8 +336,8 @@ void node_memory_resize(struct node_memory *m, uint64_t now_ms)
     }
 }
 
-/* What tiering adds to the limits follows the spillable data. Between two ticks that may change by more than all
- * memory. */
+/* True if the amount that tiering adds to the limits must be recomputed. It follows the spillable data, which may
+ * change by more than the whole memory between two ticks. */
 static bool credit_is_stale(struct node_memory *m)
 {
     const uint64_t tolerance = m->least.bound.bytes / CREDIT_TOLERANCE_PART;
@@ -463,7 +464,8 @@ void node_memory_follow(struct node_memory *m)
 
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         struct group_memory *g = &m->groups[i];
-        if (is_measurable(node_group(m->node, i))) { /* not as of the last tick: a snapshot may just have been loaded */
+        /* Measure again, since a snapshot may have been loaded after the last tick. */
+        if (is_measurable(node_group(m->node, i))) {
             const struct store *store = group_store(node_group(m->node, i));
             g->spillable_bytes = store_spillable_memory(store);
             g->fixed_bytes = saturating_sub(store_charged_memory(store), g->spillable_bytes);

@@ -3,7 +3,7 @@
 #include "base/number.h"
 
 #define DATA_PERCENT 70u
-/* The program, its threads, and the buffers of snapshot files. */
+/* The memory for the program, its threads, and the buffers of snapshot files. */
 #define BASE_BYTES ((uint64_t)16 * 1024 * 1024)
 /* The stacks of threads and coroutines, up to 8 MiB each: of the process, and of each group. */
 #define STACKS_BYTES ((uint64_t)64 * 1024 * 1024)
@@ -17,8 +17,8 @@
 #define SHARED_MAPPED_BYTES ((uint64_t)20 * 1024 * 1024)
 /* What only ulimit -v counts of a group: the stacks of two coroutines, and the alignment of a mapping. */
 #define GROUP_RESERVED_BYTES ((uint64_t)20 * 1024 * 1024)
-/* A large write is in many places at once: the client's buffer, the request, the batch, the log, the link to each
- * follower, the change feed, a snapshot. Some of these grow by doubling. */
+/* The number of copies assumed for a large write. It is in many places at once: the client's buffer, the request, the
+ * batch, the log, the link to each follower, the change feed, a snapshot. Some of these grow by doubling. */
 #define ENTRY_COPIES 10u
 /* The stack of an I/O thread, 1 MiB, and its buffers. */
 #define IO_THREAD_BYTES ((uint64_t)1638 * 1024)

@@ -37,7 +37,8 @@ struct hello handshake_own_hello(const struct link_handshake *g, uint64_t peer)
     struct replica_info info;
 
     replica_info(replica, &info);
-    (void)snprintf(self.host, sizeof self.host, "%s", config->host); /* unless the configuration says otherwise */
+    /* This is the default, which the configuration may override. */
+    (void)snprintf(self.host, sizeof self.host, "%s", config->host);
     for (unsigned i = 0; i < info.n_servers; i++) {
         if (info.servers[i].id == config->id) {
             (void)handshake_address(g, &info.servers[i], &self);
@@ -106,7 +107,7 @@ static const char *refuse_as(struct link_handshake *g, const char *kind, struct 
     return g->why;
 }
 
-/* Parse the identity in a refusal whose `kind` prefix has been removed. False: the text has no identity. */
+/* Parse the identity in a refusal whose `kind` prefix has been removed. Returns false if the text has no identity. */
 static bool read_sayer(const char *text, struct known_node *by, const char **words)
 {
     int used = 0;
@@ -195,8 +196,9 @@ bool handshake_verify_caller(struct link_handshake *g, const struct known_node *
     return (is_same ? meet(g, caller) : known_nodes_check(known, caller)) == KNOWN_NODES_OK;
 }
 
-/* A node that comes back with another incarnation has lost its data: its votes and its log are not what it promised.
- * `answers`: this node has dialled it, and it has accepted. */
+/* Returns why the node's disk is refused, or NULL. A node that comes back with another incarnation has lost its data:
+ * its votes and its log are not what it promised. `answers` is true if this node has dialled it, and it has
+ * accepted. */
 static const char *check_disk(struct link_handshake *g, const struct hello *hello, bool answers)
 {
     const struct known_node node = {hello->id, hello->copy, hello->incarnation};
@@ -243,8 +245,9 @@ static bool has_same_name(const struct link_handshake *g, const struct hello *he
            shard_uuid_is_further(hello->group) == shard_uuid_is_further(group_uuid(g->group));
 }
 
-/* If one node bootstrapped the cluster, the uuid's second half is random, so the sender's history must name that node.
- * A history that began below LEVEL_HISTORY doesn't: then the sender must expect that node's id here. */
+/* True if the sender's group began with the same members. If one node bootstrapped the cluster, the uuid's second half
+ * is random, so the sender's history must name that node. A history that began below LEVEL_HISTORY names none: then the
+ * sender must expect that node's id here. */
 static bool has_same_initial_members(const struct link_handshake *g, const struct hello *hello)
 {
     const uint32_t own = group_history_id(g->group)->founders;
@@ -259,8 +262,8 @@ static bool was_met(const struct link_handshake *g, uint64_t id)
     return known_nodes_copy(group_known_nodes(g->group), id) != 0;
 }
 
-/* The sender has met a node at this address. That was another disk if the sender expects another group or node id. A
- * restored group's uuid has no cluster name to compare, so the id decides. */
+/* When the sender has met a node at this address, that node had another disk if the sender expects another group or
+ * node id. A restored group's uuid has no cluster name to compare, so the id decides. */
 enum bootstrap_claim handshake_claim(const struct link_handshake *g, const struct hello *hello)
 {
     const bool is_for_this_id = hello->peer == g->config->id;
@@ -317,7 +320,7 @@ struct twin_witness handshake_witness_of_refusal(const struct link_handshake *g,
 
 /* --- Certificates ------------------------------------------------------------------------------------------------- */
 
-/* The host of member `id`, as the members' list has it. False: it is not a member. */
+/* Finds the host of member `id` in the list of members. Returns false if it is not a member. */
 static bool find_host(const struct link_handshake *g, const struct replica_info *info, uint64_t id,
                       char host[HELLO_HOST_BYTES])
 {

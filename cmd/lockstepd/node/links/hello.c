@@ -21,7 +21,8 @@ struct wire_hello {
     uint64_t id, incarnation, peer;
     uint32_t election_timeout_ms, heartbeat_ms, rho_ppm, feature_level;
     char host[HELLO_HOST_BYTES];
-    uint16_t takes, sentinel_port; /* earlier versions took these bytes for a part of the host, behind its NUL */
+    /* Earlier versions read these bytes as part of `host`, after its NUL. */
+    uint16_t takes, sentinel_port;
     uint32_t port, peer_copy;
 };
 static_assert(sizeof(struct wire_hello) == HELLO_BYTES, "wire format");

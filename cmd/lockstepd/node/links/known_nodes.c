@@ -15,9 +15,9 @@
 
 static const char file_name[] = "nodes";
 
-/* The first two lines, "node ID.COPY INCARNATION\n" for each, and the last line. */
+/* The file consists of two header lines, "node ID.COPY INCARNATION\n" for each node, and an end line. */
 #define LINE_BYTES_MAX 56u
-#define LAST_LINE (sizeof "end 0123456789abcdef" - 1 + 1) /* its length, with the line feed before it */
+#define LAST_LINE (sizeof "end 0123456789abcdef" - 1 + 1) /* the end line's length, with the newline before it */
 #define TEXT_MAX (128u + KNOWN_NODES_MAX * LINE_BYTES_MAX)
 
 struct known_nodes {
@@ -25,7 +25,7 @@ struct known_nodes {
     char head[64]; /* version and cluster: the file's first two lines */
     unsigned n;
     struct known_node nodes[KNOWN_NODES_MAX]; /* the newest copy of each node */
-    bool is_unsaved[KNOWN_NODES_MAX];         /* its record is being written in the background */
+    bool is_unsaved[KNOWN_NODES_MAX];         /* the node's record is being written in the background */
     uint64_t late_failures;                   /* disk_work_late_failures before the last write */
 };
 
@@ -38,7 +38,8 @@ static bool write_file(struct known_nodes *k, unsigned changed)
 
     for (unsigned i = 0; i < k->n; i++) {
         const struct known_node *node = &k->nodes[i];
-        char copy[12] = ""; /* the first copy stands there without its number, as when there were no others */
+        /* The first copy is written without its number, as in versions that had no other copies. */
+        char copy[12] = "";
         if (node->copy > 1) {
             (void)snprintf(copy, sizeof copy, ".%" PRIu32, node->copy);
         }
@@ -71,7 +72,7 @@ static bool is_saved(struct known_nodes *k, unsigned i)
     return write_file(k, i) && !k->is_unsaved[i];
 }
 
-/* "node ID INCARNATION" or "node ID.COPY INCARNATION"; `*used` is the length of the line. */
+/* Parses "node ID INCARNATION" or "node ID.COPY INCARNATION", and sets `*used` to the length of the line. */
 static bool parse_node(const char *line, struct known_node *node, int *used)
 {
     node->copy = 1;
@@ -80,7 +81,7 @@ static bool parse_node(const char *line, struct known_node *node, int *used)
                   used) == 3;
 }
 
-/* All lines behind the head; what the checksum covers was written by write_file. */
+/* Parses the lines after the header. Text that the checksum covers is known to come from write_file. */
 static bool parse(struct known_nodes *k, const char *text)
 {
     const size_t head = strlen(k->head);

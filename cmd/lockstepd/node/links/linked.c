@@ -2,7 +2,8 @@
 
 #include <stddef.h>
 
-/* A duplicate of a member is reported once it has called for so long, and until it has not for so long. */
+/* A duplicate of a member is reported once it has kept connecting for this long, and until it has been silent for this
+ * long. */
 #define DUPLICATE_MS 2500u
 
 struct linked *linked_find(struct linked_nodes *nodes, uint64_t id)

@@ -24,8 +24,8 @@
 /* The link to a removed node stays up for this long. The node passes its clients' commands on for a shorter time, so
  * all of them are answered. */
 #define DEPART_MS (2u * REPLICA_REMOVED_GRACE_MS)
-/* A frame holds one APPEND with one largest entry, or one forwarded command of that size. */
-/* The largest entry of any node, whatever max-entry-size is here, plus space for the rest of a frame. */
+/* A frame holds one APPEND with an entry, or one forwarded command. The limit is the largest entry of any node,
+ * whatever max-entry-size is here, plus space for the rest of the frame. */
 #define FRAME_BYTES_MAX (REPLICA_ENTRY_BYTES_MAX + 16u * 1024 * 1024)
 
 /* A stranger is dropped if its link does not come up within this time, or stays down for so long. */
@@ -37,22 +37,23 @@
 struct node_links {
     struct node_links_config config;
     struct link_handshake handshake;
-    struct peers *peers; /* NULL: closing */
+    struct peers *peers; /* NULL while the links close */
     /* The only member of a cluster keeps its peer port closed. But after a start it listens and refuses all
-     * connections, to detect a cluster that has grown from an earlier disk. NULL: it is not listening. */
+     * connections, to detect a cluster that has grown from an earlier disk. NULL if it is not listening. */
     struct peers *lookout;
     bool has_opened_lookout;
-    uint64_t lookout_until_ms; /* compare with the bootstrap's listened_ms; 0: the group has no history yet */
+    uint64_t lookout_until_ms; /* a value of the bootstrap's listened_ms; 0 until the group has a history */
     struct linked_nodes nodes;
     bool has_new;      /* some strangers are still to be dialled at the end of the loop iteration */
     uint64_t history;  /* the group's history id when the nodes' `counts` flags were set */
     uint64_t sweep_ms; /* when strangers are next checked for expiry */
     bool listening;
     bool announces_restart;
-    bool departing;      /* this node or one of `nodes` was removed */
-    uint64_t unclear_ms; /* since then this node can't say whether the group was lost; 0: it can, or nobody says so */
-    uint64_t unclear_last_ms;                                               /* when somebody last said so */
-    struct peers *(*other_owner)(void *ctx, const void *hello, size_t len); /* NULL: there is none */
+    bool departing; /* this node or one of `nodes` was removed */
+    /* Since when this node can't tell whether the group was lost. It is 0 if it can, or if nobody reports a loss. */
+    uint64_t unclear_ms;
+    uint64_t unclear_last_ms;                                               /* when a loss was last reported */
+    struct peers *(*other_owner)(void *ctx, const void *hello, size_t len); /* may be NULL */
     void *other_ctx;
 };
 
@@ -111,7 +112,8 @@ static void evict_stranger(struct node_links *l, bool for_member)
     }
 }
 
-/* Add a node that this node's log does not know. It is dialled with the next update. NULL: the table is full. */
+/* Add a node that this node's log does not know. It is dialled with the next update. Returns NULL if the table is
+ * full. */
 static struct linked *track_stranger(struct node_links *l, const struct config_member *address)
 {
     evict_stranger(l, false);
@@ -300,7 +302,7 @@ static void heed_refusal(struct node_links *l, struct linked *linked, const char
     }
 }
 
-/* The wait for `lockstep init` ends, or the history becomes known, while links are up. */
+/* Checks the linked nodes again when the wait for `lockstep init` ends, or the history becomes known. */
 static void follow_founding(struct node_links *l)
 {
     const bool waits = bootstrap_needs_init(l->config.founding);
@@ -502,7 +504,8 @@ static bool is_believed(struct node_links *l)
 
     if (has_time) {
         l->unclear_ms = 0;
-    } else if (l->unclear_ms == 0 || now_ms(l) > l->unclear_last_ms + LOST_MS) { /* or the reports paused */
+    } else if (l->unclear_ms == 0 || now_ms(l) > l->unclear_last_ms + LOST_MS) {
+        /* The wait begins with the first report, and begins again if the reports have paused. */
         l->unclear_ms = now_ms(l);
     }
     l->unclear_last_ms = now_ms(l);
@@ -557,7 +560,8 @@ static void log_cb(void *ctx, int level, const char *text)
     l->config.log(l->config.ctx, level, text);
 }
 
-/* A malformed hello stays here, and is refused. */
+/* Returns the peers of the group that a hello is for. NULL keeps the connection here, where a malformed hello is
+ * refused. */
 static struct peers *owner_cb(void *ctx, const void *bytes, size_t len)
 {
     const struct node_links *l = ctx;
@@ -621,8 +625,8 @@ static void open_lookout(struct node_links *l)
     }
 }
 
-/* The time counts from when the group has a history. Before that, a caller can't show it to be a twin, and a claim
- * that blocks the bootstrap would expire behind the closed port. */
+/* Closes the lookout after BOOTSTRAP_CLAIM_MS, counted from when the group has a history. Before that, a caller can't
+ * show the group to be a twin, and a claim that blocks the bootstrap would expire while the port is closed. */
 static void expire_lookout(struct node_links *l)
 {
     if (l->lookout == NULL || group_history_id(l->config.group)->id == 0) {

@@ -6,7 +6,7 @@
 #include "consensus/plant.h"
 #include "store/recovery.h"
 
-/* After so many misses a batch shrinks to a quarter, or goes to the first shard if it has only one session. A batch
+/* After this many misses a batch shrinks to a quarter, or goes to the first shard if it has only one session. A batch
  * without a common time may fail in the same way each time, so that counts as several misses. */
 #define MISSES_MAX 5u
 #define TIME_MISSES 3u
@@ -36,7 +36,8 @@ static unsigned source_of(const struct executor *ex, const struct txn_lane *lane
     return store_shard(ex->config.store) * STORE_BATCH_LANES + 1 + lane->number;
 }
 
-/* As in coordinator.c. False: this node can't tell. */
+/* Finds the lane's horizon: the batch id below which all its batches are decided (see coordinator.c). Returns false if
+ * this node can't determine it. */
 static bool find_horizon(const struct executor *ex, const struct txn_lane *lane, struct store_batch_id *horizon)
 {
     const struct attempt *a = &lane->attempt;
@@ -155,7 +156,7 @@ static void lose_shard(struct executor *ex, struct attempt *a, unsigned shard)
     give_up(a, ATTEMPT_REROUTES);
 }
 
-/* Sends TXN_PREPARE with the frame, or TXN_CLAIM if that is empty. */
+/* Sends TXN_PREPARE with the frame, or TXN_CLAIM if the frame is empty. */
 static void ask(struct executor *ex, struct txn_lane *lane, unsigned shard, struct iovec frame)
 {
     struct attempt *a = &lane->attempt;
@@ -225,7 +226,7 @@ static void meet_lock(struct executor *ex, struct attempt *a, unsigned slot, boo
 
 /* --- Passes ------------------------------------------------------------------------------------------------------- */
 
-/* Nobody could tell the outcome after a shard is retired, and only one without slots is. */
+/* True if this shard owns slots. A shard without slots may be retired, and then nobody could report the outcome. */
 static bool owns_slots(const struct store *store)
 {
     unsigned slot = 0;
@@ -253,7 +254,8 @@ void attempt_begin_pass(struct executor *ex, struct txn_lane *lane)
     }
 }
 
-/* Other entries have passed the batch. A barrier among them promises that the request will not be logged. */
+/* True if a barrier forbids logging the request. Other entries have overtaken the batch, and a barrier among them
+ * promises that the request will not be logged. */
 static bool is_fenced(struct executor *ex, const struct exec_request *request)
 {
     return ((request->tag != NULL && !in_doubt_admit(ex, request->tag)) ||
@@ -268,7 +270,7 @@ bool attempt_takes(struct executor *ex, struct txn_lane *lane, const struct exec
     if (is_fenced(ex, request)) {
         give_up(a, ATTEMPT_REROUTES);
     }
-    /* A later pass has to run the requests of the first one. */
+    /* A later pass has to run the same requests as the first pass. */
     return a->course == ATTEMPT_GOES_ON &&
            (a->origin_ms != 0 || (!is_late && lane->running.batch->replies.len < STORE_REQUEST_IDS_BYTES_MAX / 4));
 }
@@ -415,13 +417,13 @@ static void claim_all(struct executor *ex, struct txn_lane *lane)
         a->since_us = exec_now_us(ex);
     }
     if (a->origin_ms != 0) {
-        send_frames(ex, lane); /* those of the pass that has ended the previous attempt */
+        send_frames(ex, lane); /* these frames come from the pass that ended the previous attempt */
     } else {
         make_due(ex, lane);
     }
 }
 
-/* Returns the number of participants that have yet to answer. What keeps the lane waiting is marked as slow. */
+/* Returns the number of participants that have yet to answer. Whatever keeps the lane waiting is marked as slow. */
 static unsigned await_participants(struct executor *ex, struct txn_lane *lane)
 {
     struct attempt *a = &lane->attempt;
@@ -451,7 +453,7 @@ static unsigned await_participants(struct executor *ex, struct txn_lane *lane)
     return n;
 }
 
-/* Ends an attempt that has given up. True: the batch is gone. */
+/* Ends an attempt that has given up. Returns true if the batch is gone. */
 static bool follow_course(struct executor *ex, struct txn_lane *lane)
 {
     struct attempt *a = &lane->attempt;

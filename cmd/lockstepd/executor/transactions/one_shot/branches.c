@@ -7,7 +7,7 @@
 #include "consensus/plant.h"
 #include "store/recovery.h"
 
-/* For so long `finish` may wait for an entry that it can share. */
+/* A `finish` record may wait this long for a log entry that it can share. */
 #define SHARE_US 2000u
 
 enum branch_state { BRANCH_CLAIMING, BRANCH_HAS_FRAME, BRANCH_PREPARING };
@@ -16,11 +16,11 @@ struct branch {
     struct list link;
     enum branch_state state;
     struct store_batch_id id;
-    uint64_t node; /* the coordinator */
+    uint64_t node; /* the node id of the coordinator */
     struct claim claim;
     bool is_admitted;           /* see branches_admit */
     bool has_reported;          /* TXN_GRANTED is sent */
-    unsigned reported_slot;     /* of the last TXN_WORKING */
+    unsigned reported_slot;     /* the slot that the last TXN_WORKING named */
     struct exec_batch *carrier; /* the round whose entry has its `prepare` */
     uint64_t origin_ms, ready_us, deadline_us, working_us;
     struct resp_buffer frame;
@@ -118,7 +118,8 @@ bool branches_is_slow(const struct executor *ex, unsigned source)
            is_old(ex, store_prepared_of(ex->config.store, source));
 }
 
-/* Any report of a coordinator stays true, so the latest one is kept even if an earlier one said more. */
+/* Stores the outcome that a coordinator reports. Every report stays true, so the latest one is kept even if an earlier
+ * one said more. */
 static void take_outcome(struct executor *ex, const struct txn_head *head)
 {
     const unsigned own = store_batch_source(head->id);
@@ -136,7 +137,8 @@ static void take_outcome(struct executor *ex, const struct txn_head *head)
     ex->transactions->claims.has_changed = true;
 }
 
-/* The question and `finish` may both get lost, so they are repeated. */
+/* Schedules `finish` if the batch is decided, or else asks the coordinator. Either may get lost, so both are
+ * repeated. */
 static void resolve(struct executor *ex, struct store_batch_id id)
 {
     struct source_outcome *o = &ex->transactions->branches.sources[store_batch_source(id)];
@@ -231,7 +233,8 @@ enum branches_work branches_work(const struct executor *ex)
     return work;
 }
 
-/* True: `prepare` is in the entry. Otherwise `reply` says why not, or is empty if the frame has run in vain. */
+/* Runs the branch's frame, and returns true if its `prepare` was added to the entry. Otherwise `reply` says why not, or
+ * is empty if the frame has run in vain. */
 static bool run_frame(struct executor *ex, struct branch *b, struct store_batch *entry)
 {
     struct store_scripts *engine = ex->scripts.engine;
@@ -263,7 +266,7 @@ static void prepare(struct executor *ex, struct branch *b, struct exec_batch *ca
     const unsigned locked = slot_set_first_common(&b->claim.slots, store_locks(ex->config.store));
     const struct store_prepared *held = store_prepared_of(ex->config.store, store_batch_source(b->id));
 
-    if (locked < KEY_SLOTS) { /* an interactive batch has taken it */
+    if (locked < KEY_SLOTS) { /* an interactive batch has locked the slot */
         branch_refuse(ex, b, locked, false);
         return;
     }
@@ -290,7 +293,8 @@ static void prepare(struct executor *ex, struct branch *b, struct exec_batch *ca
     }
 }
 
-/* A frame's speculation may pause, and any other branch may end meanwhile. */
+/* Returns the first branch that is ready and admitted, or NULL. The search starts from the front each time, since a
+ * frame's speculation may pause, and any other branch may end meanwhile. */
 static struct branch *first_admitted(const struct executor *ex)
 {
     EACH_BRANCH(ex, l, next)
@@ -307,7 +311,8 @@ void branches_fill(struct executor *ex, struct exec_batch *carrier, struct store
     const struct store_prepared *batch;
     bool goes_on = may_take_part(ex);
 
-    /* A branch needs the place of its source's previous batch, so with frames no `finish` waits for its repetition. */
+    /* A branch can be prepared only after its source's previous batch has finished. So if frames run, every decided
+     * batch gets its `finish` now, without waiting for the retry interval. */
     for (unsigned i = 0; goes_on && (batch = store_prepared_at(ex->config.store, i)) != NULL; i++) {
         if (runs_frames ? branches_is_decided(ex, batch->id) : finish_is_due(ex, batch->id)) {
             goes_on = add_finish(ex, batch->id, entry);
@@ -366,7 +371,7 @@ static struct branch *branch_new(struct executor *ex, uint64_t node, struct stor
     return b;
 }
 
-/* Ends the source's earlier branches, and finds the one with this id. False: the frame is of an earlier batch. */
+/* Ends the source's earlier branches, and finds the one with this id. Returns false if a later branch exists. */
 static bool pass_horizon(struct executor *ex, struct store_batch_id horizon, struct branch **found)
 {
     bool is_newest = true;
@@ -416,7 +421,8 @@ static bool take_frame(struct executor *ex, struct branch *b, const struct txn_h
     return true;
 }
 
-/* A premature TXN_READY stalls a lane of the coordinator, so the log must be idle or have advanced. */
+/* True if this shard may send TXN_READY. A premature TXN_READY stalls a lane of the coordinator, so the log must be
+ * idle or have advanced. */
 static bool is_fit(const struct executor *ex)
 {
     return may_take_part(ex) && ex->writes.paused_until_us == 0 &&
@@ -497,7 +503,8 @@ uint64_t branches_oldest_ms(const struct executor *ex)
     return ms;
 }
 
-/* A log that has stalled keeps the coordinator waiting for TXN_COMMIT_TIMEOUTS, once. */
+/* Sends TXN_WORKING to the coordinator. If the log has stalled, the reports stop after TXN_COMMIT_TIMEOUTS, so the
+ * coordinator is kept waiting only once. */
 static void report_progress(struct executor *ex, struct branch *b)
 {
     const unsigned slot = b->claim.state == CLAIM_WAITS ? b->claim.slot : KEY_SLOTS;

@@ -5,7 +5,7 @@
 #include "consensus/plant.h"
 #include "store/conversion.h"
 
-/* Nothing waits in the order of claims for a batch that has been prepared for this many election timeouts. */
+/* A batch is *stuck* once it has been prepared for this many election timeouts. No claim queues for a stuck batch. */
 #define STUCK_TIMEOUTS 2u
 /* Waiting claims are checked, and parked requests renew their wishes, this many times per election timeout. */
 #define CHECKS 8u
@@ -159,7 +159,7 @@ void claims_reserve(struct executor *ex, unsigned slot)
     struct slot_set slots = {{0}};
 
     (void)slot_set_put(&slots, slot < KEY_SLOTS ? slot : 0, slot < KEY_SLOTS ? slot + 1 : KEY_SLOTS, true);
-    /* The claim that a participant has met may have ended while its speculation was open. */
+    /* The claim that blocked a participant may have ended while the participant's speculation was open. */
     if (holder != NULL ? is_stuck(ex, holder) : slot_set_first_common(&c->granted, &slots) == KEY_SLOTS) {
         return;
     }
@@ -196,8 +196,8 @@ void claims_renew_reservation(struct executor *ex, unsigned what)
     }
 }
 
-/* Free slots stay reserved for an election timeout, since the next run may wait for several commits of the first shard.
- */
+/* Reports when the reserved slots are free, and ends an expired reservation. Free slots stay reserved for an election
+ * timeout, since the next run may wait for several commits of the first shard. */
 static void advance_reservation(struct executor *ex, struct claims *c)
 {
     if (c->reports_unlock && slot_set_first_common(&c->reserved, store_locks(ex->config.store)) == KEY_SLOTS &&
@@ -216,7 +216,8 @@ static void advance_reservation(struct executor *ex, struct claims *c)
 
 /* --- Granting ----------------------------------------------------------------------------------------------------- */
 
-/* Some settings, the conversion of a prefix, and eviction need a moment without any lock. */
+/* True if something waits for a *gap*: a moment without any lock. Some settings, the conversion of a prefix, and
+ * eviction need one. */
 static bool awaits_gap(const struct executor *ex)
 {
     const struct store *store = ex->config.store;
@@ -226,13 +227,14 @@ static bool awaits_gap(const struct executor *ex)
             store_marker_next(store, &(unsigned){0}, &(struct store_marker){0}));
 }
 
-/* The slots that are not available. Those in `ending` become so by themselves, without waiting for any claim. Those in
- * `later` are closed only to slow claims. */
+/* The slots that are not available. Those in `ending` become available by themselves, without waiting for any claim.
+ * Those in `later` are closed only to slow claims. */
 struct blocked_slots {
     struct slot_set lasting, ending, later;
 };
 
-/* Keeps the slots for a gap or a reservation. */
+/* Blocks the slots for a gap or a reservation. While a slow batch or claim has one of them, they are blocked only for
+ * slow claims. */
 static void keep(const struct executor *ex, struct blocked_slots *o, const struct slot_set *slots)
 {
     bool awaits_slow = is_claimed(&ex->transactions->claims, slots, true);
@@ -273,7 +275,7 @@ static void find_blocked(const struct executor *ex, struct blocked_slots *o)
     }
 }
 
-/* A slot of the claim that a stuck batch has locked, or KEY_SLOTS. */
+/* Returns a slot of the claim that a stuck batch has locked, or KEY_SLOTS if there is none. */
 static unsigned find_stuck_slot(const struct executor *ex, const struct claim *claim)
 {
     unsigned slot = KEY_SLOTS;
@@ -316,7 +318,7 @@ bool claims_wait(const struct executor *ex)
     return has_waiting;
 }
 
-/* An open speculation may still lock any slot. */
+/* True if claims may be decided now. They must wait while a speculation is open, since it may still lock any slot. */
 static bool may_decide(const struct executor *ex)
 {
     const struct participant *p = &ex->transactions->participant;

@@ -8,7 +8,8 @@
 #include "store/idmp.h"
 #include "store/prefixes.h"
 
-/* What was slow is tried in the fast lane again after the slow lane has been idle for this many election timeouts. */
+/* Work that was slow is tried in the fast lane again after the slow lane has been idle for this many election
+ * timeouts. */
 #define SLOW_TIMEOUTS 8u
 
 static_assert(LANES < STORE_BATCH_LANES, "lane 0 is for interactive batches");
@@ -135,7 +136,8 @@ static struct txn_lane *lane_for(const struct executor *ex, const struct exec_re
     return &lanes->at[is_slow && !PLANT(PLANT_ONE_LANE) ? LANE_SLOW : LANE_FAST];
 }
 
-/* A session's first request may fill the entry, so that pipelines can't keep it out. */
+/* True if the batch has no room for the request. A session's first request is exempt from the limits on bytes and work,
+ * so that other sessions' pipelines can't keep it out. */
 static bool is_full(const struct executor *ex, const struct exec_batch *batch, const struct exec_request *request)
 {
     return batch->commands.count + batch->tags + 1 >= STORE_REQUEST_IDS_RECORDS_MAX ||

@@ -5,7 +5,7 @@ static bool has_begun(const struct exec_batch *batch)
     return batch->executor->scripts.batch == batch || batch->effects != NULL;
 }
 
-/* The first batch of the queue, from `from` on, that is no lane's. NULL: there is none. */
+/* Returns the first queued batch, starting at `from`, that belongs to no lane, or NULL if there is none. */
 static const struct exec_batch *skip_lanes(const struct executor *ex, const struct list *from)
 {
     for (; from != &ex->writes.queue; from = from->next) {
@@ -32,7 +32,7 @@ void rounds_enqueue(struct executor *ex, struct exec_batch *batch)
     writes_insert(ex, batch, next != NULL && !has_begun(next) ? next : NULL);
 }
 
-/* Waiting lets more records share the entry, but must not hold up other writes. */
+/* Waiting for the log to drain lets more records share the round's entry, but must not hold up other writes. */
 bool rounds_may_skip_drain(const struct exec_batch *batch)
 {
     const struct executor *ex = batch->executor;

@@ -23,10 +23,10 @@ static_assert(sizeof(struct failures_record) == 32, "this is on disk");
 struct failures_file {
     struct failures_record record;
     char boot[16];                  /* the beginning of the kernel's boot id, or `closed` */
-    uint64_t program, memory_bytes; /* of the last process */
-    struct apply_mark mark;         /* while there is a page, as it was at the start */
-    uint64_t page;                  /* its number (mark_page.h); 0: the process changes `mark` itself */
-    uint64_t loses_pages;           /* 1: a page has vanished with its process, so no later one is used */
+    uint64_t program, memory_bytes; /* identify the last process's program and memory limit */
+    struct apply_mark mark;         /* the apply mark; while there is a page, its value at the start */
+    uint64_t page;                  /* the page's number (mark_page.h); 0 if the process changes `mark` itself */
+    uint64_t loses_pages;           /* 1 if a page has vanished with its process, so no later one is used */
     uint64_t folder;                /* mark_page_folder of the last process */
 };
 static_assert(sizeof(struct failures_file) == 200, "this is on disk, within one sector");
@@ -50,7 +50,7 @@ static void store(struct failures *f, struct failures_record record)
     }
 }
 
-/* The same for a node that goes on running, also if its disk hangs. */
+/* Like store(), but for a node that goes on running, and must do so even if its disk hangs. */
 static void store_soon(struct failures *f, struct failures_record record)
 {
     record.check = check_of(&record);
@@ -85,7 +85,8 @@ static void restart_mark(struct failures *f, const char *boot)
 
     if (boot[0] != '\0' && memcmp(file->boot, boot, sizeof file->boot) == 0) {
         is_current = file->page == 0 || mark_page_read(f->dir, file->page, &file->mark);
-        file->loses_pages |= !is_current && file->folder == mark_page_folder(f->dir); /* a copy has no page */
+        /* A copied folder has no page, which does not count as a lost one. */
+        file->loses_pages |= !is_current && file->folder == mark_page_folder(f->dir);
     }
     file->folder = mark_page_folder(f->dir);
     apply_mark_restart(&file->mark, is_current);
@@ -214,7 +215,8 @@ void failures_blame(struct failures *f)
     blamed = f;
 }
 
-/* True if the fault is in this mapping, whose file was truncated or can't be written. It becomes ordinary memory. */
+/* True if the fault is in this mapping, whose file was truncated or can't be written. The mapping is then replaced with
+ * ordinary memory. */
 static bool replace_mapping(void *mapping, size_t bytes, const void *fault)
 {
     return (uintptr_t)fault - (uintptr_t)mapping < bytes &&

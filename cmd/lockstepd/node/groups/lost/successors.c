@@ -45,7 +45,7 @@ static bool read_record(struct group *group, enum successor_stage step, const ui
 /* What the groups have recorded about one step. */
 struct decision {
     char value[VALUE_BYTES];
-    unsigned weight; /* 0: no group has a record */
+    unsigned weight; /* the record's weight (see weigh), or 0 if no group has a record */
     bool by_all;     /* every group that is not lost itself has a record */
 };
 
