@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "cmd/lockstepd/node/address.h"
 
-/* The address in the replicated configuration; if that is malformed, the one in this node's own configuration. */
+/* Sets the member's address from the replicated configuration, or from this node's own if that one is malformed. */
 static void set_address(const struct config *config, const char *address, struct member *member)
 {
     struct config_member m = {.id = config->id, .port = config_client_port(config), .peer_port = config->peer_port};

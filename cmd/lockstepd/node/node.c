@@ -37,7 +37,7 @@
 
 /* A node that has run for so long, and whose first group has no leader, goes on with the settings that it has. */
 #define LEADERLESS_MS 5000u
-/* LATENCY counts in milliseconds. */
+/* The shortest loop iteration that is reported to LATENCY, which counts in milliseconds. */
 #define LOOP_NOTED_US 1000u
 #define CLIENT_DELAY_MS 1000u
 
@@ -47,7 +47,7 @@ struct node {
     struct node_sessions sessions;
     struct log *log;
     struct groups *groups;
-    struct merging *merging; /* NULL: there are no merge groups */
+    struct merging *merging; /* NULL if there are no merge groups */
     struct shards *shards;
     struct shard_links *shard_links;
     bool groups_are_closed;
@@ -57,7 +57,7 @@ struct node {
     unsigned handles; /* how many of iteration_end and cron are open */
     bool stopping;
     uint64_t last_leaders[CONFIG_GROUPS_MAX];
-    uint64_t leaderless_ms; /* since when no leader is known; 0: one is, or there was none yet */
+    uint64_t leaderless_ms; /* since when no leader is known; 0 if one is known, or none has been yet */
     bool members_changed;   /* a member, its address or its role may have changed */
     bool told_loopback;     /* the warning about --bind has been logged */
     struct member told;     /* the address that the log has last warned about */
@@ -187,7 +187,7 @@ static void note_latency(struct node *node, enum latency_event event, uint64_t u
     latency_add(&node->sessions.observer->latency, event, (uint64_t)time(NULL), us);
 }
 
-/* For LATENCY: how long this node has known no leader, after it had known one. */
+/* Reports to LATENCY how long this node has been without a leader, after it had known one. */
 static void note_leader(struct node *node, uint64_t leader)
 {
     const uint64_t now_ms = uv_now(node->loop);
@@ -375,7 +375,7 @@ static enum start_error open_groups(struct node *node, const struct node_dir *di
     return node->shard_links != NULL ? START_OK : START_IO;
 }
 
-/* `keys` are NULL for clients without TLS. Port 0 is none. */
+/* Opens a port for clients. Does nothing if `port` is 0. */
 static enum start_error listen_for_clients(struct node *node, unsigned port)
 {
     const char *error = NULL;
@@ -541,7 +541,7 @@ static void warn_of_flawed_secrets(struct node *node)
     }
 }
 
-/* A node that has just joined serves nobody before it is a member. */
+/* Logs how to add this node or its shard to the cluster, since it serves no clients until then. */
 static void say_if_alone(struct node *node)
 {
     struct replica *replica = group_replica(node_first_group(node));

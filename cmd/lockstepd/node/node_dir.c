@@ -16,9 +16,9 @@
 struct node_dir {
     char path[PATH_MAX];
     struct group_list list;
-    char folders[GROUPS_MAX][PATH_MAX + DATA_DIR_NAME_BYTES + 1]; /* of the groups in `list` */
+    char folders[GROUPS_MAX][PATH_MAX + DATA_DIR_NAME_BYTES + 1]; /* the paths of the groups in `list` */
     bool is_new;                                                  /* there is no group yet */
-    int lock;                                                     /* of dir_claim */
+    int lock;                                                     /* the descriptor from dir_claim */
     struct log *log;                                              /* borrowed by node_dir_open */
 };
 

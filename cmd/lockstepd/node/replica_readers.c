@@ -5,7 +5,8 @@
 
 #include "cmd/lockstepd/util/channels.h"
 
-/* A client that connects later gets an unexpected role, and asks Sentinel again. */
+/* How long a reader's address is remembered. A client that connects later gets an unexpected role, and asks Sentinel
+ * again. */
 #define KEPT_S 60u
 
 /* The hash of the address without its port. It is the same on all nodes. */

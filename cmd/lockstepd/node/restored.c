@@ -16,7 +16,7 @@
 
 static_assert(2 * REPLICA_SERVERS_MAX * LINE_BYTES + 64 <= RESTORED_FILE_BYTES, "all members, and as many stale lines");
 
-/* `kind` is "" or STALE. */
+/* True if `text` has a line for the member with the prefix `kind`, which is "" or STALE. */
 static bool has_line(const char *text, const char *kind, const struct config_member *m)
 {
     char line[LINE_BYTES];
@@ -25,7 +25,8 @@ static bool has_line(const char *text, const char *kind, const struct config_mem
     return strstr(text, line) != NULL;
 }
 
-/* A start that was refused, for example with the configuration of another node, does not count. */
+/* True if the node has never started with this directory. A start that was refused, for example with the configuration
+ * of another node, does not count. */
 static bool is_first_start(const struct config *config)
 {
     char folder[PATH_MAX + sizeof RESTORED_FIRST_GROUP], error[DATADIR_ERROR_MAX];
@@ -40,7 +41,7 @@ static bool is_first_start(const struct config *config)
     return is_first;
 }
 
-/* Replaces the stale lines in `text`, which come last, and stores it. False: errno says why. */
+/* Replaces the stale lines at the end of `text`, and stores it. Returns false and sets errno on failure. */
 static bool note_stale(const struct config *config, char text[RESTORED_FILE_BYTES])
 {
     char *earlier = strstr(text, "\n" STALE);

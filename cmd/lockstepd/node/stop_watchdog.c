@@ -12,7 +12,7 @@
 
 static struct {
     pthread_mutex_t mutex;
-    const struct log *log; /* NULL: cancelled */
+    const struct log *log; /* NULL once the watchdog is cancelled */
     clockid_t clock;
     int code;
 } watchdog = {.mutex = PTHREAD_MUTEX_INITIALIZER};
@@ -46,7 +46,7 @@ void stop_watchdog_start(const struct log *log, int code)
     watchdog.log = log;
     watchdog.code = code;
     if (pthread_getcpuclockid(pthread_self(), &watchdog.clock) == 0) {
-        (void)detached_run(watch, NULL); /* without it, the stop waits for the disk */
+        (void)detached_run(watch, NULL); /* if the thread can't start, the stop waits for the disk */
     }
 }
 

@@ -30,16 +30,16 @@ static_assert(sizeof(struct item) == 12, "wire format");
 /* The counts that a peer has reported. A dropped report moves to census.dropped, and is freed incrementally. */
 struct report {
     struct list link;
-    struct list counts; /* interests */
-    uint64_t peer;      /* 0: dropped */
+    struct list counts; /* a list of struct interest */
+    uint64_t peer;      /* the peer's id; 0 if the report is dropped */
 };
 
 struct peer {
-    uint64_t id; /* 0: this entry is free */
+    uint64_t id; /* 0 if this entry is free */
     bool is_linked;
     bool is_complete;      /* no frame is missing since the beginning of a full report */
-    struct report *report; /* NULL: nothing */
-    uint64_t next;         /* the number of its next frame; 0: not known */
+    struct report *report; /* NULL if the peer has reported nothing */
+    uint64_t next;         /* the number of its next frame; 0 if unknown */
     uint64_t asked, answered;
     unsigned silent_ticks, late_ticks;
 };
@@ -50,11 +50,11 @@ struct subscriber_counts {
     struct interests all; /* the value of an interest is a count */
     struct list own;      /* the interests of this node */
     size_t n_own;
-    size_t n_unreported;      /* how many of `own`, from the first on, a full report still lacks */
+    size_t n_unreported;      /* how many interests at the front of `own` the full report still lacks */
     size_t n_too_long;        /* how many of `own` have names too long to report */
-    struct resp_buffer frame; /* the next report; empty: none */
+    struct resp_buffer frame; /* the next report to send; may be empty */
     uint64_t n_frames, n_questions, n_losses;
-    struct list dropped; /* reports */
+    struct list dropped; /* reports that are being freed */
     struct peer *peers;
     unsigned n_peers, peers_capacity;
 };
@@ -73,7 +73,7 @@ static bool send_head(const struct subscriber_counts *c, const struct peer *peer
     return peer->is_linked && c->send(c->ctx, peer->id, (struct iovec){&head, sizeof head});
 }
 
-/* A frame for which there was no memory is lost, as any other may be. */
+/* Sends the pending frame. If memory ran out while it was built, it is lost, as any frame may be. */
 static void frame_send(struct subscriber_counts *c)
 {
     for (unsigned i = 0; i < c->n_peers && c->frame.len > 0 && !c->frame.failed; i++) {
@@ -170,7 +170,7 @@ static void drop_report(struct subscriber_counts *c, struct peer *peer)
     peer->is_complete = false;
 }
 
-/* Returns NULL if the table of peers is full. */
+/* Returns the peer's entry, which is added if necessary, or NULL if the table is full or memory runs out. */
 static struct peer *peer_of(struct subscriber_counts *c, uint64_t id)
 {
     struct peer *unused = NULL;
@@ -197,7 +197,7 @@ static struct peer *peer_of(struct subscriber_counts *c, uint64_t id)
     return unused;
 }
 
-/* False: out of memory. */
+/* Stores one count that the peer has reported. Returns false if memory runs out. */
 static bool set_count(struct subscriber_counts *c, struct peer *peer, const struct item *item, struct iovec name)
 {
     if (peer->report == NULL) {
@@ -217,7 +217,7 @@ static bool set_count(struct subscriber_counts *c, struct peer *peer, const stru
     return interest != NULL;
 }
 
-/* False: malformed. */
+/* Applies a frame of the peer's report. Returns false if it is malformed. */
 static bool take_report(struct subscriber_counts *c, struct peer *peer, const struct head *head, const char *at,
                         size_t left)
 {

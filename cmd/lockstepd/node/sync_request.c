@@ -114,7 +114,8 @@ static size_t ask(const struct sync_request *q, const struct addrinfo *a, char *
     return len;
 }
 
-/* A name may also stand for nodes that accept a connection but can't answer, such as spares, this one included. */
+/* Tries each address of the name, since some may belong to nodes that accept a connection but can't answer, such as
+ * spares, this one included. */
 size_t sync_request_send(const struct sync_request *q, char *reply, size_t capacity, char *error)
 {
     struct sync_request plain = *q;

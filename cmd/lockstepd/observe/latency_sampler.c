@@ -65,7 +65,7 @@ static void done_cb(struct trace *trace)
 
 /* --- Sampling ----------------------------------------------------------------------------------------------------- */
 
-/* The next block begins after `gap` requests. */
+/* Chooses at random which request of the next block is sampled. That block begins after `gap` requests. */
 static void draw(struct latency_sampler *sampler, uint32_t gap)
 {
     sampler->random = sampler->random * 6364136223846793005u + 1442695040888963407u;
@@ -101,7 +101,7 @@ static void add_keys(struct keys *keys, const struct store_request *in)
     }
 }
 
-/* A command may run as its read-only form. */
+/* Returns the command name that the client sent, even if the command runs as its read-only form. */
 static const char *name_of(const struct store_request *in)
 {
     if (in->command == NULL) {

@@ -10,7 +10,8 @@
 
 #define BATCH_KEYS 4096u
 #define WINDOW_MS 300000u
-/* Writes are refused a little below the limit, since admission counts the most that they may add. */
+/* Memory counts as full when at most 1/FULL_PART of the limit is left. Writes are refused a little below the limit,
+ * since admission counts the most that they may add. */
 #define FULL_PART 50u
 
 static bool is_plain(unsigned char c)
@@ -85,7 +86,7 @@ static void count_ledger(void *ctx, unsigned database, struct iovec key)
     }
 }
 
-/* After a large trim, the earlier growth predicts nothing. */
+/* Returns the growth in bytes per second. The measurement restarts after a large trim. */
 static uint64_t measure_growth(struct ledgers_scan *s, struct ledgers_size now)
 {
     if (s->older.ms == 0 || s->report.count == 0 || now.bytes < s->report.bytes - s->report.bytes / 8) {
@@ -97,7 +98,8 @@ static uint64_t measure_growth(struct ledgers_scan *s, struct ledgers_size now)
     return now.ms > s->older.ms ? saturating_sub(now.bytes, s->older.bytes) * 1000 / (now.ms - s->older.ms) : 0;
 }
 
-/* For the volatile policies an estimate: keys with a deadline are taken to be of average size. Ledgers can have one. */
+/* Returns the bytes that the policy can evict. For the volatile policies this is an estimate, which assumes that keys
+ * with a deadline have average size. Ledgers can have a deadline, too. */
 static uint64_t evictable_bytes(const struct ledgers_report *r, struct store *store, enum store_policy policy)
 {
     const uint64_t bytes = saturating_sub(store_memory(store), r->bytes + store_idmp_record_bytes(store));

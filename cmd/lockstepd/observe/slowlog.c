@@ -6,7 +6,7 @@
 
 #define REST_BYTES 48u /* "... (N more bytes)" */
 
-/* One argument as it is kept, at `to`. Returns its end. */
+/* Copies an argument to `to`, shortened if necessary, and returns the end of the copy. */
 static char *put_arg(char *to, struct iovec arg, struct iovec *kept)
 {
     const size_t len = arg.iov_len < SLOWLOG_ARG_BYTES_MAX ? arg.iov_len : SLOWLOG_ARG_BYTES_MAX;

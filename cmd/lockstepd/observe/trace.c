@@ -44,7 +44,8 @@ void trace_switch(struct trace *t, enum phase phase)
     }
 }
 
-/* The other node may have worked on after this one had the reply. Then its phases are scaled down to fit. */
+/* Divides the forwarding time into the other node's phases. That node may have kept working after this one had the
+ * reply, in which case its phases are scaled down to fit. */
 static void divide_forwarding(struct trace *t)
 {
     uint64_t left_ns = t->ns[PHASE_FORWARDING], reported_ns = 0;

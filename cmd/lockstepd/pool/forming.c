@@ -103,7 +103,7 @@ static bool has_begun(struct gate *gate, const struct config_member *member)
     return false;
 }
 
-/* The list shows the outcome. */
+/* Records only an error, since success shows in the list of shards. */
 static void added_cb(void *ctx, struct reply_reader *reply)
 {
     struct forming_request *request = ctx;
@@ -119,7 +119,8 @@ static void added_cb(void *ctx, struct reply_reader *reply)
     request->is_open = false;
 }
 
-/* Makes the request that an operator would, with what the shard would reply to SELF. */
+/* Once all members run, makes the request to add the shard, as an operator would. It computes what the shard would
+ * reply to SELF. */
 static bool add(const struct forming *f, struct gate *gate, struct balancer *balancer, struct forming_request *request)
 {
     struct config_member members[REPLICA_SERVERS_MAX];

@@ -44,7 +44,7 @@ void pool_overview_keep_arriving(struct pool_overview *o)
     }
 }
 
-/* A shard without a leader has given no report. */
+/* True if the list of shards has this address in a shard without a fresh report, such as one without a leader. */
 static bool is_listed(const struct pool_overview *o, const struct config_member *address)
 {
     const struct shards *shards = node_shards(o->gate->node);
@@ -95,7 +95,7 @@ static bool set_node(struct fleet *p, struct fleet_node *node, const struct pool
     return node->host < FLEET_HOSTS_MAX;
 }
 
-/* A new member has not recorded its place yet. */
+/* Returns the member's place. A new member has not recorded it yet, so the roster is the fallback. */
 static const struct place *place_of_member(const struct pool_overview *o, const struct pool_poll_member *member)
 {
     for (unsigned i = 0; member->place.pool_nodes == 0 && i < o->roster.n; i++) {

@@ -72,7 +72,7 @@ static void members_cb(void *node, struct shard_answer *answer, const struct iov
     shard_answer_end(answer);
 }
 
-/* The new node has no credential from this: the gate checks it when it offers itself. */
+/* Begins to replace member `id`. That gives the new node no credential: the gate checks it when it offers itself. */
 static void replace(struct node *node, uint64_t id, const char *address)
 {
     const char *why = "";

@@ -35,7 +35,7 @@ struct pool {
     struct shard_service service;
     struct sessions *sessions;
     struct pool_overview known;
-    uint64_t term; /* in which this node runs the pool; 0: it does not */
+    uint64_t term; /* the term in which this node runs the pool; 0 if it does not */
     uint64_t led_ms, asked_ms, begun_ms, ended_ms;
     uint64_t took_ms; /* when it submitted a new shard */
     bool is_polling, is_stopped;
@@ -87,7 +87,8 @@ static void give_order(struct pool *pool, const struct roster_node *node, struct
     }
 }
 
-/* A shard that is not listed may also be the only copy of a cluster that was lost, so an operator decides about it. */
+/* Orders a member to leave if it was removed, and otherwise to wait. A shard that is not listed may be the only copy of
+ * a lost cluster, so an operator decides about it. */
 static void answer_member(struct pool *pool, struct pool_notice *notice, struct pool_order *order)
 {
     const enum pool_membership membership =
@@ -196,7 +197,7 @@ static bool has_pool(const struct fleet *p)
     return has;
 }
 
-/* False: `why` is the error. */
+/* Chooses free nodes for a new shard. On failure, returns false and writes the error to `why`. */
 static bool take_shard(struct pool *pool, struct fleet *p, struct forming *forming, char why[WHY_BYTES])
 {
     struct fleet_shard *shard = p->shards;
@@ -402,7 +403,8 @@ static void take_steps(struct pool *pool, struct fleet *p)
     }
 }
 
-/* For `shard-balance elastic`. It comes after the round's steps, so that replacements get free nodes first. */
+/* Adds a shard if `shard-balance elastic` needs one. This runs after the round's steps, so that replacements get free
+ * nodes first. */
 static void grow(struct pool *pool)
 {
     struct forming forming = {0};

@@ -11,7 +11,8 @@
 #include "cmd/lockstepd/node/spare/spare.h"
 #include "store/recovery.h"
 
-/* Much longer than the cluster waits for a new shard (forming.c). */
+/* An unused node is released after this time, which is much longer than the cluster waits for a new shard
+ * (forming.c). */
 #define UNUSED_MS 600000u
 #define LEADERLESS_MS 5000u
 #define ASK_MS 2000u
@@ -55,7 +56,7 @@ static bool is_behind(struct group *group)
     return !group_is_current(group);
 }
 
-/* Slots in STORE_SLOT_READY count, and so does a store that is not loaded. */
+/* True if the group may own slots. That includes slots in STORE_SLOT_READY, and a store that is not loaded. */
 static bool may_have_slots(struct group *group)
 {
     const struct store *store = group_store(group);
@@ -90,7 +91,8 @@ void pool_release_stop(struct pool_release *r)
     r->is_answered = false;
 }
 
-/* A member learns of its removal from a majority of its peers, but the pool may have given those other work. */
+/* While there is no leader, asks the cluster whether this node was removed. A member normally learns that from a
+ * majority of its peers, but the pool may have reassigned those. */
 static void ask_cluster(struct pool_release *r, struct node *node, uint64_t now_ms)
 {
     const struct config *config = node_config(node);
@@ -118,7 +120,8 @@ static void ask_cluster(struct pool_release *r, struct node *node, uint64_t now_
     }
 }
 
-/* A reason counts only if it lasts: a leader may name a removal that is not committed. */
+/* Returns why this node should return to the pool, or NULL. The caller acts only on a reason that lasts, since a leader
+ * may report a removal that is not committed. */
 static const char *find_reason(const struct pool_release *r, struct node *node)
 {
     struct group *first = node_first_group(node);

@@ -11,7 +11,7 @@
 #define FORGET_MS 4000u
 #define RECHECK_MS 10000u
 #define RECHECK_REFUSED_MS 2000u
-/* The gate keeps few results, and spares need some of them. */
+/* The limit for the roster's probes. The gate keeps only a few probe results, and spares need some of them. */
 #define PROBES_MAX (JOIN_PROBES_MAX / 3)
 
 void roster_clear(struct roster *roster)
@@ -69,7 +69,7 @@ const char *roster_problem(const struct roster_node *node)
     return node->refusal[0] != '\0' ? node->refusal : node->notice.problem;
 }
 
-/* The planner, and later the shard, check that the data fits. */
+/* Runs the admission checks on a probed node. Whether the data fits is left to the planner, and later to the shard. */
 static void check(struct gate *gate, struct roster_node *node, const struct join_probe_result *result)
 {
     struct gate_candidate c = {.kind = APPLICANT_SHARD,

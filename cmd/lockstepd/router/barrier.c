@@ -18,7 +18,7 @@ struct routed *barrier_next_in_doubt(const struct routed *barrier, const struct 
     return NULL;
 }
 
-/* Queues a barrier before the upstream's oldest request. NULL: no write was sent, or memory is exhausted. */
+/* Queues a barrier before the upstream's oldest request. Returns NULL if no write was sent, or memory runs out. */
 static struct routed *add_barrier(const struct upstream *u, uint64_t sent)
 {
     struct router_queue *q = u->queue;
@@ -94,8 +94,8 @@ static bool is_idle_try(struct iovec reply)
     return element.kind == REPLY_NULL || element.kind == REPLY_NULL_ARRAY || element.kind == REPLY_ERROR;
 }
 
-/* Resolves a write in doubt. If the report lacks it and covers the time when it was sent, it was not executed. A write
- * already reported as unknown is never resent. False: it was not executed, and keeps its state. */
+/* Resolves a write in doubt. If the report lacks it and covers the time when it was sent, it was not executed: then it
+ * keeps its state, and the function returns false. A write already reported as unknown is never resent. */
 static bool resolve_write(struct routed *r, struct in_doubt_report *report)
 {
     const uint64_t age_us = router_now_us(r->queue->router) - r->sent_us;
@@ -142,7 +142,8 @@ static void resolve_in_doubt(struct routed *barrier, struct in_doubt_report *rep
     }
 }
 
-/* After an error the barrier is retried. It fails if a new shard has reused the number: that one knows no writes. */
+/* After an error the barrier is retried. It fails if a new shard, which knows none of the writes, has reused the
+ * number. */
 void barrier_replied(struct routed *barrier, struct iovec reply)
 {
     struct router *router = barrier->queue->router;

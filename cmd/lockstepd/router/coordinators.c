@@ -10,21 +10,21 @@
 #include "store/transcript.h"
 
 #define RECENT_CREDIT 4u
-/* So many requests may follow the last one that names a shard there: in one pipeline, and one by one if they are wide.
- */
+/* A connection's requests keep going to a coordinator after the last one that names its shard. PIPELINE_CREDIT more may
+ * follow within one pipeline, and WIDE_CREDIT more if they are wide and are sent one at a time. */
 #define PIPELINE_CREDIT 32u
 #define WIDE_CREDIT 3u
-/* A request with so many shards is *wide*. */
+/* A request with at least this many shards is *wide*. */
 #define WIDE_SHARDS 4
 
 struct named {
     struct router_map *map;
-    unsigned first, last, hot, lowest; /* slots; STORE_NO_SLOT: there is none */
+    unsigned first, last, hot, lowest; /* each is a slot, or STORE_NO_SLOT */
     unsigned n_shards;
     bool has_shard[STORE_SHARDS_MAX + 1];
 };
 
-/* True if requests have used the slot twice lately. One that recurs keeps its place against a few others. */
+/* True if requests have used the slot twice lately. A recurring slot keeps its entry despite a few collisions. */
 static bool is_hot(const struct router_map *map, unsigned slot)
 {
     return map->recent[slot % ROUTER_RECENT_SLOTS].slot == slot && map->recent[slot % ROUTER_RECENT_SLOTS].credit > 1;
@@ -43,7 +43,7 @@ static void count_use(struct router_map *map, unsigned slot)
     }
 }
 
-/* The slot with the lower shard. `a` may be STORE_NO_SLOT. */
+/* Returns the slot whose shard has the lower number. `a` may be STORE_NO_SLOT. */
 static unsigned lower(const struct router_map *map, unsigned a, unsigned b)
 {
     return a == STORE_NO_SLOT || map->owners[b] < map->owners[a] ? b : a;
@@ -71,8 +71,8 @@ static const struct shard *shard_of(const struct routed *r, unsigned number)
                                      : NULL;
 }
 
-/* Pipelines and wide requests make batches that conflict with nearly all others. In one batch they can't, so they go
- * to the lowest shard that they or their neighbours name. */
+/* Pipelines and wide requests make batches that conflict with nearly all others. Requests within one batch can't
+ * conflict, so these go to the lowest shard that they or their neighbours name. */
 static void update_affinity(const struct routed *r, unsigned lowest, bool is_wide)
 {
     struct affinity *a = &r->queue->affinity;
@@ -86,8 +86,8 @@ static void update_affinity(const struct routed *r, unsigned lowest, bool is_wid
     }
 }
 
-/* An idempotency record lies with the first key, and only the coordinator's needs no guess of the reply. A coordinator
- * locks none of its own keys, so a slot that many requests share is best off with its own shard. */
+/* With IDMP, the first key's shard coordinates: it stores the idempotency record, and any other coordinator would have
+ * to guess the reply. Otherwise a hot slot's shard is preferred, since a coordinator locks none of its own keys. */
 void coordinators_note(struct routed *r, const struct store_request *in)
 {
     const struct router *router = r->queue->router;
@@ -111,7 +111,7 @@ static bool has_one_shots(const struct shard *shard)
     return shard != NULL && shard->level >= LEVEL_ONE_SHOT && !PLANT(PLANT_FIRST_COORDINATES);
 }
 
-/* Returns ROUTER_SEVERAL_SHARDS if the request is for an interactive batch. */
+/* Returns the coordinator's shard, or ROUTER_SEVERAL_SHARDS if the request is for an interactive batch. */
 static unsigned choose(struct routed *r, const struct store_request *in)
 {
     const struct router_queue *q = r->queue;

@@ -6,7 +6,7 @@
 #include "cmd/lockstepd/router/destination.h"
 #include "cmd/topology/answer.h"
 
-enum { POSITION, LAST_POSITION }; /* in forward_head.legacy */
+enum { POSITION, LAST_POSITION }; /* indexes into forward_head.legacy */
 
 static const char invalidate[] = ">2\r\n$10\r\ninvalidate\r\n";
 

@@ -35,7 +35,7 @@ enum {
 struct wire_probe {
     struct tunnel_frame head;
     uint64_t progress;
-    uint64_t is_slow; /* older versions end before it */
+    uint64_t is_slow; /* older versions don't send this field */
 };
 
 static const struct shard *shard_in(const struct router *router, const struct group *group, unsigned number)
@@ -43,7 +43,7 @@ static const struct shard *shard_in(const struct router *router, const struct gr
     return shards_get(shards_of(router->shards, group), number);
 }
 
-/* The health record of a node. NULL: the node is no member of a listed shard. */
+/* Returns the health record of a node, or NULL if it is not a member of a listed shard. */
 static struct node_health *health_of(const struct router *router, const struct group *group, struct shard_peer peer)
 {
     const struct shard *shard = router->maps != NULL ? shard_in(router, group, peer.shard) : NULL;
@@ -100,7 +100,8 @@ bool node_choice_receive(struct router *router, struct group *group, struct shar
     return true;
 }
 
-/* Probes a shard, `elapsed_ms` after the last probe (0: none). Nodes of protocol 0 get none, and never stall. */
+/* Probes a shard's nodes. `elapsed_ms` is the time since the last probe, or 0 if there was none. Nodes of protocol 0
+ * are not probed, and never count as stalled. */
 static void probe_shard(struct router *router, struct group *group, unsigned number, uint32_t elapsed_ms)
 {
     const struct shard *shard = shard_in(router, group, number);

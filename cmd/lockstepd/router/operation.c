@@ -7,18 +7,18 @@
 
 struct subrequest {
     struct exec_request request;        /* must be the first member */
-    struct router_operation *operation; /* NULL: the operation has ended */
+    struct router_operation *operation; /* NULL once the operation has ended */
     struct list link;
     struct render render;
     struct resp_buffer reply;
 };
 
-/* Freed when both the queue and the operation have ended. */
+/* A queue that belongs to an operation instead of a client. It is freed when both have ended. */
 struct detached {
     struct router_queue queue; /* must be the first member */
     struct deferred_call close;
     unsigned n_users;
-    struct exec_session sessions[]; /* by node_number_of */
+    struct exec_session sessions[]; /* indexed by node_number_of */
 };
 
 /* --- Subrequests -------------------------------------------------------------------------------------------------- */

@@ -150,7 +150,7 @@ static void deliver_oldest(struct routed *r, struct iovec reply)
     }
 }
 
-/* Requests that the owner adds meanwhile wake the queue by themselves. */
+/* The loop may miss requests that the owner adds from its callback, but those wake the queue themselves. */
 void router_deliver(struct router_queue *q)
 {
     for (struct list *l = q->requests.next, *next; l != &q->requests; l = next) {
@@ -165,7 +165,8 @@ void router_deliver(struct router_queue *q)
     }
 }
 
-/* A declined request must not take effect after a later one. So it keeps its error, and fails if a later one ran. */
+/* A declined request must not take effect after a later one. So it keeps its error, and fails with that error if a
+ * later request was executed. */
 void lane_reply(struct router_lane *lane, const struct forward_reply *reply)
 {
     struct routed *r = LIST_OWNER(lane->sent.next, struct routed, lane_link);

@@ -89,7 +89,7 @@ struct iovec router_script_of(const struct store_request *one)
     return runs ? argv[1] : (struct iovec){.iov_len = 0};
 }
 
-/* A hash of all scripts of the request; 0: it has none. */
+/* Returns a hash of all scripts of the request, or 0 if it has none. */
 static uint32_t hash_scripts(const struct store_request *in)
 {
     uint32_t hash = 0;

@@ -132,7 +132,8 @@ static void keep_cb(void *router, struct shard_peer peer)
     idle_links_keep(((struct router *)router)->shards, peer);
 }
 
-/* A closed link has no tunnels. If the other node opens one later, it is refused with TUNNEL_UNFIT. */
+/* Tells a node whether this one is leaving. A closed link is skipped, since it has no tunnels. If the other node opens
+ * a tunnel later, that is refused with TUNNEL_UNFIT. */
 static void announce_state(struct router *router, struct shard_peer to)
 {
     struct tunnel_frame frame = TUNNEL_FRAME;

@@ -11,7 +11,7 @@
 
 enum item_kind { ITEM_DATA = 1, ITEM_WINDOW, ITEM_CLOSE };
 
-/* `len` bytes follow: data, or a struct tunnel_end. */
+/* The header of an item in a frame. It is followed by `len` bytes: data, or a struct tunnel_end. */
 struct wire_item {
     uint64_t id;
     uint64_t offset; /* stream offset of the data, or the end of the granted window */
@@ -63,7 +63,7 @@ static struct tunnel_peer *peer_find(const struct tunnels *all, struct shard_pee
     return NULL;
 }
 
-/* NULL: out of memory. */
+/* Returns the peer's entry, which is created if necessary, or NULL if memory runs out. */
 static struct tunnel_peer *peer_get(struct tunnels *all, struct shard_peer name)
 {
     struct tunnel_peer *peer = peer_find(all, name);
@@ -254,7 +254,7 @@ static bool take_close(struct tunnel *t, const struct wire_item *item, const uin
     return true;
 }
 
-/* Handles one item of a frame. False: the item is malformed, or memory is exhausted. */
+/* Handles one item of a frame. Returns false if the item is malformed, or memory runs out. */
 static bool take_item(struct tunnels *all, struct tunnel_peer *peer, const struct wire_item *item, const uint8_t *data)
 {
     struct tunnel *t = tunnel_find(all, peer, item->id, !item->is_from_opener);
@@ -371,7 +371,7 @@ static void put_tunnel(struct tunnel *t)
     }
 }
 
-/* False: out of memory. */
+/* Builds the next frame from the peer's ready tunnels. Returns false if memory runs out. */
 static bool make_frame(struct tunnel_peer *peer)
 {
     const struct tunnel_frame head = TUNNEL_FRAME;
@@ -392,7 +392,7 @@ static bool make_frame(struct tunnel_peer *peer)
     return frame->len > 0;
 }
 
-/* Sends the pending output for a peer. False: some is left for a retry. */
+/* Sends the pending output for a peer. Returns false if some is left for a retry. */
 static bool flush(struct tunnels *all, struct tunnel_peer *peer)
 {
     const struct tunnels_config *links = &all->config;

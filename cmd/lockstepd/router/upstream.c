@@ -36,8 +36,8 @@ static void account_for(const struct upstream *u, const struct routed *r, const 
     free(words);
 }
 
-/* A write with an unknown outcome may still be on its way to a leader, and later requests may take other tunnels. So
- * its tunnel is fenced first. False: the tunnel must be given up as lost. */
+/* Handles a reply, and returns false if the tunnel must be treated as lost. A write with an unknown outcome may still
+ * be on its way to a leader, and later requests may take other tunnels, so its tunnel is fenced first. */
 static bool take_reply(struct upstream *u, const struct forward_reply *reply)
 {
     struct routed *r = LIST_OWNER(u->lane.sent.next, struct routed, lane_link);
@@ -60,7 +60,7 @@ static bool take_reply(struct upstream *u, const struct forward_reply *reply)
     return true;
 }
 
-/* False: the tunnel must be given up as lost, also if the message is malformed. */
+/* Handles one message. Returns false if it is malformed, or the tunnel must be treated as lost for another reason. */
 static bool take_message(struct upstream *u, const struct forward_reply *message)
 {
     struct router_queue *q = u->queue;
@@ -81,7 +81,7 @@ static bool take_message(struct upstream *u, const struct forward_reply *message
     return message->kind >= FORWARD_INVALIDATION || (!list_empty(&u->lane.sent) && take_reply(u, message));
 }
 
-/* Handles all whole messages in the input. False: the tunnel must be given up as lost. */
+/* Handles all whole messages in the input. Returns false if the tunnel must be treated as lost. */
 static bool take_input(struct upstream *u)
 {
     struct router_queue *q = u->queue;
@@ -162,7 +162,7 @@ static void ended_cb(void *ctx, const struct tunnel_end *how)
     end(u, is_whole || how->reason < TUNNEL_CLOSED ? (enum tunnel_reason)how->reason : TUNNEL_LOST);
 }
 
-/* The client's next request opens another tunnel. */
+/* Closes an idle tunnel. The client's next request opens another one. */
 static void close_idle(struct upstream *u)
 {
     assert(!u->tracks);
@@ -234,7 +234,8 @@ void router_signal(struct router_queue *q, enum forward_kind kind, uint8_t flags
     }
 }
 
-/* The remote session has to know, so that its writes keep their order and a blocking command ends. */
+/* Notifies the remote session that the client's input has ended, so that its writes keep their order and a blocking
+ * command ends. */
 static void send_input_ended(struct upstream *u, bool blocks)
 {
     if (blocks || (!u->knows_input_ended && u->protocol != 0)) {
@@ -336,7 +337,8 @@ struct upstream *upstream_find(const struct router_queue *q, unsigned shard)
     return NULL;
 }
 
-/* A shard refuses tunnels opened before the last barrier that it has forgotten. So `opened` exceeds `last_closed`. */
+/* Returns the tag for a new tunnel. A shard refuses tunnels that were opened before the last barrier that it has
+ * forgotten, so `opened` must exceed `last_closed`. */
 static struct store_tag new_tag(const struct router *router)
 {
     struct env *env = group_env(router->modules[0].group);

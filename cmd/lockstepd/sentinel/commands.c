@@ -28,7 +28,7 @@ static bool is_sentinel_password(const struct config *config, struct iovec name,
     return password_hashes_equal(hash, config->sentinel_password);
 }
 
-/* False: the error is written. */
+/* Authenticates the client. On failure, writes the error reply and returns false. */
 static bool log_in(struct sentinel_client *c, struct call *call, struct iovec name, struct iovec password)
 {
     struct sessions *sessions = c->sentinel->sessions;
@@ -78,7 +78,7 @@ static void run_auth(struct sentinel_client *c, struct call *call)
     }
 }
 
-/* False: the error is written. */
+/* Handles the options of HELLO. On failure, writes the error reply and returns false. */
 static bool hello_options(struct sentinel_client *c, struct call *call, const struct iovec **name)
 {
     for (unsigned i = 2; i < call->argc;) {

@@ -9,7 +9,7 @@
 #include "store/arg.h"
 #include "store/glob.h"
 
-#define SUBSCRIPTIONS_MAX 64u /* of a client; Redis Sentinel has about 40 channels */
+#define SUBSCRIPTIONS_MAX 64u /* per client; Redis Sentinel has about 40 channels */
 #define TOPIC_BYTES_MAX 64u
 #define MESSAGE_BYTES_MAX 640u /* three hosts, a name and numbers */
 
@@ -92,7 +92,7 @@ static void announce_primary(const struct sentinel *s, const struct primary_view
     }
 }
 
-/* `old` is NULL for a new member. */
+/* Publishes the events for what has changed about member `i`. `old` is NULL for a new member. */
 static void announce_member(const struct sentinel *s, unsigned i, const struct member *old, unsigned old_port)
 {
     const struct member *m = &s->view.members[i];

@@ -22,7 +22,7 @@ static const char *master_name(const struct sentinel_client *c)
     return c->sentinel->config->sentinel_name;
 }
 
-/* The primary, as this client reaches it. False: this node knows no members yet. */
+/* Finds the primary, with the address at which this client reaches it. Returns false if no members are known yet. */
 static bool find_primary(const struct sentinel_client *c, struct member *primary)
 {
     const struct member *found = primary_of(&c->sentinel->view);
@@ -49,7 +49,7 @@ static bool is_other_sentinel(const struct sentinel *s, unsigned i)
 
 struct counts {
     unsigned other_sentinels;
-    unsigned voters, linked_voters; /* of the group, in all regions */
+    unsigned voters, linked_voters; /* these count the group's voters in all regions */
     unsigned successors;            /* linked voters that could take the primary's place */
 };
 
@@ -95,7 +95,8 @@ struct instance {
     unsigned n_more; /* fields that the caller writes */
 };
 
-/* Ages are 0: links are watched all the time, not polled. Clients parse these fields, so none is left out. */
+/* Writes the fields of one instance. Clients parse them, so none is left out. Ages are 0, since links are watched
+ * continuously, not polled. */
 static void put_instance(const struct sentinel *s, struct call *call, const struct instance *instance)
 {
     char id[NODE_NAME_LEN + 1], flags[48];
@@ -263,7 +264,7 @@ void sentinel_run_ckquorum(struct sentinel_client *c, struct call *call)
     }
 }
 
-/* NULL: the transfer has begun, or the leader has been asked for it. */
+/* Begins a leadership transfer, or asks the leader for one. Returns NULL, or an error. */
 static const char *begin_transfer(const struct sentinel *s)
 {
     struct replica *replica = group_replica(s->view.group);

@@ -12,7 +12,7 @@
 
 /* --- Requests ----------------------------------------------------------------------------------------------------- */
 
-/* True: the query waits for the election, and nothing was replied. */
+/* Executes a command. Returns true, without a reply, if the query must wait for the election. */
 static bool execute(struct sentinel_client *c, const struct iovec *argv, unsigned argc, bool may_wait)
 {
     struct sentinel *s = c->sentinel;
@@ -65,7 +65,8 @@ static void send_clients_away(struct sessions *sessions)
     }
 }
 
-/* Some clients try another Sentinel only if the connection to this one fails. */
+/* True if this Sentinel should turn connections away, because it has lost the primary. Some clients try another
+ * Sentinel only if the connection to this one fails. */
 static bool steps_aside(const struct sentinel *s)
 {
     return s->view.state == PRIMARY_LOST && s->config->sentinel_steps_aside;

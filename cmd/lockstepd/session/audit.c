@@ -32,7 +32,7 @@ static const char *address_of(const struct session *s)
     return s != NULL && s->conn != NULL ? conn_peer_name(s->conn) : NULL;
 }
 
-/* `client`: its address; NULL: none. */
+/* Begins an audit line. `client` is the client's address, or NULL if there is none. */
 static void begin_line(struct resp_buffer *line, const struct sessions *owner, const char *client, struct iovec user,
                        const char *event)
 {
@@ -73,7 +73,7 @@ static void end_line(struct sessions *owner, struct resp_buffer *line)
     resp_buffer_fini(line);
 }
 
-/* "config|set" becomes "config set". */
+/* Appends a command's name, with "config|set" written as "config set". */
 static void put_command(struct resp_buffer *line, const char *name)
 {
     char text[64];
@@ -91,7 +91,7 @@ static bool has_space_for_refusal(const struct sessions *owner)
     return audit_file_waiting(owner->config->audit) < AUDIT_WAITING_MAX / 2;
 }
 
-/* Count a failed login or a refusal. False: it gets no line. */
+/* Counts a failed login or a refusal, and returns true if it should get an audit line. */
 static bool should_log_refusal(struct sessions *owner)
 {
     struct audit *audit = &owner->audit;
@@ -165,7 +165,7 @@ void audit_refusal(struct sessions *owner, const struct session *s, const char *
 
 /* --- Changes ------------------------------------------------------------------------------------------------------ */
 
-/* All of them have COMMAND_ADMIN. */
+/* The commands that are audited as changes. All of them have COMMAND_ADMIN. */
 static const struct {
     const char *command, *event;
     const char *read_only_arg; /* the first argument with which it changes nothing */
@@ -190,7 +190,7 @@ static bool is_notice(const struct command_entry *entry, const struct iovec *arg
            (arg_is(argv[2], "note") || arg_is(argv[2], "repositories"));
 }
 
-/* The name of the audit event. NULL: the command is no audited change. */
+/* Returns the name of the audit event, or NULL if the command is not an audited change. */
 static const char *event_of(const struct command_entry *entry, const struct iovec *argv, unsigned argc)
 {
     if ((entry->row->flags & COMMAND_ADMIN) == 0 || is_notice(entry, argv, argc)) {
@@ -206,7 +206,7 @@ static const char *event_of(const struct command_entry *entry, const struct iove
     return NULL;
 }
 
-/* The group in a trailing `GROUP name`, or else the first group. NULL: no group has that name. */
+/* Returns the group in a trailing `GROUP name`, or else the first group. Returns NULL if the name is unknown. */
 static const struct group *group_of(const struct sessions *owner, const struct iovec *argv, unsigned argc)
 {
     return arg_is(argv[argc - 2], "group") ? node_group_named(owner->node, argv[argc - 1]) : owner->first_group;
@@ -235,7 +235,7 @@ static bool is_continued(const struct session *s, const struct audit_read *read)
            read->term == s->read.term;
 }
 
-/* Rules of ACL SETUSER that can't be a password, not even one that was typed without its `>`. */
+/* True if this rule of ACL SETUSER can't be a password, not even one that was typed without its `>`. */
 static bool is_plain_rule(struct iovec rule)
 {
     static const char *const words[] = {"on",         "off",           "nopass",      "resetpass",     "reset",
@@ -248,7 +248,7 @@ static bool is_plain_rule(struct iovec rule)
     return arg_is_one_of(rule, words, sizeof words / sizeof words[0]);
 }
 
-/* Only values of known options are shown: another one may be a password of Redis, such as masterauth. */
+/* True if the option's value may be logged. An unknown option may be a password of Redis, such as masterauth. */
 static bool is_plain_value(struct iovec name)
 {
     const struct config_option *option = config_option_named(name);

@@ -16,7 +16,7 @@
 #include "cmd/lockstepd/session/users/connection_limits.h"
 #include "cmd/lockstepd/session/waiting/follow.h"
 
-/* All clients of a node wait while it runs a command of its own, so such a command has at most so many arguments. */
+/* The most arguments of a command that the node runs itself. All its clients wait during such a command. */
 #define OWN_ARGS_MAX 65535u
 /* How long a command that sets the connection's state waits for a joining node to learn the cluster's users. A login
  * waits only briefly, and only once the node has a leader, since tools that ask such a node for its status log in
@@ -76,7 +76,8 @@ static bool leftovers_are_done_cb(const struct wait *wait)
     return !has_leftovers(wait->session);
 }
 
-/* Each connection may have one request in flight, so clients that send and close could queue without limit. */
+/* Defers a write while closed connections have left too many requests behind. Each connection may have one request in
+ * flight, so clients that send and close could otherwise queue without limit. */
 static enum check_result await_leftovers(struct session *s, struct client_request *r, struct check_refusal *refusal)
 {
     const struct store_command *row = r->entry->row;
@@ -127,7 +128,7 @@ static enum check_result check_syntax(struct session *s, struct client_request *
 }
 
 struct error_sink {
-    struct store_reply reply; /* first */
+    struct store_reply reply; /* must be the first member */
     struct check_refusal *refusal;
 };
 
@@ -184,7 +185,8 @@ static void users_waited_cb(struct wait *wait)
     }
 }
 
-/* Redis accepts SELECT and its like while it loads, and client libraries rely on that. */
+/* Defers a command that sets the connection's state, such as SELECT, until the node knows the users. Redis accepts such
+ * commands while it loads, and client libraries rely on that. */
 static enum check_result await_users(struct session *s, struct client_request *r, struct check_refusal *refusal)
 {
     const struct store_command *leaf = leaf_of(r);
@@ -229,7 +231,8 @@ bool checks_would_permit(const struct session *s, const struct command_entry *en
 
 /* --- The state of the connection ---------------------------------------------------------------------------------- */
 
-/* The client has gone on as if a failed SELECT or its like had worked. A new connection repeats that command. */
+/* Refuses the request and closes the connection if a command such as SELECT has failed, and the client has carried on
+ * as if it had worked. The client repeats that command on its new connection. */
 static enum check_result check_state(struct session *s, struct client_request *r, struct check_refusal *refusal)
 {
     const struct store_command *leaf = leaf_of(r);
@@ -273,7 +276,8 @@ static enum check_result check_feed(struct session *s, struct client_request *r,
 
 /* --- The state of the node ---------------------------------------------------------------------------------------- */
 
-/* While the dataset is loaded, Redis answers the commands that don't need it. */
+/* True if the command must be refused because the dataset is loading. As in Redis, commands that don't need the dataset
+ * are answered. */
 static bool must_be_loaded(const struct session *s, const struct client_request *r)
 {
     const struct command_entry *entry = r->entry;
@@ -366,7 +370,8 @@ static enum check_result await_barrier(struct session *s, struct client_request 
     return defer_if(confirm_defers(s, r));
 }
 
-/* The checks that defer may find a reason to refuse. It comes after Redis's own reasons, such as -NOAUTH. */
+/* Refuses the request for a reason that a deferring check has noted. Redis's own reasons, such as -NOAUTH, come
+ * first. */
 static enum check_result check_noted(struct session *s, struct client_request *r, struct check_refusal *refusal)
 {
     (void)s;
@@ -386,7 +391,7 @@ static const struct check {
     {check_admitted, WHEN_PENDING, false},
     {await_rate, WHEN_PENDING | WHEN_RATE_LIMITED, false},
     {check_syntax, WHEN_INVALID | WHEN_OWN_COMMAND, true},
-    /* These defer. */
+    /* These checks may defer the request. */
     {await_unpause, WHEN_PAUSED, false},
     {await_leftovers, WHEN_LEFTOVERS, false},
     {await_users, WHEN_UNAUTHENTICATED, false},
@@ -394,7 +399,7 @@ static const struct check {
     {await_destination, WHEN_ROUTED, false},
     {await_catch_up, WHEN_ANY, false},
     {await_barrier, WHEN_OWN_COMMAND, false},
-    /* These refuse, in the order in which Redis does. */
+    /* These checks may refuse the request, in the same order as in Redis. */
     {check_auth, WHEN_ANY, false},
     {check_permission, WHEN_ANY, true},
     {check_subscriber, WHEN_SUBSCRIBED, false},

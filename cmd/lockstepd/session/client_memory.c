@@ -15,7 +15,7 @@ size_t client_memory_bytes(const void *session)
            s->subscription_bytes + tracking_bytes(s) + s->replies.waiting_bytes + submit_bytes(s);
 }
 
-/* The memory of the largest client that may be evicted; 0: there is none. */
+/* Returns the memory of the largest client that may be evicted, or 0 if there is none. */
 static size_t largest(const struct sessions *owner)
 {
     size_t most = 0;

@@ -36,8 +36,8 @@ void client_state_begin(struct session *s, const struct client_request *r)
     }
 }
 
-/* True if the error's code shows that Redis would give it too, so that a client that ignores it has the same connection
- * there. After a login that has failed only here, Redis would not. */
+/* True if the error's code shows that Redis would give it too, so that a client that ignores it would have the same
+ * connection state there. That does not hold after a login that has failed only here. */
 static bool is_as_in_redis(const struct session *s, struct iovec error)
 {
     static const char *const codes[] = {"NOAUTH ", "NOPERM ",   "WRONGPASS ", "NOPROTO ",

@@ -16,12 +16,12 @@ static_assert(CONFIG_GROUPS_MAX <= 32, "a mask has a bit for each group");
 
 struct barriers {
     unsigned flags;  /* bits of confirm_flag */
-    uint32_t groups; /* that the request depends on */
+    uint32_t groups; /* a bit for each group that the request depends on */
     struct read_barrier of[CONFIG_GROUPS_MAX];
 };
 
 struct confirm_wait {
-    struct wait wait;                /* first */
+    struct wait wait;                /* must be the first member */
     struct barriers *barriers, room; /* wait.is_ready polls through the pointer */
 };
 
@@ -73,7 +73,7 @@ static bool is_needed(const struct barriers *b, const struct sessions *owner, st
     return (b->flags & CONFIRM_UNSHARDED) == 0 || !shards_are_on(owner->shards) || shards_are_behind(owner->shards);
 }
 
-/* A command that is never refused does not wait for an election. */
+/* True if the group's barrier is worth waiting for. A command with CONFIRM_OR_RUN does not wait for an election. */
 static bool may_pass_later(const struct barriers *b, struct group *group)
 {
     const struct executor *executor = group_executor(group);
@@ -85,7 +85,7 @@ static bool may_pass_later(const struct barriers *b, struct group *group)
             ((b->flags & CONFIRM_OR_RUN) == 0 && (executor_awaits_leader(executor) || is_starting)));
 }
 
-/* Updates session.confirmation. True: there is nothing to wait for. */
+/* Updates session.confirmation. Returns true if there is nothing left to wait for. */
 static bool poll_barriers(struct barriers *b, struct session *s)
 {
     bool is_over = true;
@@ -146,14 +146,15 @@ static bool wait_for(struct session *s, struct client_request *r, const struct b
     return true;
 }
 
-/* A node that loads its data has not looked for a leader yet. */
+/* True if the group is retired or has no leader. A loading replica does not count, since it has not looked for one
+ * yet. */
 static bool is_leaderless(struct group *group)
 {
     return group_is_retired(group) ||
            (!replica_is_loading(group_replica(group)) && !executor_has_leader(group_executor(group)));
 }
 
-/* After the wait. NULL: the command runs. */
+/* Returns the error with which the command is refused after the wait, or NULL if it may run. */
 static const char *find_refusal(const struct session *s, unsigned flags)
 {
     struct group *first = s->owner->first_group;

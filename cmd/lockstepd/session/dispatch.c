@@ -34,7 +34,8 @@ void dispatch_check_load(struct session *s)
     }
 }
 
-/* Answers a read from the local replica, if a lease or a read grant allows it. False: it must be submitted. */
+/* Answers a read from the local replica, if a lease or a read grant allows it. Returns false if it must be
+ * submitted. */
 static bool read_at_once(struct session *s, const struct store_command *command, const struct iovec *argv,
                          unsigned argc)
 {
@@ -164,7 +165,7 @@ static bool is_plain(const struct command_entry *entry, const struct iovec *argv
            !block_is_wanted(entry->row, argv, argc) && !follow_is_wanted(entry, argv, argc);
 }
 
-/* True: the reply is written. */
+/* Executes or submits a request. Returns true if the reply has been written. */
 static bool execute(struct session *s, const struct client_request *r, struct resp_buffer *out)
 {
     const struct command_entry *entry = r->entry;
@@ -200,7 +201,7 @@ static bool execute(struct session *s, const struct client_request *r, struct re
     return true;
 }
 
-/* As `execute`. */
+/* Queues the request in a transaction, or executes it. Returns true if the reply has been written. */
 static bool queue_or_execute(struct session *s, struct client_request r, struct resp_buffer *out)
 {
     if (search_may_concern(r.entry->row) && search_takes_over(s, &r, out)) {
@@ -255,7 +256,7 @@ static bool answer_subscriber(const struct session *s, const struct client_reque
     return is_ping;
 }
 
-/* `refusal` is NULL if the request has passed its checks. */
+/* Runs the request, or replies with `refusal`, which is NULL if the request has passed its checks. */
 static void answer(struct session *s, const struct client_request *r, const struct check_refusal *refusal,
                    struct resp_buffer *out)
 {

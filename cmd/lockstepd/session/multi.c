@@ -25,22 +25,22 @@
 struct queued {
     const struct command_entry *entry; /* if it is not `stored`, the node runs it by itself */
     struct store_queued words;         /* argv is owned: one block with its bytes */
-    const char *refusal;               /* at EXEC: the user may not run it any more. NULL: it may */
+    const char *refusal;               /* set at EXEC if the user may no longer run the command; otherwise NULL */
 };
 
 struct multi {
-    struct group *group; /* of the keys of queued commands; NULL: there are none */
+    struct group *group; /* the group of the queued commands' keys; NULL if they have none */
     struct queued *commands;
     unsigned n, capacity;
     unsigned n_stored; /* commands that the store executes */
     unsigned n_guards; /* IDMP and CHECK among those; they come first */
     bool is_once;      /* there is an IDMP, or a transfer of a ledger */
-    size_t bytes;      /* of arguments: at most max-entry-size */
-    unsigned database; /* of the next command: that of the session, until a SELECT is queued */
+    size_t bytes;      /* the size of all arguments, at most max-entry-size */
+    unsigned database; /* the next command's database, which is the session's until a SELECT is queued */
     bool aborted;
     bool lacks_memory; /* a command got -OOM, so EXEC executes nothing, and only looks up earlier ledger transfers */
-    /* For EXEC, if the node has commands to run by itself. They stay in `commands` until all have run. */
-    struct wait wait; /* each try runs more of them */
+    /* EXEC uses these fields if the node must run commands itself. Those stay in `commands` until all have run. */
+    struct wait wait; /* each try runs more of those commands */
     unsigned n_answered;
     struct resp_buffer out;     /* the replies to all commands so far */
     struct reply_reader stored; /* the store's replies that are still to be copied */
@@ -66,7 +66,7 @@ static void clear(struct multi *m)
     m->lacks_memory = false;
 }
 
-/* EXEC has been answered, or the connection has closed. */
+/* Frees the replies, after EXEC has been answered or the connection has closed. */
 static void forget_replies(struct multi *m)
 {
     resp_buffer_fini(&m->out);
@@ -264,7 +264,8 @@ static const char *check_guard(struct multi *m, const struct iovec *argv, unsign
     return error;
 }
 
-/* This node knows only the memory limit of another shard. If the command could fit, EXEC finds out whether it does. */
+/* True if the command must get -OOM instead of being queued. Of another shard this node knows only the memory limit, so
+ * if the command could fit there, EXEC finds out whether it does. */
 static bool lacks_memory_for(struct session *s, const struct store_command *command, const struct iovec *argv,
                              unsigned argc)
 {
@@ -350,7 +351,7 @@ void run_discard(struct call *call)
 
 /* --- EXEC --------------------------------------------------------------------------------------------------------- */
 
-/* The store does not know the receivers of a PUBLISH, and replies 0. */
+/* Returns the number of receivers of a queued PUBLISH or SPUBLISH. The store does not know them, and replies 0. */
 static unsigned receivers_of(const struct session *s, const struct queued *q)
 {
     const bool publishes =
@@ -390,7 +391,7 @@ static void write_reply(struct session *s, const struct queued *q)
 }
 
 /* Continues the reply to EXEC: runs the node's own commands in their positions, and copies the other replies from
- * `stored`. False: there is more to do in the next loop iteration. */
+ * `stored`. Returns false if there is more to do in the next loop iteration. */
 static bool write_replies(struct session *s)
 {
     struct multi *m = s->multi;
@@ -469,8 +470,8 @@ void run_multi(struct call *call)
     call_ok(call);
 }
 
-/* Has the store executed the `n` commands of a transaction? If not, or if their replies are lost, the reply to EXEC is
- * written. */
+/* True if `reply` has the replies to the `n` commands of a transaction. If the store has not executed them, or their
+ * replies are lost, this writes the reply to EXEC. */
 static bool has_replies(const struct session *s, struct reply_view *reply, unsigned n, struct resp_buffer *out)
 {
     if (reply == NULL) {
@@ -516,7 +517,7 @@ struct receivers {
     unsigned n, of[];
 };
 
-/* Gives `*counts` if some PUBLISH has receivers. False: counting takes long, or memory is exhausted. */
+/* Gives `*counts` if some PUBLISH has receivers. Returns false if counting takes too long, or memory runs out. */
 static bool count_receivers(const struct session *s, struct receivers **counts)
 {
     const struct multi *m = s->multi;
@@ -551,7 +552,7 @@ static void read_with_receivers(struct session *s, struct reply_view *reply, voi
     }
 }
 
-/* The commands for the store. Their arguments are borrowed. */
+/* Fills `stored` with the commands for the store, and returns their number. Their arguments are borrowed. */
 static unsigned list_stored(const struct multi *m, struct store_queued *stored)
 {
     unsigned n = 0;
@@ -564,8 +565,8 @@ static unsigned list_stored(const struct multi *m, struct store_queued *stored)
     return n;
 }
 
-/* Submits the store's commands to the executor, after the conditions of EXEC, if any. `*waits`: the node has work of
- * its own to do for the reply. False: out of memory. */
+/* Submits the store's commands to the executor, after the conditions of EXEC, if any. Sets `*waits` if the node has
+ * work of its own to do for the reply. Returns false if memory runs out. */
 static bool submit(struct session *s, const struct store_queued *conditions, bool *waits)
 {
     const struct multi *m = s->multi;
@@ -596,7 +597,7 @@ static bool submit(struct session *s, const struct store_queued *conditions, boo
     return is_taken;
 }
 
-/* Was a database taken away (CONFIG SET databases) since a queued SELECT? The session may stay in its own database. */
+/* True if CONFIG SET databases has removed a database that a queued SELECT named. The session may stay in its own. */
 static bool lacks_database(const struct session *s)
 {
     const struct multi *m = s->multi;
@@ -629,8 +630,8 @@ static const char *check_again(struct session *s)
 
 static const char aborted_error[] = "EXECABORT Transaction discarded because of previous errors.";
 
-/* The transaction is refused for lack of memory. If it is a retry, the client must still learn of transfers that were
- * already made. False: it contains no transfer, or there is no memory to look them up. */
+/* Looks up the transfers of a transaction that is refused for lack of memory: if it is a retry, the client must still
+ * learn of those that were already made. Returns false if it has no transfer, or there is no memory for the lookup. */
 static bool ask_for_transfers(struct session *s)
 {
     const struct multi *m = s->multi;
@@ -730,7 +731,8 @@ void run_exec(struct call *call)
     }
 }
 
-/* SCRIPT LOAD in a transaction serves the EVALSHA after it. Other shards reply NOSCRIPT, which clients expect. */
+/* SCRIPT LOAD is allowed, since it serves an EVALSHA later in the transaction. Other shards then reply NOSCRIPT, which
+ * clients expect. */
 const char *multi_shards_refusal(const struct session *s, const struct iovec *argv, unsigned argc)
 {
     const bool is_refused =

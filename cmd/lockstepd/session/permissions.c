@@ -24,7 +24,8 @@
 
 /* --- Sessions and their users ------------------------------------------------------------------------------------- */
 
-/* A fingerprint of a user's rules, which nearly always differs after a change. 0: the rules can't be compared. */
+/* Returns a fingerprint of a user's rules, which nearly always differs after a change, or 0 if they can't be
+ * compared. */
 static uint16_t mark_of(const struct permissions *permissions, const struct acl_user *user)
 {
     const bool is_own = permissions->users.own_default && user == permissions->users.standard;
@@ -143,7 +144,8 @@ static void log_refusal(struct permissions *permissions, const struct acl_decisi
     acl_log_add(&permissions->log, &entry);
 }
 
-/* `s` is NULL for a command of a script: its client may be connected to another node. */
+/* Records a denial in the ACL log. `s` is NULL for a command of a script: its client may be connected to another
+ * node. */
 static void note(struct permissions *permissions, const struct acl_decision *decision, const char *user,
                  struct session *s)
 {

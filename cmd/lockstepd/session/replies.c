@@ -13,7 +13,7 @@
 
 /* One command or transaction that the executor has. */
 struct pending {
-    struct exec_request request; /* first */
+    struct exec_request request; /* must be the first member */
     struct session *session;
     struct resp_buffer after; /* replies of the node itself that came after this request */
     replies_reader *reader;
@@ -64,7 +64,7 @@ static void raw_cb(struct exec_request *request, const void *bytes, size_t len)
 {
     const struct pending *p = (struct pending *)request;
 
-    if (p->reader != NULL) { /* from the router */
+    if (p->reader != NULL) { /* the reply has come from the router */
         p->session->replies.record.failed = !render_read(&p->session->replies.record, bytes, len);
         return;
     }
@@ -172,7 +172,8 @@ void replies_wait(struct session *s, struct resp_buffer *behind)
     s->replies.behind = behind;
 }
 
-/* A request has ended, and the session is paused because of others. */
+/* Called when a request has ended. Resumes a session that was paused for its pending requests, if few enough are
+ * left. */
 static void unpause_if_drained(struct session *s)
 {
     const struct replies *r = &s->replies;

@@ -87,7 +87,7 @@ static void observe_cb(void *ctx, const struct store_script_call *call, unsigned
     }
 }
 
-/* A user that this node does not know yet may be one. */
+/* True if the user has database rules, or may have them because this node does not know the user yet. */
 static bool is_tenant_cb(void *ctx, uint64_t id)
 {
     const struct acl_user *user = acl_users_find_id(&((struct sessions *)ctx)->permissions->users, id);

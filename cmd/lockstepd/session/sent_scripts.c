@@ -57,7 +57,7 @@ static struct sent_script *touch(struct sent_scripts *all, struct sent_script *s
     return script;
 }
 
-/* NULL: there is no room. */
+/* Stores a script, and returns its entry, or NULL if there is no room. */
 static struct sent_script *keep(struct sent_scripts *all, struct iovec text)
 {
     const uint64_t hash = name_hash(text, 0);
@@ -143,7 +143,7 @@ static bool is_eval(struct iovec name)
     return arg_is(name, "eval") || arg_is(name, "eval_ro");
 }
 
-/* Returns the script of an EVALSHA, if it is known. `*at`: where the command begins, after IDMP and CHECK. */
+/* Returns the script of an EVALSHA, if it is known. Sets `*at` to where the command begins, after IDMP and CHECK. */
 static const struct sent_script *note(const struct session *s, const struct client_request *r, unsigned *at)
 {
     struct sent_scripts *all = s->owner->sent_scripts;
@@ -187,7 +187,8 @@ static bool runs(struct store_queued queued, const struct sent_script *script)
                                 (arg_is(queued.argv[0], "evalsha") || arg_is(queued.argv[0], "evalsha_ro"))));
 }
 
-/* Only the first use in a transaction needs the text. A copy for each use could exceed max-entry-size. */
+/* True if a queued command already has the script's text. Only the first use in a transaction needs it, and a copy for
+ * each use could exceed max-entry-size. */
 static bool is_queued(const struct session *s, const struct sent_script *script)
 {
     const unsigned n = multi_count(s);
@@ -200,7 +201,8 @@ static bool is_queued(const struct session *s, const struct sent_script *script)
     return false;
 }
 
-/* The destination of a transaction is not known yet, and a slot may move while its request is under way. */
+/* True if the destination may lack the script. A transaction's destination is not known yet, and a slot may move while
+ * its request is in flight. */
 static bool may_be_missing(const struct session *s, const struct sent_script *script)
 {
     if (!session_forwards(s) && node_groups(s->owner->node) == 1) {
@@ -210,7 +212,8 @@ static bool may_be_missing(const struct session *s, const struct sent_script *sc
                        : session_forwards(s) || !store_has_script(group_store(s->at->group), script->sha);
 }
 
-/* IDMP compares the words of a retry, which may arrive at a node that lacks the text. So they must not change. */
+/* True if the request has IDMP, in which case its arguments must not change: IDMP compares them with those of a retry,
+ * which may arrive at a node that lacks the script's text. */
 static bool has_id(const struct session *s, const struct client_request *r)
 {
     bool has =

@@ -118,7 +118,7 @@ void session_check(const struct session *s)
     assert((s->replies.n_pending == 0) == (s->replies.youngest == NULL));
     assert(s->wait == NULL || (s->paused & SESSION_PAUSE_WAIT) != 0); /* a canceled wait leaves it paused */
     assert(((s->paused & SESSION_PAUSE_CLOSING) != 0) == s->closes);
-    assert((s->paused & SESSION_PAUSE_BUDGET) == 0 || s->replies.n_pending > 0); /* the end of one resumes it */
+    assert((s->paused & SESSION_PAUSE_BUDGET) == 0 || s->replies.n_pending > 0); /* the end of a request resumes it */
     assert((s->paused & SESSION_PAUSE_ORDER) == 0);
     assert(s->login.is_trusted == ((s->conditions & WHEN_UNAUTHENTICATED) == 0));
     for (const struct session_part *part = &s->first; part != NULL; part = part->next) {
@@ -220,7 +220,7 @@ bool session_eof(void *data, struct conn *conn)
     return s->paused != 0;
 }
 
-/* The executor finishes the requests of a session without a connection. Those that it does not have yet need one. */
+/* The executor finishes its requests without the connection. Only requests that it does not have yet still need one. */
 bool session_outlives_socket(void *data, struct conn *conn)
 {
     const struct session *s = data;

@@ -11,7 +11,7 @@
 /* With a threshold below this, every call is timed: the meter does not notice shorter calls by itself. */
 #define NOTICED_NS 1000000u
 
-/* The client; if its commands come through another node, the address of that node. */
+/* Gets the client's address and name. If its commands come through another node, the address is that node's. */
 static void describe_client(const struct sessions *owner, const struct exec_session *exec, char *address, size_t bytes,
                             const char **name)
 {

@@ -153,7 +153,7 @@ size_t submit_bytes(const struct session *s)
     return r != NULL ? router_queue_bytes(&r->queue) + r->staging.request_bytes + r->staging.replies.capacity : 0;
 }
 
-/* The client's node has chosen the destination of a remote session's requests. */
+/* A remote session needs no router, since the client's node has chosen the destination of its requests. */
 bool submit_reserve(struct session *s)
 {
     const bool needs_router =

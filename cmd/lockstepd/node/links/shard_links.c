@@ -19,7 +19,7 @@
 
 /* A node of another shard or of this one. Its id in net/peer.h is its index in the table, plus 1. */
 struct remote {
-    struct shard_node node; /* id 0: the entry is free */
+    struct shard_node node; /* its id is 0 if the entry is free */
     bool is_wanted;
     bool was_wanted; /* used only inside shard_transport_want */
     enum shard_link_wish wish;
@@ -33,12 +33,12 @@ struct remote {
 struct shard_links {
     struct node *node;
     uv_loop_t *loop;
-    struct node_links *port; /* NULL: closed */
-    struct peers *peers;     /* NULL: not opened yet, or closed */
+    struct node_links *port; /* NULL once the links are closed */
+    struct peers *peers;     /* NULL before opening and after closing */
     struct remote *remotes;
     unsigned n, capacity;
     char own_name[SHARD_NAME_MAX + 1];
-    bool lacks_descriptors; /* a warning about that has been logged */
+    bool lacks_descriptors; /* the lack of file descriptors has been logged */
     char why[HELLO_REASON_BYTES];
 };
 
@@ -70,7 +70,7 @@ static void forget(struct shard_links *l, struct remote *remote)
     *remote = (struct remote){0};
 }
 
-/* NULL: out of memory. */
+/* Adds an entry for the node to the table. Returns NULL if memory runs out. */
 static struct remote *add(struct shard_links *l, const struct shard_node *node)
 {
     struct remote *remote = find(l, &(struct shard_node){.id = 0});
@@ -187,7 +187,8 @@ static bool is_for_known_host(const struct shard_links *l, const struct tls *tls
     return is;
 }
 
-/* As for the links of groups (handshake.h): what a node says of its own host proves nothing. */
+/* Returns NULL if the caller's certificate is acceptable, or else why it is not. As on the links of groups
+ * (handshake.h), the host that a node claims for itself proves nothing. */
 static const char *certified_cb(void *ctx, const void *bytes, size_t len, const struct tls *tls)
 {
     struct shard_links *l = ctx;
@@ -251,7 +252,8 @@ static void failed_cb(void *ctx, uint64_t peer_id, const char *why, bool has_ans
     l->remotes[peer_id - 1].failures++;
 }
 
-/* Node ids in these lines mean nothing to operators. So lines below warnings, which lack addresses, become debug. */
+/* Logs a line of net/peer.h, whose node ids mean nothing to operators. Lines less severe than warnings have no address
+ * either, so they are logged at debug level. */
 static void log_cb(void *ctx, int level, const char *text)
 {
     const struct shard_links *l = ctx;
@@ -261,7 +263,7 @@ static void log_cb(void *ctx, int level, const char *text)
     }
 }
 
-/* False: out of memory, or closed. */
+/* Opens `peers` if necessary. Returns false if memory runs out, or the links are closed. */
 static bool open_peers(struct shard_links *l)
 {
     const struct config *config = node_config(l->node);

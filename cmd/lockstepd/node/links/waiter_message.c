@@ -6,13 +6,13 @@
 #include "cmd/lockstepd/util/channels.h"
 
 #define VERSION 1u
-#define NO_NAME UINT32_MAX /* in place of a length */
+#define NO_NAME UINT32_MAX /* sent in place of the length if there is no name */
 
 struct head {
     uint8_t channel, version, type, took;
     uint32_t n_names;
     uint64_t term, ticket;
-    /* only for WAITER_BLOCKED; otherwise 0 */
+    /* These fields are 0 unless the message is WAITER_BLOCKED. */
     uint32_t database, kind;
 };
 static_assert(sizeof(struct head) == 32, "wire format");

@@ -32,7 +32,7 @@ static bool merges(const struct store_prefix *row)
     return row->state == STORE_PREFIX_OPEN && store_merge_rules_of(row->group) != 0;
 }
 
-/* Check longer prefixes, too: one may have got a home region before the shorter one became a merge prefix. */
+/* Longer prefixes are checked too, since one may have got a home region before `prefix` became a merge prefix. */
 bool autonomy_covers(struct node *node, struct iovec prefix)
 {
     struct group *own = autonomy_group(node);

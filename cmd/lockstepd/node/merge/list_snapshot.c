@@ -7,7 +7,7 @@
 #include "cmd/lockstepd/node/shards/shards.h"
 #include "store/recovery.h"
 
-#define RETRY_US 60000000u /* after a snapshot has failed */
+#define RETRY_US 60000000u /* the delay before a failed snapshot is retried */
 
 /* The state of the first group that routing depends on. */
 struct standing {
@@ -20,7 +20,7 @@ struct list_snapshot {
     struct shards_module module;
     struct group *group;
     struct standing seen;
-    uint64_t wanted_index; /* a snapshot at this index includes `seen`; 0: the newest one does */
+    uint64_t wanted_index; /* a snapshot at this index includes `seen`; 0 if the newest snapshot already does */
     struct replica_snapshot_request request;
     bool is_requested;
     uint64_t retry_us;

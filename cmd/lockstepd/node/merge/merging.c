@@ -12,15 +12,15 @@
 
 static_assert(CONFIG_GROUPS_MAX <= STORE_MERGER_COPIES_MAX + 1, "the merger takes all other groups");
 
-/* A command of this size is applied in about a millisecond, for which later commands of clients wait. */
+/* The size limit of a merge command. Applying one delays clients' commands by about a millisecond. */
 #define COMMAND_BYTES_MAX ((size_t)64 * 1024)
-/* Far below the 4 GiB that a payload allows. */
+/* The size limit of a delta, which is far below the 4 GiB that a payload allows. */
 #define DELTA_BYTES_MAX ((uint64_t)1 << 30)
 /* The shortest interval between two log lines about refused commands. */
 #define LOG_INTERVAL_US 10000000u
 /* The interval at which the log repeats that a merge waits for memory. */
 #define WARN_US 60000000u
-/* A region is missed after so long without contact, which is longer than an election there. */
+/* A region counts as unreachable after this long without contact, which is longer than an election there. */
 #define MISSED_US 3000000u
 /* After a start, this region's merge group usually has a leader within this time. */
 #define START_US 10000000u
@@ -32,11 +32,11 @@ struct merge_slot {
     uint32_t origin;            /* the origin id in the group's uuid */
     bool is_becoming;           /* `become` is on its way, or was refused since the last tick */
     bool was_refused;           /* `become` was refused since the last tick */
-    unsigned copy;              /* its number for the merger, unless it is the own group */
+    unsigned copy;              /* the merger's number for this group; unused for the own group */
     enum store_copy_state fate; /* why the replica is retired, if it is */
     uint64_t reached_us;        /* when this node last had contact with the group, or began to seek it */
-    uint64_t warned_us;         /* when the log last said that its changes wait for memory; 0: they do not */
-    uint64_t staged_bytes;      /* as last seen, while the group is above its safe size */
+    uint64_t warned_us;         /* when it was last logged that its changes wait for memory; 0 if they don't */
+    uint64_t staged_bytes;      /* the last seen size of staged chunks, while the group is above its safe size */
 };
 
 struct merging {
@@ -44,20 +44,21 @@ struct merging {
     struct merging_limits limits;
     struct merge_slot places[CONFIG_GROUPS_MAX];
     unsigned n_places;
-    struct merge_slot *own;      /* NULL: the region is not known yet, or has no merge group */
-    struct store_merger *merger; /* of `own` */
-    uint64_t progress;           /* progress_of, when the merger was last asked */
+    struct merge_slot *own;      /* this region's group; NULL if the region is unknown, or has no merge group */
+    struct store_merger *merger; /* merges the other regions' changes into `own` */
+    uint64_t progress;           /* the result of progress_of when the merger was last asked */
     uint64_t ended;              /* the number of commands that have ended */
     uint64_t tell_us;            /* no refusal is logged before this time */
     uint64_t opened_us;
-    bool misses_region;                         /* as of the last tick */
-    bool overflows;                             /* merge_memory_overflows */
+    bool misses_region;                         /* some region was unreachable at the last tick */
+    bool overflows;                             /* the last result of merge_memory_overflows */
     struct merge_load loads[CONFIG_GROUPS_MAX]; /* the own group, then the copies */
 };
 
 /* --- The copies --------------------------------------------------------------------------------------------------- */
 
-/* The merger's view of a retired replica. A retirement may be temporary, so only a recorded successor means lost. */
+/* Returns the merger's state for a retired replica. A retirement may be temporary, so the copy counts as lost or
+ * removed only if a successor is recorded. */
 static enum store_copy_state fate_of(struct node *node, struct group *group)
 {
     struct successor successor;
@@ -68,7 +69,7 @@ static enum store_copy_state fate_of(struct node *node, struct group *group)
     return successor.has_ended ? STORE_COPY_REMOVED : STORE_COPY_LOST;
 }
 
-/* A replica that replays its log is stale, but has a complete dataset. */
+/* True if the replica has no complete dataset. One that replays its log is stale, but has a complete dataset. */
 static bool lacks_dataset(struct group *group)
 {
     struct replica *replica = group_replica(group);
@@ -107,7 +108,8 @@ static bool waits_for_own(const struct merge_slot *copy)
            (replica_leader(own) != 0 || group_now_us(m->own->group) < m->opened_us + START_US);
 }
 
-/* A replica that has no dataset must not be paused, since it only gets one back by continuing. */
+/* True if the copy must pause applying its log. A replica without a dataset is never paused, since it can only get one
+ * by continuing. */
 static bool is_held_cb(void *ctx)
 {
     const struct merge_slot *place = ctx;
@@ -269,7 +271,7 @@ static void command_ended_cb(void *ctx, const struct reply_element *reply)
     }
 }
 
-/* Changes whenever the merger may have something new to do. */
+/* Returns a number that changes whenever the merger may have something new to do. */
 static uint64_t progress_of(const struct merging *m)
 {
     uint64_t sum = m->ended;
@@ -280,7 +282,8 @@ static uint64_t progress_of(const struct merging *m)
     return sum;
 }
 
-/* Without disk space the leader merges nothing and pauses no replica, since their logs could not be compacted. */
+/* Returns the state that the merger acts on. Without disk space the leader merges nothing and pauses no replica, since
+ * their logs could not be compacted. */
 static struct store_merger_view view_of(const struct merging *m)
 {
     struct group *own = m->own->group;
@@ -336,7 +339,7 @@ static void pause_copies(struct merging *m, bool (*is_held)(void *ctx))
     }
 }
 
-/* Without memory, the next loop iteration tries again. */
+/* Creates the merger for this region's group. If memory runs out, the next loop iteration tries again. */
 static void open_merger(struct merging *m, struct merge_slot *own)
 {
     struct store_merger_config config = {.own = group_store(own->group),
@@ -362,7 +365,7 @@ static void open_merger(struct merging *m, struct merge_slot *own)
     }
 }
 
-/* A node that has just joined does not know its region yet. */
+/* Looks for this region's merge group. A node that has just joined does not know its region yet. */
 static void find_own(struct merging *m)
 {
     for (unsigned i = 0; i < m->n_places && m->own == NULL; i++) {
@@ -493,7 +496,7 @@ void merging_free(struct merging *m)
 
 /* --- Status ------------------------------------------------------------------------------------------------------- */
 
-/* Returns NULL if the group has merged no delta of that origin, or has sealed the origin. */
+/* Returns the group's record of an origin, or NULL if it has merged no delta of that origin, or has sealed it. */
 static const struct store_merge_origin *find_merged_origin(const struct store_merge_info *info, uint32_t origin)
 {
     for (unsigned i = 0; i < info->n_origins; i++) {
@@ -505,7 +508,8 @@ static const struct store_merge_origin *find_merged_origin(const struct store_me
     return NULL;
 }
 
-/* A delta is merged after it was made, so its origin's clock is at least as far ahead as its timestamp. */
+/* Returns a lower bound on how far the origin's clock is ahead. A delta is merged after it was made, so a timestamp
+ * later than the time of the merge shows clock skew. */
 static int64_t ahead_ms(const struct store_merge_origin *o)
 {
     const uint64_t made_ms = o != NULL ? o->timestamp >> STORE_MERGE_TIMESTAMP_SHIFT : 0;

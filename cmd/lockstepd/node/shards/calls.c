@@ -1,5 +1,5 @@
-/* Both ends of calls. A call to this node itself travels in frames, too, so there is one way for all. Format:
- * docs/internals/FORMATS.md, section Shards. */
+/* Implements the caller and the server of calls between shards. A call to this node itself also travels in frames, so
+ * there is only one code path. Format: docs/internals/FORMATS.md, section Shards. */
 #include "cmd/lockstepd/node/shards/calls.h"
 
 #include <assert.h>
@@ -31,17 +31,17 @@ static_assert(sizeof(struct wire_call) == 16, "wire format");
 /* A call that this node has made, and that has not ended yet. */
 struct outgoing {
     struct list link;
-    struct shard_peer to; /* id 0: the call is lost */
+    struct shard_peer to; /* its id is 0 if the call is lost */
     uint64_t number, heard_us;
     shard_call_cb *done;
     void *ctx;
 };
 
 struct shard_answer {
-    struct exec_request request; /* first; only for a command of the store */
+    struct exec_request request; /* must be the first member; used only for a command of the store */
     struct list link;
     struct shard_calls *calls;
-    struct shard_peer to; /* id 0: nobody waits any more */
+    struct shard_peer to; /* the caller; its id is 0 if nobody waits any more */
     uint64_t number, told_us;
     struct reply_record reply;
     /* These fields are used while the answer is in shard_calls.held. */
@@ -81,7 +81,7 @@ static bool is_same_peer(struct shard_peer a, struct shard_peer b)
 
 /* --- Calling ------------------------------------------------------------------------------------------------------ */
 
-/* The id of the shard's leader; 0: it is not known. While shards are off, this node reaches only itself. */
+/* Returns the id of the shard's leader, or 0 if it is unknown. While shards are off, this node reaches only itself. */
 static uint64_t leader_of(const struct shards *shards, unsigned number)
 {
     const struct shard *shard = shards_get(shards, number);
@@ -414,7 +414,7 @@ static void tick_cb(void *ctx)
     end_lost_calls(calls);
 }
 
-/* The executor has ended its requests, and the services their answers. */
+/* By now the executor has ended its requests, and the services have ended their answers. */
 static void free_cb(void *ctx)
 {
     struct shard_calls *calls = ctx;

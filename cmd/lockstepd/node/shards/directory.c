@@ -399,7 +399,8 @@ static bool is_same_shard(const struct shard_row *a, const struct shard_row *b)
     return a->since == b->since && memcmp(a->shard.uuid, b->shard.uuid, sizeof a->shard.uuid) == 0;
 }
 
-/* Clusters with the same name and the same first ids share the first half of their uuids. */
+/* True if the list belongs to this cluster. Where possible, this compares more than the first half of the uuid, since
+ * clusters with the same name and the same first ids share that half. */
 static bool is_of_this_cluster(const struct shards *shards, const struct shard_list *list)
 {
     const uint8_t *uuid = shards_uuid(shards);
@@ -408,7 +409,8 @@ static bool is_of_this_cluster(const struct shards *shards, const struct shard_l
         return memcmp(list->first, uuid, sizeof list->first) == 0;
     }
     if (shards->directory != NULL && shards->directory->list.version > 0) {
-        return memcmp(list->first, shards->directory->list.first, SHARD_KEPT_BYTES) == 0; /* it may be recovered */
+        /* A recovery of the first shard changes the rest of its uuid. */
+        return memcmp(list->first, shards->directory->list.first, SHARD_KEPT_BYTES) == 0;
     }
     return shard_uuid_same_cluster(list->first, uuid);
 }
@@ -421,7 +423,7 @@ static void forget_shards(struct shards *shards, const struct shard_list *list)
         shards->own != SHARD_UNLISTED && is_same_shard(&d->list.rows[shards->own], &list->rows[shards->own]);
 
     if (!stays || d->list.rows[0].since != list->rows[0].since) {
-        memset(d->epochs, 0, sizeof d->epochs); /* they begin anew when shards are turned on again */
+        memset(d->epochs, 0, sizeof d->epochs); /* epochs restart when shards are turned on again */
     }
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
         struct shard_row *row = &d->list.rows[number];
@@ -549,7 +551,7 @@ static void follow_list(struct shards *shards)
     }
     struct shard_list *list = calloc(1, sizeof *list);
     if (list == NULL || !directory_open(shards)) {
-        shards->seen.settings = 0; /* try again */
+        shards->seen.settings = 0; /* makes the next call try again */
     } else if (shard_list_load(list, store)) {
         find_lost_uuid(shards, list);
         if (!shards_is_further(shards) || shards->own != SHARD_UNLISTED || !may_find_itself(shards, list)) {

@@ -23,7 +23,7 @@
 #include "store/settings.h"
 
 #define RETRY_US 500000u
-#define RUNS_MAX 512u /* in one command */
+#define RUNS_MAX 512u /* the most runs of slots in one command */
 
 static bool is_first(const struct shards *shards)
 {
@@ -79,7 +79,8 @@ static void add_setting(struct list_command *c, const char *name, const char *va
     c->argv[c->argc++] = arg_of(value);
 }
 
-/* Adds all rows, and empties those that only the store has. Returns whether any differs from the store's. */
+/* Adds all rows to the command, with an empty value for those that only the store has. Returns true if any row differs
+ * from the store's. */
 static bool add_rows(struct list_command *c, const struct shard_list *list, const struct store *store)
 {
     bool differs = false;
@@ -96,7 +97,7 @@ static bool add_rows(struct list_command *c, const struct shard_list *list, cons
     return differs;
 }
 
-/* The plan follows what the shards say of their members. */
+/* Updates the plan with the members that the shards have reported. */
 static void update_plan(struct shard_list *plan, const struct shard_list *known)
 {
     for (unsigned i = 0; i < STORE_SHARDS_MAX; i++) {
@@ -110,7 +111,7 @@ static void update_plan(struct shard_list *plan, const struct shard_list *known)
     }
 }
 
-/* NULL: out of memory. */
+/* Returns the plan, which is created if necessary, or NULL if memory runs out. */
 static struct shard_list *open_plan(struct shards *shards)
 {
     struct directory_log *log = &shards->log;
@@ -126,7 +127,8 @@ static struct shard_list *open_plan(struct shards *shards)
     return log->plan;
 }
 
-/* Returns whether the store has the list already. One command is under way at a time, unless it seems to be lost. */
+/* Proposes the list, or returns true if the store already has it. Only one command is in flight at a time, unless it
+ * seems to be lost. */
 static bool write_list(struct shards *shards, struct shard_list *list)
 {
     struct directory_log *log = &shards->log;
@@ -187,8 +189,9 @@ static bool may_join(const struct shards *shards)
            (shards->first->next == NULL || store_prefixes_digest(group_store(group)) != 0);
 }
 
-/* Propose to add or remove the store's slot table, as the list requires. True: no change is needed. A group of the
- * first shard may still have the table of an earlier list, with other prefixes; moves fail until it is replaced. */
+/* Proposes to add or remove the store's slot table, as the list requires. Returns true if no change is needed. A group
+ * of the first shard may still have the table of an earlier list, with other prefixes; moves fail until it is
+ * replaced. */
 static bool write_table(struct shards *shards, const struct shard_list *list)
 {
     const struct store *store = group_store(shards_group(shards));
@@ -243,7 +246,7 @@ static bool is_news(const struct shards *shards, unsigned slot)
     return stored.state == STORE_SLOT_AWAY && d->epochs[slot] > stored.epoch && d->owners[slot] != shards->own;
 }
 
-/* Returns whether the store has all hints already. */
+/* Proposes the hints about slot owners that the store lacks. Returns true if it already has all of them. */
 static bool write_owners(struct shards *shards)
 {
     const struct directory *d = shards->directory;
@@ -290,7 +293,7 @@ void directory_log_write(struct shards *shards)
     if (shards->directory == NULL || (shards->directory->list.version == 0 && log->plan == NULL) || !is_ready(shards)) {
         return;
     }
-    if (!shards_has_list(shards)) { /* by an old list it would add a table, or take it away, in vain */
+    if (!shards_has_list(shards)) { /* an outdated list could add or remove a slot table needlessly */
         log->is_complete =
             group_is_current(shards_group(shards->first)) && write_table(shards, &shards->directory->list);
         return;

@@ -9,7 +9,7 @@
 #define RETRY_US 30000000u
 #define AWAIT_US 2000000u
 
-/* Covers the uuids with which the rows begin, so a change of members does not count. 0: shards are off. */
+/* Returns a hash of the shards' uuids, or 0 if shards are off. A change of members does not affect it. */
 static uint64_t digest_of_shards(const struct store *store)
 {
     char name[SHARD_SETTING_NAME_BYTES];
@@ -39,7 +39,7 @@ static void taken_cb(struct replica_snapshot_request *request, enum replica_stat
     }
 }
 
-/* Notes what a snapshot has that was just loaded. */
+/* Records the digest of a snapshot that has just been loaded. */
 static void changed_cb(void *ctx)
 {
     struct early_snapshot *early = ctx;

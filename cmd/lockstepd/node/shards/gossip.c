@@ -23,8 +23,8 @@ enum state_flags {
     STATE_ASKS = 1u << 0,
     STATE_ANSWERS = 1u << 1,
     STATE_LEADS = 1u << 2,
-    STATE_UNCONFIRMED = 1u << 3, /* confirmation.h; versions before 0.5.0 confirm by any state */
-    STATE_PROPOSES = 1u << 4,    /* to close the link; the next two reply to that */
+    STATE_UNCONFIRMED = 1u << 3, /* see confirmation.h; before 0.5.0, any state counts as a confirmation */
+    STATE_PROPOSES = 1u << 4,    /* proposes to close the link; the next two flags are the replies */
     STATE_AGREES = 1u << 5,
     STATE_REFUSES = 1u << 6
 };
@@ -32,7 +32,7 @@ enum state_flags {
 /* A node's state in gossip. The row of the sender's shard follows. */
 struct wire_state {
     uint8_t channel, kind, flags;
-    uint8_t level; /* the feature level of the sender; 0: it runs version 0.3.0 */
+    uint8_t level; /* the sender's feature level; 0 if it runs version 0.3.0 */
     uint8_t unused[2];
     uint16_t redirect_port;
     uint64_t term, list_version;
@@ -42,7 +42,7 @@ static_assert(sizeof(struct wire_state) == 24, "wire format");
 /* The header of gossip about slot owners. Runs of slots follow. */
 struct wire_owners {
     uint8_t channel, kind, unused[6];
-    uint64_t since; /* of the first shard's row */
+    uint64_t since; /* `since` of the first shard's row */
 };
 static_assert(sizeof(struct wire_owners) == 16, "wire format");
 
@@ -63,7 +63,7 @@ static_assert(sizeof(struct wire_place) == 204, "wire format");
 
 /* --- Sending ------------------------------------------------------------------------------------------------------ */
 
-/* Frames that are the same for all nodes, made when the first one needs them. */
+/* Frames that are the same for all nodes. Each is built when it is first needed. */
 struct outbox {
     struct iovec list, owners;
     struct iovec changes; /* the runs of `owners` that are new; only in gossip_flush */
@@ -99,7 +99,7 @@ static size_t find_runs(const struct shards *shards, struct wire_run runs[KEY_SL
     return n;
 }
 
-/* False: out of memory. */
+/* Builds the runs of slot owners, unless `box` has them. Returns false if memory runs out. */
 static bool make_owners(const struct shards *shards, struct outbox *box)
 {
     struct wire_run *runs = box->owners.iov_base == NULL ? malloc(KEY_SLOTS * sizeof *runs) : NULL;
@@ -118,7 +118,8 @@ static bool send_runs(struct shards *shards, const struct shard_node *to, struct
     return shards_transmit(shards, to, (struct iovec[]){{&head, sizeof head}, runs}, 2);
 }
 
-/* Finds the runs that differ from the announced ones, which it replaces. False: out of memory. */
+/* Finds the runs of slots that differ from the announced ones, and records them as announced. Returns false if memory
+ * runs out. */
 static bool make_changes(struct shards *shards, struct outbox *box)
 {
     struct iovec *announced = &shards->directory->announced;
@@ -167,7 +168,7 @@ static bool send_state(struct shards *shards, const struct shard_node *to, unsig
     return shards_transmit(shards, to, pieces, 2);
 }
 
-/* Follows each state of the first group. */
+/* Sends this node's place, if it has one. This frame follows each state frame of the first group. */
 static bool send_place(struct shards *shards, const struct shard_node *to)
 {
     struct wire_place frame = {
@@ -259,7 +260,7 @@ void gossip_announce(struct shards *shards, unsigned due)
     }
 }
 
-/* CONFIG SET may have changed the zone. */
+/* Keeps this node's place up to date, since CONFIG SET may have changed the zone. */
 static void follow_place(struct shards *shards)
 {
     const struct shard *own = shards->own != SHARD_UNLISTED ? shards_get(shards, shards->own) : NULL;
@@ -373,7 +374,7 @@ static void take_state(struct shards *shards, struct shard_peer peer, struct con
         c->due |= DUE_ANSWER | AFTER_STATE;
     }
     if (c->leads != ((state->flags & STATE_LEADS) != 0) || (c->leads && c->term != state->term)) {
-        c->due |= DUE_VIEWS; /* its role decides whose views it takes */
+        c->due |= DUE_VIEWS; /* the node's role decides whose views it accepts */
     }
     c->is_heard = c->is_heard || (state->flags & (STATE_ASKS | STATE_ANSWERS)) != 0;
     c->leads = (state->flags & STATE_LEADS) != 0;
@@ -440,7 +441,7 @@ static bool receive_list(struct shards *shards, const uint8_t *frame, size_t len
 {
     struct shard_list *list = calloc(1, sizeof *list);
     const struct iovec text = {(void *)(uintptr_t)(frame + LIST_HEAD_BYTES), len - LIST_HEAD_BYTES};
-    const bool ok = list != NULL && shard_list_parse(list, text); /* without memory, a new link brings it again */
+    const bool ok = list != NULL && shard_list_parse(list, text); /* else a new link resends it */
 
     if (ok && shards_has_list(shards) && shards_is_further(shards)) {
         directory_take_list(shards, list);
@@ -481,7 +482,7 @@ static bool receive_owners(struct shards *shards, const struct shard_node *from,
     return true;
 }
 
-/* Later versions may append bytes. */
+/* Handles a frame with a node's place. Later versions may append bytes to it. */
 static bool receive_place(struct shards *shards, const struct shard_node *from, const uint8_t *frame, size_t len)
 {
     struct wire_place said;

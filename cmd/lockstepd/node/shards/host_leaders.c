@@ -11,7 +11,7 @@ static const char *host_of(const struct shards *shards, const struct shard *shar
     return place != NULL ? place->host : shard->members[i].host;
 }
 
-/* NULL: the shard has no leader. */
+/* Returns the host of the shard's leader, or NULL if it has no leader. */
 static const char *host_of_leader(const struct shards *shards, const struct shard *shard)
 {
     for (unsigned i = 0; shard != NULL && shard->is_led && i < shard->n_members; i++) {

@@ -19,9 +19,9 @@
 #include "store/recovery.h"
 
 #define TICK_MS 100u
-#define IDLE_TIMEOUTS 30u                           /* election timeouts */
+#define IDLE_TIMEOUTS 30u                           /* the idle time before a link closes, in election timeouts */
 #define IDLE_MS_MIN 3000u                           /* well above the interval of any module's heartbeats */
-#define WAIT_TICKS 30u                              /* for the reply to a proposal, and for a link to open */
+#define WAIT_TICKS 30u                              /* the longest wait for a proposal's reply, or for a link to open */
 #define OPENING_FAILURES 3u                         /* so many refused connections end the wait sooner */
 #define HELD_BYTES_MAX (UINT64_C(64) * 1024 * 1024) /* as on a link, a single frame may exceed it */
 #define DUE_CLOSING (DUE_PROPOSAL | DUE_AGREEMENT | DUE_REFUSAL)
@@ -44,7 +44,8 @@ uint64_t idle_links_timeout_ms(const struct shards *shards)
     return ms > IDLE_MS_MIN ? ms : IDLE_MS_MIN;
 }
 
-/* Views are about one group. With several, each has its own leaders, so all links stay open. */
+/* True if views can replace idle links. A view describes one group, so with several groups, each with its own leaders,
+ * all links stay open. */
 static bool uses_views(const struct shards *shards)
 {
     return shards->first->next == NULL && shards_own(shards) != 0 && shards->seen.level >= LEVEL_IDLE_LINKS;
@@ -55,7 +56,8 @@ bool idle_links_informs_followers(const struct shards *shards)
     return shards->seen.leads && uses_views(shards);
 }
 
-/* A shard that waits for its confirmation, or recovers, must hear from all others. */
+/* True if this node may close idle links. A shard that awaits its confirmation, or recovers, needs links to all
+ * others. */
 static bool may_close_any(const struct shards *shards)
 {
     return uses_views(shards) && shards_are_on(shards) && !store_is_recovering(group_store(shards_group(shards)));
@@ -90,7 +92,8 @@ static bool proposes_to(const struct shards *shards, struct shard_peer peer)
     return shards->own < peer.shard;
 }
 
-/* The node that has agreed closes last. By then, the other one may have a new connection with frames in it. */
+/* The node that has agreed to close the link closes last, and closes only its own connection: by then, the other node
+ * may have a new connection with frames in it. */
 enum shard_link_wish idle_links_wish(const struct shards *shards, struct shard_peer peer)
 {
     if (!idle_links_is_closed(shards, peer)) {
@@ -156,7 +159,8 @@ void idle_links_reset(struct contact *c)
     c->due &= ~(unsigned)DUE_CLOSING;
 }
 
-/* If the link refuses a frame, this node asks again, so that the modules at both ends see a loss. */
+/* Sends the frames that were held for the link. If it refuses one, this node asks again (gossip.c), so that the modules
+ * at both ends see a loss. */
 static void resume(struct shards *shards, struct shard_peer peer, struct contact *c)
 {
     const struct shard_node to = directory_node(shards, peer);
@@ -174,7 +178,7 @@ static void resume(struct shards *shards, struct shard_peer peer, struct contact
 
 /* --- Events ------------------------------------------------------------------------------------------------------- */
 
-/* The contact keeps what the node has said of itself. */
+/* Resets the state of the connection. The contact keeps what the node has reported about itself. */
 static void forget_connection(struct contact *c)
 {
     c->is_up = c->is_heard = false;
@@ -240,7 +244,7 @@ void idle_links_follow(struct shards *shards, struct shard_peer peer, struct con
 
 /* --- The loop ----------------------------------------------------------------------------------------------------- */
 
-/* The transport must have closed a link before it is opened again. */
+/* Waits while address changes are pending, since the transport must have closed a link before it is reopened. */
 void idle_links_flush(struct shards *shards)
 {
     struct directory *d = shards->directory;
@@ -265,7 +269,8 @@ void idle_links_flush(struct shards *shards)
     directory_update_transport(shards);
 }
 
-/* When the wait ends, this node asks again, so that the other one does not take the link for closed. */
+/* Treats the link as down once the wait has timed out. This node then asks again (gossip.c), so that the other node
+ * does not assume that the link was closed for being idle. */
 static void tick_waiting(struct shards *shards, struct shard_peer peer, struct contact *c)
 {
     const struct shard_node to = directory_node(shards, peer);

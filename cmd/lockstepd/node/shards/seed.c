@@ -9,7 +9,7 @@
 #define ATTEMPT_TICKS 15u /* longer than an attempt to connect */
 #define CANDIDATES (STORE_SHARDS_MAX * REPLICA_SERVERS_MAX)
 
-/* Returns the port; 0: the text is not HOST:PORT. */
+/* Parses HOST:PORT into `host`, and returns the port, or 0 if the text is malformed. */
 static unsigned parse(const char *text, char host[SHARD_HOST_MAX + 1])
 {
     static_assert(SHARD_HOST_MAX == 127, "the width in the formats");
@@ -21,7 +21,7 @@ static unsigned parse(const char *text, char host[SHARD_HOST_MAX + 1])
     return is_split && arg_digits(arg_of(digits), &port) ? (unsigned)port : 0;
 }
 
-/* Returns NULL if there is no member at this index. */
+/* Returns the member at this index, or NULL if there is none. */
 static const struct shard_member *member_at(const struct shards *shards, unsigned place)
 {
     const struct shard *shard = shards_get(shards, place / REPLICA_SERVERS_MAX);

@@ -88,7 +88,7 @@ size_t shard_list_format(const struct shard_list *list, char text[SHARD_LIST_BYT
 
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
 
-/* Takes what stands before the next separator, and the separator, from `*text`. */
+/* Returns the text before the next separator, and advances `*text` past that separator. */
 static struct iovec take(struct iovec *text, char separator)
 {
     const char *end = text->iov_len > 0 ? memchr(text->iov_base, separator, text->iov_len) : NULL;

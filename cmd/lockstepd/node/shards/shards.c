@@ -195,7 +195,7 @@ bool shards_are_known_to_exist(const struct shards *shards)
            (shards->rollback.has_list && shard_list_stored_version(store) == 0);
 }
 
-/* A region that this node does not know yet may be the one. */
+/* True if a member of the shard may be in the merge group's region. That includes members whose region is unknown. */
 static bool may_have_region(const struct shard *shard, const char *merge_group)
 {
     bool may = false;
@@ -387,7 +387,7 @@ uint64_t shards_link_bytes(const struct shards *shards, struct shard_peer to)
     return shard_transport_bytes(shards->node, &node);
 }
 
-/* Frames of a channel that nobody takes are those of a newer version. */
+/* Passes a frame to the module for its channel. A channel without a module belongs to a newer version. */
 static bool deliver(struct shards *shards, struct shard_peer from, const uint8_t *frame, size_t len)
 {
     for (struct shards_module *m = shards->modules; m != NULL; m = m->next) {

@@ -25,7 +25,7 @@ static uint64_t digest_of_ids(const struct shard *shard)
     return digest;
 }
 
-/* Covers all that a node learns about a member from gossip, except who leads. Never 0. */
+/* Returns a hash of all that gossip reports about a member, except who leads. It is never 0. */
 static uint64_t digest_of_member(const struct shards *shards, const struct shard *shard, const struct shard_member *m)
 {
     const struct place *place = shards_place(shards, (struct shard_peer){shard->number, m->id});
@@ -39,7 +39,8 @@ static uint64_t digest_of_member(const struct shards *shards, const struct shard
 
 /* --- Receiving ---------------------------------------------------------------------------------------------------- */
 
-/* A leader takes the view of a shard from that shard's leader, and a follower from its own. */
+/* True if this node accepts views of shard `number` from `peer`. A leader gets them from that shard's leader, and a
+ * follower from its own leader. */
 static bool is_source(const struct shards *shards, unsigned number, struct shard_peer peer)
 {
     const struct shard *shard = shards_get(shards, peer.shard);
@@ -70,7 +71,7 @@ void views_apply(struct shards *shards, unsigned number)
     }
 }
 
-/* Later versions may append bytes. */
+/* A longer frame is accepted, since later versions may append bytes. */
 bool views_receive(struct shards *shards, struct shard_peer from, const uint8_t *frame, size_t len)
 {
     struct wire_view view;
@@ -94,7 +95,8 @@ bool views_receive(struct shards *shards, struct shard_peer from, const uint8_t 
     return true;
 }
 
-/* Raft notices a leader that hangs sooner than the link does. */
+/* A follower also checks the source against Raft's leader, since Raft notices a hung leader sooner than the link
+ * does. */
 void views_tick(struct shards *shards)
 {
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
@@ -131,7 +133,8 @@ static struct wire_view view_of(const struct shards *shards, const struct shard 
     return view;
 }
 
-/* The first shard is linked to all nodes, so it neither gets views nor is their subject. */
+/* True if `to` gets the view of shard `number`. The first shard is linked to all nodes, so it gets no views, and no
+ * view describes it. */
 static bool is_for(const struct shards *shards, unsigned number, struct shard_peer to, const struct contact *c)
 {
     if (number == 0 || to.shard == 0 || !c->is_up) {

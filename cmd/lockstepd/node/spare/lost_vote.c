@@ -27,7 +27,7 @@ static bool has_lost_vote(const char *folder)
     return is_lost;
 }
 
-/* Without another voter, nobody could give this node a new id. */
+/* True if this node is the only voter, in which case nobody could give it a new id. */
 static bool is_only_voter(const char *folder)
 {
     struct failures failures;

@@ -124,7 +124,7 @@ struct round {
     char referral[POOL_MEMBERS_BYTES];
 };
 
-/* True if the node has given an order, or has named the first shard. */
+/* Sends this node's notice to `to`. Returns true if the reply has an order, or names the first shard. */
 static bool ask(struct round *r, const struct config_member *to)
 {
     const struct config *config = r->node->config;
@@ -171,7 +171,8 @@ static void ask_first_shard(struct round *r)
     }
 }
 
-/* The host's first node is a seed, too. A node that waits may have outdated members, so the next seed gets its turn. */
+/* Asks the seeds in turn, beginning with the host's first node, until one gives an order. A waiting node may refer to
+ * outdated members, so a referral does not end the search. */
 static void ask_seeds(struct round *r)
 {
     const struct config *config = r->node->config;

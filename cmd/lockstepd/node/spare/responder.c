@@ -11,7 +11,8 @@
 #include "cmd/lockstepd/node/place.h"
 #include "net/peer.h"
 
-/* A small stack: the C library keeps it after the thread ends, and under `ulimit -v` that leaves less for data. */
+/* The stack is small because the C library keeps it after the thread ends, which leaves less for data under `ulimit
+ * -v`. */
 #define STACK_BYTES (512u * 1024)
 #define RELOAD_MS 1000u
 
@@ -23,7 +24,7 @@ struct responder {
     uv_async_t stop;
     uv_timer_t reload;
     uv_thread_t thread;
-    struct tls_keys *keys; /* NULL: without TLS */
+    struct tls_keys *keys; /* NULL without TLS */
     struct peers *peers;
 };
 
@@ -81,7 +82,7 @@ static void release(struct responder *r)
     free(r);
 }
 
-/* Returns NULL, or why it failed. */
+/* Starts the responder. Returns NULL, or the reason why it failed. */
 static const char *start(struct responder *r, char tls_error[TLS_ERROR_MAX])
 {
     const struct config *c = r->config;

@@ -36,13 +36,13 @@ static const char id_file[] = "spare-id", spare_file[] = "spare";
 
 struct waiting {
     struct config *config;
-    struct pool_node *pool; /* NULL: the node is a spare of one shard */
+    struct pool_node *pool; /* NULL if the node is a spare of one shard */
     struct pool_order order;
-    unsigned n_problems; /* rounds in a row in which the shard of that order has had one */
+    unsigned n_problems; /* consecutive rounds in which the shard named in `order` has reported a problem */
     struct offer offer;
-    char members[OFFER_MEMBERS_BYTES]; /* as in the newest answer */
+    char members[OFFER_MEMBERS_BYTES]; /* the members named in the newest answer */
     bool has_group;                    /* offer.group is known */
-    bool has_leader;                   /* according to an answer in this round */
+    bool has_leader;                   /* an answer in this round has named a leader */
     uint64_t id;
     char leader[ADDRESS_BYTES]; /* the member that assigned `id` */
     char problem[CONFIG_ERROR_MAX], logged[CONFIG_ERROR_MAX + 64];
@@ -55,7 +55,7 @@ static void format_address(const char *host, unsigned port, char text[ADDRESS_BY
 
 /* --- One offer ---------------------------------------------------------------------------------------------------- */
 
-/* FRAME_OK: `answer` is filled in. A refusal becomes an answer with a problem. */
+/* Parses a reply, and fills in `answer` if it returns FRAME_OK. A refusal becomes an answer with a problem. */
 static enum frame_status read_answer(const char *bytes, size_t len, struct offer_answer *answer)
 {
     char text[sizeof *answer];
@@ -178,7 +178,8 @@ static void offer_to_members(struct waiting *w)
     }
 }
 
-/* A node of the pool is a spare only of the shard that its order names. It keeps that while no leader answers. */
+/* Asks the pool for an order. A node of the pool is a spare only of the shard that its order names, and keeps that
+ * order while no leader answers. */
 static void follow_pool(struct waiting *w)
 {
     const bool has_problem = w->has_leader && strcmp(w->problem, OFFER_IS_CHECKED) != 0;
@@ -240,7 +241,7 @@ static void log_state(struct waiting *w)
 
 static volatile sig_atomic_t hung_up;
 
-/* The first process of a container ignores signals for which it has no handler. */
+/* This handler is needed because the first process of a container ignores signals for which it has none. */
 static void signal_cb(int number)
 {
     if (number != SIGHUP) {
@@ -264,7 +265,7 @@ static void pause_between_rounds(const struct waiting *w)
     certificates_tick(config->certificates, uv_hrtime() / 1000000);
 }
 
-/* An earlier attempt to join a shard may have left its file. */
+/* Stores the order to found a shard, and removes the files that an earlier attempt to join one may have left. */
 static bool begin_founding(struct config *config, const struct node_dir *dir, const struct pool_order *order)
 {
     const char *folder = node_dir_group(dir, 0);
@@ -283,8 +284,8 @@ bool spare_store_id(const struct config *config)
     return small_file_write(config->dir, id_file, text);
 }
 
-/* Offer this node until it gets an id. The file `spare` is removed last: after a crash before it, the leader gives the
- * same id again. False: errno says why. */
+/* Offers this node until it gets an id. The file `spare` is removed last: after a crash before that, the leader assigns
+ * the same id again. Returns false and sets errno on failure. */
 static bool wait_for_id(struct config *config, struct node_dir *dir, struct pool_node *pool)
 {
     struct waiting w = {.config = config,
@@ -466,7 +467,8 @@ bool spare_is_due(struct node *node)
     return node_config(node)->spare != NULL && is_refused && !spare_has_data(node);
 }
 
-/* Renaming is atomic, and can't destroy anything. After a crash in between, the node is refused once more. */
+/* The groups' folders are renamed, which is atomic and destroys no data. After a crash midway, the node is refused once
+ * more. */
 bool spare_become(const struct node_dir *dir, const struct config_member *claimant)
 {
     const char *path = node_dir_path(dir);

@@ -25,8 +25,8 @@ static const struct {
 /* The threads only make system calls, and their stacks count against ulimit -v and -d. */
 #define STACK_BYTES ((size_t)256 * 1024)
 
-/* After a write, the next one waits for so many times its duration: the disk is left to the log for half of the time,
- * or three quarters. An urgent write does not wait. */
+/* After a write, the next one waits for this multiple of its duration, which leaves the disk to the log for half or
+ * three quarters of the time. An urgent write does not wait. */
 #define REST_TIMES_SPILL 1u
 #define REST_TIMES_IDLE 3u
 #define REST_US_MAX 100000u
@@ -43,30 +43,30 @@ struct io_queue {
     enum queue_kind kind;
     pthread_cond_t posted;
     struct io_list waiting;
-    unsigned n_requests;  /* waiting or running */
-    uint64_t progress_us; /* when the last one has ended, or the first has come */
+    unsigned n_requests;  /* the number of waiting or running requests */
+    uint64_t progress_us; /* when a request last ended, or arrived at an empty queue */
 };
 
 struct scratch {
     struct scratch_file file;                                                /* must be the first member */
-    void (*run)(struct store_tier_device *device, struct store_tier_io *io); /* the file's own */
+    void (*run)(struct store_tier_device *device, struct store_tier_io *io); /* the file's own `run` */
     const struct config *config;
     pthread_t threads[THREADS];
     unsigned n_threads;
     int done_fd;
     uv_poll_t done_poll;
     bool is_attached, is_detaching;
-    unsigned n_submitted;              /* and not called back */
+    unsigned n_submitted;              /* submitted requests whose callback has not run yet */
     struct store_tier_io upkeep;       /* recognised by its address */
-    uint64_t upkeep_us;                /* when it is due; UINT64_MAX: it is running */
+    uint64_t upkeep_us;                /* when `upkeep` is due; UINT64_MAX while it runs */
     uint64_t last_reads, last_busy_us; /* the counters at the last tick that had reads */
     uint64_t last_read_us;             /* the time of that tick */
-    pthread_mutex_t mutex;             /* for all below */
+    pthread_mutex_t mutex;             /* protects all fields below */
     struct io_queue queues[QUEUES];
     struct io_list done;
     bool stops;
     struct scratch_status status;
-    uint64_t client_reads, client_busy_us; /* of STORE_TIER_READ */
+    uint64_t client_reads, client_busy_us; /* these count only STORE_TIER_READ requests */
     uint64_t first_failure_us, last_failure_us;
 };
 
@@ -91,7 +91,7 @@ static enum queue_kind queue_of(const struct store_tier_io *io)
 
 /* --- Any thread --------------------------------------------------------------------------------------------------- */
 
-/* With the mutex. */
+/* Adds a finished request to the statistics. The caller must hold the mutex. */
 static void count(struct scratch *s, const struct store_tier_io *io, uint64_t began_us, uint64_t ended_us)
 {
     if (queue_of(io) != QUEUE_WRITES) {
@@ -120,7 +120,7 @@ static void run_cb(struct store_tier_device *device, struct store_tier_io *io)
     pthread_mutex_unlock(&s->mutex);
 }
 
-/* The log and the snapshots have all data, so a new start brings it back. */
+/* Ends the process after a fault. The log and the snapshots have all data, so a restart recovers it. */
 static void fail_cb(struct store_tier_device *device, enum store_tier_fault fault, int error)
 {
     const struct scratch *s = (struct scratch *)device;
@@ -143,12 +143,12 @@ static void fail_cb(struct store_tier_device *device, enum store_tier_fault faul
     if (fault == STORE_TIER_UNREADABLE && s->config->start_again != NULL) {
         s->config->start_again(s->config->log);
     }
-    _exit(EXIT_IO); /* not exit: its handlers might trust the state */
+    _exit(EXIT_IO); /* the handlers of exit() might rely on damaged state */
 }
 
 /* --- The threads -------------------------------------------------------------------------------------------------- */
 
-/* The last write took from `began_us` to `ended_us`. */
+/* Sleeps before the write `io`, in proportion to the last write, which ran from `began_us` to `ended_us`. */
 static void rest(const struct store_tier_io *io, uint64_t began_us, uint64_t ended_us)
 {
     const uint64_t times = io->kind == STORE_TIER_WRITE        ? REST_TIMES_SPILL
@@ -171,7 +171,7 @@ static void keep_up(struct scratch *s)
     pthread_mutex_unlock(&s->mutex);
 }
 
-/* NULL: the thread is to end. */
+/* Waits for the queue's next request. Returns NULL if the thread must end. */
 static struct store_tier_io *take(struct io_queue *queue)
 {
     struct scratch *s = queue->scratch;

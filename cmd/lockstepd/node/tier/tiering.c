@@ -8,8 +8,8 @@
 #include "cmd/lockstepd/node/node.h"
 #include "consensus/health/health.h"
 
-/* Percentages of the memory for data: see struct store_tier_limits. Between the first two, spilling has time to catch
- * up. A leader admits writes up to 100, so only a node that it does not wait for can reach the last. */
+/* These are percentages of the memory for data (see struct store_tier_limits). Between the first two, spilling has time
+ * to catch up. A leader admits writes up to 100 %, so only a node that it does not wait for can reach the last. */
 #define KEEP_PERCENT 75u
 #define WAIT_PERCENT 95u
 #define STOP_PERCENT 115u
@@ -19,8 +19,8 @@
 #define BUFFER_BYTES_MIN ((uint64_t)2 << 20)
 #define BUFFER_BYTES_MAX ((uint64_t)32 << 20)
 #define STALL_MS 1000u
-/* Percentages of the scratch file: garbage is collected sooner above the first, and nothing else written above the
- * second. */
+/* These are percentages of the scratch file. Above the first, garbage is collected sooner. Above the second, only
+ * garbage collection writes. */
 #define SHORT_SPACE_PERCENT 70u
 #define SPILL_SPACE_PERCENT 85u
 
@@ -28,7 +28,7 @@
 static struct store_tier_limits limits_of(const struct memory_budget *budget, uint64_t admitted_bytes,
                                           uint64_t fixed_bytes)
 {
-    /* On a small node, leaders admit more than leaves enough for buffers, since earlier versions did. */
+    /* On a small node, leaders admit so much that too little is left for buffers, as earlier versions did. */
     const uint64_t data_bytes = min_u64(admitted_bytes, memory_budget_data(budget)), n_groups = budget->n_groups;
     const uint64_t step = data_bytes / STEP_PART;
     struct store_tier_limits limits = {
@@ -43,7 +43,8 @@ static struct store_tier_limits limits_of(const struct memory_budget *budget, ui
     return limits;
 }
 
-/* The part of `limit` for a group that has `own` of `all`: its share of what is free, or of the excess. */
+/* Returns the part of `limit` for a group that uses `own` of `all` bytes. Groups share free space equally, and an
+ * excess in proportion to their use. */
 static uint64_t part_of(uint64_t limit, uint64_t own, uint64_t all, unsigned n_groups)
 {
     return limit >= all ? own + (limit - all) / n_groups : (uint64_t)((double)limit * (double)own / (double)all);
@@ -67,13 +68,14 @@ static void find_capacity(struct tiering *t, const struct config *c, uint64_t da
     t->own_capacity_bytes = t->disk.error != 0 || t->disk.stall_ms >= STALL_MS ? present : t->capacity_bytes;
 }
 
-/* Others may go by a capacity that is a little out of date. */
+/* Returns the capacity plus a margin, since other nodes may act on a slightly outdated capacity. */
 static uint64_t cold_bytes_max(const struct tiering *t)
 {
     return t->capacity_bytes + t->capacity_bytes / 8;
 }
 
-/* Reaching `tier-size` is no fault of the disk: that is the limit for data, as maxmemory is. */
+/* Returns the state of the disk. Reaching `tier-size` does not count as a full disk: it limits the data, as maxmemory
+ * does. */
 static enum tiering_state state_of(const struct scratch_status *disk, const struct config *c, uint64_t cold_bytes)
 {
     const bool lacks_space = disk->usable_bytes + STORE_TIER_SEGMENT_BYTES <= c->tier_bytes &&
@@ -97,7 +99,7 @@ void tiering_init(struct tiering *t, struct config *c, const struct memory_budge
     t->for_stores = (struct store_tier_config){.device = scratch_device(c->scratch),
                                                .limits = divide(limits_of(budget, data_bytes, 0), 0, 0, n_groups),
                                                .spills_all = c->tier_spills_all};
-    /* These also hold for each load of a snapshot, whose group may have nearly all of the node's data. */
+    /* These limits also apply to each load of a snapshot, whose group may have nearly all of the node's data. */
     t->for_stores.limits.cold_bytes = cold_bytes_max(t);
     t->for_stores.limits.stop_bytes = limits_of(budget, data_bytes, 0).keep_bytes;
     t->for_stores.limits.fixed_bytes = data_bytes / n_groups;
@@ -139,7 +141,8 @@ void tiering_tick(struct tiering *t, struct node *node, uint64_t data_bytes, uin
     const uint64_t fixed_max =
         saturating_sub(data_bytes, saturating_sub(used_bytes, warm + fixed)); /* less indexes and overhead */
     all.is_space_short = t->disk.used_bytes > t->disk.usable_bytes / 100 * SHORT_SPACE_PERCENT;
-    /* A full disk is no fault of health: all nodes may have one, and the leader refuses what they can't hold. */
+    /* A full disk does not make a node unhealthy: all nodes may have one, and the leader refuses what they can't
+     * hold. */
     const uint32_t stall_ms = (uint32_t)max_u64(t->disk.stall_ms, t->disk.error != ENOSPC ? t->disk.failing_ms : 0);
     for (unsigned i = 0; i < n; i++) {
         struct group *group = node_group(node, i);

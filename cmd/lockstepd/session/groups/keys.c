@@ -71,7 +71,7 @@ struct group *keys_channel_group(struct session *s, const struct client_request 
 /* --- Choosing the group ------------------------------------------------------------------------------------------- */
 
 struct choice {
-    struct group *group; /* NULL: the request enters no group now */
+    struct group *group; /* NULL if the request needs no group now */
     bool is_movable;     /* the region's merge group could execute it instead */
 };
 
@@ -139,7 +139,8 @@ static bool has_leader_cb(const struct wait *wait)
     return executor_has_leader(wait->session->at->executor);
 }
 
-/* Defers the request during an ordinary election: another group could reorder messages. False: out of memory. */
+/* Defers the request during an ordinary election, since using another group could reorder messages. Returns false if
+ * memory runs out. */
 static bool await_election(struct session *s, struct client_request *request)
 {
     if (!dispatch_later(s, request, dispatch_again)) {
@@ -151,7 +152,7 @@ static bool await_election(struct session *s, struct client_request *request)
     return true;
 }
 
-/* Switches the session to `group`. Returns as keys_select_group does. */
+/* Switches the session to `group`. Returns false if the request is deferred until earlier ones have ended. */
 static bool enter(struct session *s, struct client_request *request, struct group *group)
 {
     if (group == NULL || group == s->at->group || request->refusal != NULL) {

@@ -142,7 +142,7 @@ void parts_free(struct session *s)
 
 /* --- Read modes --------------------------------------------------------------------------------------------------- */
 
-/* The revision that a token has for a group. False: the token does not name the group. */
+/* Finds the token's revision for a group. Returns false if the token does not name the group. */
 static bool token_find(struct iovec token, const struct group *group, uint64_t *revision)
 {
     struct read_token_part part;
@@ -173,8 +173,9 @@ static void note_token_revision(struct session_part *part, uint64_t revision)
     exec_session_saw(&part->exec, revision);
 }
 
-/* If the token names a group that this node does not know, one that it does not name may have replaced that group. So
- * reads in unnamed groups stay linearizable, and miss nothing. */
+/* Records the token's revisions, and returns false if memory runs out. If the token names a group that this node does
+ * not know, a group that it does not name may have replaced that one. So reads in unnamed groups stay linearizable, and
+ * miss nothing. */
 static bool take_token(struct session *s, struct iovec token)
 {
     struct node *node = s->owner->node;

@@ -63,8 +63,8 @@ bool missed_changes_are_permanent(const struct sessions *owner)
     return any_group_matches(owner->node, has_removed_node) || is_outside(owner);
 }
 
-/* True if the client may cache keys whose changes this node misses. One flush is enough for a lock, so the client can
- * go on caching the keys of other slots. */
+/* True if the client may cache keys whose changes this node misses. For slots that stay locked, its cache is flushed
+ * only once, so that it can go on caching the keys of other slots. */
 static bool has_stale_cache(const struct session *s)
 {
     for (const struct session_part *part = &s->first; part != NULL; part = part->next) {
@@ -75,7 +75,8 @@ static bool has_stale_cache(const struct session *s)
     return false;
 }
 
-/* With BCAST, the application reads on other connections, so it may cache any key under this client's prefixes. */
+/* True if this node may miss changes under the client's prefixes. With BCAST, the application reads on other
+ * connections, so it may cache any key under them. */
 static bool has_old_prefixes(const struct session *s)
 {
     const struct tracking_scope *scope = tracking_scope_of(s);

@@ -39,10 +39,11 @@ struct notifier {
     const struct store_change *change;
     notify_cb *publish;
     void *ctx;
-    unsigned place; /* of the next message */
+    unsigned place; /* the next message's number within this change */
 };
 
-/* "__keyspace@0__:key" gets the event, and "__keyevent@0__:event" the key. */
+/* Publishes one notification. The message is the event on "__keyspace@0__:key", and the key on
+ * "__keyevent@0__:event". */
 static void publish(const struct notifier *to, const char *kind, struct iovec name, struct iovec message)
 {
     char head[40];

@@ -17,7 +17,7 @@ struct message {
     struct list open_link; /* in the list `open`, until the command is over */
     struct own_changes *own;
     const struct group *group;
-    uint64_t revision; /* the last one of the command */
+    uint64_t revision; /* the command's last revision */
     uint64_t until;    /* held back until exec_session.ended reaches this */
     uint64_t n_names;
     struct resp_buffer names;
@@ -32,7 +32,7 @@ struct made {
 struct own_changes {
     struct session *session;
     struct list messages; /* oldest first */
-    size_t bytes;         /* of their names */
+    size_t bytes;         /* the size of the key names in `messages` */
     struct made *made;    /* oldest first */
     unsigned n_made, made_capacity;
 };
@@ -60,7 +60,7 @@ static void message_send(struct message *m)
     message_free(m);
 }
 
-/* The message for the command that the group is executing, created if need be. NULL: out of memory. */
+/* Returns the message for the command that the group is executing, created if necessary, or NULL if memory runs out. */
 static struct message *message_open(struct own_changes *own, struct list *open, const struct group *group)
 {
     for (struct list *l = own->messages.prev; l != &own->messages; l = l->prev) {
@@ -131,7 +131,7 @@ static void made_add(struct own_changes *own, struct group *group, uint64_t revi
     }
 }
 
-/* How many requests the client has sent to the group, if some have not ended. 0: all have. */
+/* Returns how many requests the client has sent to the group, or 0 if all of them have ended. */
 static uint64_t busy_until(const struct session *s, const struct group *group)
 {
     const struct session_part *part = &s->first;
@@ -168,7 +168,7 @@ void own_changes_command_ended(struct list *open, struct group *group)
     }
 }
 
-/* A request has ended; `revision` 0: it has made none. */
+/* Called when a request has ended. `revision` is the one that it made, or 0 if it made none. */
 static void answered_cb(struct exec_session *exec, uint64_t revision)
 {
     const struct session_part *part = (const struct session_part *)exec;

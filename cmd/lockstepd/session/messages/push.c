@@ -41,5 +41,5 @@ void push_send(struct session *to, const struct push_head *head, struct shared *
     }
     resp_buffer_append(place.out, body->bytes.data, body->bytes.len);
     replies_written(to, &place);
-    conn_count(to->conn); /* a copy for each client must not get past maxmemory-clients */
+    conn_count(to->conn); /* the per-client copies count towards maxmemory-clients */
 }

@@ -39,11 +39,11 @@ static_assert(SUBSCRIPTION_KINDS == TOPIC_KINDS, "a kind of topic for each kind 
 struct subscriptions {
     struct sessions *sessions;
     struct listening listening;
-    struct interests here; /* of session->subscriptions */
+    struct interests here; /* the interests in session->subscriptions of all this node's sessions */
     struct subscriber_counts *census;
     struct deferred_call step;               /* deferred work of `census` */
     bool lacks_groups;                       /* when the last client subscribed, some groups had not caught up */
-    const struct subscriptions_relay *relay; /* NULL: there is none */
+    const struct subscriptions_relay *relay; /* NULL if there is no relay */
     size_t n_relayed;                        /* subscriptions that get messages of other shards */
     struct list announcements;               /* commands that wait to make such subscriptions */
 };
@@ -62,7 +62,8 @@ static bool send_cb(void *ctx, uint64_t peer, struct iovec frame)
            node_send_optional(owner->node, owner->first_group, peer, frame);
 }
 
-/* A node sends frames before replies, so other nodes learn of a subscription before its client gets the reply. */
+/* Reports changed subscriber counts. A node sends frames before replies, so other nodes learn of a subscription before
+ * its client gets the reply. */
 static void report(struct subscriptions *all)
 {
     if (subscriber_counts_work(all->census)) {
@@ -97,7 +98,7 @@ void subscriptions_tick(struct subscriptions *all)
 
 /* --- Messages ----------------------------------------------------------------------------------------------------- */
 
-/* `*more`: the steps that are left for all patterns together. */
+/* True if `name` matches the pattern. `*more` is the number of extra steps that are left for all patterns together. */
 static bool fits(const struct topic *pattern, struct iovec name, size_t *more)
 {
     const size_t least = *more > GLOB_MORE_STEPS ? *more - GLOB_MORE_STEPS : 0;
@@ -133,8 +134,8 @@ static void each_topic(const struct interests *all, enum subscription_kind kind,
 
 struct message {
     struct iovec channel, text;
-    struct shared *body; /* channel and text, shared by all subscribers; NULL: not rendered yet */
-    bool skips_routed;   /* from another shard: cluster clients get it only at that shard */
+    struct shared *body; /* channel and text, shared by all subscribers; NULL until it is rendered */
+    bool skips_routed;   /* the message is from another shard, and cluster clients get it only there */
 };
 
 static void deliver_cb(void *ctx, const struct topic *topic)
@@ -191,8 +192,8 @@ unsigned subscriptions_receivers(const struct subscriptions *all, const struct i
     return (unsigned)n;
 }
 
-/* After a start, a node applies its log again, and then what it has missed. A client that subscribed meanwhile would
- * get old messages. */
+/* True if the group has caught up since the start, when a node replays its log and then applies what it has missed. A
+ * client that subscribed meanwhile would get old messages. */
 static bool has_caught_up(struct group *group)
 {
     struct replica *replica = group_replica(group);
@@ -264,7 +265,7 @@ static bool is_relayed(const struct session *s, enum subscription_kind kind, str
                                    : kind == SUBSCRIBE_PATTERN || !arg_equal(name, arg_of(TRACKING_CHANNEL));
 }
 
-/* False: out of memory. */
+/* Adds a subscription to the session. Returns false if memory runs out. */
 static bool enter(struct session *s, enum subscription_kind kind, struct iovec name)
 {
     struct subscriptions *all = s->owner->subscriptions;
@@ -285,7 +286,7 @@ static bool enter(struct session *s, enum subscription_kind kind, struct iovec n
     return true;
 }
 
-/* The caller removes the interest. */
+/* Updates the counts for a subscription that ends. The caller removes the interest. */
 static void leave(struct session *s, const struct interest *sub)
 {
     struct subscriptions *all = s->owner->subscriptions;
@@ -331,8 +332,8 @@ static bool all_have_caught_up(struct sessions *owner, uint64_t since_us)
     return all;
 }
 
-/* False: the command runs again later, or the error has been replied. A group without a leader does not stop clients
- * from subscribing to the others. */
+/* True if the client may subscribe now. Otherwise the command runs again later, or has got an error reply. A group
+ * without a leader does not stop clients from subscribing to the others. */
 static bool may_subscribe(struct call *call)
 {
     static const struct rerun_condition again = {.is_ready = all_have_caught_up, .ms_max = CATCH_UP_MS_MAX};
@@ -366,7 +367,7 @@ static bool is_here(const struct store *store, unsigned slot)
 
 /* A subscribe command that waits until the other shards know its topics, which count as subscribed meanwhile. */
 struct announcement {
-    struct wait wait; /* first */
+    struct wait wait; /* must be the first member */
     enum subscription_kind kind;
     struct list link;   /* in subscriptions.announcements */
     unsigned n_counted; /* how many of its topics count as subscribed */
@@ -405,7 +406,8 @@ static void withdraw_cb(struct wait *wait)
     wait_free(wait);
 }
 
-/* Other shards already know a topic that has a subscriber here, unless that one may get no relayed messages. */
+/* True if other shards must be told of one of the command's topics. They already know a topic that has a subscriber
+ * here, except for a shard channel, whose subscriber may get no relayed messages. */
 static bool is_new_to_shards(const struct call *call, enum subscription_kind kind)
 {
     const struct session *s = call->session;
@@ -420,7 +422,8 @@ static bool is_new_to_shards(const struct call *call, enum subscription_kind kin
     return is_new;
 }
 
-/* True: the command runs again when the other shards send its messages, or the error has been replied. */
+/* Announces new topics to the other shards. Returns true if the command has got an error reply, or will run again once
+ * those shards send its messages. */
 static bool announce(struct call *call, enum subscription_kind kind)
 {
     struct sessions *owner = call->session->owner;
@@ -462,7 +465,8 @@ static bool is_fresh_since(struct sessions *owner, uint64_t since_us)
     return replica_fresh_us(group_replica(owner->first_group)) >= since_us;
 }
 
-/* For SSUBSCRIBE of a cluster client. True: it runs again later, or the error has been replied. */
+/* Checks the slot of a cluster client's SSUBSCRIBE. Returns true if the command has got an error, or runs again
+ * later. */
 static bool is_of_other_shard(struct call *call)
 {
     const struct session *s = call->session;
@@ -606,9 +610,9 @@ static bool has_subscribed(struct sessions *owner, uint64_t client_id)
     return s == NULL || (s->wait != NULL ? s->wait->release != withdraw_cb : conn_query_bytes(s->conn) == 0);
 }
 
-/* Some libraries don't await the reply to SUBSCRIBE before they publish on another connection. With one shard the
- * subscription is in effect by then. Announcements end in order, so the newest one counts. True: the command runs again
- * later. */
+/* Returns true if the command is deferred until a pending subscription is in effect. Some libraries don't await the
+ * reply to SUBSCRIBE before they publish on another connection, which works with one shard. Announcements end in order,
+ * so the command waits for the newest one. */
 static bool waits_for_subscriber(struct call *call)
 {
     const struct list *all = &call->session->owner->subscriptions->announcements;
@@ -726,7 +730,7 @@ static bool is_answered(struct sessions *owner, uint64_t question)
     return subscriber_counts_is_answered(owner->subscriptions->census, question);
 }
 
-/* The subscriptions of all nodes' clients. NULL: the command runs again when the other nodes have confirmed them. */
+/* Returns the subscriptions of all nodes' clients, or NULL if the command is deferred until the nodes confirm them. */
 static const struct interests *ask_all_nodes(struct call *call)
 {
     struct subscriber_counts *census = call->session->owner->subscriptions->census;

@@ -23,11 +23,11 @@
  * it is freed incrementally. */
 struct reader {
     struct list link;          /* in trackings->left */
-    struct tracking *tracking; /* NULL: it was left */
+    struct tracking *tracking; /* NULL once the client has abandoned the set */
     struct list reads;         /* interests in keys of any database, oldest first. Their values are bits of read_flag */
 };
 
-/* Kinds of topics. The limit holds for each. */
+/* The kinds of topics. The limit on tracked keys applies to each kind separately. */
 enum {
     OWN_KEYS,   /* keys that this node's clients have read, in any shard */
     SERVED_KEYS /* keys that remote sessions track for clients of other nodes */
@@ -49,7 +49,7 @@ static struct session *receiver_of(const struct tracking *t)
     return to != NULL && (push_proto(to) == 3 || (t->redirect != 0 && !list_empty(&to->subscriptions))) ? to : NULL;
 }
 
-/* `keys`: an array of their names, or null. */
+/* Sends an invalidation message. `keys` is a RESP array of key names, or a RESP null. */
 static void send_invalidation(const struct tracking *t, struct shared *keys)
 {
     static const struct push_head invalidate = {.n = 2, .word = "invalidate"},
@@ -67,7 +67,7 @@ static void send_invalidation(const struct tracking *t, struct shared *keys)
     }
 }
 
-/* Any key may have changed. */
+/* Notifies the client that any key may have changed. */
 static void send_null_invalidation(const struct tracking *t)
 {
     const struct session *to = receiver_of(t);
@@ -101,8 +101,9 @@ static void read_forget(struct trackings *all, struct interest *read)
     interest_remove(&all->reads, read);
 }
 
-/* Invalidates a key for all its readers, forgets it, and returns their number. `group` NULL: the key has not changed.
- * With NOLOOP a client gets no invalidation for its own change, and may have read the key since. So its read stays. */
+/* Invalidates a key for all its readers, forgets it, and returns their number. `group` is NULL if the key has not
+ * changed. With NOLOOP a client gets no invalidation for its own change, and may have read the key since, so its read
+ * stays. */
 static unsigned key_changed(struct trackings *all, struct topic *key, const struct group *group)
 {
     const struct iovec name = topic_name(key);
@@ -186,7 +187,7 @@ static void leave_reads(struct trackings *all, struct tracking *t)
     }
 }
 
-/* False: out of memory. */
+/* Gives the client a reader if it has none. Returns false if memory runs out. */
 static bool make_reader(struct tracking *t)
 {
     if (t->reader == NULL) {
@@ -200,7 +201,7 @@ static bool make_reader(struct tracking *t)
     return t->reader != NULL;
 }
 
-/* False: out of memory. */
+/* Records that the client has read the key. Returns false if memory runs out. */
 static bool remember(struct trackings *all, struct tracking *t, struct iovec name, bool follows_own)
 {
     const unsigned kind = t->session->at->exec.reports ? SERVED_KEYS : OWN_KEYS;
@@ -259,7 +260,7 @@ void tracking_read_nothing(struct session *s)
     keep_or_drop_new_reads(s, false);
 }
 
-/* False: the command reads no keys, or the client does not track single keys. */
+/* Calls `each` for the keys of a read. Returns false if it is no read, or the client does not track single keys. */
 static bool each_read_key(struct session *s, struct store_request in, void (*each)(void *, struct iovec, unsigned))
 {
     if (s->tracking == NULL || s->tracking->scope.mode == TRACKING_BCAST) {
@@ -339,7 +340,7 @@ void tracking_routed(struct session *s, const struct command_entry *entry)
 
 /* --- Changes ------------------------------------------------------------------------------------------------------ */
 
-/* The next one of `names`. False: there is none. */
+/* Reads the name at `*at`, and advances past it. Returns false at the end of `names`. */
 static bool next_name(const struct resp_buffer *names, size_t *at, struct iovec *name)
 {
     if (*at == names->len) {
@@ -353,12 +354,12 @@ static bool next_name(const struct resp_buffer *names, size_t *at, struct iovec 
 
 /* The changed keys with one prefix. Clients often have the same prefix, and then share the message. */
 struct broadcast {
-    struct iovec prefix; /* iov_base NULL: none yet */
+    struct iovec prefix; /* iov_base is NULL before the first prefix */
     struct shared *keys;
     size_t n;
 };
 
-/* One message about all changed keys with this prefix, if there are any. */
+/* Sends one message about all changed keys with this prefix, if there are any. */
 static void invalidate_prefix(const struct tracking *t, struct iovec prefix, struct broadcast *last)
 {
     const struct resp_buffer *names = &t->session->owner->trackings->names;
@@ -494,7 +495,7 @@ static void changed_cb(void *ctx, struct group *group, const struct store_change
     case STORE_EVENT_SPUBLISH:
     case STORE_EVENT_SETTINGS:
     case STORE_EVENT_PREFIXES:
-    case STORE_EVENT_SLOTS: /* shards/forward.c invalidates when slots have left */
+    case STORE_EVENT_SLOTS: /* shards/forward/forward.c invalidates when slots have left */
     case STORE_EVENT_SCRIPTS:
     case STORE_EVENT_FILL:
     case STORE_EVENT_XSEEN:
@@ -620,7 +621,7 @@ struct own_changes *tracking_own_changes(const struct session *s)
     return s->tracking != NULL ? s->tracking->own : NULL;
 }
 
-/* False: out of memory. */
+/* Turns NOLOOP on or off. Returns false if memory runs out. */
 static bool set_noloop(struct trackings *all, struct tracking *t, bool noloop)
 {
     if (noloop && t->own == NULL) {
@@ -711,7 +712,7 @@ int64_t tracking_redirect(const struct session *s)
     return s->tracking != NULL ? (int64_t)s->tracking->redirect : -1;
 }
 
-/* False: out of memory. */
+/* Adds a BCAST prefix for the client. Returns false if memory runs out. */
 static bool add_prefix(struct trackings *all, struct tracking *t, struct iovec prefix)
 {
     struct iovec *prefixes =
@@ -798,7 +799,7 @@ void tracking_mirror(struct session *s, const struct store_request *in, bool is_
     keep_or_drop_new_reads(s, true);
 }
 
-/* `keys` is an array of names, as RESP. */
+/* Forgets the client's reads of `keys`, which is a RESP array of names. */
 static void forget_keys(const struct session *s, struct iovec keys)
 {
     struct reply_record record;

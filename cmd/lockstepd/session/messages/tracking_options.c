@@ -22,7 +22,7 @@ static bool parse_redirect(struct call *call, struct iovec id, struct tracking_o
     return true;
 }
 
-/* The field of an option that is a single word. NULL: there is no such option. */
+/* Returns the field for an option that is a single word, or NULL if there is no such option. */
 static bool *flag_of(struct tracking_options *options, struct iovec word)
 {
     return arg_is(word, "bcast")    ? &options->bcast
@@ -62,7 +62,7 @@ bool tracking_options_parse(struct call *call, struct tracking_options *options)
     return true;
 }
 
-/* The first of `n` other prefixes that overlaps with this one; NULL: none does. */
+/* Returns the first of the `n` other prefixes that overlaps with `prefix`, or NULL if none does. */
 static const struct iovec *find_overlap(struct iovec prefix, const struct iovec *others, unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {

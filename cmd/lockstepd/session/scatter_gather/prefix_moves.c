@@ -22,7 +22,8 @@ static bool has_state(struct group *group, struct iovec prefix, enum store_prefi
     return store_prefix_of_key(group_store(group), prefix, &row) && row.state == state;
 }
 
-/* A merge group opens a prefix without waiting for the former group's replica, since its region may be partitioned. */
+/* A frozen prefix does not count if its new owner is a merge group. That group opens the prefix without waiting for the
+ * former group's replica, since its region may be partitioned. */
 bool prefix_moves_are_in_transit(struct node *node)
 {
     struct store_marker marker;

@@ -25,7 +25,7 @@ static void add_name(struct reduction *r, struct iovec name)
     resp_buffer_append(&r->bytes, name.iov_base, name.iov_len);
 }
 
-/* False: there is no further one. */
+/* Reads the name at `*at`, and advances past it. Returns false if there are no more names. */
 static bool next_name(const struct reduction *r, size_t *at, struct iovec *name)
 {
     if (*at == r->bytes.len) {
@@ -102,7 +102,7 @@ static bool take_scan(struct reduction *r, struct reply_view *reply)
     return take_keys(r, reply);
 }
 
-/* Each option has a value, and the last MATCH counts. */
+/* Returns the pattern of SCAN. Each option has a value, and the last MATCH counts. */
 static struct iovec scan_pattern(const struct wait *wait)
 {
     struct iovec pattern = arg_of("*");
@@ -128,7 +128,8 @@ static uint64_t follow_prefix_moves(struct reduction *r, uint64_t cursor)
     return begins ? 0 : cursor - then;
 }
 
-/* A cursor has its group's position above the position in that group. An invalid one is left to the first group. */
+/* The high bits of a cursor select the group, and the low bits are the position in that group. An invalid cursor is
+ * passed to the first group. */
 static void begin_scan(struct reduction *r)
 {
     uint64_t cursor;
@@ -237,8 +238,9 @@ static void finish_random(const struct reduction *r, struct resp_buffer *out)
 
 /* --- SCRIPT and FUNCTION ------------------------------------------------------------------------------------------ */
 
-/* Every group has all scripts, since each may run them. KILL ends the scripts of all groups. FUNCTION LOAD and DELETE
- * may have ended half-way before: then some groups have done what the others still have to do. */
+/* True if one group's error need not fail the command. Every group has all scripts, and KILL goes to all groups, though
+ * some run none. An earlier FUNCTION LOAD or DELETE may have ended half-way, so that some groups have already done
+ * it. */
 static bool tolerate_script_error(struct reduction *r, struct iovec error)
 {
     const struct iovec sub = r->wait->argv[1], last = r->wait->argv[r->wait->argc - 1];

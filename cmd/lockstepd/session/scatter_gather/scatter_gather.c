@@ -31,25 +31,25 @@ struct owned {
 };
 
 struct scatter_gather {
-    struct wait wait; /* first */
+    struct wait wait; /* must be the first member */
     struct router_operation operation;
-    struct trace *trace; /* gets the phases of the first shard of each round. NULL: it is not sampled */
+    struct trace *trace; /* gets the phases of the first shard of each round; NULL if not sampled */
     const struct store_command *command;
     const struct reducer *reducer;
     bool asks_first; /* a flush: ask all destinations whether they would refuse it, before any is emptied */
-    bool is_counted; /* in INFO commandstats */
+    bool is_counted; /* the call has been counted in INFO commandstats */
     /* A flush drops indexes, too. If a group has some, it must reach their catalog, even in a shard without slots. */
     enum { CATALOG_UNUSED, CATALOG_NEEDED, CATALOG_ASKED } catalog;
     uint64_t until_ms;
-    /* Of one pass */
+    /* These fields describe the current pass over the groups. */
     struct reduction reduction;
-    unsigned n_rounds; /* groups that have answered; 0: the next round begins a pass */
+    unsigned n_rounds; /* groups that have answered; 0 if the next round begins a pass */
     unsigned n_replies;
-    unsigned prefix_moves_version; /* when the pass began */
+    unsigned prefix_moves_version; /* its value when the pass began */
     bool has_other_prefixes;       /* a shard that replied has other prefixes than this node */
-    struct resp_buffer error;      /* as text: the first one, unless an outcome is unknown */
-    /* Of one round with shards */
-    struct owned before; /* of the shard whose replies are coming */
+    struct resp_buffer error;      /* the text of the first error, or of one with an unknown outcome */
+    /* These fields describe the current round, if there are shards. */
+    struct owned before; /* the STAGE_BEFORE reply of the shard whose replies are arriving */
     struct owned_digest covered;
     bool has_moved; /* a shard's slots have changed */
 };
@@ -65,8 +65,9 @@ bool scatter_gather_spans_shards(const struct store_command *command)
            reducer_find(command, arg_of("")) != NULL;
 }
 
-/* Search checks the groups of each index. A group that lacks a script replies NOSCRIPT, but one that has missed a
- * change of functions would run the old ones. */
+/* True if the command must reach every group. Search commands need not, since they check the groups of each index. Nor
+ * need changes of scripts, since a group that lacks one replies NOSCRIPT. But a group that has missed a change of
+ * functions would run the old ones. */
 static bool needs_all_groups(struct store_request one)
 {
     if (one.command == NULL || (one.command->flags & (COMMAND_ALL_KEYS | COMMAND_INTERNAL)) != COMMAND_ALL_KEYS ||
@@ -153,7 +154,7 @@ static void take_error(struct scatter_gather *g, enum exec_outcome outcome, stru
     }
 }
 
-/* A shard below LEVEL_OWNED_DIGEST replies the set itself. */
+/* Reads the digest of a shard's slots. A shard below LEVEL_OWNED_DIGEST replies with the whole set instead. */
 static bool read_slots(struct iovec text, struct owned_digest *digest)
 {
     struct slot_set set;
@@ -205,7 +206,7 @@ static bool take_after(struct scatter_gather *g, struct reply_view *reply)
     return true;
 }
 
-/* Returns NULL, or an error. */
+/* Handles the reply to one stage's request. Returns NULL, or an error. */
 static const char *take_value(struct scatter_gather *g, enum stage stage, struct iovec resp)
 {
     struct reduction *r = &g->reduction;
@@ -338,7 +339,7 @@ static bool knows_digests(const struct scatter_gather *g, unsigned number)
     return shard != NULL && shard->level >= LEVEL_OWNED_DIGEST;
 }
 
-/* False: out of memory. */
+/* Sends the request of `stage` to a shard. Returns false if memory runs out. */
 static bool ask(struct scatter_gather *g, unsigned shard, enum stage stage)
 {
     const struct iovec owned[] = {arg_of(STORE_OWNED_COMMAND), arg_of("digest")};
@@ -364,7 +365,7 @@ static bool ask(struct scatter_gather *g, unsigned shard, enum stage stage)
     return router_operation_add(&g->operation, &input, is_counted);
 }
 
-/* Returns NULL, or an error, as if the group had replied so. */
+/* Sends the command to a group. Returns NULL, or an error that is treated as the group's reply. */
 static const char *ask_group(struct scatter_gather *g, struct group *group)
 {
     struct session *s = g->wait.session;

@@ -14,7 +14,7 @@
 #define ID_BITS 53
 
 struct search_cursor {
-    struct list link; /* in the owner's cursors */
+    struct list link; /* in the owner's list of cursors */
     struct sessions *owner;
     uint64_t id, user;
     struct timeout idle;

@@ -7,12 +7,12 @@
 #include "cmd/lockstepd/util/account.h"
 #include "store/coroutine.h"
 
-/* Later merges wait until one of these ends, so that they don't compete for memory. */
+/* The most merges that run at a time. Later ones wait, so that they don't compete for memory. */
 #define RUNNING_MAX 16u
 /* merger_try begins no more than this many, since each keeps its memory while it waits. */
 #define BEGUN_MAX 64u
 #define SLICES_PER_ITERATION 4u
-#define MERGES_PER_ITERATION 64u /* of those that end within a slice */
+#define MERGES_PER_ITERATION 64u /* the limit for merges that end within one slice */
 #define STACK_BYTES ((size_t)256 * 1024)
 
 struct merger {
@@ -22,7 +22,7 @@ struct merger {
     merger_function *function;
     struct store_search_merger merge;
     struct store_reply *to;
-    struct coroutine *coroutine; /* NULL: it has not begun, or is done */
+    struct coroutine *coroutine; /* NULL before the merge begins, and after it is done */
     const char *error;
     bool is_cancelled;
     struct reply_reader parts[];
@@ -52,7 +52,7 @@ static void merge_cb(void *ctx)
     m->error = m->function(&m->merge, m->to) ? NULL : m->merge.error;
 }
 
-/* True: the merge is done. */
+/* Runs the merge for one time slice. Returns true if it is done. */
 static bool run_slice(struct merger *m)
 {
     if (m->coroutine != NULL) {

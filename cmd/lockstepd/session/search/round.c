@@ -75,8 +75,8 @@ static void take_cb(struct router_operation *operation, enum exec_outcome outcom
     }
 }
 
-/* A non-cluster client's queue keeps its tunnels. Other sessions must not get one: their own requests stay in this
- * shard. False: out of memory. */
+/* Begins the round's router operation, and returns false if memory runs out. A non-cluster client uses its own queue,
+ * which keeps its tunnels. Other sessions must not get a queue, since their own requests stay in this shard. */
 static bool open_operation(struct search_round *round, struct session *s)
 {
     struct router_queue *queue = session_forwards(s) ? submit_queue(s) : NULL;
@@ -151,7 +151,8 @@ void search_round_begin(struct search_round *round, struct wait *wait, enum sear
     }
 }
 
-/* This node may lag, and so know neither of a new group nor of a merge prefix. */
+/* Returns an error unless all groups in `names` have replied. This node may lag, and so may not know of a new group or
+ * a merge prefix. */
 static const char *check_prefix_moves(const struct search_round *round, const char *names, size_t len)
 {
     struct node *node = round->wait->session->owner->node;

@@ -18,7 +18,7 @@
 #include "store/search_shared.h"
 
 #define UNEXPECTED "ERR unexpected answer of a group"
-#define QUERY_ELEMENTS 4u /* and the dialect, if the part is packed */
+#define QUERY_ELEMENTS 4u /* the elements of a group's reply; a packed part also has the dialect */
 /* Smaller results of FT.SEARCH are merged at once, and those of other commands get their first slice at once. */
 #define MERGER_BYTES_MIN ((size_t)1024 * 1024)
 
@@ -46,20 +46,20 @@ enum stage {
 };
 
 struct search {
-    struct wait wait; /* first */
+    struct wait wait; /* must be the first member */
     const struct command_entry *entry;
     enum stage stage;
     struct search_round round;
-    uint64_t until_ms; /* of retries; scale of uv_now */
+    uint64_t until_ms; /* the deadline for retries, on the clock of uv_now */
     uint64_t began_ns;
     enum { NOTHING_DONE, CATALOG_COPIED, DOCUMENTS_PURGED, CATALOG_CHANGED } progress;
     struct iovec *dropped;   /* FT.DROPINDEX: the definition of the index */
-    uint64_t digest;         /* of the catalog that CHECKING has read */
-    struct iovec definition; /* of a query's index; in the replies of the round */
+    uint64_t digest;         /* the digest of the catalog that CHECKING has read */
+    struct iovec definition; /* the definition of a query's index; points into the round's replies */
     struct store_search_paging paging;
     struct merger *merger;
-    struct reply_record rows;  /* what the merger writes to, for a cursor */
-    struct resp_buffer merged; /* and otherwise, through `render` */
+    struct reply_record rows;  /* the merger's output, if it is for a cursor */
+    struct resp_buffer merged; /* the merger's output otherwise, written through `render` */
     struct render render;
 };
 
@@ -75,7 +75,7 @@ static bool may_pack(const struct sessions *owner)
            replica_feature_level_newest(group_replica(owner->first_group)) >= LEVEL_CURSORS;
 }
 
-/* The command that asks one group for its part. NULL: this is no query. */
+/* Returns the command that asks one group for its part, or NULL if this is not a query. */
 static const char *part_command(const struct search *x)
 {
     static const char *const names[][3] = {
@@ -114,7 +114,7 @@ static void count_call(const struct search *x, bool has_failed)
     meter_add(&owner_of(x)->observer.meter, &call, has_failed);
 }
 
-/* Once the catalog has changed, the command has succeeded: the next query repairs the copies. */
+/* Ends the command. Once the catalog has changed, it succeeds despite an error: the next query repairs the copies. */
 static void end(struct search *x, const char *error)
 {
     count_call(x, x->progress != CATALOG_CHANGED);
@@ -137,7 +137,7 @@ static void retry(struct search *x, const char *error)
     wait_retry(&x->wait, false);
 }
 
-/* False: the command has ended, or will begin again. */
+/* True if the round's replies leave no gap. Otherwise this ends the command, or retries it. */
 static bool covers_all(struct search *x)
 {
     bool may_retry;
@@ -183,7 +183,7 @@ static void read_catalog(struct search *x, enum stage stage)
     enter(x, stage, &name, 1);
 }
 
-/* False: the reply has ended, or has something else. */
+/* Reads the next element. Returns false if the reply has ended, or the element is of another kind. */
 static bool take(struct reply_reader *reader, enum reply_kind kind, struct reply_element *element)
 {
     if (reader->left == 0) {
@@ -193,7 +193,7 @@ static bool take(struct reply_reader *reader, enum reply_kind kind, struct reply
     return element->kind == kind;
 }
 
-/* After read_catalog: the definitions, and their number. */
+/* Returns a reader of the definitions that read_catalog has fetched, and sets `*n` to their number. */
 static struct reply_reader definitions_of(const struct search *x, size_t *n)
 {
     struct reply_reader reader = x->round.replies[0].value;
@@ -240,8 +240,8 @@ static unsigned needed_level(const struct search *x, const struct store_index *i
     return level;
 }
 
-/* Takes the index. NULL stands for none, which the catalog reports by itself. False: the command has ended,
- * or will begin again. */
+/* Checks the feature level and the permissions for the index, and frees it. If `index` is NULL, the catalog reports the
+ * missing index itself. Returns false if the command has ended, or will be retried. */
 static bool admit(struct search *x, struct store_index *index)
 {
     struct wait *wait = &x->wait;
@@ -278,7 +278,7 @@ static bool is_listed(const struct search *x, const struct store_index *index)
 
 /* --- Cursors ------------------------------------------------------------------------------------------------------ */
 
-/* The cursor that FT.CURSOR names. NULL: the command has ended. */
+/* Returns the cursor that FT.CURSOR names. On failure, ends the command and returns NULL. */
 static struct search_cursor *find_cursor(struct search *x, struct cursor_request *request)
 {
     const char *error = cursor_parse_request(x->wait.argv, x->wait.argc, request);
@@ -474,7 +474,8 @@ static bool uses_default_dialect(const struct search *x)
     return uses;
 }
 
-/* Other indexes may change all the time, so differences in them are repaired only once. */
+/* Compares the groups' copies with the catalog, and repairs them if they differ. Other indexes than the query's may
+ * change all the time, so differences in those are repaired only once. */
 static void compare_definitions(struct search *x, bool has_dialects)
 {
     struct reply_element digest[2] = {0}, definition[2] = {0}, dialect[2] = {0}; /* the catalog's, and a copy's */
@@ -547,7 +548,7 @@ static void drop(struct search *x, enum stage stage)
     enter(x, stage, argv, 3);
 }
 
-/* The documents go first, so that the command can be repeated after a failure. */
+/* Finds the index to drop. Its documents are deleted first, so that the command can be retried after a failure. */
 static void found(struct search *x)
 {
     struct reply_element definition;
@@ -597,7 +598,7 @@ static void alter(struct search *x)
     enter_with_arguments(x, CHANGING, words, 3);
 }
 
-/* An alias that moves needs permissions for both indexes. */
+/* Checks the indexes that the command names. An alias that moves needs permissions for both indexes. */
 static void checked(struct search *x)
 {
     const struct iovec *argv = x->wait.argv, target = argv[x->wait.argc == 3 ? 2 : 1];
@@ -711,7 +712,7 @@ bool search_uses_cursor(const struct command_entry *entry, const struct iovec *a
            (strcmp(entry->name, "ft.cursor") == 0 || paging_of(entry, argv, argc).count > 0);
 }
 
-/* Returns NULL, or an error. */
+/* Starts a search command. Returns NULL, or an error. */
 static const char *begin(struct session *s, const struct client_request *r)
 {
     struct sessions *owner = s->owner;

@@ -9,7 +9,7 @@
 #include "store/libraries.h"
 #include "store/prepared.h"
 
-#define NAME_BYTES_MAX 60u /* of one key in an example */
+#define NAME_BYTES_MAX 60u /* the most bytes of a key that an example shows */
 
 struct reason {
     const char *text, *advice;
@@ -38,7 +38,7 @@ static const struct reason wrapped = {"uses all keys in a transaction",
 
 struct finding {
     const char *command;
-    const struct reason *reason; /* NULL: shards change nothing */
+    const struct reason *reason; /* NULL if shards make no difference to the command */
     struct iovec names[2];
     unsigned n_names;
     const struct store *store;
@@ -161,7 +161,7 @@ static struct finding find_in_command(struct store_request one, bool is_queued)
     return (struct finding){.reason = NULL};
 }
 
-/* A refusal outranks all else. */
+/* Returns what shards would change for the request. A refusal takes precedence over other findings. */
 static struct finding find_in_request(const struct store *store, const struct store_request *request)
 {
     struct finding f = {.reason = NULL};

@@ -10,7 +10,8 @@
 #define WAIT_ELECTIONS 10u
 #define WAIT_MS_MIN 2000u
 
-/* A node that has seen its shard being removed needs no leader to know that. */
+/* True if a request need not wait any longer to learn whether this shard is in the cluster. A node that has seen its
+ * shard being removed needs no leader to know that. */
 static bool is_wait_over(struct sessions *owner, uint64_t unused)
 {
     (void)unused;

@@ -20,7 +20,8 @@ static const struct store_command *leaf_of(const struct client_request *r)
     return (r->conditions & WHEN_INVALID) == 0 ? command_leaf(r->entry, r->argv, r->argc)->row : NULL;
 }
 
-/* INFO counts only with a section: without one, libraries send it to check that the server is ready. */
+/* True if the request is an administrative command. INFO counts only with a section: without one, libraries send it to
+ * check that the server is ready. */
 static bool administers(const struct session *s, const struct client_request *r)
 {
     const struct store_command *leaf = leaf_of(r);
@@ -66,7 +67,8 @@ static const char *reject(struct session *s)
     return SERVER_ERROR_FULL;
 }
 
-/* Fires a second time if the client does not even take the error. */
+/* Admits or rejects a pending session at its deadline. If the client does not even read the error, this fires a second
+ * time, and closes the connection. */
 static void deadline_cb(struct timeout *deadline)
 {
     struct session *s = LIST_OWNER(deadline, struct session, pending_deadline);

@@ -15,7 +15,7 @@
 #define UNBLOCK_AGAIN_MS 20u
 
 struct forwarded_wait {
-    struct wait wait; /* first */
+    struct wait wait; /* must be the first member */
     struct router_operation operation;
     const struct store_command *command;
     enum { FAR_UNPINNED, FAR_UNSENT, FAR_SENT } stage;
@@ -126,7 +126,7 @@ static void release_cb(struct wait *wait)
     wait_free(wait);
 }
 
-/* NULL: out of memory. */
+/* Creates the wait for a forwarded command. Returns NULL if memory runs out. */
 static struct forwarded_wait *forwarded_wait_new(struct session *s, const struct iovec *argv, unsigned argc)
 {
     struct router_queue *queue = submit_queue(s);
@@ -169,7 +169,8 @@ void forward_block_start(struct session *s, const struct store_request *in, stru
 
 /* --- BCAST -------------------------------------------------------------------------------------------------------- */
 
-/* For a shard that can't be reached, the client gets invalidations of all keys. */
+/* Replies OK once all pings have ended, even if some failed: for an unreachable shard, the client gets invalidations of
+ * all keys. */
 static void pinged_cb(struct router_operation *operation, enum exec_outcome outcome, struct iovec reply)
 {
     struct wait *wait = &LIST_OWNER(operation, struct forwarded_wait, operation)->wait;

@@ -180,7 +180,8 @@ static void follow_own_slots(struct forwarding *all, const struct store *store, 
     }
 }
 
-/* A group without slots needs a lease, since only one with slots can be sure that its shard has not been retired. */
+/* A group without slots needs a lease, since only a group with slots can be sure that its shard has not been
+ * retired. */
 static void renew_leases(struct forwarding *all)
 {
     struct shards *shards = all->sessions->shards;

@@ -2,7 +2,7 @@
 
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 
-/* True if the router can take the part's requests over. Not for a wait, which finds its shard by itself, nor for a
+/* True if the router can take over the part's requests. It can't for a wait, which finds its shard by itself, nor for a
  * tracking client, since it is no longer known which of its reads are tracked. */
 static bool can_reroute(const struct session_part *part)
 {

@@ -48,7 +48,7 @@ struct iovec *positions_probe(const struct store_request *in, unsigned *argc)
 /* The streams in the probe's reply: those that have an entry, in the order of the probe. */
 struct tails {
     struct reply_reader reader;
-    bool is_map; /* RESP3 */
+    bool is_map; /* the reply is a RESP3 map */
     size_t left; /* streams left, including the current one */
     struct iovec key, id;
 };
@@ -72,7 +72,7 @@ static bool take_bulk(struct reply_reader *reader, struct iovec *text)
     return e.kind == REPLY_BULK;
 }
 
-/* False: the reply is malformed. */
+/* Reads the next stream of the reply. Returns false if the reply is malformed. */
 static bool take_tail(struct tails *t)
 {
     struct reply_reader *r = &t->reader;

@@ -232,7 +232,7 @@ bool remotes_are_fit(void *all, struct group *group)
     return is_fit(((struct remotes *)all)->sessions) && is_served(group);
 }
 
-/* The group that a request names; an empty name means the first group. NULL: this node does not have it. */
+/* Returns the group that a request names, or NULL if this node lacks it. An empty name means the first group. */
 static struct group *group_named(struct node *node, const struct forward_head *head)
 {
     for (unsigned i = 0; i < node_groups(node); i++) {
@@ -243,7 +243,7 @@ static struct group *group_named(struct node *node, const struct forward_head *h
     return NULL;
 }
 
-/* False: another node must serve the request. */
+/* Switches the session to the request's group. Returns false if another node must serve the request. */
 static bool enter_group(struct remote *r, const struct forward_head *head)
 {
     struct session *s = r->session;
@@ -262,8 +262,8 @@ static bool enter_group(struct remote *r, const struct forward_head *head)
     return part != NULL;
 }
 
-/* Applies the request's user and settings. The client's node may have checked the password against outdated users.
- * False: there is no such user here, or the password is not the user's. */
+/* Applies the request's user and settings. The client's node may have checked the password against outdated users, so
+ * this returns false if there is no such user here, or the password is not the user's. */
 static bool take_settings(struct session *s, const struct forward_head *head)
 {
     if (s->login.user->id != head->user || !s->login.is_trusted) {
@@ -405,7 +405,7 @@ static void serve(struct remote *r, const struct forward_head *head, struct iove
 
 /* --- Messages ----------------------------------------------------------------------------------------------------- */
 
-/* False: out of memory. */
+/* Applies the client's tracking options. Returns false if memory runs out. */
 static bool take_tracking(struct session *s, const struct forward_head *head, struct iovec *words)
 {
     const struct tracking_scope scope = {.mode = (head->flags & FORWARD_BCAST) != 0 ? TRACKING_BCAST : TRACKING_OPTIN,
@@ -427,7 +427,7 @@ static bool is_expected(const struct remote *r, const struct forward_head *head)
            (r->protocol != 0 && s->tracking != NULL && tracking_is_bcast(s) == ((head->flags & FORWARD_BCAST) != 0));
 }
 
-/* False: out of memory. */
+/* Handles FORWARD_OPEN. Returns false if memory runs out. */
 static bool open_session(struct remote *r, const struct forward_head *head, struct iovec *words)
 {
     struct sessions *owner = r->all->sessions;
@@ -498,7 +498,7 @@ static bool accepts_requests(const struct remote *r)
     return r->session == NULL || (r->session->paused == 0 && conn_backlog(r->session->conn) <= EXEC_BACKLOG_BYTES);
 }
 
-/* Handles a limited number of messages. True: more are waiting. */
+/* Handles a limited number of messages. Returns true if more are waiting. */
 static bool take_messages(struct remote *r)
 {
     for (unsigned n = 0; !is_ending(r); n++) {

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 struct timed_request {
-    struct trace trace; /* first */
+    struct trace trace; /* must be the first member */
     struct phase_reports *reports;
     struct list link; /* in reports->open, as long as that exists */
     uint64_t number;

@@ -13,9 +13,10 @@
 #include "cmd/lockstepd/util/wall_clock.h"
 #include "consensus/plant.h"
 
-#define PEERS (REPLICA_SERVERS_MAX + 1u) /* of one shard */
+#define PEERS (REPLICA_SERVERS_MAX + 1u) /* the most nodes of one shard */
 #define ASK_TICKS 5u                     /* interval of RELAY_ASKs while something is amiss */
-/* For how long a new subscription waits for a node: if another one of its shard has answered, and if none has. */
+/* A new subscription waits STRAGGLER_TICKS for a node if another node of its shard has answered, and SHARD_TICKS if
+ * none has. */
 #define STRAGGLER_TICKS 5u
 #define SHARD_TICKS 30u
 /* How long a RELAY_SEALED mark is trusted: the shard's removal may be cancelled. */
@@ -28,7 +29,7 @@ static_assert(STORE_SHARDS_MAX * PEERS + 2 * REPLICA_SERVERS_MAX <= SUBSCRIBERS_
 
 /* A node of another shard. */
 struct peer {
-    struct relay_stream stream; /* of this shard's messages to it. Without an id, this entry is free */
+    struct relay_stream stream; /* this shard's messages to the node; the entry is free if this has no id */
     bool is_linked;
     uint64_t answered;     /* relay_head.question of the node's last frame */
     bool is_asked;         /* no frame has come since the last RELAY_ASK */
@@ -39,26 +40,26 @@ struct peer {
 struct far_shard {
     uint8_t uuid[16];
     struct relay_merge merge;
-    uint64_t sealed_until_ms; /* scale of uv_now */
+    uint64_t sealed_until_ms; /* on the clock of uv_now */
     unsigned silent_ticks;    /* for how long all its nodes have been unlinked or silent, up to SHARD_TICKS */
-    struct peer *speaker;     /* NULL: there are no standbys, so all nodes send */
-    size_t unconfirmed_bytes; /* of the messages that have come since the last RELAY_CONFIRM */
+    struct peer *speaker;     /* the node that sends; NULL if there are no standbys, so that all nodes send */
+    size_t unconfirmed_bytes; /* the size of the messages received since the last RELAY_CONFIRM */
     struct peer peers[PEERS];
 };
 
 struct relay {
-    struct sessions *sessions;  /* NULL: the node has stopped */
-    struct shards *own;         /* of the group whose messages it relays */
-    struct relay *first, *next; /* of the node's groups */
+    struct sessions *sessions;  /* NULL once the node has stopped */
+    struct shards *own;         /* belongs to the group whose messages are relayed */
+    struct relay *first, *next; /* the list of relays, one for each group of the node */
     struct shards_module module;
     struct subscriptions_relay hooks;
     struct relay_source source;
-    struct far_shard *shards[STORE_SHARDS_MAX]; /* NULL: there is none, or it is this node's */
+    struct far_shard *shards[STORE_SHARDS_MAX]; /* NULL for unused numbers, and for this node's shard */
     uint64_t question;
     uint64_t required; /* ignore frames with an older `question`: they may lack messages for current subscribers */
     bool is_asking;
     unsigned ticks;
-    uint64_t slots; /* store_slots_digest */
+    uint64_t slots; /* the last result of store_slots_digest */
 };
 
 /* --- The nodes of other shards ------------------------------------------------------------------------------------ */
@@ -88,7 +89,7 @@ static void report_loss(struct relay *r, unsigned number)
     subscriptions_close_relayed(r->sessions->subscriptions, "messages of another shard may be lost");
 }
 
-/* The shard is retired. Subscribers stay only if they have all its messages. */
+/* Forgets a retired shard. Subscribers stay connected only if they have received all its messages. */
 static void forget_shard(struct relay *r, unsigned number)
 {
     struct far_shard *far = r->shards[number];
@@ -105,7 +106,7 @@ static void forget_shard(struct relay *r, unsigned number)
     }
 }
 
-/* NULL: it is not listed, it is this node's, or memory is exhausted. */
+/* Returns the entry of another shard, or NULL if it is not listed, is this node's shard, or memory runs out. */
 static struct far_shard *far_shard_of(struct relay *r, unsigned number)
 {
     const struct shard *shard = shards_get(r->own, number);
@@ -129,7 +130,7 @@ static struct far_shard *far_shard_of(struct relay *r, unsigned number)
     return far;
 }
 
-/* The entry of a node, which is added if need be. NULL: there is none. */
+/* Returns the entry of a node, which is added if necessary, or NULL if that fails. */
 static struct peer *peer_of(struct relay *r, struct shard_peer who)
 {
     struct far_shard *far = r->sessions != NULL ? far_shard_of(r, who.shard) : NULL;
@@ -215,8 +216,8 @@ static void confirm(struct relay *r, struct far_shard *far, const struct peer *s
     far->unconfirmed_bytes = 0;
 }
 
-/* The best speaker is the node that delivers first. Among equals the speaker stays, and a new one is the leader, which
- * learns of a commit first. 0: the node does not answer. */
+/* Ranks a node as speaker, or returns 0 if it does not answer. The best node is the one that delivers first. Among
+ * equals, the current speaker is preferred, and then the leader, which learns of a commit first. */
 static uint64_t speaker_rank(const struct relay *r, const struct far_shard *far, const struct peer *peer)
 {
     if (!peer->is_linked || peer->answered < r->required || peer->silent_ticks >= STRAGGLER_TICKS) {
@@ -226,7 +227,8 @@ static uint64_t speaker_rank(const struct relay *r, const struct far_shard *far,
     return 4 * peer->n_first + (peer == far->speaker ? 3u : leads ? 2u : 1u);
 }
 
-/* Any choice is safe, and so is the loss of these frames: a standby sends what it holds by itself. */
+/* Chooses the shard's speaker, and notifies its nodes. Any choice is safe, and so is the loss of these frames, since a
+ * standby sends what it holds by itself. */
 static void choose_speaker(struct relay *r, unsigned number)
 {
     struct far_shard *far = r->shards[number];
@@ -532,7 +534,7 @@ static void free_cb(void *ctx)
     free(r);
 }
 
-/* NULL: out of memory. */
+/* Creates the relay for one group. Returns NULL if memory runs out. */
 static struct relay *attach(struct sessions *sessions, struct shards *shards, uint64_t question)
 {
     struct relay *r = malloc(sizeof *r);

@@ -16,7 +16,7 @@
 /* A stream closes if its node has sent no RELAY_ASK for this long. */
 #define IDLE_TICKS (RELAY_SILENT_TICKS + 50u)
 #define JOINING_TICKS 300u
-/* For how long a standby waits for a confirmation. That takes up to a tick, and two ways between regions. */
+/* How long a standby waits for a confirmation, which takes up to a tick plus a round trip between regions. */
 #define HOLD_TICKS 5u
 /* While the log grows, the replica that a node listens to sends it a mark at this interval. */
 #define MARK_TICKS 5u
@@ -70,7 +70,7 @@ static void transmit(const struct relay_source *s, const struct relay_stream *st
     }
 }
 
-/* NULL: there is none. */
+/* Returns the stream's oldest held frame, or NULL if there is none. */
 static struct held_frame *oldest_held(const struct relay_stream *stream)
 {
     return list_empty(&stream->held) ? NULL : LIST_OWNER(stream->held.next, struct held_frame, link);
@@ -98,7 +98,7 @@ static void send_held(const struct relay_source *s, struct relay_stream *stream,
     }
 }
 
-/* False: the frame is too large, or memory is exhausted. */
+/* Holds a frame back in the stream. Returns false if the frame is too large, or memory runs out. */
 static bool hold(const struct relay_source *s, struct relay_stream *stream, const struct iovec pieces[3])
 {
     const size_t len = pieces[0].iov_len + pieces[1].iov_len + pieces[2].iov_len;
@@ -249,8 +249,8 @@ static bool is_joining(const struct relay_source *s)
     return shards_is_outside(s->shards) && !store_is_sharded(group_store(shards_group(s->shards)));
 }
 
-/* Starts observing changes, or goes on after a snapshot. False: not now, as an entry is half applied, so that its
- * changes can't be numbered, or the node is replaying its log, and would send old messages. */
+/* Starts observing changes, or resumes after a snapshot. Returns false if it must wait: either an entry is half
+ * applied, so that its changes can't be numbered, or the node is replaying its log, and would send old messages. */
 static bool listen_if_ready(struct relay_source *s)
 {
     struct replica *replica = group_replica(shards_group(s->shards));
@@ -276,8 +276,8 @@ static bool listen_if_ready(struct relay_source *s)
     return true;
 }
 
-/* A shard may have been empty before its leader learned of the removal. That leader logs the shard's new row after its
- * last message. */
+/* True if this shard will log no more messages. Being empty is not enough, since its leader may not know of the removal
+ * yet. That leader logs the shard's draining row after its last message. */
 static bool is_sealed(const struct relay_source *s)
 {
     struct group *group = shards_group(s->shards);
@@ -323,8 +323,8 @@ static void stop_listening(struct relay_source *s)
     s->listens = false;
 }
 
-/* A sealed shard may be retired before the next question. Otherwise marks keep the receiver's position recent, so that
- * it has no gap if this node restarts. */
+/* True if the stream needs a mark. A sealed shard may be retired before the next RELAY_ASK. In other shards, marks keep
+ * the receiver's position recent, so that it has no gap if this node restarts. */
 static bool is_mark_due(const struct relay_source *s, const struct relay_stream *stream)
 {
     return !s->has_skipped && (s->is_sealed || (!stream->is_standby && stream->unmarked_ticks >= MARK_TICKS &&

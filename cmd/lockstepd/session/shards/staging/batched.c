@@ -12,7 +12,7 @@
     (COMMAND_SCRIPT | COMMAND_GUARD | COMMAND_BLOCKING | COMMAND_LEDGER | COMMAND_PUBSUB | COMMAND_NO_MULTI |          \
      COMMAND_ALL_KEYS | COMMAND_INSPECTS)
 
-/* A merge group refuses a whole transaction for one command. */
+/* Requests to a merge group are not batched, since it refuses a whole transaction because of one command. */
 unsigned batched_parts(const struct staging *st, const struct router_input *input)
 {
     return session_pipeline_order(st->session) == PIPELINE_ORDER_BATCH && input->head.kind == FORWARD_COMMAND &&

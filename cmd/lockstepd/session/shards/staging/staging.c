@@ -78,7 +78,7 @@ void staging_fall_back(struct staging *st)
     end_run(st);
 }
 
-/* False: out of memory. */
+/* Passes the `n` oldest requests on to the router. Returns false if memory runs out. */
 static bool pass_on(struct staging *st, unsigned n)
 {
     for (; n > 0 && router_reserve(staging_router(st)); n--) {
@@ -142,7 +142,7 @@ static void trace_run(struct staging *st)
     }
 }
 
-/* Starts a run, or passes at least one request on. False: out of memory. */
+/* Starts a run, or passes at least one request on. Returns false if memory runs out. */
 static bool advance(struct staging *st)
 {
     const struct run batch = find_run(st, batched_parts);
@@ -158,7 +158,8 @@ static bool advance(struct staging *st)
     return true;
 }
 
-/* A connection parses only a part of its input in each loop iteration, and each further batch costs two commits. */
+/* True if the run should wait for more input. A connection parses only a part of its input in each loop iteration, and
+ * each further batch costs two commits. */
 static bool awaits_input(struct staging *st)
 {
     const bool has_grown = st->has_grown;
@@ -209,7 +210,7 @@ static bool may_begin_run(struct staging *st, const struct router_input *input)
            (batched_parts(st, input) > 0 && (would_wait || conn_query_bytes(s->conn) > 0));
 }
 
-/* Returns NULL, or an error. */
+/* Copies a request into `to`. Returns NULL, or an error. */
 static const char *copy_request(struct staged *to, const struct store_request *in)
 {
     if (in->command != NULL) {

@@ -22,7 +22,7 @@
 
 static const char validate_command[] = "lockstep.validate";
 
-/* validate_command for one shard. */
+/* The arguments of validate_command for one shard. */
 struct validation {
     struct iovec *argv; /* the name, the revisions (owned), and the keys */
     unsigned argc, capacity;
@@ -32,8 +32,8 @@ struct validation {
 struct read {
     const struct staged *request;
     struct store_request in;
-    struct store_split *split; /* NULL: its keys are in one shard */
-    size_t end;                /* of its reply in staging.replies */
+    struct store_split *split; /* NULL if its keys are in one shard */
+    size_t end;                /* where its reply ends in staging.replies */
 };
 
 struct validated {
@@ -121,7 +121,8 @@ static struct router_input part_of(const struct staging *st, const struct staged
     return input;
 }
 
-/* False, here and in the other ask_for functions: out of memory. */
+/* Sends a validation to each shard of the run. Like the other ask_for functions, it returns false if memory runs
+ * out. */
 static bool ask_for_validations(struct staging *st)
 {
     struct validated *v = st->validated;
@@ -157,7 +158,7 @@ static bool ask_for_read(struct staging *st, const struct read *read)
 
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
 
-/* False, here and in the other take functions: the run has failed. */
+/* Stores the revisions from a shard's reply. Like the other take functions, it returns false if the run has failed. */
 static bool take_revisions(struct validation *validation, struct iovec reply, bool asks_lifespan)
 {
     const size_t len = (validation->argc - 2) * sizeof(uint64_t);
@@ -183,7 +184,7 @@ static bool take_confirmation(struct validated *v, struct iovec reply)
     return !lifespan_is_empty(v->lifespan);
 }
 
-/* The table of XREAD has another shape in each version of RESP. */
+/* Records the reply to one part of a read. XREAD's reply has a different shape in each version of RESP. */
 static bool record_part(struct reply_record *to, const struct read *read, struct iovec reply)
 {
     if (!is_xread(&read->in) || arg_begins_with(reply, arg_of("-"))) {
@@ -275,7 +276,7 @@ static void answer_all(struct staging *st)
     }
 }
 
-/* Also after a failure, no subrequest is left in flight: later writes could overtake them. */
+/* Ends a round. Even after a failure no subrequest is left in flight, since later writes could overtake it. */
 static void end_round(struct staging *st)
 {
     struct validated *v = st->validated;
