@@ -13,7 +13,7 @@
 /* The random wait after failed elections grows to at most 2^12 quarters of an election timeout. */
 #define BACKOFF_SHIFT_MAX 12u
 
-/* A learner gives up a silent leader after this many election timeouts. */
+/* A learner gives up on a silent leader after this many election timeouts. */
 #define TOUCH_TIMEOUTS 2u
 
 void replica_election_refresh(struct replica *r)
@@ -120,8 +120,9 @@ void replica_election_deposed(struct replica *r, uint64_t until_us)
     }
 }
 
-/* Across regions, the other candidate needs another round trip to get its votes, and a campaign of this node could
- * split them. This node yields only once, since the other one may never receive the answers. */
+/* Postpones this node's campaign in favour of another candidate. Across regions, the other candidate needs another
+ * round trip to get its votes, and a campaign of this node could split them. This node yields only once, since the
+ * other one may never receive the answers. */
 void replica_election_gives_way(struct replica *r)
 {
     const uint64_t turn_ms = wait_limit_ms(r, 0) - r->timeouts.promise_ms;
@@ -138,10 +139,10 @@ bool replica_election_was_asked_for(const struct replica *r, uint64_t term)
     return term == r->election.asked_term + 1;
 }
 
-/* A candidate that got too few votes asks again. libraft would wait between T and 2T. With a home region the
- * candidates ask again one after the other, the first after little more than T/2. The votes need one round trip, and T
- * is at least four. Two candidates split the votes if they ask within half a round trip of each other, either way. So
- * the waits of neighbours in the order differ by T/4. */
+/* Sets the time after which a candidate that got too few votes asks again. libraft would wait between T and 2T. With a
+ * home region the candidates ask again one after the other, the first after little more than T/2. The votes need one
+ * round trip, and T is at least four round trips. Two candidates split the votes if they ask within half a round trip
+ * of each other, either way. So the waits of neighbours in the order differ by T/4. */
 static void ask_again_soon(struct replica *r)
 {
     if (r->core.role == CORE_CANDIDATE && replica_settings_newest(r)->placement.home[0] != '\0') {
@@ -167,7 +168,7 @@ void replica_election_end(struct replica *r, uint64_t at_us)
 }
 
 /* True if this node, whose disk is full, still leaves the election to others. As leader it would only have to hand
- * over. But the others may be down, or their logs may be too old. */
+ * over. It yields for a limited time, since the others may be down, or their logs may be too old. */
 static bool yields(struct replica *r, uint64_t now_us)
 {
     struct replica_election *e = &r->election;
@@ -289,9 +290,9 @@ void replica_election_voted(struct replica *r)
     }
 }
 
-/* The wait for votes, or for the winner, begins only now. Otherwise slow disks would use it up in every term. If
- * candidates hear of each other only after that wait, or take the same rank, they split the votes in every term. So
- * each node adds a random time, whose range doubles with each term. */
+/* The wait for votes, or for the winner, begins only once the vote is saved. Otherwise slow disks would use it up in
+ * every term. If candidates hear of each other only after that wait, or take the same rank, they split the votes in
+ * every term. So each node adds a random time, whose range doubles with each term. */
 void replica_election_vote_saved(struct replica *r)
 {
     struct replica_election *e = &r->election;

@@ -50,7 +50,7 @@ void replica_vote_receive(struct replica *r, struct replica_peer *peer, const st
 }
 
 /* A candidate that asks for the next term can still win the present one, whose votes may have waited for slow disks.
- * libraft forgets them during a pre-vote. So when they are a majority, it gets them all once more. */
+ * libraft forgets them during a pre-vote. So once these votes form a majority, they are all passed to libraft again. */
 static void count_late_votes(struct replica *r, const struct raft_message *vote)
 {
     unsigned votes = 1;
@@ -77,8 +77,8 @@ void replica_vote_result_receive(struct replica *r, struct replica_peer *peer, c
     struct raft_message message = {
         .type = RAFT_REQUEST_VOTE_RESULT, .server_id = peer->id, .server_address = peer->address};
 
-    /* libraft reads its state as candidate before it looks at its role. A higher term in a refusal is learnt from the
-     * next AppendEntries or vote request instead. */
+    /* Only a candidate passes results on, since libraft reads its candidate state before it checks its role. A higher
+     * term in a refusal is learnt from the next AppendEntries or vote request instead. */
     if (r->core.role != CORE_CANDIDATE || replica_founding_is_blocked(r)) {
         return;
     }
@@ -107,7 +107,7 @@ void replica_timeout_now_receive(struct replica *r, struct replica_peer *peer, c
 
     if (m->term != r->core.term || m->timeout_now.last_term > m->term || replica_is_removed(r) ||
         !replica_may_campaign(r) || replica_now_us(r) < r->election.no_campaign_until_us) {
-        return; /* delayed, or from a leader that this node does not follow yet */
+        return; /* the message is delayed, or from a leader that this node does not follow yet */
     }
     r->election.asked_term = m->term;
     message.timeout_now = (struct raft_timeout_now){.version = 1,

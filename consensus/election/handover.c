@@ -8,19 +8,22 @@
 #include "consensus/replica/internal.h"
 
 #define HOUR_US 3600000000u
-/* A reason that has held this long when an operator's choice takes effect was presumably known to the operator. */
+/* If a reason to hand over has held for this many seconds when an operator's choice of leader takes effect, the
+ * operator presumably knew of it. */
 #define KNOWN_S 2u
 /* Reports arrive at different times, so one second's view may be wrong. */
 #define STUCK_S 2u
 
-/* Bad links have been so for some seconds before they are reported. */
+/* For each reason, how many seconds it must hold before a handover, and how many handovers it may cause per hour. The
+ * wait for bad links is short, since they are reported only after some seconds. */
 static const struct {
     unsigned steady_s, per_hour;
 } limits[CHOICE_REASONS] = {[CHOICE_LINKS] = {2, HANDOVERS_MAX},
                             [CHOICE_LATENCY] = {10, HANDOVERS_SLOW_MAX},
                             [CHOICE_HOST] = {5, HANDOVERS_MAX}};
 
-/* The leaders of a host leave one after the other, so that each knows where the earlier ones have gone. */
+/* Returns how many seconds a reason must hold. The leaders of a host leave one after the other, so that each knows
+ * where the earlier ones have gone. */
 static unsigned steady_s(const struct replica *r, enum choice_reason reason)
 {
     return limits[reason].steady_s + (reason == CHOICE_HOST ? r->handovers.shard : 0);
@@ -63,7 +66,7 @@ bool replica_handover_prefers(struct replica *r, uint64_t a, uint64_t b)
     return leader_choice_compare(&second, &first) != CHOICE_NONE;
 }
 
-/* Only a leader knows which voters have disk space and the right data. */
+/* True if the peer could take over as leader. Only a leader knows which voters have disk space and the right data. */
 static bool is_fit(struct replica *r, const struct replica_peer *peer)
 {
     const enum health health = replica_health(r, peer->id).health;
@@ -73,7 +76,7 @@ static bool is_fit(struct replica *r, const struct replica_peer *peer)
            (!replica_leads(r) || (peer->space.has_space && !peer->comparison.differs));
 }
 
-/* For each reason, the best voter of those to which it applies; id 0: there is none. */
+/* For each reason, finds the best of the voters to which it applies. The id is 0 if there is none. */
 static void find_better(struct replica *r, const struct candidate *own, struct candidate best[CHOICE_REASONS])
 {
     for (const struct replica_peer *peer = r->peers.list; peer < r->peers.list + r->peers.n; peer++) {
@@ -121,7 +124,7 @@ static bool is_due(const struct replica *r, enum choice_reason reason)
                                             (oldest_us == 0 || replica_now_us(r) >= oldest_us + HOUR_US));
 }
 
-/* True if this node is slow, or another voter has been better for so many seconds. */
+/* True if this node is slow, or another voter has been better for `seconds`. */
 static bool is_inferior(struct replica *r, unsigned seconds)
 {
     const struct handover_reason *reasons = r->handovers.reasons;
@@ -130,7 +133,8 @@ static bool is_inferior(struct replica *r, unsigned seconds)
            replica_monitor_is_slow(r, r->config.id);
 }
 
-/* Followers count, too: a slow node that wins an election need not find out anew that it is slow. */
+/* Updates for how many seconds a reason has held. Followers do this too, so that a slow node that wins an election
+ * already knows that it is slow. */
 static void count_second(struct replica *r, enum choice_reason reason, bool holds)
 {
     struct handover_reason *state = &r->handovers.reasons[reason];
@@ -161,7 +165,8 @@ static bool has_working_majority(struct replica *r, uint64_t id, bool is_sure)
     return working > r->members.n_voters / 2;
 }
 
-/* No limit applies: such a leader can soon propose nothing. But it can't vote, so the others must be a majority. */
+/* Transfers leadership because this leader's disk hangs. No rate limit applies, since such a leader can soon propose
+ * nothing. It can't vote either, so the other voters must form a majority. */
 static void leave_hung_disk(struct replica *r, const struct health_metrics *own)
 {
     const uint64_t successor = replica_transfer_successor_with_space(r);

@@ -5,15 +5,15 @@
 /* A write takes one round trip to be forwarded, and one to be replicated. */
 #define ROUND_TRIPS 2u
 
-/* What a candidate would add to a write, at worst. */
+/* Returns the worst-case latency that a candidate would add to a write. */
 static uint64_t latency_us(const struct candidate *c)
 {
     return c->metrics.write_us + (uint64_t)LOOP_WAITS * c->metrics.loop_us +
            (uint64_t)ROUND_TRIPS * c->majority.peak_us;
 }
 
-/* Leading is more work than following, so on a busy machine any leader has longer waits. Only those count against it
- * that load does not explain. */
+/* True if the leader is much slower than `other`. Leading is more work than following, so on a busy machine any leader
+ * has longer waits. Only the waits that load does not explain count against it. */
 static bool is_much_slower(const struct candidate *leader, const struct candidate *other)
 {
     struct candidate own = *leader;

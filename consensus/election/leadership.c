@@ -17,7 +17,7 @@ uint64_t replica_current_leader(const struct replica *r)
     if (r->core.role == CORE_LEADER) {
         return replica_quarantine_applies(r)
                    ? 0
-                   : r->config.id; /* in quarantine it executes nothing, and transfers leadership */
+                   : r->config.id; /* a quarantined leader executes nothing, and transfers leadership */
     }
     return replica_election_is_out_of_touch(r) ? 0 : r->core.leader;
 }
@@ -27,8 +27,8 @@ uint64_t replica_leader(const struct replica *r)
     return r->dead ? 0 : replica_current_leader(r);
 }
 
-/* Until a majority of clocks was sampled, cluster time may be far behind and step later: a key written now would expire
- * early then. The samples come with the first round of heartbeat responses. */
+/* A leader is ready only once a majority of clocks was sampled. Until then cluster time may lag far behind and jump
+ * later, so that a key written now would expire early. The samples come with the first round of heartbeat responses. */
 bool replica_is_ready(const struct replica *r)
 {
     return replica_leads(r) && !r->dead && r->leadership.term_start != 0 &&
@@ -89,7 +89,7 @@ void replica_leadership_stepped(struct replica *r)
     if (led && (!leads || new_term)) {
         ends(r);
     }
-    if (led && !leads && !new_term) { /* it has lost its majority, which may come back damaged */
+    if (led && !leads && !new_term) { /* this node has lost its majority, which may come back damaged */
         (void)replica_votes_save(r);
     }
     if (leads && (!led || new_term)) {

@@ -1,7 +1,7 @@
-/* Nodes must not be parted for good, either. Some forged frames could take a node's term so far up that the others
- * ignore all that the node says, and the same could be done to the next node. So a node that a majority of the other
- * voters is far ahead of follows them, in leaps: after any number of forged frames the node with the lowest term joins
- * the others, until a majority can elect a leader. */
+/* Ignoring high terms (terms.h) must not separate nodes for ever. Forged frames could take a node's term so far up that
+ * the others ignore all that the node says, and the same could be done to the next node. So if a majority of the other
+ * voters is far ahead of a node, that node raises its term in leaps. Thus after any number of forged frames the node
+ * with the lowest term joins the others, until a majority can elect a leader. */
 #include "consensus/election/terms.h"
 
 #include "consensus/replica/core_overrides.h"

@@ -19,7 +19,7 @@ void replica_timeouts_init(struct replica *r)
 
 void replica_timeouts_refresh(struct replica *r)
 {
-    const struct configuration_settings s = replica_own_settings(r); /* without a configuration: the options */
+    const struct configuration_settings s = replica_own_settings(r); /* the options, if there is no configuration */
     struct replica_timeouts *t = &r->timeouts;
 
     t->promise_ms = PLANT(PLANT_PROMISE_LOWERED_EARLY) ? s.election_timeout_ms : configuration_promise_ms(&s);
@@ -42,8 +42,8 @@ void replica_timeouts_lead_begins(struct replica *r)
     r->timeouts.shorten_us = 0;
 }
 
-/* True if all read grants given under the longer T have expired. Those of earlier leaders had at this one's
- * election. */
+/* True if all read grants given under the longer T have expired. The grants of earlier leaders had expired when this
+ * one was elected. */
 static bool may_shorten(struct replica *r)
 {
     const uint64_t now_us = replica_now_us(r);

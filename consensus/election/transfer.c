@@ -54,7 +54,8 @@ struct successor {
     uint64_t match; /* the length of its log */
 };
 
-/* A longer log makes the transfer quicker, but decides only if it is much longer, or if nothing else does. */
+/* True if `a` is the better successor. A longer log makes the transfer quicker, but decides only if it is much longer,
+ * or if nothing else does. */
 static bool is_better(struct replica *r, const struct successor *a, const struct successor *b)
 {
     if (a->works != b->works) {
@@ -72,12 +73,12 @@ static bool is_better(struct replica *r, const struct successor *a, const struct
 
 /* The voters from which a successor is chosen. */
 struct candidates {
-    uint64_t only;   /* consider only this node; 0: all */
-    uint64_t but;    /* exclude this node; 0: none */
+    uint64_t only;   /* the only node to consider, or 0 for all */
+    uint64_t but;    /* a node to exclude, or 0 */
     bool with_space; /* exclude voters whose disks are full */
 };
 
-/* 0: nobody can take over. */
+/* Returns the id of the best successor, or 0 if nobody can take over. */
 static uint64_t choose(struct replica *r, const struct candidates *from)
 {
     struct successor best = {0};
@@ -88,7 +89,7 @@ static uint64_t choose(struct replica *r, const struct candidates *from)
         if (peer->voter && peer->connected && !peer->comparison.differs &&
             (!from->with_space || peer->space.has_space) && (from->only == 0 || peer->id == from->only) &&
             peer->id != from->but && replica_core_match(r, peer->id, &s.match)) {
-            /* The judgement may be a second old, and right after an election all members lag. */
+            /* The health classification may be a second old, and right after an election all members lag. */
             s.works = peer->has_contact && replica_health(r, peer->id).health < HEALTH_HUNG_DISK;
             s.is_home = placement_is_home(&replica_settings_newest(r)->placement, peer->address);
             best = best.id == 0 || is_better(r, &s, &best) ? s : best;

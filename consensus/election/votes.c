@@ -206,7 +206,8 @@ bool replica_votes_match(const struct replica *r, const uint8_t *bytes)
     return slots_match(r->votes.slots, bytes);
 }
 
-/* Without space for a new file, the slots in the old one can still be written. */
+/* Writes the state to a new file. If that fails, for example for lack of space, the state is saved in the old file's
+ * slots. */
 void replica_votes_renew(struct replica *r)
 {
     r->votes.needs_renewal = r->votes.is_saving || slots_renew(r->votes.slots, &r->votes.state) != SLOTS_OK;

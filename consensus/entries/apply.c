@@ -22,7 +22,7 @@ static void apply_change(struct replica *r, uint64_t index, const void *data, si
         return;
     }
     (void)replica_core_configured(r, &configuration);
-    r->advance_again = true; /* a leader may have waited for this with its next change */
+    r->advance_again = true; /* a leader's next change may have waited for this commit */
 }
 
 static void move_to(struct replica *r, uint64_t index, uint64_t term)
@@ -46,7 +46,7 @@ static void note_applied(struct replica *r, const struct wal_entry *entry)
     replica_replay_applied(r, entry->len);
 }
 
-/* Pass the entry to the state machine. False: it will finish asynchronously. */
+/* Pass the entry to the state machine. Returns false if it will finish asynchronously. */
 static bool apply_to_fsm(struct replica *r, const struct wal_entry *entry, struct proposal *proposal)
 {
     const struct replica_fsm *fsm = r->config.fsm;
@@ -61,7 +61,7 @@ static bool apply_to_fsm(struct replica *r, const struct wal_entry *entry, struc
     return true;
 }
 
-/* False: the state machine has not finished the entry. */
+/* Applies one entry. Returns false if the state machine has not finished it yet. */
 static bool apply_one(struct replica *r, const struct wal_entry *entry, struct proposal *proposal)
 {
     assert(entry->index == r->apply.index + 1);
@@ -115,7 +115,7 @@ static void keep_data(struct replica *r, struct log_tail_entry *e)
     }
 }
 
-/* False: nothing more can be applied now. */
+/* Applies the next entry from the log's tail in memory. Returns false if the entry is not there. */
 static bool apply_from_tail(struct replica *r)
 {
     struct log_tail_entry *e = log_tail_at(&r->log.tail, r->apply.index + 1);
@@ -200,8 +200,9 @@ bool replica_apply_is_paused(const struct replica *r)
     return r->apply.is_held != NULL && r->apply.is_held(r->apply.held_ctx);
 }
 
-/* An entry also waits while a drop of it may still be committed. If this node has stalled at it, an earlier leader may
- * have logged one that this log lacks. A commit in the current term rules that out. */
+/* True if the next entry can't be applied yet. Among other cases, it waits while a drop of it may still be committed.
+ * If this node has stalled at the entry, an earlier leader may have logged a drop that this log lacks. A commit in the
+ * current term rules that out. */
 __attribute__((noinline)) static bool next_waits(const struct replica *r)
 {
     return r->apply.busy || r->apply.reading || replica_awaits_snapshot(r) || replica_apply_is_paused(r) ||
@@ -233,14 +234,15 @@ bool replica_apply_begins(const struct replica *r)
     return replica_apply_is_due(r) && (fsm->may_apply == NULL || fsm->may_apply(fsm->ctx));
 }
 
-/* Moves the mark to the next entry. An entry that is not in memory yet counts as ready, so that it is read. */
+/* True if the state machine is ready for the next entry. Also moves the progress mark to that entry. An entry that is
+ * not in memory yet counts as ready, so that it is read. */
 static bool next_is_ready(struct replica *r)
 {
     volatile struct apply_mark *mark = r->stall.mark;
     const uint32_t kept = drops_kept(&r->log.drops, r->apply.index + 1);
     const bool stalls = r->apply.index + 1 == r->stall.barred && kept == mark->fatal.kept;
 
-    mark->now.index = r->apply.index + 1; /* first: a kill between these lines must not understate the progress */
+    mark->now.index = r->apply.index + 1; /* set first: a kill between these lines must not understate the progress */
     mark->now.records = 0;
     mark->now.kept = kept;
     mark->now.user = 0;

@@ -32,7 +32,7 @@ static void read_cb(struct wal_read *wal_read, enum wal_status status, const str
         given++;
     }
     const enum replica_status result = status != WAL_OK ? REPLICA_IO : given > 0 ? REPLICA_OK : REPLICA_BUSY;
-    read->cb(read, result, entries, result == REPLICA_OK ? given : 0); /* may start the next one */
+    read->cb(read, result, entries, result == REPLICA_OK ? given : 0); /* the callback may start the next read */
     wal_read_fini(r->log.wal, &taken);
 }
 

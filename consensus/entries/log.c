@@ -46,8 +46,8 @@ static void persisted_cb(void *ctx, uint64_t index, uint64_t term)
     replica_advance(r);
 }
 
-/* Do not try again. After a failed sync the system may drop what was not written, and report success for the next
- * sync. */
+/* A failed write is never retried. After a failed sync the system may drop what was not written, and report success for
+ * the next sync. */
 static void failed_cb(void *ctx, enum env_status status)
 {
     if (status == ENV_NO_SPACE) {
@@ -178,7 +178,8 @@ uint64_t replica_log_known_commit(const struct replica *r)
     return r->log.commit > r->log.recorded_commit ? r->log.commit : r->log.recorded_commit;
 }
 
-/* A commit is recorded only with the term in which it was learnt: leaders of earlier terms may lack the entry. */
+/* The commit index is recorded only once the term in which it was learnt is saved: leaders of earlier terms may lack
+ * the entry. */
 struct wal_end replica_log_end(struct replica *r)
 {
     struct wal_end end = wal_end(r->log.wal);
@@ -212,7 +213,8 @@ static void update_clock(struct replica *r, const struct wal_entry *record, cons
     }
 }
 
-/* Copy an entry from another node, and announce it to the state machine and the clock. NULL: out of memory. */
+/* Copy an entry from another node, and announce it to the state machine and the clock. Returns NULL if memory is
+ * exhausted. */
 static void *copy_received(struct replica *r, const struct wal_entry *record)
 {
     const struct replica_fsm *fsm = r->config.fsm;
@@ -338,7 +340,7 @@ bool replica_log_is_stuck(const struct replica *r)
     if (pending > STUCK_TIMES * inflight + entry) {
         return true;
     }
-    /* A leader may always have so much in flight. Its last proposal may exceed the limit. */
+    /* A leader may always have inflight_bytes_max pending. Its last proposal may exceed the limit. */
     return replica_leads(r) ? pending > inflight && pending + entry > r->log.backlog_bytes_max
                             : replica_log_fills_memory(r);
 }

@@ -66,7 +66,7 @@ void log_chunk_encode(void *out, const struct wal_entry *entries, unsigned n, ui
     memcpy(at, &check, sizeof check);
 }
 
-/* Decode the entry at `at`. Returns the start of the next one; NULL: malformed. */
+/* Decode the entry at `at`. Returns the start of the next one, or NULL if the entry is malformed. */
 static const uint8_t *entry_take(const uint8_t *at, const uint8_t *end, uint64_t index, struct wal_entry *entry)
 {
     struct entry_head h;

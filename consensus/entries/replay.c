@@ -57,7 +57,7 @@ static void log_progress(struct replica *r)
         return;
     }
     p->logged_us = now_us;
-    const uint64_t rate = p->bytes * 1000 / ((now_us - p->start_us) / 1000 + 1); /* per second */
+    const uint64_t rate = p->bytes * 1000 / ((now_us - p->start_us) / 1000 + 1); /* bytes per second */
     replica_print(r, 2, "replaying the log: %llu %% of %llu MB, up to entry %llu, %llu MB/s, %llu s left",
                   (unsigned long long)(p->bytes * 100 / p->bytes_total), (unsigned long long)p->bytes_total >> 20,
                   (unsigned long long)r->apply.index, (unsigned long long)rate >> 20,

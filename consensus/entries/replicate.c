@@ -31,7 +31,8 @@
 #define FAILED_READS_MAX 3u
 /* Minimum interval between log messages about such disk errors, for each peer. */
 #define LOG_INTERVAL_US 60000000u
-/* Timers that are due at once all fire in the same iteration; this one has to fire in the next. */
+/* The delay of a timer that must fire in the next loop iteration. A timer that is due at once would fire in this
+ * one. */
 #define NEXT_ITERATION_US 1000u
 /* A commit is announced to a learner only after this long without a frame: under load the next entry carries it. */
 #define ANNOUNCE_US 5000u
@@ -68,12 +69,12 @@ static bool send_append(struct replica *r, struct replica_peer *peer, uint64_t p
 void replica_replicate_heartbeat(struct replica *r, struct replica_peer *peer, uint64_t prev_index)
 {
     if (prev_index != 0 && wal_term_of(r->log.wal, prev_index) == 0) {
-        return; /* not in the log any more: libraft knows what to do about this peer */
+        return; /* the entry is compacted; libraft handles this peer */
     }
     (void)send_append(r, peer, prev_index, NULL, 0);
 }
 
-/* Send the next `n` entries of the range, which are in r->send.entries. False: the frame was dropped. */
+/* Send the next `n` entries of the range, which are in r->send.entries. Returns false if the frame was dropped. */
 static bool send_next(struct replica *r, struct replica_peer *peer, unsigned n)
 {
     struct peer_replicate *p = &peer->replicate;
@@ -204,7 +205,7 @@ static void read_cb(struct wal_read *read, enum wal_status status, const struct 
     pump(r, peer);
 }
 
-/* Start reading what has left memory, up to `last` at most. */
+/* Start reading entries that are no longer in memory, up to `last` at most. */
 static void read_more(struct replica *r, struct replica_peer *peer, uint64_t last)
 {
     const uint64_t first_in_memory = log_tail_first(&r->log.tail);
@@ -221,7 +222,7 @@ static void read_more(struct replica *r, struct replica_peer *peer, uint64_t las
     p->reading = true;
 }
 
-/* Collect the entries from `first` on that are in memory and fit one frame. Gives their number. */
+/* Collect the entries from `first` on that are in memory and fit one frame. Returns their number. */
 static unsigned collect_frame(struct replica *r, uint64_t first, uint64_t last, size_t *bytes)
 {
     unsigned n = 0;
@@ -288,7 +289,7 @@ void replica_replicate(struct replica *r, struct replica_peer *peer, uint64_t pr
     const uint64_t now_us = replica_now_us(r);
 
     if (wants(peer) && p->next < r->compaction.log_start) {
-        replica_replicate_forget(peer); /* they were dropped meanwhile, and a heartbeat can't refer to them */
+        replica_replicate_forget(peer); /* the entries were dropped, and a heartbeat can't refer to them */
     }
     if (peer->heartbeat_ack.send_time <= p->sent_send_time) {
         p->sent_last_us = now_us; /* a large entry may take long on its way */

@@ -94,7 +94,7 @@ static bool majority_has_space(const struct replica *r)
     return full == 0 || with_space > r->members.n_voters / 2;
 }
 
-/* Try to transfer leadership to a voter with free space. True: a transfer is in progress. */
+/* Try to transfer leadership to a voter with free space. Returns true if a transfer is in progress. */
 static bool hand_over(struct replica *r, uint64_t now_us)
 {
     if (replica_transfer_target(r) != 0) {

@@ -96,7 +96,7 @@ unsigned data_dir_groups(const char *dir, unsigned numbers[DATA_DIR_GROUPS_MAX])
     return n;
 }
 
-/* The folder of a group is locked with the directory around it. */
+/* Opens the lock file of `dir`. A group's subdirectory uses the lock file of its parent directory. */
 static int open_lock(const char *dir, int flags)
 {
     char real[PATH_MAX], path[PATH_MAX + sizeof lock_name + 4];
@@ -133,7 +133,7 @@ int data_dir_lock(const char *dir, enum data_dir_use use, char holder[DATA_DIR_N
         return -1;
     }
     if (writes) {
-        /* The process id is for people. The lock is what counts, so a failure here does no harm. */
+        /* The process id is only informational. The lock is what counts, so a failure here does no harm. */
         char pid[DATA_DIR_NAME_BYTES];
         const int len = snprintf(pid, sizeof pid, "%ld\n", (long)getpid());
         if (ftruncate(fd, 0) == 0) {
@@ -174,7 +174,7 @@ int data_dir_mark(const char *dir)
         return errno;
     }
     slots_mark_encode(mark);
-    errno = ENOSPC; /* what a short write means */
+    errno = ENOSPC; /* a short write means that the disk is full */
     const bool written = write(fd, mark, sizeof mark) == (ssize_t)sizeof mark && fsync(fd) == 0;
     int error = written ? 0 : errno;
     close(fd);

@@ -123,8 +123,9 @@ static enum env_status run(struct env_uv *env, struct env_disk_req *req)
     return ENV_IO;
 }
 
-/* Not uv_async: before libuv 1.48 the loop spins until uv_async_send has returned on this thread. But waking the loop
- * often takes the CPU away from this thread, and then the loop spins for as long as this thread has to wait. */
+/* Wakes the loop without uv_async. Before libuv 1.48 the loop spins until uv_async_send has returned on this thread.
+ * But waking the loop often takes the CPU away from this thread, and then the loop spins for as long as this thread has
+ * to wait. */
 static void wake_loop(struct env_uv *env)
 {
     const uint64_t one = 1;
@@ -202,7 +203,7 @@ static void *thread_main(void *arg)
             break;
         }
         if (is_close(req) && !stopping && env_uv_file_shrink(req->file)) {
-            enqueue(env, thread->class, req); /* after the requests that others wait for */
+            enqueue(env, thread->class, req); /* requeue it behind requests that others wait for */
         } else if (is_close(req)) {
             (void)run(env, req); /* frees the request; nobody waits for it */
         } else {
@@ -407,7 +408,7 @@ static bool thread_start(struct env_uv *env, struct disk_thread *thread, enum di
     return error == 0;
 }
 
-/* Start threads until there are `n`. False: not all could be started. */
+/* Start threads until there are `n`. Returns false if not all could be started. */
 static bool threads_start(struct env_uv *env, unsigned n)
 {
     unsigned failed = 0;
@@ -429,8 +430,8 @@ static bool threads_start(struct env_uv *env, unsigned n)
     return failed == 0;
 }
 
-/* Only with O_DIRECT. Otherwise each fdatasync also waits for the other writes, and may take the error of one of them,
- * which would then count as durable. */
+/* Lanes are opened only with O_DIRECT. Otherwise each fdatasync also waits for the other writes, and may take the error
+ * of one of them, which would then count as durable. */
 struct env_write_budget *env_uv_open_lanes(struct env *base)
 {
     static _Thread_local struct env_write_budget budget; /* all groups of a process run on one loop */
@@ -442,7 +443,7 @@ struct env_write_budget *env_uv_open_lanes(struct env *base)
     return env->has_lanes ? &budget : NULL;
 }
 
-/* False: there is no handle to close. */
+/* Starts polling for finished requests. Returns false on failure, and then leaves no handle to close. */
 static bool poll_start(struct env_uv *env)
 {
     env->done_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);

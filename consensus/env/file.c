@@ -135,8 +135,8 @@ enum env_status env_uv_file_write(const struct env_uv *env, int fd, uint64_t off
     return env_status_of_errno(error);
 }
 
-/* Decide how many of the `n` bytes read at `offset` are kept. Only whole blocks, since O_DIRECT can't read on from the
- * middle of one. Less than a block is fine only at the end of the file: then `*ended`. */
+/* Decides how many of the `n` bytes read at `offset` are kept. Only whole blocks are, since O_DIRECT can't continue in
+ * the middle of one. A partial block is kept only at the end of the file, and then `*ended` is set. */
 static int check_partial_io(int fd, uint64_t offset, size_t n, size_t *kept, bool *ended)
 {
     struct stat stat;
@@ -208,7 +208,7 @@ static struct env_file *file_new(int fd)
 
 static int fill_zeros(const struct env_uv *env, int fd, uint64_t size, bool is_gentle)
 {
-    /* This gives one extent where possible, and fails early if the disk is full. Not every file system has it. */
+    /* fallocate gives one extent where possible, and fails early if the disk is full. Not every file system has it. */
     if (size > 0 && fallocate(fd, 0, 0, (off_t)size) != 0 && errno != EOPNOTSUPP && errno != ENOSYS && errno != EINTR) {
         return errno;
     }
@@ -359,7 +359,8 @@ enum env_status env_uv_file_rename(struct env_uv *env, const char *from, const c
 #define SHRINK_BYTES (4u << 20)
 #define SHRINK_PAUSE_US 4000u
 
-/* Wrap the descriptor of an unlinked file, to free it in steps. NULL: the file is small, or has another hard link. */
+/* Wrap the descriptor of an unlinked file, to free it in steps. Returns NULL if the file is small, or has another hard
+ * link. */
 static struct env_file *unnamed_file(int fd)
 {
     struct stat stat;

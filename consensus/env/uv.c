@@ -17,7 +17,7 @@
 
 /* EX_SOFTWARE of sysexits: tells a supervisor that a restart alone does not help. */
 #define FAIL_STOP_EXIT 70
-/* EX_IOERR: start the process again. */
+/* EX_IOERR of sysexits: tells a supervisor to start the process again. */
 #define START_AGAIN_EXIT 74
 
 struct timer_impl {
@@ -212,7 +212,7 @@ static void fail_stop(struct env *base, enum env_cause cause, const char *what, 
     if (getenv("LOCKSTEP_FAIL_STOP_ABORT") != NULL) {
         abort(); /* for a core file */
     }
-    /* Not exit: its handlers might trust the state, and write it. */
+    /* Avoid exit(), whose handlers might trust the state and write it. */
     _exit(may_help ? START_AGAIN_EXIT : FAIL_STOP_EXIT);
 }
 
@@ -308,7 +308,7 @@ enum env_status env_uv_new(const struct env_uv_config *config, struct env **out,
     if (status != ENV_OK) {
         if (env->handles == 0) {
             env_free(env);
-        } else { /* it is freed when the loop has closed the handles */
+        } else { /* the env is freed when the loop has closed the handles */
             snprintf(text, sizeof text,
                      "a thread for the disk can't be started: raise the limits on threads (ulimit -u, TasksMax=, "
                      "pids.max) and memory");

@@ -2,7 +2,8 @@
 
 #include <assert.h>
 
-/* Probes and the timer sample an event loop's delay at different instants, so a round trip may contain more of it. */
+/* The event loops' delay is subtracted from a round trip this many times. Probes and the timer sample an event loop's
+ * delay at different instants, so a round trip may contain more of it. */
 #define LOOP_DELAY_MARGIN 2u
 
 /* Compares one latency with others. */
@@ -36,7 +37,7 @@ enum health health_classify_metrics(const struct health_metrics *metrics, uint32
                : HEALTH_GOOD;
 }
 
-/* Either end may report that the link is broken. */
+/* Combines what both ends report about a link. Either end may report that the link is broken. */
 static struct link_report measure_link(const struct health_view *view, unsigned a, unsigned b)
 {
     const struct health_member *x = &view->members[a], *y = &view->members[b];
@@ -107,7 +108,7 @@ static enum health find_slowness(const struct health_view *view, const struct he
     const struct health_metrics *own = &view->members[a].metrics;
     const struct link_counts links = count_links(view, result, a);
     struct comparison cpu = {.us = own->cpu_wait_us}, disk = {.us = own->write_us};
-    unsigned slow_links = 0; /* without those whose other end has more of them */
+    unsigned slow_links = 0; /* excludes links whose other end has more slow links */
 
     for (unsigned b = 0; b < view->n; b++) {
         if (b != a) {

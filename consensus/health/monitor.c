@@ -28,7 +28,7 @@ static void average_add(struct health_average *a, uint64_t sum_us, uint64_t n)
     a->n += n;
 }
 
-/* A second without samples changes nothing. */
+/* Adds the past second's samples to the average. A second without samples changes nothing. */
 static void average_end_second(struct health_average *a)
 {
     uint64_t sum_us = 0, worst_us = 0, n = 0;
@@ -51,7 +51,8 @@ static void average_end_second(struct health_average *a)
 
 /* --- This node ---------------------------------------------------------------------------------------------------- */
 
-/* The timer is late if the loop was busy, or had no CPU. It can't have been busy for longer than its CPU time. */
+/* Records the loop's delay. The timer is late if the loop was busy, or had no CPU. Any delay beyond the CPU time used
+ * was a wait for the CPU. */
 static void measure_loop(struct replica *r, uint64_t late_us)
 {
     struct replica_monitor *m = &r->monitor;
@@ -125,8 +126,9 @@ bool replica_monitor_has_report(const struct replica *r, const struct replica_pe
     return peer->has_contact && is_recent(r, peer->health.reported_us);
 }
 
-/* Followers of older versions have nothing to say to each other, so their silence means nothing. Nor does that of a
- * node that has connected and not spoken yet: it loads its data, or joins and does not know this node. */
+/* Returns the round trip to the peer, or zeros if its silence means nothing. That holds for older versions, whose
+ * followers send each other nothing. It also holds for a node that has connected but sent nothing yet: it is loading
+ * its data, or is joining and does not know this node. */
 static struct round_trip own_rtt(const struct replica *r, const struct replica_peer *peer)
 {
     const struct peer_health *h = &peer->health;
@@ -205,7 +207,7 @@ void replica_monitor_receive_delays(struct replica *r, struct replica_peer *peer
 
 /* --- Classifying -------------------------------------------------------------------------------------------------- */
 
-/* `view->n`: it is no member. */
+/* Returns the position of `id` in the view, or `view->n` if it is not a member. */
 static unsigned position_of(const struct health_view *view, uint64_t id)
 {
     unsigned i = 0;
@@ -260,7 +262,7 @@ static void view_peer(struct replica *r, const struct replica_peer *peer, unsign
     }
 }
 
-/* `result` 0: nothing is wrong in this second. */
+/* Feeds one second's result into the debounced state. A `result` of 0 means that nothing is wrong. */
 static void steady_vote(struct health_steady *s, uint8_t result)
 {
     if (result == 0) {
@@ -271,7 +273,7 @@ static void steady_vote(struct health_steady *s, uint8_t result)
     }
 }
 
-/* A link is classified only while nothing at its ends explains its trouble. */
+/* True if the health of one end explains the link's trouble. The link itself is then not blamed. */
 static bool explains_link(enum health end, enum link_health link)
 {
     return end == HEALTH_UNREACHABLE || (link == LINK_SLOW && (end == HEALTH_SLOW_LINKS || end == HEALTH_SLOW_CPU));
@@ -379,8 +381,8 @@ static void set_timer(struct replica *r, uint64_t now_us)
     r->env->ops->timer_set(r->env, &r->monitor.timer, r->monitor.due_us);
 }
 
-/* A new peer gets the time to connect, and a pause of this node is no silence of the peer. Round trips from before a
- * silence are forgotten. */
+/* Records when the peer last sent a frame. A new peer gets time to connect, and a pause of this node does not count as
+ * the peer's silence. Round trips from before a silence are forgotten. */
 static void note_frames(struct replica *r, struct peer_health *h, uint64_t now_us, uint64_t late_us)
 {
     h->spoke_us += h->spoke_us != 0 ? late_us : 0;

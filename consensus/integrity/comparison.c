@@ -2,7 +2,8 @@
 
 #include "consensus/replica/internal.h"
 
-/* A replica that was restarted or rebuilt reports another digest of an index than it did before. */
+/* Records a peer's digest. It replaces an earlier one of the same index, which may differ after a restart or a
+ * rebuild. */
 static void note_report(struct peer_comparison *v, const struct digest_point *report)
 {
     for (unsigned i = 0; i < COMPARISON_REPORTS_KEPT; i++) {
@@ -25,7 +26,7 @@ static bool reported(const struct peer_comparison *v, uint64_t index, uint64_t *
     return false;
 }
 
-/* True if a majority of voters has this digest at that index. `own`: this node's digest. */
+/* True if a majority of voters has this digest at that index. `own` is this node's digest. */
 static bool has_majority(const struct replica *r, uint64_t index, uint64_t digest, uint64_t own)
 {
     uint64_t theirs;
@@ -86,7 +87,8 @@ static void agree(struct replica *r, uint64_t index, uint64_t digest)
     }
 }
 
-/* Two digests at one index, and no majority for either yet: reads wait for more reports, loudly if none comes. */
+/* Handles two digests at one index, neither of which has a majority yet. It logs an alarm at once, and reads are
+ * refused until further reports give a majority. */
 static void dispute(struct replica *r, const struct replica_peer *peer, uint64_t index, uint64_t own, uint64_t theirs)
 {
     struct replica_comparison *v = &r->comparison;
@@ -147,7 +149,7 @@ void replica_comparison_reported(struct replica *r, struct replica_peer *peer, c
     }
 }
 
-/* In a dispute nobody knows whose dataset is right. */
+/* No snapshot is sent during a dispute, since nobody knows whose dataset is right. */
 bool replica_comparison_may_send_snapshot(struct replica *r, struct replica_peer *peer,
                                           const struct digest_point *majority)
 {

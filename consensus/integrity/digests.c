@@ -49,7 +49,7 @@ struct digest_point replica_digests_newest(const struct replica *r)
     return r->digests.points[(r->digests.next + DIGESTS_KEPT - 1) % DIGESTS_KEPT];
 }
 
-/* NULL: that is no checkpoint, or not kept any more. */
+/* Returns the digest at `index`, or NULL if that index is no checkpoint, or is not kept any more. */
 static const struct digest_point *find(const struct replica *r, uint64_t index)
 {
     for (unsigned i = 0; i < DIGESTS_KEPT; i++) {

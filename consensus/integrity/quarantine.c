@@ -61,7 +61,7 @@ void replica_quarantine_receive(struct replica *r, const struct message_digest_r
 void replica_quarantine_tick(struct replica *r)
 {
     if (replica_quarantine_applies(r) && replica_leads(r)) {
-        const enum replica_status status = replica_transfer(r, 0); /* asked again at each heartbeat */
+        const enum replica_status status = replica_transfer(r, 0); /* retried at each heartbeat */
         (void)status;
     }
 }

@@ -74,8 +74,8 @@ void replica_rebuild_info(const struct replica *r, struct replica_info *info)
     info->rebuilds = r->rebuild.rebuilds;
 }
 
-/* A snapshot that replaces the dataset must be at least of this index. One of the same index as a file that is here
- * already would have the same name. */
+/* A snapshot that replaces the dataset must have at least the index that this returns. One with the same index as an
+ * existing file would have the same name. */
 static uint64_t least_index(const struct replica *r)
 {
     const struct snapshot_info *newest = snapshot_dir_at(r->snapshots.dir, 0);

@@ -7,7 +7,7 @@
 #include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
-/* A stalled leader lets requests wait for so many election timeouts, in case another voter applies the entry. */
+/* A stalled leader lets requests wait for this many election timeouts, in case another voter applies the entry. */
 #define STUCK_TIMEOUTS 2u
 
 /* --- The mark ----------------------------------------------------------------------------------------------------- */
@@ -120,7 +120,7 @@ static struct message_stalled report_of(struct replica *r, uint64_t id)
     return id == r->config.id && replica_is_stalled(r) ? own_report(r) : (struct message_stalled){0};
 }
 
-/* Stalled leader: true if the member's dataset includes the entry. */
+/* True if member `id` is connected, and has applied the entry at which this leader has stalled. */
 static bool is_ahead(struct replica *r, uint64_t id)
 {
     const struct replica_peer *peer = replica_peer_by_id(r, id);
@@ -151,7 +151,8 @@ bool replica_is_stuck(const struct replica *r)
 
 /* --- Dropping ----------------------------------------------------------------------------------------------------- */
 
-/* Why a member stands in the way of a drop, or NULL. Raises `*kept` to the records that it may have acknowledged. */
+/* Returns the reason why a member prevents a drop, or NULL. Raises `*kept` to the number of records that the member may
+ * have acknowledged. */
 static const char *check_member(struct replica *r, uint64_t id, bool accepts_loss, uint32_t *kept)
 {
     const struct message_stalled report = report_of(r, id);
@@ -160,12 +161,13 @@ static const char *check_member(struct replica *r, uint64_t id, bool accepts_los
     if (is_ahead(r, id)) {
         return "has applied the entry";
     }
-    /* If the records that one drop has kept are fatal too, the next forced one gives them up. */
+    /* If the records that one drop has kept are fatal too, the next forced drop discards them. */
     *kept = records > *kept && records < (accepts_loss ? r->stall.mark->fatal.kept : ALL_RECORDS) ? records : *kept;
     if (accepts_loss) {
         return NULL;
     }
-    if (report.index != r->stall.index) { /* from an earlier entry, a snapshot may take it here at any time */
+    /* A member at an earlier entry may reach this one at any time, through a snapshot. */
+    if (report.index != r->stall.index) {
         return "has not confirmed that it never applied the entry: start it, and wait until it stalls there";
     }
     return report.reached > r->stall.index || records == ALL_RECORDS
@@ -173,7 +175,8 @@ static const char *check_member(struct replica *r, uint64_t id, bool accepts_los
                : NULL;
 }
 
-/* Finds how many records of the stalled entry a drop keeps. False: `why` says why there can be none. */
+/* Finds how many records of the stalled entry a drop keeps. Returns false if no drop is possible, with the reason in
+ * `why`. */
 static bool plan_drop(struct replica *r, bool accepts_loss, uint32_t *kept, char why[REPLICA_WHY_MAX])
 {
     const char *refusal = replica_feature_level(r) < LEVEL_DROPS ? "the feature level is below 12" : "";

@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #define PPM 1000000u
-/* The slowest apparent rate of a leader's time: it runs at 1 - rho on a slow clock, and is measured with a fast one. */
+/* The slowest apparent rate of a leader's time: it runs at 1 - rho on a slow clock, and a fast clock measures it. */
 #define LEADER_SLOWEST_PPM (PPM - 3 * CLUSTER_CLOCK_RHO_PPM)
 /* Upper bound of the skew between synchronized wall clocks. */
 #define WALL_SKEW_MS_MAX 100u

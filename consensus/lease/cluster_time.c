@@ -21,7 +21,7 @@ static uint64_t peer_wall_ms(const struct peer_time *t, uint64_t now_us, uint64_
 }
 
 struct wall_clocks {
-    uint64_t low_ms, high_ms; /* the two middle ones, or twice the median; 0: there is no majority of samples */
+    uint64_t low_ms, high_ms; /* the two middle samples, or twice the median; 0 without a majority of samples */
     bool has_all;
 };
 
@@ -44,7 +44,7 @@ static struct wall_clocks sample_voters(const struct replica *r, uint64_t now_us
     if (n <= r->members.n_voters / 2) {
         return (struct wall_clocks){.has_all = n >= r->members.n_voters};
     }
-    const uint64_t low_ms = quorum_reached(samples, n); /* sorts them */
+    const uint64_t low_ms = quorum_reached(samples, n); /* this sorts the samples */
     const uint64_t high_ms = PLANT(PLANT_TIME_FOLLOWS_SLOWEST) ? low_ms : samples[(n - 1) / 2];
 
     return (struct wall_clocks){low_ms, high_ms, n >= r->members.n_voters};
@@ -138,7 +138,7 @@ void replica_time_receive(struct replica *r, const struct message_time *time)
 {
     const uint64_t now_us = replica_now_us(r);
 
-    if (time->instant >= r->leases.start_us && time->instant <= now_us) { /* else from before a restart */
+    if (time->instant >= r->leases.start_us && time->instant <= now_us) { /* otherwise it predates a restart */
         cluster_clock_measured(&r->time.clock, time->ms, time->instant, now_us);
     }
 }

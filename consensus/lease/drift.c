@@ -17,7 +17,8 @@ void drift_forget(struct drift *d)
     *d = (struct drift){0};
 }
 
-/* Two clocks within rho differ in rate by at most (1 + rho) / (1 - rho). Only what is certainly outside counts. */
+/* True if the rates of two clocks certainly differ by more than (1 + rho) / (1 - rho), the limit for clocks within
+ * rho. */
 static bool certainly_drifts(uint32_t rho_ppm, uint64_t ours_min, uint64_t ours_max, uint64_t theirs)
 {
     const uint64_t slow = PPM - rho_ppm;

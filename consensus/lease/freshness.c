@@ -65,7 +65,7 @@ uint64_t replica_fresh_us(struct replica *r)
         return r->freshness.us;
     }
     if (replica_read_local(r, &received)) {
-        r->freshness.us = now; /* it stays true when another node leads */
+        r->freshness.us = now; /* this stays true when another node leads */
         return now;
     }
     /* A majority still followed this leader after it gave out that send time: until then nobody else acknowledged

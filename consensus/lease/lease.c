@@ -10,7 +10,7 @@
 /* Send times are unique: if two would be equal, the second is one more. So send times may be a little ahead of the
  * clock, which the slack covers. */
 #define LEASE_SEND_TIME_AHEAD_US 1000u
-/* What rounding to milliseconds may cost at either end of a grant. */
+/* The error that rounding to milliseconds may cause at either end of a grant. */
 #define GRANT_SLACK_US 2000u
 
 /* A grantee has delayed writers if they have waited for it this long, and its heartbeat response shows that it was slow
@@ -50,7 +50,7 @@ void lease_init(struct lease *l, const struct lease_config *config)
 void lease_set_timeout(struct lease *l, uint64_t timeout_us)
 {
     const uint64_t rho = l->config.rho_ppm;
-    /* What two clocks may differ by within T, rounded up. */
+    /* The most by which two clocks may drift apart within T, rounded up. */
     const uint64_t drift = timeout_us / PPM * 2 * rho + timeout_us % PPM * 2 * rho / PPM + 1;
 
     if (timeout_us < l->config.timeout_us) {
@@ -242,7 +242,7 @@ void lease_heartbeat_ack(struct lease *l, uint64_t id, uint64_t connection, uint
         p->ack_instant = 0;
         p->watched_send_time = 0;
         p->expected = UINT64_MAX;
-        drift_restart(&p->drift); /* it may have been restarted, on another machine */
+        drift_restart(&p->drift); /* the peer may have been restarted, on another machine */
     }
     if (received > p->received) {
         p->received = received;
@@ -383,7 +383,7 @@ void lease_set_idle(struct lease *l, uint64_t id, bool is_idle)
     }
 }
 
-/* Record that the peer has delayed writers. True: it is now banned from read grants. */
+/* Record that the peer has delayed writers. Returns true if it is now banned from read grants. */
 static bool note_delay(struct lease_peer *p, uint64_t now)
 {
     p->n_delays = now < p->banned_until + BAN_US ? p->n_delays + 1 : 1;
@@ -411,7 +411,7 @@ uint64_t lease_watch_delays(struct lease *l, uint64_t commit, uint64_t now)
             p->held_us = 0;
             banned = note_delay(p, now) ? p->id : banned;
         } else if (p->held_us != 0 && p->ack_us > p->held_us + LATE_US && p->received >= commit) {
-            p->held_us = 0; /* it has answered in time */
+            p->held_us = 0; /* the peer has answered in time */
         }
         if (p->awaited == 0 && p->reach == LEASE_NEAR && now < p->grant_until && p->received < commit) {
             p->awaited = commit;

@@ -65,7 +65,8 @@ bool replica_read_index_wants(const struct replica *r, uint64_t send_time)
     return r->read_index.last != NULL && r->read_index.last->start_us >= send_time;
 }
 
-/* Reads are in order of arrival, so both conditions hold for those at the front. */
+/* Completes the reads that are confirmed and whose index is applied. Reads are in order of arrival, so these are at the
+ * front of the queue. */
 void replica_read_index_advance(struct replica *r)
 {
     struct replica_read_index *q = &r->read_index;

@@ -245,9 +245,8 @@ enum replica_status replica_change(struct replica *r, enum replica_change_kind k
                            "in other regions first");
     }
     if (id == r->config.id && (kind == REPLICA_DEMOTE || kind == REPLICA_REMOVE)) {
-        return refuse(why, "it leads: transfer leadership to another node first"); /* the last check: otherwise somebody
-                                                                                    * might transfer leadership in vain
-                                                                                    */
+        /* This refusal comes last, so that nobody transfers leadership in vain. */
+        return refuse(why, "it leads: transfer leadership to another node first");
     }
     if (kind == REPLICA_REMOVE && holds_grant(r, id)) {
         *why = "it may answer reads for a moment longer: try again";

@@ -19,8 +19,8 @@ struct wire_settings {
 };
 static_assert(sizeof(struct wire_settings) == CONFIGURATION_SETTINGS_BYTES, "entry format");
 
-/* Follows in version 2, which is written only for a group with a home: versions that don't know regions can read all
- * other entries. */
+/* This part follows in version 2 of the settings, which is written only for a group with a home. So releases that don't
+ * know regions can read all other entries. */
 struct wire_placement {
     char home[REGION_NAME_MAX];
     uint8_t survives_region, reads_everywhere;
@@ -29,7 +29,7 @@ struct wire_placement {
 static_assert(sizeof(struct wire_settings) + sizeof(struct wire_placement) == CONFIGURATION_SETTINGS_BYTES_HOME,
               "entry format");
 
-/* Follows in version 3, which leaders write from LEVEL_TIMEOUT_CHANGES on. */
+/* This part follows in version 3, which leaders write from LEVEL_TIMEOUT_CHANGES on. */
 struct wire_change {
     uint32_t former_timeout_ms, reserved;
     uint64_t promised_from;
@@ -37,7 +37,7 @@ struct wire_change {
 static_assert(CONFIGURATION_SETTINGS_BYTES_HOME + sizeof(struct wire_change) == CONFIGURATION_SETTINGS_BYTES_TIMEOUT,
               "entry format");
 
-/* Follows in version 4, which is written from a group's first replacement on. */
+/* This part follows in version 4, which is written from a group's first replacement on. */
 struct wire_replacement {
     uint32_t stage, votes;
     uint64_t old_id, new_id;
@@ -47,7 +47,7 @@ static_assert(CONFIGURATION_SETTINGS_BYTES_TIMEOUT + sizeof(struct wire_replacem
                   CONFIGURATION_SETTINGS_BYTES_REPLACEMENT,
               "entry format");
 
-/* Follows in version 5, which is written from LEVEL_HISTORY on. */
+/* This part follows in version 5, which is written from LEVEL_HISTORY on. */
 struct wire_history_id {
     uint64_t id, parent, index;
     uint32_t founders, is_implicit;
@@ -218,7 +218,7 @@ static bool history_id_decode(const uint8_t *data, struct history_id *h)
     return (w.id != 0 || w.parent != 0) && w.is_implicit <= 1;
 }
 
-/* The `len` bytes after the servers. False: malformed. */
+/* Decodes the `len` bytes after the servers. Returns false if they are malformed. */
 static bool settings_decode(const uint8_t *data, size_t len, struct configuration_settings *settings)
 {
     struct wire_settings w;
@@ -255,7 +255,7 @@ static bool settings_decode(const uint8_t *data, size_t len, struct configuratio
     return w.version < 5 || history_id_decode(data + CONFIGURATION_SETTINGS_BYTES_REPLACEMENT, &settings->history);
 }
 
-/* Bytes of one server at `at`; 0: malformed. */
+/* Returns the length of the encoded server at `at`, or 0 if it is malformed. */
 static size_t server_bytes(const uint8_t *at, size_t left, size_t address_max)
 {
     uint64_t id;

@@ -1,6 +1,7 @@
 #include "consensus/members/feature_level.h"
 
-/* In a file of its own, so that a test can link a binary of another level.
+/* The highest feature level that this binary supports. It has a file of its own, so that a test can link a binary of
+ * another level.
  *
  *   1  everything before there were levels
  *   2  forwarded requests travel as records; settings of the whole cluster; conditions of SET and DELIFEQ;

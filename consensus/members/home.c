@@ -17,7 +17,7 @@ static bool has_server_in(const struct replica *r, const char *region)
     return false;
 }
 
-/* Why the group can't have this placement, NULL: it can. */
+/* Returns the reason why the group can't have this placement, or NULL if it can. */
 static const char *objection(const struct replica *r, const struct placement *p)
 {
     if (p->home[0] == '\0') {

@@ -7,7 +7,7 @@
 
 #include "consensus/replica/core_step.h"
 
-/* Take over libraft's newest configuration. Peers keep their places: reads in flight point at them. */
+/* Copies libraft's newest configuration. Peers keep their slots, since reads in flight point at them. */
 void replica_members_refresh(struct replica *r)
 {
     const struct raft_configuration *conf = &core_raft(r)->configuration;
@@ -75,7 +75,7 @@ struct configuration_settings replica_own_settings(const struct replica *r)
 {
     struct configuration_settings settings = *replica_settings_newest(r);
 
-    if (settings.election_timeout_ms == 0) { /* this is the first one */
+    if (settings.election_timeout_ms == 0) { /* this is the first configuration */
         settings.election_timeout_ms = r->config.election_timeout_ms;
         settings.heartbeat_ms = r->config.heartbeat_ms;
     }

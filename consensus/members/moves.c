@@ -33,7 +33,8 @@ static const struct placement *placement_of(const struct replica *r)
     return &replica_settings_newest(r)->placement;
 }
 
-/* A server with a full or hung disk would only hand leadership on. One whose dataset differs must not vote. */
+/* True if the server's disk and dataset allow it to vote. A server with a full or hung disk would only hand leadership
+ * on. One whose dataset differs must not vote. */
 static bool is_fit(struct replica *r, uint64_t id)
 {
     const struct replica_peer *peer = replica_peer_by_id(r, id);
@@ -81,7 +82,7 @@ static void take(struct replica *r, const struct plan_step *step, uint64_t now_u
     case PLAN_REACHED:
         return;
     case PLAN_PROMOTE:
-        (void)!replica_change(r, REPLICA_PROMOTE, id, "", &why); /* refused: the next poll tries again */
+        (void)!replica_change(r, REPLICA_PROMOTE, id, "", &why); /* if refused, the next poll retries */
         return;
     case PLAN_DEMOTE:
         (void)!replica_change(r, REPLICA_DEMOTE, id, "", &why);

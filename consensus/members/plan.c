@@ -5,8 +5,8 @@
 
 #include "consensus/plant.h"
 
-/* Five voters, at most two of them in a region: any region can be lost. Three voters in three regions will do if there
- * are too few servers for that. */
+/* To survive the loss of any region, a group has five voters, at most two of them in one region. If there are too few
+ * servers for that, three voters in three regions will do. */
 #define SPREAD_VOTERS 5u
 #define SPREAD_VOTERS_FEW 3u
 
@@ -58,7 +58,8 @@ static unsigned spread(struct regions *r, unsigned total, unsigned most)
     return placed;
 }
 
-/* False: no choice of voters survives the loss of a region, or nobody is at home. */
+/* Decides how many voters each region should have. Returns false if no choice survives the loss of a region, or the
+ * home region has no server. */
 static bool choose(struct regions *r, const struct placement *p)
 {
     if (!p->survives_region) {
@@ -77,7 +78,7 @@ bool plan_can_survive_region(const struct placement *p, const struct plan_server
     return choose(&r, &wish);
 }
 
-/* The largest number of voters in one region, and the number of all. */
+/* Returns the largest number of voters in one region, and sets `*total` to the number of all voters. */
 static unsigned largest(const struct regions *r, unsigned *total)
 {
     unsigned most = 0;
@@ -107,7 +108,7 @@ bool plan_concentrates(const struct placement *p, const struct plan_server *befo
            has_majority_region(after, n_after);
 }
 
-/* Why server `i` can't get or lose its vote now, NULL: it can. */
+/* Returns the reason why server `i` can't get or lose its vote now, or NULL if it can. */
 static const char *objection(const struct placement *p, const struct plan_server *servers, unsigned n, unsigned i)
 {
     struct plan_server after[PLAN_SERVERS_MAX];
@@ -155,8 +156,9 @@ static bool has_successor(const struct regions *r, const struct plan_server *ser
     return false;
 }
 
-/* Take the vote from a server in a region that has too many. `silent`: only from one that does not answer. That one may
- * only be restarting. So it keeps its vote until another server can take its place, and two voters remain. */
+/* Take the vote from a server in a region that has too many. With `silent`, only a server that does not answer is
+ * chosen. It may just be restarting, so it keeps its vote until another server can take its place, and two voters
+ * remain. */
 static bool demote(struct plan_step *step, const struct placement *p, const struct regions *r,
                    const struct plan_server *servers, unsigned n, unsigned leader, bool silent)
 {

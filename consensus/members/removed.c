@@ -19,7 +19,7 @@ static bool says_so(const struct replica *r, uint64_t id)
     return false;
 }
 
-/* Counts the voters of a configuration but this node, and those of them that say so. */
+/* Counts the other voters of a configuration, and how many of them report that this node was removed. */
 struct tally {
     unsigned others, say_so;
 };
@@ -32,8 +32,9 @@ static void count(const struct replica *r, struct tally *tally, uint64_t id, boo
     }
 }
 
-/* The newest configuration in the log counts, unless it is a change that may still be rolled back. Then the one before
- * it does, if that was applied in this run. */
+/* True if a majority of the other voters reports that this node was removed. The newest configuration in the log
+ * counts, unless it is a change that may still be rolled back. Then the one before it does, if that was applied in this
+ * run. */
 static bool majority_says_so(const struct replica *r)
 {
     const struct configuration_entry *applied = &r->snapshots.configuration;

@@ -61,14 +61,14 @@ static const char *remove_old(struct replica *r, uint64_t id)
         return must_stay;
     }
     if (id == r->config.id) {
-        (void)!replica_transfer(r, 0); /* refused: the next tick tries again */
+        (void)!replica_transfer(r, 0); /* if refused, the next tick retries */
         return "the old node hands leadership over";
     }
     return change(r, REPLICA_REMOVE, id, "");
 }
 
-/* The id is recorded only after the addition is committed: another leader may have to add the node under another one.
- */
+/* Adds the new node as a learner. Its id is recorded only after the addition is committed, since another leader may
+ * have to add the node under a different id. */
 static const char *add_new(struct replica *r, struct replacement *now)
 {
     const struct replica_server *old = replica_members_find(r, now->old_id);
@@ -161,7 +161,7 @@ void replacement_tick(struct replica *r, const struct replacement_groups *others
 
 /* --- Beginning ---------------------------------------------------------------------------------------------------- */
 
-/* Why this replacement is impossible; NULL: it is possible. `old` and `address` may be NULL. */
+/* Returns the reason why this replacement is impossible, or NULL if it is possible. `old` and `address` may be NULL. */
 static const char *objection(struct replica *r, const struct replica_server *old, const char *address)
 {
     if (replica_feature_level(r) < LEVEL_REPLACEMENT) {

@@ -40,7 +40,8 @@ static bool has_quorum(struct replica *r, const struct replacement_group *group)
     return group->is_current && up > members->n_voters / 2;
 }
 
-/* A group without a quorum gets it back only if its voters return, so they must remain members. */
+/* Records whether the member votes in `group`, and whether it must stay. A group without a quorum gets it back only if
+ * its voters return, so they must remain members. */
 static void check_group(struct replica *r, const struct replacement_group *group, struct member_health *health)
 {
     if (group->replica == NULL || group->replica->members.n == 0) {
@@ -155,8 +156,9 @@ void replacement_withdraw(struct replica *r, const char *address)
     }
 }
 
-/* The member that this spare should replace, 0: none. That is the one at its address, or else the new node of
- * `running`, or any voter if that is NULL. Sets `*why` if only the spare's host speaks against a member. */
+/* Returns the member that this spare should replace, or 0 if there is none. That is the member at the spare's address,
+ * or else the new node of `running`, or any voter if `running` is NULL. Sets `*why` if a member is passed over only
+ * because the spare's host would get a majority of the voters. */
 static uint64_t choose(struct replica *r, const struct spare_offer *offer, const struct replacement *running,
                        const char **why)
 {
@@ -212,9 +214,9 @@ uint64_t replacement_offer(struct replica *r, const struct spare_offer *offer, c
     const struct replacement *running = last->stage == REPLACEMENT_RUNNING ? last : NULL;
     const uint64_t id = choose(r, offer, running, why);
     if (running != NULL && is_held_up(r, offer, running)) {
-        (void)!replacement_begin(r, running->new_id, NULL, why); /* only cancels it */
+        (void)!replacement_begin(r, running->new_id, NULL, why); /* this only cancels the replacement */
     } else if (id != 0 && !replica_spares_is_up(r, id)) {
-        (void)!replacement_begin(r, id, offer->address, why); /* refused: the next offer tries again */
+        (void)!replacement_begin(r, id, offer->address, why); /* if refused, the next offer retries */
     }
     return 0;
 }

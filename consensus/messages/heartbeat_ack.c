@@ -13,8 +13,8 @@ uint64_t replica_heartbeat_ack_send_time(struct replica *r)
     return r->heartbeat_ack.last_send_time;
 }
 
-/* A heartbeat response is asked for when a read waits for one, and at least every half heartbeat: clocks and digests
- * ride on it. */
+/* A heartbeat response is asked for when a read waits for one, and at least every half heartbeat: it also carries clock
+ * samples and digests. */
 uint64_t replica_heartbeat_ack_request(struct replica *r, struct replica_peer *peer, uint64_t now_us, bool with_entries)
 {
     const uint64_t half_us = replica_heartbeat_us(r) / 2;
@@ -59,7 +59,8 @@ uint64_t replica_heartbeat_ack_quorum(const struct replica *r)
     return quorum_reached(v, n);
 }
 
-/* The minimum round trip of the last few hundred responses: it follows a longer route, but not a node's pause. */
+/* Updates the minimum round trip of the last few hundred responses. The estimate adapts to a longer route, but not to a
+ * node's pause. */
 static uint64_t shortest(uint64_t before, uint64_t rtt_us)
 {
     return before == 0 || rtt_us < before ? rtt_us : before + (rtt_us - before) / 256;

@@ -83,8 +83,8 @@ static void count(struct codec *c, uint32_t *value)
     }
 }
 
-/* The number of a digest's formula takes the place of the count. The first one is written as 0, as versions did that
- * knew no other, so a 1 is malformed. */
+/* Encodes or decodes the number of a digest's formula, in place of the count. Formula 1 is written as 0, as in versions
+ * that knew no other, so a 1 on the wire is malformed. */
 static void formula(struct codec *c, uint32_t *value)
 {
     if ((c->decodes ? c->count : *value) > 1) {
@@ -217,7 +217,7 @@ static bool layout_recovery(struct codec *c, struct message *m)
     }
 }
 
-/* Encodes or decodes the flags, the count and the fixed fields. False: the type is unknown. */
+/* Encodes or decodes the flags, the count and the fixed fields. Returns false if the type is unknown. */
 static bool layout(struct codec *c, struct message *m)
 {
     switch (m->type) {
@@ -299,7 +299,8 @@ void message_encode_entry(const struct message_entry *entry, void *out)
     memcpy(out, &w, sizeof w);
 }
 
-/* Points `data` at the next `len` bytes of the tail, and skips their padding. False: the frame is too short. */
+/* Points `data` at the next `len` bytes of the tail, and skips their padding. Returns false if the frame is too
+ * short. */
 static bool take_data(struct codec *c, size_t len, const void **data)
 {
     *data = c->in + c->at;

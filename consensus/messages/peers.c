@@ -50,7 +50,8 @@ struct replica_peer *replica_peer_add(struct replica *r, uint64_t id)
     return peer;
 }
 
-/* A leader that this log does not know of yet needs answers, like a member, also if it was silent until now. */
+/* True if the peer is a member or the leader. A leader that this log does not list yet needs answers too, even if it
+ * was silent until now. */
 static bool is_needed(const struct replica *r, const struct replica_peer *peer)
 {
     return (peer->id != 0 && (peer->id == replica_current_leader(r) || peer->id == r->core.leader)) ||
@@ -89,7 +90,7 @@ void replica_peers_refresh(struct replica *r)
         struct replica_peer *peer = replica_peer_by_id(r, server->id);
         if (peer == NULL) {
             peer = replica_peer_add(r, server->id);
-            assert(peer != NULL); /* there are twice as many places as servers, and one change at a time */
+            assert(peer != NULL); /* there are twice as many slots as servers, and one change at a time */
         }
         peer->voter = server->voter;
         memcpy(peer->address, server->address, sizeof peer->address);
@@ -102,7 +103,7 @@ bool replica_peer_note_contact(struct replica_peer *peer, uint64_t connection)
         return false;
     }
     if (connection > peer->connection) {
-        replica_comparison_forget_peer(peer); /* it may have been restarted */
+        replica_comparison_forget_peer(peer); /* the peer may have been restarted */
     }
     peer->connection = connection;
     peer->has_contact = true;
@@ -180,7 +181,7 @@ void replica_peer_state(struct replica *r, uint64_t id, bool connected)
             replica_election_leader_lost(r, leader);
         }
         if (!is_needed(r, peer)) {
-            release_slot(peer); /* or strangers could fill the table */
+            release_slot(peer); /* otherwise non-members could fill the table */
         }
     } else if (r->started && !r->dead) {
         replica_fetch_connected(r, peer);

@@ -119,7 +119,7 @@ bool replica_receive(struct replica *r, uint64_t from, uint64_t connection, cons
         return false;
     }
     if (!r->started || from == r->receive.unintroduced) {
-        /* An append is dropped with the starts of terms that go before it (repair/loss.h). */
+        /* If a leader's TERM_START is dropped, the append that follows it is dropped too (repair/loss.h). */
         const bool introduces = m.type == MESSAGE_TERM_START && m.term_start.leads;
         if (introduces || from == r->receive.unintroduced) {
             r->receive.unintroduced = introduces ? from : 0;
@@ -131,7 +131,7 @@ bool replica_receive(struct replica *r, uint64_t from, uint64_t connection, cons
         peer = replica_peer_add(r, from);
     }
     if (r->dead || peer == NULL || !replica_peer_note_contact(peer, connection)) {
-        return true; /* dropped, as the network may */
+        return true; /* the frame is dropped, as if the network had lost it */
     }
     r->receive.frames++;
     const bool takes_part = !replica_is_in_conflict(r) || m.type == MESSAGE_HEALTH || m.type == MESSAGE_REMOVED;

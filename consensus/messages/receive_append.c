@@ -120,7 +120,7 @@ static void refuse(struct replica *r, const struct replica_peer *peer, const str
                                 .term = r->core.term,
                                 .append_result = {.rejected = rejected,
                                                   .last_index = last < rejected ? last : rejected - 1,
-                                                  .features = 1, /* it reports its capacity */
+                                                  .features = 1, /* this node reports its capacity */
                                                   .capacity = core_raft(r)->capacity}};
 
     (void)replica_send(r, peer->id, &out);
@@ -128,7 +128,7 @@ static void refuse(struct replica *r, const struct replica_peer *peer, const str
 
 /* Entries up to the snapshot are the same in every leader's log. The message may begin before what libraft here still
  * holds, which libraft takes for a gap, or for a log that has to be overwritten. Then let it begin after the snapshot
- * instead. Gives how many of its entries that leaves out. */
+ * instead. Returns the number of entries that are skipped. */
 static unsigned skip_compacted(const struct replica *r, struct message *m)
 {
     const struct replica_snapshot_info *newest = &r->snapshots.newest;
@@ -182,8 +182,8 @@ static bool check_entry(struct replica *r, const struct replica_peer *peer, cons
     return true;
 }
 
-/* The number of these entries that may be appended here. If the disk is full, or its backlog has filled the memory,
- * none: the message is a heartbeat then, and this node stays a follower that reads and votes. */
+/* Returns how many of these entries may be appended here. That is 0 if the disk is full, or its backlog has filled the
+ * memory. The message is a heartbeat then, and this node stays a follower that reads and votes. */
 static unsigned acceptable(struct replica *r, const struct replica_peer *peer, const struct message_entry *entries,
                            unsigned n)
 {

@@ -188,7 +188,7 @@ void replica_send_core(struct replica *r, const struct raft_message *m)
     struct message out;
 
     if (peer == NULL) {
-        return; /* removed meanwhile */
+        return; /* the peer was removed meanwhile */
     }
     switch (m->type) {
     case RAFT_APPEND_ENTRIES:

@@ -26,7 +26,7 @@ static uint64_t now_s(const struct replica *r)
     return r->env->ops->wall_ms(r->env) / 1000;
 }
 
-/* The wall clock may have jumped either way. */
+/* True if the last repair was within `seconds` of now. The wall clock may have jumped either way. */
 static bool was_repaired_within(const struct replica *r, uint64_t seconds)
 {
     const uint64_t then = r->votes.state.repaired_s, now = now_s(r);

@@ -14,7 +14,7 @@
 #define ELECTION_TIMEOUTS 3u
 /* After this many election timeouts without progress, a node reports that its repair is waiting. */
 #define WAITING_TIMEOUTS 6u
-/* No entries are fetched while so much waits for the disk. */
+/* No entries are fetched while this many bytes wait for the disk. */
 #define PENDING_BYTES_MAX (8u << 20)
 #define NEXT_ITERATION_US 1000u
 
@@ -200,7 +200,7 @@ void replica_exchange_started(struct replica *r)
     }
 }
 
-/* The inventory of peer `id`. NULL: no slot is free, or out of memory. */
+/* Returns the inventory of peer `id`, or NULL if no slot is free or memory is exhausted. */
 static struct inventory *peer_of(struct replica *r, uint64_t id)
 {
     struct inventory **place = NULL;
@@ -227,7 +227,7 @@ static struct inventory *peer_of(struct replica *r, uint64_t id)
 static void inventory_receive(struct replica *r, struct inventory *peer, const struct message_inventory *inventory)
 {
     if (!is_fresh(r, peer->contact_us)) {
-        r->exchange.progress_us = replica_now_us(r); /* it may be elected soon */
+        r->exchange.progress_us = replica_now_us(r); /* the peer may be elected soon */
     }
     peer->contact_us = replica_now_us(r);
     peer->last = inventory->last;
@@ -276,7 +276,8 @@ void replica_exchange_receive(struct replica *r, uint64_t from, const struct mes
     }
 }
 
-/* The last missing entry: the one before the next entry that some node has, or the vote floor. 0: unknown. */
+/* Returns the last missing entry, or 0 if it is unknown. It is the one before the next entry that some node has, or the
+ * vote floor. */
 static uint64_t missing_last(const struct replica *r, const struct supply *supply, uint64_t first)
 {
     uint64_t last = r->votes.state.floor.index;

@@ -6,8 +6,8 @@
 #include "base/levels.h"
 #include "consensus/replica/internal.h"
 
-/* The ranges in the log and the salvage. If there are too many, the salvage has the entries that are most likely to be
- * missing elsewhere. */
+/* Lists the ranges of entries in the log and in the salvage. If there are too many, those of the salvage are preferred,
+ * since they are the most likely to be missing elsewhere. */
 static size_t own_ranges(const struct replica *r, struct log_range ranges[REPAIR_RANGES_MAX])
 {
     const struct wal *wal = r->log.wal;
@@ -81,7 +81,7 @@ void inventory_supply(struct inventory *peer, const struct log_range *asked)
     const struct wal_entry *entries;
 
     if (peer->is_reading) {
-        return; /* it asks again */
+        return; /* the peer will ask again */
     }
     peer->asked = *asked;
     if (asked->first >= wal_first(wal) && wal_term_of(wal, asked->first) == asked->term) {

@@ -57,7 +57,7 @@ void replica_floor_advance(struct replica *r)
         return;
     }
     state->floor = (struct log_position){0};
-    state->log = replica_log_end(r); /* at once, since nothing else protects these entries now */
+    state->log = replica_log_end(r); /* recorded at once, since nothing else protects these entries now */
     if (!replica_votes_save(r)) {
         return;
     }

@@ -33,7 +33,8 @@ static struct log_position damaged_snapshot(const struct replica *r)
     return newest;
 }
 
-/* What is known of the log from other files. `*is_vouched`: they would show that the log has lost its end. */
+/* Collects what other files record about the log. Sets `*is_vouched` if they would reveal that the log has lost its
+ * end. */
 static enum wal_status collect_evidence(struct replica *r, struct wal_config *config, bool *is_vouched)
 {
     unsigned intact;
@@ -47,7 +48,7 @@ static enum wal_status collect_evidence(struct replica *r, struct wal_config *co
     return status;
 }
 
-/* The best log that the salvaged entries make of `own`. */
+/* Plans the next step towards the best log that `own` and the salvaged entries can form, without any peer. */
 static bool plan_alone(const struct wal_salvage *salvage, const struct repair_log *own, struct repair_step *step)
 {
     struct repair_source source = {0};
@@ -79,7 +80,7 @@ static enum wal_status refuse(const char **error, const char *what, const char *
     return WAL_CORRUPT;
 }
 
-/* Step 1. */
+/* Works out the floor and stores it (step 1 above). */
 static enum wal_status raise_floor(struct replica *r, const struct wal_config *config, bool is_vouched,
                                    const char **error)
 {
@@ -117,7 +118,8 @@ static enum wal_status raise_floor(struct replica *r, const struct wal_config *c
     return replica_votes_save(r) ? WAL_OK : WAL_IO;
 }
 
-/* The intact part of the log may end before the present members were added. */
+/* Reads the members from the newest salvaged configuration, since the intact part of the log may end before they were
+ * added. */
 static void find_servers(struct replica *r)
 {
     struct replica_floor *f = &r->floor;
@@ -138,7 +140,8 @@ static void find_servers(struct replica *r)
     }
 }
 
-/* Step 2, and the files for step 3. Those that are of no use go first: the new log may need their space. */
+/* Carries out step 2 above, and prepares the files for step 3. Useless files are removed first, since the new log may
+ * need their space. */
 static enum wal_status take_up_repair(struct replica *r)
 {
     struct slots_state *state = &r->votes.state;
@@ -182,7 +185,7 @@ enum wal_status replica_floor_open_log(struct replica *r, struct wal_config *con
     bool is_vouched = true;
     enum wal_status status = try_open(r, config, &is_vouched, error);
 
-    /* With such a snapshot, the log may lack nothing. */
+    /* If a snapshot is unreadable or of a newer version, the log itself may lack nothing. */
     if (status != WAL_CORRUPT || replica_snapshots_are_unreadable(r) || replica_snapshots_are_newer(r)) {
         return status;
     }

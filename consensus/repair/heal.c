@@ -5,7 +5,8 @@
 
 #include "consensus/replica/internal.h"
 
-/* The pause after a failure doubles, up to about an hour: a disk that damages each new snapshot is not worn out. */
+/* The pause after a failure doubles, up to about an hour, so that a disk that damages each new snapshot is not worn
+ * out. */
 #define RETRY_US 1000000u
 #define RETRY_SHIFT_MAX 12u
 
@@ -64,7 +65,7 @@ void replica_heal_snapshot(struct replica *r, struct log_position file, const ch
     }
     snapshot_dir_mark_bad(r->snapshots.dir, file.index, file.term, SNAPSHOT_DAMAGED);
     replica_damage_found(r, "%s", what);
-    if (replica_snapshots_are_good(r)) { /* an older one is only kept in case the newest is damaged */
+    if (replica_snapshots_are_good(r)) { /* an older snapshot is only kept in case the newest is damaged */
         snapshot_dir_prune_damaged(r->snapshots.dir);
     } else {
         begin(r);

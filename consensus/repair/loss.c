@@ -6,7 +6,8 @@
 #include "consensus/replica/core_overrides.h"
 #include "consensus/replica/internal.h"
 
-/* The job that gives a node a new, empty replica also changes the leader, unless it is cancelled. */
+/* After a node has got a new, empty replica, the leader waits this many election timeouts before it raises the term
+ * itself. Usually the job that renewed the replica changes the leader first, unless it is cancelled. */
 #define RENEWED_TIMEOUTS 20u
 
 /* True if a voter that is still receiving the entries up to `index` could help `loser` to win an election. */
@@ -36,7 +37,7 @@ void replica_loss_noticed(struct replica *r, struct replica_peer *peer, uint64_t
         peer->loss.term = r->core.term;
         peer->loss.since_us = replica_now_us(r);
     }
-    if (peer->renewed_term == r->core.term) { /* it has no vote, so it needs no floor */
+    if (peer->renewed_term == r->core.term) { /* the peer has no vote, so it needs no floor */
         if (replica_now_us(r) >= peer->loss.since_us + RENEWED_TIMEOUTS * replica_timeout_us(r)) {
             replica_core_raise_term(r, peer, r->core.term + 1);
         }
@@ -125,7 +126,7 @@ static void add_term_start(struct replica *r, unsigned n, struct term_start star
     r->votes.has_new_term_start = true;
 }
 
-/* Gives the nonce of a term that this node leads, and has the next appends tell it to the followers. */
+/* Returns the nonce of a term that this node leads, and makes the next appends announce it to the followers. */
 static uint32_t announce_nonce(struct replica *r)
 {
     for (struct replica_peer *peer = r->peers.list; peer < r->peers.list + r->peers.n; peer++) {

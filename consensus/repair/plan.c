@@ -11,9 +11,9 @@ struct reach {
 };
 
 struct search {
-    struct log_range *offers; /* of all sources, by term and first entry */
+    struct log_range *offers; /* the ranges of all sources, sorted by term and first entry */
     size_t n_offers;
-    struct reach *reaches; /* by term */
+    struct reach *reaches; /* sorted by term */
     size_t n_reaches;
 };
 
@@ -62,7 +62,7 @@ static const struct reach *find_before(const struct search *s, const struct log_
     return NULL;
 }
 
-/* Add a term, with the offers [from, to) that are of it. `own` may be NULL. */
+/* Add a term, whose offers are [from, to). `own` may be NULL. */
 static void add_term(struct search *s, const struct log_range *own, size_t from, size_t to)
 {
     struct reach reach = {.is_own = own != NULL};
@@ -106,7 +106,7 @@ static void add_terms(struct search *s, const struct repair_log *own)
     }
 }
 
-/* Walk back from the highest term to where its log leaves the own one. */
+/* Walk back from the highest term to where its log diverges from this node's. */
 static bool find_step(const struct search *s, struct repair_step *step)
 {
     const struct reach *reach = &s->reaches[s->n_reaches - 1];

@@ -10,7 +10,7 @@ struct probe {
     struct env *env;
     void (*done)(void *ctx, enum env_status status, const uint8_t *bytes);
     void *ctx;
-    char name[SNAPSHOT_NAME_BYTES]; /* the longest */
+    char name[SNAPSHOT_NAME_BYTES]; /* snapshots have the longest file names */
     uint64_t offset;
     size_t len;
     uint8_t *buf;

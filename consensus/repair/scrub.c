@@ -214,7 +214,7 @@ static void timer_cb(struct env_timer *timer)
 
 void replica_scrub_started(struct replica *r)
 {
-    end_pass(r, false); /* the start has just read the files */
+    end_pass(r, false); /* the files were just read at startup */
 }
 
 void replica_scrub_info(const struct replica *r, struct replica_damage_info *info)

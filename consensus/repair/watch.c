@@ -13,7 +13,8 @@ void replica_watch_started(struct replica *r)
     r->env->ops->timer_set(r->env, &r->watch.timer, replica_now_us(r) + INTERVAL_US);
 }
 
-/* The segment is dropped once a new snapshot covers it. */
+/* Repairs the log after a segment's file has gone. It rewrites the term and vote and the checkpoints. The segment is
+ * dropped once a new snapshot covers it. */
 static void write_anew(struct replica *r, const char *name, uint32_t generation)
 {
     char what[64];
@@ -35,7 +36,8 @@ static struct log_position newest_snapshot(const struct replica *r)
                                                                 : (struct log_position){0, 0};
 }
 
-/* The node itself may have dropped a segment or a snapshot while it was being opened. */
+/* Handles a file that was not found. The node itself may have dropped a segment or a snapshot while it was being
+ * opened. */
 static void file_is_missing(struct replica *r)
 {
     const struct replica_watch *w = &r->watch;
@@ -54,7 +56,7 @@ static void file_is_missing(struct replica *r)
     }
 }
 
-/* False: the round is over. */
+/* Opens the next file to check. Returns false if the round is over. */
 static bool open_next(struct replica *r)
 {
     struct replica_watch *w = &r->watch;

@@ -16,7 +16,7 @@
  *    entry: nobody could be elected. So that voter gets the entry only after it is committed (replicate.c).
  * 4. Sole voter. If this node is the only voter in its newest configuration, it durably raises its term by one and
  *    votes for itself before RAFT_START. So a crash can't lead to two logs of one term. It does the same before
- * RAFT_TIMEOUT as a follower. A node with a vote floor does neither: its configuration may be outdated.
+ *    RAFT_TIMEOUT as a follower. A node with a vote floor does neither: its configuration may be outdated.
  * 5. Barrier. If an update makes this node leader and no entry of its term is in the log, replica_advance() submits
  *    RAFT_BARRIER. Nothing is proposed or confirmed before an entry of this term is applied.
  * 6. Votes. Pre-vote is on, and the env seeds libraft's random numbers. Vote results are dropped unless this node is a
@@ -100,7 +100,7 @@ void replica_core_close(struct replica *r)
     }
 }
 
-/* New entries: into memory, and into the WAL's next write. */
+/* Puts new entries into memory, and into the WAL's next write. */
 static bool handle_entries(struct replica *r, const struct raft_update *update, enum core_source source)
 {
     const uint64_t index = update->entries.index;
@@ -137,7 +137,7 @@ static bool handle_entries(struct replica *r, const struct raft_update *update, 
     return true;
 }
 
-/* Carry out what a step asks for. The order matters: rule 1. */
+/* Carry out what a step asks for. The order matters (rule 1 above). */
 static bool handle_update(struct replica *r, const struct raft_update *update, enum core_source source)
 {
     struct core_private *core = core_private(r);
@@ -167,7 +167,7 @@ static bool handle_update(struct replica *r, const struct raft_update *update, e
     return true;
 }
 
-/* Only the leader of the present term sends such a message. */
+/* True if the event is a message that only the leader of the current term sends. */
 static bool is_from_leader(const struct replica *r, const struct raft_event *event)
 {
     const struct raft_message *m = event->type == RAFT_RECEIVE ? event->receive.message : NULL;
@@ -176,9 +176,9 @@ static bool is_from_leader(const struct replica *r, const struct raft_event *eve
                          (m->type == RAFT_INSTALL_SNAPSHOT && m->install_snapshot.term == core_raft(r)->current_term));
 }
 
-/* Keep what other parts may see of libraft. In a new term, libraft of a follower still names the leader of the term
- * before, until the new leader is heard. It names this node itself after entries or a snapshot came without a leader.
- */
+/* Copies the part of libraft's state that other modules may see. In a new term, libraft of a follower still names the
+ * leader of the term before, until the new leader is heard. It names this node itself after entries or a snapshot came
+ * without a leader. */
 static void note_state(struct replica *r, const struct raft_event *event)
 {
     struct core_private *core = core_private(r);

@@ -18,7 +18,8 @@ void replica_core_disable_tracer(struct replica *r)
     writable(r)->tracer = NULL;
 }
 
-/* libraft elects a sole voter at its start. Under a false id it does not find itself in the configuration. */
+/* libraft elects a sole voter at its start. To prevent that, it is started under a false id, which it does not find in
+ * the configuration. */
 int replica_core_start(struct replica *r, struct raft_event *event, bool may_lead)
 {
     writable(r)->id = may_lead ? r->config.id : UINT64_MAX;
@@ -77,7 +78,8 @@ void replica_core_receive_as_voter(struct replica *r, struct raft_message *messa
     raft->configuration = kept;
 }
 
-/* libraft compacts its log only when a snapshot is reported, and only once per snapshot. */
+/* libraft compacts its log only when a snapshot is reported, and only once per snapshot. So it is made to forget the
+ * last one. */
 void replica_core_forget_snapshot(struct replica *r)
 {
     struct raft_trail *trail = &writable(r)->trail;

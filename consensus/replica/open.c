@@ -77,7 +77,7 @@ static void close_timers(struct replica *r, size_t n)
     }
 }
 
-/* Initialise all timers, or none on failure. */
+/* Initialises all timers. On failure, none stays initialised. */
 static bool open_timers(struct replica *r)
 {
     for (size_t i = 0; i < TIMED_PARTS; i++) {

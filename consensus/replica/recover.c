@@ -1,12 +1,12 @@
-/* What the log and the newest snapshot say at a start, before libraft sees them. */
+/* Reads what is needed from the log and the newest snapshot at startup, before libraft sees them. */
 #include <stdlib.h>
 
 #include "consensus/replica/internal.h"
 #include "consensus/replica/open.h"
 #include "consensus/replica/start.h"
 
-/* Leases and elections rest on values that all nodes share: those of the newest configuration that is known here. The
- * timeouts are taken over from there. */
+/* Checks and adopts the settings of the newest known configuration, including its timeouts. Leases and elections rely
+ * on all nodes sharing these values. */
 static enum replica_status check_settings(struct replica *r, const struct configuration_entry *c, const char **error)
 {
     struct configuration_settings theirs;
@@ -40,7 +40,7 @@ static enum replica_status check_settings(struct replica *r, const struct config
     return REPLICA_OK;
 }
 
-/* The newest change in the log below `index`, 0: none. */
+/* Returns the index of the newest configuration change below `index`, or 0 if there is none. */
 static uint64_t change_before(const struct wal *wal, uint64_t index)
 {
     do {
@@ -58,7 +58,7 @@ static void note_settings(struct replica *r, const struct configuration_entry *c
     }
 }
 
-/* If the newest change is truncated, the settings are those of the one before it. */
+/* Records the settings before the newest change, which apply again if that change is truncated. */
 static void note_settings_before(struct replica *r, uint64_t newest)
 {
     const struct configuration_entry *snapshots = &r->snapshots.configuration;
@@ -135,6 +135,6 @@ enum replica_status replica_recover(struct replica *r, const char **error)
 {
     const enum replica_status status = recover_configuration(r, error);
 
-    replica_timeouts_refresh(r); /* also if no configuration is left */
+    replica_timeouts_refresh(r); /* needed even if no configuration is left */
     return status != REPLICA_OK ? status : recover_clock(r, error);
 }

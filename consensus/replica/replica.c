@@ -114,7 +114,7 @@ static void advance_once(struct replica *r)
 void replica_advance(struct replica *r)
 {
     if (r->advancing) {
-        r->advance_again = true; /* rule 11 of core.c */
+        r->advance_again = true; /* rule 13 of core.c */
         return;
     }
     r->advancing = true;

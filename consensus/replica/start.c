@@ -66,7 +66,8 @@ static void entries_free(struct log_entries *log)
     free(log->entries);
 }
 
-/* Gives why a configuration can't be read back. */
+/* Loads the terms, types and configurations of the log's entries. Fails if a configuration can't be read back, or
+ * memory is exhausted. */
 static enum wal_status entries_load(const struct replica *r, struct log_entries *log)
 {
     struct wal *wal = r->log.wal;
@@ -95,7 +96,7 @@ static enum wal_status entries_load(const struct replica *r, struct log_entries 
 }
 
 /* Rule 4 of core.c: true if this node is the only voter of the newest configuration, in the log or, if none is there,
- * in the snapshot. `*had_others`: there may have been a server besides this one. */
+ * in the snapshot. Sets `*had_others` if there may have been a server besides this one. */
 static bool is_sole_voter(const struct replica *r, const struct log_entries *log, bool *had_others)
 {
     struct raft_buffer buf = {(void *)(uintptr_t)r->snapshots.configuration.data, r->snapshots.configuration.len};
@@ -121,7 +122,8 @@ static bool is_sole_voter(const struct replica *r, const struct log_entries *log
     return self && voters == 1;
 }
 
-/* The snapshot that the log continues from. RAFT_START takes it. False: out of memory. */
+/* Describes the snapshot that the log continues from. RAFT_START takes the metadata. Returns false if memory is
+ * exhausted. */
 static bool snapshot_metadata(const struct replica *r, struct raft_snapshot_metadata *metadata)
 {
     const struct configuration_entry *c = &r->snapshots.configuration;
@@ -203,7 +205,7 @@ void replica_start(struct replica *r)
     if (status != WAL_OK) {
         (void)snprintf(text, sizeof text, "the configuration can't be read back from the log: %s",
                        replica_log_reason(status));
-        /* Too many open files are no fault of the disk, as little as too little memory. */
+        /* Like a lack of memory, too many open files are not the disk's fault. */
         replica_fail_start(r, status == WAL_TOO_MANY_FILES ? REPLICA_NO_MEMORY : replica_log_status(status), text);
         return;
     }

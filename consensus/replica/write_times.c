@@ -14,7 +14,7 @@ struct replica_write_times replica_write_times(const struct replica *r)
 
 static uint64_t quorum_rtt_us(const struct replica *r)
 {
-    uint64_t sorted[1 + sizeof r->peers.list / sizeof r->peers.list[0]] = {0}; /* begins with this node */
+    uint64_t sorted[1 + sizeof r->peers.list / sizeof r->peers.list[0]] = {0}; /* the first element is this node's */
     unsigned n = 1;
 
     for (unsigned i = 0; i < r->peers.n; i++) {

@@ -48,8 +48,9 @@ static void count_from(struct replica_compaction *c, uint64_t index)
     c->n_points = 1;
 }
 
-/* The last entry that a snapshot at `index`, where the log had grown to `bytes`, makes superfluous: all below it but
- * keep_bytes. When disk space runs low, less is kept: at most half of what the log may still grow by. */
+/* Returns the last entry that a snapshot at `index` makes superfluous. `bytes` is the log's growth up to `index`. The
+ * last keep_bytes before the snapshot are kept. When disk space runs low, less is kept: at most half of what the log
+ * may still grow by. */
 static uint64_t covered_by(const struct replica *r, uint64_t index, uint64_t bytes)
 {
     const struct replica_compaction *c = &r->compaction;
@@ -88,7 +89,8 @@ static bool has_space(const struct replica *r)
     return replica_space_left(r) >= log.disk_bytes && wal_last(r->log.wal) < r->compaction.log_start + HELD_ENTRIES_MAX;
 }
 
-/* The last entry to be dropped: what is superfluous and not held. Below log_start: nothing is. */
+/* Returns the last entry to drop: the last one that is superfluous and not pinned. The result is below log_start if
+ * there is nothing to drop. */
 static uint64_t drop_to(const struct replica *r)
 {
     const struct replica_compaction *c = &r->compaction;
@@ -149,8 +151,8 @@ void replica_compaction_drop(struct replica *r, uint64_t index)
     drop_log(r, index);
 }
 
-/* Drop what a pin, now ended, or an earlier run of this node kept beyond the newest snapshot's tail: the next snapshot
- * may never come. The snapshot's last entry stays. */
+/* Drops superfluous entries that were kept for a pin that has ended, or by an earlier run of this node. This can't wait
+ * for the next snapshot, which may never come. The snapshot's last entry stays. */
 void replica_compaction_iteration_end(struct replica *r)
 {
     const struct replica_snapshot_info *newest = &r->snapshots.newest;

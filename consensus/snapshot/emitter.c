@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A step emits at most that much more than asked for. */
+/* A step emits at most this many bytes more than asked for. */
 #define STEP_MORE ((size_t)16 * 1024)
 
 bool snapshot_emitter_open(struct snapshot_emitter *e, const struct replica_fsm_snapshots *fsm,
@@ -45,7 +45,7 @@ static void emit_cb(void *ctx, const void *data, size_t len)
     }
 }
 
-/* False: the writer is full. */
+/* Passes the leftover bytes to the writer. Returns false if the writer fills up first. */
 static bool write_rest(struct snapshot_emitter *e)
 {
     if (e->rest_len > 0) {

@@ -23,7 +23,8 @@
 /* Interval of keepalives to the sender while the file is verified and installed. */
 #define KEEPALIVE_US 1000000u
 
-/* How long files are refused that are too large for this node's memory: twice as long each time. */
+/* Files that are too large for this node's memory are refused for a time that doubles each time, within these
+ * bounds. */
 #define LIMIT_MIN_US 60000000u
 #define LIMIT_MAX_US 3600000000u
 
@@ -173,7 +174,7 @@ static void done_cb(void *ctx, enum snapshot_status status, const char *error, c
     struct snapshot_receiver *receiver = f->receiver;
     f->receiver = NULL;
     install(r);
-    snapshot_receiver_close(receiver, false); /* after install(): it keeps the file from being pruned */
+    snapshot_receiver_close(receiver, false); /* closed last: the receiver keeps the file from being pruned */
 }
 
 static void opened_cb(void *ctx, const struct snapshot_meta *meta, const struct snapshot_position *next)

@@ -19,7 +19,7 @@ static bool is_too_large(struct replica *r, uint64_t file_bytes)
     return limit->file_bytes != 0 && file_bytes >= limit->file_bytes && replica_now_us(r) < limit->until_us;
 }
 
-/* 0, or why a snapshot with this header can't be this node's. */
+/* Returns the reason why this node can't use a snapshot with this header, or 0 if it can. */
 static enum message_refusal check_offer(struct replica *r, const struct snapshot_meta *meta, uint64_t file_bytes)
 {
     struct configuration_settings settings;
@@ -41,7 +41,7 @@ static enum message_refusal check_offer(struct replica *r, const struct snapshot
     return is_too_large(r, file_bytes) ? MESSAGE_REFUSED_NO_SPACE : (enum message_refusal)0;
 }
 
-/* True if this file fits on the disk. `stopped`: bytes of the file that was being fetched until now, and is being
+/* True if this file fits on the disk. `stopped` is the size of the file that was being fetched until now, and is being
  * removed. A partial file either is the beginning of this one, or is removed. */
 static bool has_space(struct replica *r, const struct snapshot_meta *meta, uint64_t file_bytes, uint64_t stopped)
 {
@@ -81,7 +81,7 @@ static bool is_silent(struct replica *r)
            replica_now_us(r) >= r->fetch.contact_us + replica_timeout_us(r) * SILENT_TIMEOUTS;
 }
 
-/* A snapshot is being fetched. False: it was given up for the one that is offered now. */
+/* Handles an offer that arrives during a fetch. Returns false if that fetch was given up for the offered snapshot. */
 static bool goes_on(struct replica *r, const struct replica_peer *peer, const struct message_snapshot_offer *offer,
                     const struct snapshot_meta *meta)
 {

@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #define BEGIN_BYTES (128u << 10)
-/* Shorter intervals say little about the rate. */
+/* The shortest interval over which the rate is measured. A shorter one would say little about it. */
 #define INTERVAL_MIN_US 5000u
 /* Upper bound of the measured rate, in bytes per second. */
 #define RATE_MAX 10000000000u

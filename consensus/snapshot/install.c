@@ -33,7 +33,7 @@ static void end(struct replica *r, enum message_refusal why, bool dataset_is_bad
     replica_fetch_installed(r, why, dataset_is_bad);
 }
 
-/* Everything that knows of the old log forgets it. */
+/* Makes every module forget the old log. */
 static bool forget_log(struct replica *r, uint64_t index, uint64_t term)
 {
     if (!replica_log_reset(r, index, term)) {
@@ -181,7 +181,8 @@ static void needs_memory_cb(void *ctx)
     }
 }
 
-/* Another snapshot helps if this one's dataset is bad, but not if this node has too little memory. */
+/* Returns the refusal for a failed load. Another snapshot helps if this one's dataset is bad, but not if this node has
+ * too little memory. */
 static enum message_refusal refusal_of(enum snapshot_status status)
 {
     return status == SNAPSHOT_NO_MEMORY ? MESSAGE_REFUSED_NO_SPACE : MESSAGE_REFUSED_DATASET;

@@ -66,7 +66,7 @@ static void end(struct replica_load *load, enum snapshot_status status, const ch
     load->finished = true;
     load->config.env->ops->timer_stop(load->config.env, &load->timer);
     if (status == SNAPSHOT_OK) {
-        load->load = NULL; /* the callee has it now */
+        load->load = NULL; /* the callee owns it now */
         load->config.done(load->config.ctx, status, NULL, &result);
     } else {
         load->config.done(load->config.ctx, status, error, NULL);
@@ -99,7 +99,7 @@ static void work(struct replica_load *load)
     }
 }
 
-/* What header and trailer of the file say must be what was loaded. A file of another version may have a digest by
+/* True if the loaded dataset matches the file's header and trailer. A file of another version may have a digest by
  * another formula, which says nothing here. */
 static bool is_what_it_says(const struct replica_load *load)
 {
@@ -109,7 +109,7 @@ static bool is_what_it_says(const struct replica_load *load)
            (!comparable || load->cut.digest == load->end->digest);
 }
 
-/* A slice of work is done. False: it was the last one. */
+/* Handles the result of a slice of work. Returns false if it was the last slice. */
 static bool take_result(struct replica_load *load)
 {
     if (load->step == STEP_FEED) {
@@ -131,7 +131,7 @@ static bool take_result(struct replica_load *load)
     return true;
 }
 
-/* Prepare the next slice. False: there is nothing to do now. */
+/* Prepare the next slice. Returns false if there is nothing to do now. */
 static bool prepare(struct replica_load *load, size_t bytes_max)
 {
     if (load->step == STEP_FEED && load->file_good) {

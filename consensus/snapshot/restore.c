@@ -29,7 +29,7 @@ static void log_progress(struct replica *r)
     if (info.bytes == 0 || info.bytes_total == 0 || info.elapsed_us == 0) {
         return;
     }
-    const uint64_t rate = info.bytes * 1000 / (info.elapsed_us / 1000 + 1); /* per second */
+    const uint64_t rate = info.bytes * 1000 / (info.elapsed_us / 1000 + 1); /* bytes per second */
     replica_print(r, 2, "loading the snapshot: %llu %% of %llu MB, %llu keys, %llu MB/s, %llu s left",
                   (unsigned long long)(info.bytes * 100 / info.bytes_total), (unsigned long long)info.bytes_total >> 20,
                   (unsigned long long)info.keys, (unsigned long long)rate >> 20,
@@ -83,7 +83,8 @@ static enum replica_status take_over(struct replica *r, const struct replica_loa
     return REPLICA_OK;
 }
 
-/* replica_open returned long ago: there is nobody to return an error to. */
+/* Opens the log after the snapshot is loaded. replica_open has already returned, so an error goes to
+ * replica_fail_start. */
 static void open_log(struct replica *r, enum replica_status status, const char *error)
 {
     if (status == REPLICA_OK && r->restore.load == NULL) {

@@ -19,7 +19,7 @@
  *   snapshot. A snapshot that began and ended between two responses is reported, too, so that the leader knows that the
  *   permit was used.
  * - Each AppendEntries says who has the permit. When a member gets the permit, it begins its snapshot in the same loop
- * iteration or gives the permit up. If it still needs one, it asks again in its next response.
+ *   iteration or gives the permit up. If it still needs one, it asks again in its next response.
  * - A new leader gives no permit during its first election timeout. The leader also waits that long before it takes the
  *   permit itself. By then it knows who else needs a snapshot or is writing one.
  * - A member counts as waiting only while responses arrive from it. It counts as writing until the link to it breaks.
@@ -45,7 +45,7 @@
 
 static uint64_t smaller_due(uint64_t a, uint64_t b)
 {
-    return a == 0 || (b != 0 && b < a) ? b : a; /* 0: never */
+    return a == 0 || (b != 0 && b < a) ? b : a; /* 0 means never */
 }
 
 /* The disk also limits how much log may grow before a snapshot is due, whatever was configured. The limit is the free
@@ -96,7 +96,8 @@ static uint64_t age_us_configured(const struct replica *r)
     return age_us != 0 && r->config.snapshots.age_grows ? max_u64(age_us, AGE_TIMES * snapshot_duration_us(r)) : age_us;
 }
 
-/* A full disk takes only commands that free memory. They make the next snapshot smaller, but hardly add to the log. */
+/* Returns the age at which a snapshot is due, which may be lower while the disk is full. Only commands that free memory
+ * are accepted then. They make the next snapshot smaller, but hardly add to the log. */
 static uint64_t age_us_due(const struct replica *r)
 {
     const uint64_t configured = age_us_configured(r);
@@ -190,7 +191,7 @@ enum snapshot_permit replica_schedule_permit_of(const struct replica *r, uint64_
     return holder == 0 ? SNAPSHOT_PERMIT_FREE : holder == id ? SNAPSHOT_PERMIT_OWN : SNAPSHOT_PERMIT_OTHER;
 }
 
-/* Leader: pass the snapshot permit to the member whose turn it is. */
+/* On the leader, passes the snapshot permit to the member that is next in line. */
 static void arrange(struct replica *r, uint64_t now_us)
 {
     struct snapshot_claim claims[REPLICA_PEERS_MAX + 1];

@@ -50,7 +50,7 @@ void ship_free(struct ship *ship)
     free(ship);
 }
 
-/* Begin to ship this snapshot. NULL: it can't be opened, or out of memory. */
+/* Begin to ship this snapshot. Returns NULL if it can't be opened, or memory is exhausted. */
 static struct ship *ship_open(struct replica *r, uint64_t peer, uint64_t index, uint64_t term)
 {
     struct ship *ship = r->snapshots.dir != NULL ? calloc(1, sizeof *ship) : NULL;
@@ -122,7 +122,7 @@ static void taken_cb(struct replica_snapshot_request *request, enum replica_stat
 
     (void)status;
     (void)info;
-    r->ship.requested = false; /* if it failed libraft asks again */
+    r->ship.requested = false; /* if the snapshot has failed, libraft asks again */
 }
 
 /* Have a snapshot taken of `index` or a later entry, and in any case a newer one than the newest. */
@@ -175,7 +175,7 @@ void replica_ship_offer(struct replica *r, struct replica_peer *peer)
         return; /* this node's dataset may be wrong, and must not spread */
     }
     if (ship != NULL && !needs_another(ship, now)) {
-        /* An offer may have got lost; a peer that asks has it. */
+        /* Repeat the offer, which may have been lost. A peer that asks for chunks has received it. */
         const uint64_t timeout_us = replica_timeout_us(r);
         if (ship->phase == SHIP_OPEN && now >= ship->offered_us + timeout_us && now >= ship->contact_us + timeout_us) {
             ship_file_offer(ship);
@@ -329,7 +329,8 @@ void replica_ship_refused(struct replica *r, struct replica_peer *peer, const st
     end_sending(ship, SHIP_REFUSED, ship->file.index);
 }
 
-/* The peer will need the log after this entry, and libraft the term of the entry itself. UINT64_MAX: it won't. */
+/* Returns the entry after which the peer will need the log, or UINT64_MAX if it needs none. libraft also needs the term
+ * of that entry. */
 static uint64_t log_needed_behind(const struct ship *ship)
 {
     const uint64_t from = ship->match > ship->file.index ? ship->match : ship->file.index;
@@ -362,7 +363,8 @@ void replica_ship_advance(struct replica *r)
     ship_arm(r);
 }
 
-/* False: the peer has caught up, or there is no telling. */
+/* True if the peer is still catching up. Returns false also if this node can't know, for example because it no longer
+ * leads. */
 static bool is_catching_up(struct ship *ship)
 {
     struct replica *r = ship->replica;
@@ -378,13 +380,13 @@ static bool is_catching_up(struct ship *ship)
     return match < ship->file.index || match + CAUGHT_UP_ENTRIES < wal_last(r->log.wal);
 }
 
-/* False: nothing is to be done for this peer any more. */
+/* True if there is still something to do for this peer. */
 static bool is_wanted(struct ship *ship)
 {
     struct replica *r = ship->replica;
 
     if (replica_peer_by_id(r, ship->peer) == NULL) {
-        return false; /* it was removed */
+        return false; /* the peer was removed */
     }
     if (ship->phase == SHIP_CATCHING_UP && !is_catching_up(ship)) {
         return false;

@@ -31,7 +31,8 @@
 /* Pauses before the next attempt: after a failure, and after writes have outrun the snapshot. */
 #define RETRY_US 30000000u
 #define RETRY_SOON_US 5000000u
-/* After an attempt that filled the disk, the pause is so many times as long as that took, within these bounds. */
+/* After an attempt that filled the disk, the pause is this many times as long as the attempt took, within these
+ * bounds. */
 #define RETRY_FULL_TIMES 10u
 /* Polling interval while the state machine is not ready (REPLICA_VIEW_WAITS). */
 #define WAIT_US 5000u
@@ -125,7 +126,7 @@ static enum replica_status status_of(enum snapshot_status status)
     }
 }
 
-/* False: not now, or the snapshot has failed. */
+/* Emits one step of the dataset. Returns true if another step can follow at once. */
 static bool step(struct replica *r, size_t bytes_max)
 {
     switch (snapshot_emitter_step(&r->take.emitter, bytes_max)) {
@@ -173,7 +174,7 @@ static void emit_slice(struct replica *r, uint64_t now_us)
     }
     note_slice(r, now_us);
     if (t->state != TAKE_EMITTING || snapshot_emitter_is_full(&t->emitter)) {
-        return; /* the writer calls when it takes more */
+        return; /* the writer calls back when it accepts more */
     }
     const uint64_t rate = t->was_outrun ? 0 : r->config.snapshots.rate;
     t->slice_next_us = now_us + (t->waits ? WAIT_US : rate > 0 ? (t->emitter.bytes - before) * 1000000 / rate : 0);
@@ -203,7 +204,7 @@ static void ready_cb(void *ctx)
 
 static void timer_cb(struct env_timer *timer)
 {
-    (void)timer; /* as above */
+    (void)timer; /* waking the loop is enough, as in ready_cb */
 }
 
 /* The pause after a snapshot has filled the disk. Deletions may soon make room, but each attempt refills it. */

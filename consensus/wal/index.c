@@ -110,7 +110,7 @@ void wal_index_truncate(struct wal_index *index, uint64_t from)
     runs_truncate(&index->segments, from); /* pages stay: room that was reserved must not go away */
 }
 
-/* Runs that end before `first`; the one that covers it stays. */
+/* Drops the runs that end before `first`. The run that covers it stays. */
 static void runs_drop(struct wal_runs *runs, uint64_t first)
 {
     size_t n = 0;

@@ -2,7 +2,8 @@
 
 #include "base/number.h"
 
-/* Samples are clamped, so that one stall neither makes a fast disk slow nor hides that a disk serializes. */
+/* Records the duration of a write that overlapped no other. Samples are clamped, so that one stall neither makes a fast
+ * disk slow nor hides that a disk serializes. */
 static void measure_lone(struct wal_overlap *o, uint64_t took_us)
 {
     if (o->samples < WAL_OVERLAP_SAMPLES_MIN) {
@@ -15,7 +16,8 @@ static void measure_lone(struct wal_overlap *o, uint64_t took_us)
     o->floor_us = min_u64(us, (63 * o->floor_us + us) / 64);
 }
 
-/* On a disk that serializes, an overlapping write takes about 1.5 syncs under light load, and more under heavy load. */
+/* Pauses overlapping if most overlapping writes are delayed. On a disk that serializes, an overlapping write takes
+ * about 1.5 syncs under light load, and more under heavy load. */
 static void check_slowdown(struct wal_overlap *o, uint64_t took_us, uint64_t now_us)
 {
     o->delayed += took_us > o->typical_us + o->typical_us / 4;

@@ -15,12 +15,12 @@
 
 struct wal_read_op {
     struct wal *wal;
-    struct wal_read *read; /* NULL: the owner has given it up; free it on completion */
+    struct wal_read *read; /* NULL if the owner has abandoned the read; the op is then freed on completion */
     struct wal_read_op *next;
     bool in_flight;
     bool on_disk; /* a disk request is in flight, not a timer */
     uint64_t first;
-    uint64_t limit; /* last index still held */
+    uint64_t limit; /* the last index that has not been replaced since the read began */
     unsigned n;
     size_t skip; /* bytes in buf before the first record */
     uint8_t *buf;
@@ -64,7 +64,7 @@ static bool record_matches(const struct wal *wal, const struct wal_location *pla
            record->type == place->type && wal_record_body_ok(record, at + WAL_RECORD_BYTES);
 }
 
-/* Verify what was read; `*n` is how many leading entries are good and still held. */
+/* Verify what was read; `*n` is how many leading entries are good and not replaced. */
 static enum wal_status verify(struct wal_read_op *op, unsigned *n)
 {
     const struct wal *wal = op->wal;
@@ -88,7 +88,7 @@ static enum wal_status verify(struct wal_read_op *op, unsigned *n)
     return WAL_OK;
 }
 
-/* The read `op` is no longer in flight. False: nobody waits for it any more. */
+/* Marks the read `op` as no longer in flight. Returns false if nobody waits for it any more. */
 static bool op_land(struct wal_read_op *op)
 {
     op->in_flight = false;
@@ -196,7 +196,7 @@ static bool op_entries_reserve(struct wal_read_op *op, unsigned n)
     return ARRAY_RESIZE(op->entries, op->entries_cap, n);
 }
 
-/* Choose the entries: consecutive in one segment, within the bounds. False: no memory. */
+/* Choose the entries: consecutive in one segment, within the bounds. Returns false if memory is exhausted. */
 static bool op_plan(struct wal_read_op *op, uint64_t first, uint64_t last, size_t bytes_max, unsigned entries_max)
 {
     const struct wal *wal = op->wal;

@@ -8,7 +8,7 @@
  * the highest sequence number that is known to be durable in any of these ways.
  *
  *   M > S: a record that was durable can't be read. The log is damaged, and nothing is changed.
- *   Otherwise, if each sector of record S + 1 was written (sectors.h): it was damaged later. The same.
+ *   Otherwise, if each sector of record S + 1 was written (sectors.h): it was damaged later, with the same outcome.
  *   Otherwise its write was interrupted. The records after S are a torn tail, and are cut.
  *
  * So that M covers the last write soon, one more record says that everything before it is durable. An idle log writes

@@ -51,7 +51,7 @@ void wal_segments_fit(struct wal *wal, size_t bytes)
         return;
     }
     while (WAL_HEADER_BYTES + bytes > wal->segment_capacity) {
-        wal->segment_bytes *= 2; /* so that growing entries don't lead to a new size each */
+        wal->segment_bytes *= 2; /* doubling keeps growing entries from each causing a new size */
         wal->segment_capacity = wal_capacity(wal->segment_bytes);
     }
     assert(wal->segment_bytes <= WAL_SEGMENT_BYTES_MAX);

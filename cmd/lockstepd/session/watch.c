@@ -17,26 +17,27 @@
 #define WATCHES_MAX 4096u
 static_assert(WATCHES_MAX <= ROUTER_SUBREQUESTS_MAX, "one round reads all revisions");
 
-/* The command of the store that reads revisions. */
+/* The store's command that reads the revisions of keys. */
 static const char revision_command[] = "lockstep.revision";
 
 /* The memory of store_watch.key. */
 struct watched {
     struct hashed by_name_link; /* in watch.by_name */
-    unsigned number;            /* in watch.keys */
+    unsigned number;            /* the index in watch.keys */
     char name[];
 };
 
 struct watch {
-    struct group *group;      /* of all keys */
-    struct store_watch *keys; /* whose names are owned: struct watched */
+    struct group *group;      /* the group that owns all watched keys */
+    struct store_watch *keys; /* the watched keys; each name is stored in a struct watched */
     unsigned n, capacity;
     struct buckets by_name;
-    unsigned n_read;  /* revisions that are known; a WATCH is reading the others */
-    size_t bytes;     /* of names: at most max-entry-size */
-    struct wait wait; /* for that WATCH. Until it is answered the session takes no request, so that EXEC finds the
-                       * revisions */
-    struct router_operation operation; /* if its keys have several slots: one read for each key */
+    unsigned n_read; /* the number of known revisions; a WATCH is reading the others */
+    size_t bytes;    /* the total length of the names, at most max-entry-size */
+    /* The wait of the running WATCH. The session takes no request until it is answered, so that EXEC finds the
+     * revisions. */
+    struct wait wait;
+    struct router_operation operation; /* one read per key, if the keys of that WATCH are in several slots */
 };
 
 const struct store_watch *watch_keys(const struct session *s, unsigned *n)
@@ -120,7 +121,8 @@ static bool is_watched(const struct watch *w, unsigned database, struct iovec ke
     return false;
 }
 
-/* Returns the text of an error, or NULL when the key is watched. If it was before, the older revision stands. */
+/* Watches a key. Returns the text of an error, or NULL on success. A key that is already watched keeps its older
+ * revision. */
 static const char *add(struct watch *w, unsigned database, struct iovec key, size_t bytes_max)
 {
     const uint64_t hash = name_hash(key, database);
@@ -152,7 +154,7 @@ static const char *add(struct watch *w, unsigned database, struct iovec key, siz
 
 /* --- Reading revisions -------------------------------------------------------------------------------------------- */
 
-/* Take the revisions from an array of integers. False: the reply is something else. */
+/* Take the revisions from an array of integers. Returns false if the reply is something else. */
 static bool take_revisions(struct watch *w, struct reply_view *reply)
 {
     bool fits = reply->first.kind == REPLY_ARRAY && reply->first.n == w->n - w->n_read;
@@ -174,8 +176,8 @@ static void confirm(struct watch *w)
     wait_end(&w->wait);
 }
 
-/* The new keys are in another group than the earlier ones were. If those have moved, EXEC fails without the new ones.
- */
+/* Replies to a WATCH whose keys are in another group than the earlier keys were. If those have moved, the reply is OK,
+ * since EXEC will fail even without the new keys. */
 static void reply_other_group(struct call call, const char *error)
 {
     if (watch_has_moved(call.session, call.session->at->group)) {
@@ -229,7 +231,8 @@ static void take_one_cb(struct router_operation *operation, enum exec_outcome ou
     }
 }
 
-/* Each read follows its slot. They need not be atomic, since EXEC checks all revisions at one instant. */
+/* Reads each new key's revision from the shard of its slot. The reads need not be atomic, since EXEC checks all
+ * revisions at one instant. */
 static void ask_each_cb(struct wait *wait)
 {
     struct session *s = wait->session;
@@ -321,7 +324,7 @@ void run_watch(struct call *call)
         error = add(s->watch, s->settings.database, call->argv[i], s->owner->config->entry_bytes_max);
     }
     if (error == NULL && s->watch->n == s->watch->n_read) {
-        call_ok(call); /* all were watched before */
+        call_ok(call); /* all keys were already watched */
     } else if (error != NULL || !submit(s, command)) {
         keep_first(s->watch, s->watch->n_read);
         call_error(call, "%s", error != NULL ? error : ERROR_NO_MEMORY);

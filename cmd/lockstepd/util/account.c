@@ -4,7 +4,7 @@
 
 #include "base/number.h"
 
-/* A measurement takes some microseconds, so it is repeated only after so many bytes, or so much work. */
+/* Measuring memory takes some microseconds, so it is repeated only after this many bytes, or this much time. */
 #define UNMEASURED_BYTES_MAX ((uint64_t)4 * 1024 * 1024)
 #define CLAIM_INTERVAL_US 1000u
 

@@ -44,7 +44,7 @@ static void move_bucket(struct buckets *b)
     }
 }
 
-/* Without memory the table stays as it is, and is slower. */
+/* Starts to grow the table. If memory is exhausted, the table keeps its size, and is slower. */
 static void grow(struct buckets *b)
 {
     struct list *at = malloc(2 * b->size * sizeof *at);
@@ -141,7 +141,7 @@ void buckets_each(const struct buckets *b, void (*visit)(void *ctx, struct hashe
 {
     for (size_t i = 0; i < b->size; i++) {
         if (b->old != NULL && i >= b->size / 2 + b->moved) {
-            break; /* these still share the old buckets that were visited */
+            break; /* the remaining buckets still share old buckets, which were visited */
         }
         const struct list *bucket = bucket_of(b, i);
         for (struct list *l = bucket->next, *next; l != bucket; l = next) {

@@ -10,9 +10,10 @@
 
 #include "cmd/lockstepd/util/io_thread.h"
 
-/* libuv's pool has four threads. It belongs to the process, and so does this state. */
+/* The most jobs that run at once in libuv's pool of four threads. The pool is process-wide, and so is the state
+ * below. */
 #define RUNNING_MAX 2u
-/* How long statvfs is waited for if an earlier answer can stand in. */
+/* How long to wait for statvfs if an earlier result can be used instead. */
 #define SPACE_WAIT_MS 20u
 
 static unsigned running;

@@ -38,7 +38,7 @@ struct topic *topic_find(const struct interests *all, unsigned kind, struct iove
     return NULL;
 }
 
-/* NULL: out of memory. */
+/* Returns a new topic, or NULL if memory is exhausted. */
 static struct topic *topic_new(struct interests *all, unsigned kind, struct iovec name)
 {
     struct topic *topic = malloc(sizeof *topic + name.iov_len);

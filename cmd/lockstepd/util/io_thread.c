@@ -17,7 +17,7 @@
 struct io_call {
     struct io_call *next;
     int (*run)(const void *arg);
-    int *result; /* NULL: the caller has stopped waiting */
+    int *result; /* where the result goes, or NULL if the caller has stopped waiting */
     uint64_t submitted_ms;
     size_t bytes;
     alignas(max_align_t) char arg[];
@@ -51,7 +51,7 @@ static void *thread_main(void *arg)
     return NULL;
 }
 
-/* Waits for the end of a call. False: the oldest one is too old to wait for. */
+/* Waits for the end of a call. Returns false if the oldest call has been pending for `wait_ms` already. */
 static bool await_change(struct io_thread *t, unsigned wait_ms)
 {
     const uint64_t end_ms = t->first->submitted_ms + wait_ms;
@@ -93,7 +93,7 @@ int io_thread_call(struct io_thread *t, int (*run)(const void *arg), const void 
         memcpy(call->arg, arg, len);
         result = submit_and_wait(t, call, wait_ms);
     } else {
-        result = t->first == NULL ? run(arg) : result; /* a lack of memory must still reach the log */
+        result = t->first == NULL ? run(arg) : result; /* run it here: an out-of-memory error must still be logged */
         free(call);
     }
     pthread_mutex_unlock(&t->mutex);

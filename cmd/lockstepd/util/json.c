@@ -19,7 +19,7 @@ void json_text(struct resp_buffer *out, const char *text)
     resp_buffer_append(out, "\"", 1);
 }
 
-/* Length of the UTF-8 character at the beginning; 0: there is none. */
+/* Returns the length of the UTF-8 character at `c`, or 0 if there is no valid one. */
 static size_t character(const unsigned char *c, size_t left)
 {
     const size_t len = c[0] < 0x80 ? 1 : c[0] >= 0xc2 && c[0] < 0xe0 ? 2 : (c[0] & 0xf0) == 0xe0 ? 3 : 4;

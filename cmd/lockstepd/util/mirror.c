@@ -1,5 +1,5 @@
 /* A write stages both files, removes the old mirror, and renames first the file, then the mirror. So a crash leaves the
- * old pair, the new pair, or a file without a mirror, which counts. A file system that reorders these steps may leave
+ * old pair, the new pair, or a file without a mirror, which is valid. A file system that reorders these steps may leave
  * one old and one new file. Then the mirror's text is restored, and either text is right, since the write had not
  * returned. */
 #include "cmd/lockstepd/util/mirror.h"
@@ -32,10 +32,10 @@ static atomic_bool has_left_gap;
 struct memory {
     struct memory *next;
     const struct mirrored_file *file;
-    char *text; /* NULL: this process has removed the file */
+    char *text; /* NULL if this process has removed the file */
     char dir[];
 };
-static struct memory *memories; /* under `changing` */
+static struct memory *memories; /* protected by `changing` */
 
 static struct memory *memory_of(const char *dir, const struct mirrored_file *file)
 {
@@ -186,7 +186,7 @@ struct file_bytes {
 
 struct comparison {
     struct file_bytes file, mirror;
-    const char *text; /* in the mirror, if that is intact */
+    const char *text; /* the file's text in the mirror, if the mirror is intact */
     size_t len;
 };
 
@@ -246,7 +246,8 @@ static struct file_bytes read_file_bytes(const char *dir, const char *name)
     return c;
 }
 
-/* Other errors, such as a lack of permissions or descriptors, say nothing about the file's bytes. */
+/* True if the read shows the file's state: readable, missing or damaged. Other errors, such as a lack of permissions or
+ * descriptors, say nothing about the file's bytes. */
 static bool is_known(const struct file_bytes *c)
 {
     return c->error == 0 || c->error == ENOENT || c->error == EIO || c->error == EBADMSG || c->error == EUCLEAN ||
@@ -328,8 +329,8 @@ static bool repair(const struct pair *p, const struct mirror_rules *rules, const
     return ok;
 }
 
-/* Remembers a file that is intact, or writes one anew that is gone with its mirror. True: it was gone. Under rules that
- * create nothing, the directory has just been claimed, and only what it holds counts. */
+/* Remembers the text of an intact file, or rewrites a file that was deleted together with its mirror. Returns true if
+ * it was deleted. If `rules->creates` is false, the directory has just been claimed, and only its contents count. */
 static bool compare_with_memory(const struct pair *p, const struct mirror_rules *rules, const struct comparison *c,
                                 int *error)
 {

@@ -3,7 +3,7 @@
 #include <sys/random.h>
 #include <xxhash.h>
 
-/* Never 0. */
+/* Returns the random seed, which is never 0. */
 static uint64_t seed(void)
 {
     static uint64_t drawn;

@@ -72,7 +72,8 @@ bool small_file_replace(const char *dir, const char *name, const char *text)
     return staged_file_replace(dir, name, text, strlen(text));
 }
 
-/* Writes the text in one call. If the old one is longer, empty lines cover its rest until the file is cut. */
+/* Writes the text in one call. If the old text is longer, empty lines overwrite its rest until the file is
+ * truncated. */
 static bool overwrite(int fd, const char *text)
 {
     const size_t len = strlen(text);

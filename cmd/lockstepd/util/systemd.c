@@ -16,7 +16,7 @@ static struct {
     int fd; /* stays open, since clients may use up all descriptors later */
     struct sockaddr_un address;
     socklen_t address_len;
-    uint64_t watchdog_us; /* 0: this process has no watchdog */
+    uint64_t watchdog_us; /* the watchdog's timeout, or 0 if this process has no watchdog */
     uv_timer_t timer;
     bool pings;
 } systemd = {.fd = -1};

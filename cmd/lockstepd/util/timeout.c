@@ -4,7 +4,7 @@
 #include <assert.h>
 #include <stddef.h>
 
-/* Two heaps, either of which may be empty, become one. */
+/* Merges two heaps, either of which may be empty. */
 static struct timeout *meld(struct timeout *a, struct timeout *b)
 {
     if (a == NULL || b == NULL) {
@@ -69,7 +69,7 @@ static void take_out(struct timeouts *timeouts, struct timeout *timeout)
 
 static void timer_cb(uv_timer_t *timer);
 
-/* A timer that fires too early does no harm: it is started again then. */
+/* Updates the loop's timer. If it fires too early, it is simply started again. */
 static void timer_update(struct timeouts *timeouts)
 {
     const uint64_t now_ms = uv_now(timeouts->timer.loop);

@@ -1,4 +1,4 @@
-/* The snapshots that a start finds in the data directory, and what is wrong with them. */
+/* Finds the snapshots in the data directory at startup, and checks them. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

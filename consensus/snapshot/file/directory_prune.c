@@ -1,5 +1,5 @@
-/* Removing snapshots that are not needed any more, and setting those aside that may hold wrong data. One file at a
- * time; no file that is in use. */
+/* Removes snapshots that are not needed any more, and sets aside those that may hold wrong data. It handles one file at
+ * a time, and never one that is in use. */
 #include <assert.h>
 #include <stdio.h>
 
@@ -24,7 +24,8 @@ static void removing_begin(struct snapshot_dir *dir, struct snapshot_entry *entr
     dir->env->ops->submit(dir->env, &dir->remove_req);
 }
 
-/* The entry of the request that has ended. NULL: the directory was closed meanwhile, and is freed now. */
+/* Returns the entry whose request has ended. If the directory was closed meanwhile, frees the directory and returns
+ * NULL. */
 static struct snapshot_entry *removing_ended(struct snapshot_dir *dir)
 {
     dir->removing = false;
@@ -115,7 +116,7 @@ void snapshot_dir_set_aside(struct snapshot_dir *dir, uint64_t index, uint64_t t
     for (size_t i = 0; i < dir->n; i++) {
         struct snapshot_entry *entry = &dir->entries[i];
         if (!snapshot_is_newer(&entry->info, index, term) && (entry->info.index != index || entry->info.term != term)) {
-            entry->info.status = SNAPSHOT_DAMAGED; /* neither loaded nor sent */
+            entry->info.status = SNAPSHOT_DAMAGED; /* so that it is neither loaded nor sent */
         }
     }
     dir->aside_index = index;

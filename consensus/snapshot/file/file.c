@@ -107,7 +107,7 @@ static void submit(struct snapshot_file *file, enum env_disk_op op, uint64_t off
     file->env->ops->submit(file->env, &file->req);
 }
 
-/* A request has ended. False: there is no next step. */
+/* Handles the end of a disk request. Returns false if the request has failed, or the file is closing. */
 static bool landed(struct snapshot_file *file, enum env_status status, const char *doing)
 {
     file->busy = false;

@@ -26,7 +26,7 @@ enum {
     HEADER_CONFIGURATION_LEN = 88,
     HEADER_FEATURE_LEVEL = 92,
     HEADER_FLAGS = 96,
-    HEADER_DIGEST_FORMULA = 100, /* 0 for the first one, as in versions that knew no other */
+    HEADER_DIGEST_FORMULA = 100, /* 0 for the first formula, as in versions that knew no other */
     HEADER_CHECK = 120,
     HEADER_CONFIGURATION = 128
 };

@@ -52,7 +52,7 @@ struct snapshot_reader {
     bool starving; /* the last snapshot_reader_peek returned no bytes */
     unsigned in_flight;
     struct span spans[SPANS];
-    unsigned read; /* the next span to be read, unpacked, consumed */
+    unsigned read; /* `read`, `unpack` and `consume` name the next span for each step */
     unsigned unpack;
     unsigned consume;
     struct snapshot_position cursor;

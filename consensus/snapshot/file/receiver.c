@@ -22,7 +22,7 @@
 #include "consensus/snapshot/file/internal.h"
 
 #define BUF_BYTES (3u << 20)
-/* Begin to write when this much is there. */
+/* Begin to write when this many bytes are buffered. */
 #define WRITE_BYTES (256u << 10)
 #define SCAN_BYTES (SNAPSHOT_BLOCK_BYTES_MAX + 2 * ENV_BLOCK)
 
@@ -56,7 +56,7 @@ struct snapshot_receiver {
     struct env_disk_req control_req;
     struct env_disk_req write_req;
     bool writing;
-    uint64_t size; /* of the partial file that an earlier attempt left */
+    uint64_t size; /* the size of the partial file that an earlier attempt left */
 
     uint8_t *header;
     size_t header_len;
@@ -64,7 +64,7 @@ struct snapshot_receiver {
     struct snapshot_position next;
     struct snapshot_trailer trailer;
 
-    uint8_t *fill; /* being filled: the file's bytes from fill_offset on */
+    uint8_t *fill; /* the buffer being filled: the file's bytes from fill_offset on */
     size_t fill_len;
     uint64_t fill_offset;
     uint8_t *spare;
@@ -92,7 +92,7 @@ static void fail(struct snapshot_receiver *receiver, enum snapshot_status status
     }
 }
 
-/* A request has ended. False: the receiver is closing, or has failed. */
+/* Handles the end of a disk request. Returns false if the receiver is closing, or has failed. */
 static bool landed(struct snapshot_receiver *receiver, enum env_status status, const char *doing)
 {
     receiver->in_flight--;
@@ -442,7 +442,8 @@ static void cleanup(struct snapshot_receiver *receiver)
         return;
     }
     close_file(receiver);
-    /* After an error nothing is left. If the env or the owner closes the receiver, a later one can continue. */
+    /* After an error the partial file is removed. If the env or the owner closes the receiver, the file may be kept for
+     * a later one. */
     bool keep = receiver->status == SNAPSHOT_CANCELED || (receiver->closing && receiver->keep);
     if (receiver->exists && !keep) {
         receiver->exists = false;

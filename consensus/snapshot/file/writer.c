@@ -68,7 +68,7 @@ struct snapshot_writer {
     size_t header_len;
 
     struct buffer buffers[BUFFERS];
-    unsigned fill; /* the next buffer to be filled, packed, written */
+    unsigned fill; /* `fill`, `pack` and `write` name the next buffer for each step */
     unsigned pack;
     unsigned write;
 

@@ -14,7 +14,7 @@ enum { AT_SALT = 8, AT_SEQ = 16, AT_TERM = 24, AT_INDEX = 32, AT_CHECK = 40, AT_
 struct checkpoints {
     struct env *env;
     uint64_t incarnation;
-    struct env_file *files[CHECKPOINT_FILES]; /* NULL: it has to be created */
+    struct env_file *files[CHECKPOINT_FILES]; /* NULL if the file has to be created */
     uint64_t seqs[CHECKPOINT_FILES];
     uint8_t *block;
     struct env_disk_req req;
@@ -55,7 +55,8 @@ bool checkpoint_decode(const uint8_t *block, uint64_t incarnation, struct wal_en
            le_get64(block + AT_CHECK) == XXH3_64bits_withSeed(block, AT_CHECK, incarnation);
 }
 
-/* Gives `*handle` on ENV_OK. ENV_NOT_FOUND: the file is gone or damaged. */
+/* Reads a checkpoint file, and gives its open `*handle` on ENV_OK. Returns ENV_NOT_FOUND if the file is missing or
+ * damaged. */
 static enum env_status read_file(struct checkpoints *c, unsigned file, struct env_file **handle, struct wal_end *end)
 {
     struct env *env = c->env;
@@ -107,7 +108,7 @@ enum env_status checkpoints_read(struct env *env, uint64_t incarnation, struct w
     return *intact > 0 && error == ENV_IO ? ENV_OK : error;
 }
 
-/* A new file, so that a bad sector is left behind. */
+/* Replaces a checkpoint file by a new one, so that a bad sector is not used again. */
 static enum env_status create(struct checkpoints *c, unsigned file, const struct wal_end *end)
 {
     struct env *env = c->env;

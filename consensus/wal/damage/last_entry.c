@@ -1,5 +1,6 @@
-/* Three passes over the segments: for the salt, for the highest sequence number that is known to be durable, and along
- * the records. The last one follows the rules of ../recover.c, but continues after a hole. */
+/* Finds the last entry in three passes over the segments. The first finds the salt, and the second the highest sequence
+ * number that is known to be durable. The third walks the records by the rules of ../recover.c, but continues after a
+ * hole. */
 #include "consensus/wal/damage/last_entry.h"
 
 #include <stdlib.h>
@@ -13,11 +14,11 @@ struct walk {
     const struct wal_config *config;
     uint32_t salt;
     bool has_salt;
-    uint64_t mark;            /* known to be durable */
-    uint64_t seq;             /* of the last record found */
-    uint32_t generation;      /* of that record's segment */
+    uint64_t mark;            /* the highest sequence number that is known to be durable */
+    uint64_t seq;             /* the sequence number of the last record found */
+    uint32_t generation;      /* the generation of that record's segment */
     struct log_position last; /* the last entry found */
-    uint64_t lost_seq;        /* of the last record that is missing after that entry; 0: none is */
+    uint64_t lost_seq;        /* the sequence number of the last record missing after that entry, or 0 */
     bool ends_unwritten;      /* nothing was written in full after the last record found */
     bool is_done;
 };

@@ -19,15 +19,15 @@ struct extent {
 
 struct wal_salvage {
     struct env *env;
-    struct wal_files files; /* the generation of one that was removed is 0 */
+    struct wal_files files; /* a file that was removed has generation 0 */
     struct extent *extents;
     size_t n_extents, extents_cap;
     struct log_range *ranges; /* room for extents_cap */
     size_t n_ranges;
     struct log_position configuration;
-    struct wal_image read; /* of the last wal_salvage_read */
+    struct wal_image read; /* the bytes of the last wal_salvage_read */
     struct wal_entry *entries;
-    /* While the files are scanned. */
+    /* These fields are used while the files are scanned. */
     uint64_t chain;    /* `check` of the last record */
     size_t chain_from; /* the first extent since the chain of records was last broken */
 };
@@ -72,7 +72,7 @@ enum wal_status wal_salvage_remove(struct env *env)
     return status;
 }
 
-/* The term of an entry in the log as it was when the next record was written. 0: a hole hides it. */
+/* Returns the term that an entry had in the log when the next record was written, or 0 if a hole hides it. */
 static uint64_t term_in_chain(const struct wal_salvage *s, uint64_t index)
 {
     assert(s->extents != NULL || s->n_extents == 0);
@@ -107,7 +107,7 @@ static bool is_entry(const struct wal_record *record)
     return record->type >= WAL_COMMAND && record->type <= WAL_CHANGE;
 }
 
-/* False: out of memory. */
+/* Adds a record that the scan has found to the extents. Returns false if memory is exhausted. */
 static bool note(struct wal_salvage *s, size_t file, const struct wal_hit *hit)
 {
     const struct wal_record *record = &hit->record;
@@ -145,7 +145,7 @@ static enum wal_status scan_file(struct wal_salvage *s, size_t file)
     enum wal_status status = wal_file_load(s->env, &s->files.list[file], 0, WAL_SEGMENT_BYTES_MAX, &image);
 
     if (status != WAL_OK) {
-        return status == WAL_CORRUPT ? WAL_OK : status; /* it is gone */
+        return status == WAL_CORRUPT ? WAL_OK : status; /* the file is gone */
     }
     for (uint64_t at = 0; status == WAL_OK && wal_image_find(&image, at, &hit); at = wal_hit_next(&hit)) {
         status = note(s, file, &hit) ? WAL_OK : WAL_NO_MEMORY;

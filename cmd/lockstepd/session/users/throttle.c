@@ -6,11 +6,11 @@
 #include "cmd/lockstepd/session/users/connection_limits.h"
 
 #define ROUND_MS 10u
-#define BURST_MS 100u /* the bucket holds the tokens of this time, and one more */
-#define TOKEN 1000    /* in the unit of the bucket, so that each millisecond adds the rate itself */
+#define BURST_MS 100u /* the bucket holds the tokens that accrue in this time, plus one */
+#define TOKEN 1000    /* one token in the bucket's unit, so that each millisecond adds exactly the rate */
 
 struct throttled {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     struct list link; /* in row->bucket.waiting */
     struct user_usage *row;
     uint64_t since_ms;
@@ -52,7 +52,7 @@ static void round_cb(struct timeout *timeout)
     const uint64_t now_ms = uv_now(owner->loop);
     const bool is_below_rate = bucket->tokens >= tokens_max(row) / 2;
     refill(row, now_ms);
-    /* If the limit has been lifted, all go on. */
+    /* If the limit has been lifted, all waiting requests proceed. */
     uint64_t tokens = row->requests_max != 0 ? (uint64_t)(bucket->tokens / TOKEN) : bucket->n_waiting;
     while (tokens > 0 && bucket->n_waiting > 0) {
         struct throttled *first = first_waiting(bucket);

@@ -24,7 +24,7 @@
 static const char no_stream_error[] = "UNBLOCKED the stream key no longer exists";
 static const char no_group_error[] = "NOGROUP the consumer group this client was blocked on no longer exists";
 
-#define ID_BYTES 48u /* two numbers with a dash */
+#define ID_BYTES 48u /* the size of a stream id: two numbers with a dash */
 
 /* What the client knows about its keys. Its wait (wait.h) says whether a try is under way.
  *
@@ -35,26 +35,26 @@ static const char no_group_error[] = "NOGROUP the consumer group this client was
 enum stage {
     STAGE_NEW,        /* no try has ended yet. A key of another type is an error */
     STAGE_NEW_BEHIND, /* as STAGE_NEW, but others have waited longer */
-    STAGE_BEHIND,     /* it yielded to earlier waiters, so it must try before it replies nil */
+    STAGE_BEHIND,     /* the client yielded to earlier waiters, so it must try before it replies nil */
     STAGE_WAITING,    /* a try has found no data */
     STAGE_PICKING     /* some keys have since changed type, and are left out */
 };
 
-/* A client of this node that waits. */
+/* A blocked client of this node. */
 struct blocked {
-    union { /* first */
+    union { /* must be first */
         struct waiter waiter;
-        struct wait wait; /* with which a waiter begins */
+        struct wait wait; /* an alias of the first member of `waiter` */
     };
     const struct command_entry *entry;
     const struct store_command *command;
     struct iovec *probe;       /* the probe: a read that checks whether any key has data */
-    uint64_t n_tries;          /* of the command itself. INFO commandstats has the first one */
-    struct picked_args picked; /* with argc 0, the next try has all keys */
+    uint64_t n_tries;          /* the tries of the command itself; INFO commandstats counts only the first */
+    struct picked_args picked; /* the next try's arguments; if argc is 0, that try has all keys */
     enum stage stage;
-    struct list registrations; /* with wait.spans_shards, instead of a position in this node's queues */
+    struct list registrations; /* used instead of this node's queues if wait.spans_shards is set */
     const char *refusal;       /* why the last try was not executed */
-    uint64_t epoch;            /* of the keys' slot, when the command was last tried; 0: the cluster had one shard */
+    uint64_t epoch;            /* the epoch of the keys' slot at the last try, or 0 if there was one shard */
     char (*ids)[ID_BYTES];     /* XREAD: the last id of each stream that is read from $ */
     struct waited_key keys[];
 };
@@ -132,7 +132,7 @@ static void end_with(struct blocked *b, const char *error)
     wait_end(&b->wait);
 }
 
-/* Queues the client on its keys, which may have moved to another group. False: it could not be queued. */
+/* Queues the client on its keys, which may have moved to another group. Returns false if it could not be queued. */
 static bool enter_queues(struct blocked *b)
 {
     const struct session *s = b->wait.session;
@@ -148,7 +148,8 @@ static bool enter_queues(struct blocked *b)
     return true;
 }
 
-/* The keys may belong to a merge prefix by now, where no list or stream ever comes. NULL: the client may wait. */
+/* Returns an error if the keys now belong to a merge prefix, which never holds a list or a stream. Returns NULL if the
+ * client may wait. */
 static const char *merge_refusal(const struct blocked *b)
 {
     struct session *s = b->wait.session;
@@ -173,14 +174,14 @@ static void wait_on(struct blocked *b, bool was_told)
         return;
     }
     b->waiter.found = b->waiter.early = false;
-    b->waiter.more = b->waiter.more || !was_told; /* if it leaves before its retry, wake the next waiter */
+    b->waiter.more = b->waiter.more || !was_told; /* if the client leaves before its retry, wake the next */
     b->picked.argc = 0;
     if (was_told && !has_waited(b)) {
         set_stage(b, STAGE_WAITING);
     }
     if (b->wait.late && b->wait.event != WAIT_CHANGED) {
         if (was_told) {
-            wait_park_without_timer(&b->wait); /* else there may be data, and the next client checks */
+            wait_park_without_timer(&b->wait); /* otherwise there may be data, which the next client checks */
         }
         end_with(b, b->wait.error != NULL ? b->wait.error : has_waited(b) ? NULL : b->refusal);
         return;
@@ -199,7 +200,8 @@ static void wait_on(struct blocked *b, bool was_told)
 
 /* --- Slots that move ---------------------------------------------------------------------------------------------- */
 
-/* The epoch of the keys' slot in this replica. UINT64_MAX: they are not this shard's, or in several slots. */
+/* Returns the epoch of the keys' slot in this replica, or UINT64_MAX if the keys are in another shard or in several
+ * slots. */
 static uint64_t epoch_now(const struct blocked *b)
 {
     const struct store *store = group_store(b->waiter.group);
@@ -214,7 +216,8 @@ static uint64_t epoch_now(const struct blocked *b)
     return facts.state == STORE_SLOT_OPEN || facts.state == STORE_SLOT_FROZEN ? facts.epoch : UINT64_MAX;
 }
 
-/* A non-cluster client needs the router unless its keys share a slot of this node's shard. */
+/* True if the client must wait through the router. A plain client must, unless its keys share a slot of this node's
+ * shard. */
 static bool must_span_shards(const struct blocked *b)
 {
     const struct session *s = b->wait.session;
@@ -236,8 +239,8 @@ static void enter(struct blocked *b)
     }
 }
 
-/* Keys leave and arrive without events, and a probe may cover only some of them. So the command itself is tried,
- * whatever the client's position in the queue. */
+/* Reacts to a move of the keys' slot. Keys leave and arrive without events, and a probe may cover only some of them. So
+ * the command itself is tried, whatever the client's position in the queue. */
 static void follow_slot(struct blocked *b)
 {
     if (must_span_shards(b) != b->wait.spans_shards) {
@@ -256,7 +259,8 @@ static void follow_slot(struct blocked *b)
     }
 }
 
-/* A proxy waiter has no session, and checks its slots by itself. */
+/* Wakes the clients whose slot may have moved, and this node's proxy waiters, which have no session and check their
+ * slots themselves. */
 void blocks_slots_changed(struct blocks *blocks)
 {
     for (struct list *l = blocks->all.next; l != &blocks->all; l = l->next) {
@@ -268,7 +272,7 @@ void blocks_slots_changed(struct blocks *blocks)
     }
 }
 
-/* True: the keys are not this shard's, and the client has got the error. */
+/* If the keys are in another shard or in several slots, passes the error to the client and returns true. */
 static bool is_redirected(struct blocked *b, struct reply_view *reply)
 {
     const bool is_elsewhere = b->wait.outcome == EXEC_OTHER_SHARD || b->wait.outcome == EXEC_SEVERAL_SLOTS;
@@ -281,7 +285,7 @@ static bool is_redirected(struct blocked *b, struct reply_view *reply)
 
 /* --- Asking ------------------------------------------------------------------------------------------------------- */
 
-/* True: the request was not executed, and will be sent again. */
+/* If the request was not executed, schedules a retry and returns true. */
 static bool is_refused(struct blocked *b)
 {
     const char *refusal = wait_refusal(b->wait.outcome);
@@ -293,7 +297,8 @@ static bool is_refused(struct blocked *b)
     return refusal != NULL;
 }
 
-/* A probe has found data. A blocked client may have hung up meanwhile, which only a parked wait notices. */
+/* Schedules a try after a probe has found data. A client that has waited is parked first: it may have hung up
+ * meanwhile, which only a parked wait notices. */
 static void try_next(struct blocked *b)
 {
     if (has_waited(b)) {
@@ -314,7 +319,7 @@ static void ask_about_keys(struct blocked *b, const char *command, struct wait_r
     free(argv);
 }
 
-/* XREADGROUP has found no consumer group. This reply says whether the stream exists. */
+/* Handles the reply to EXISTS, which is sent after XREADGROUP has found no consumer group. */
 static void read_exists(struct wait *wait, struct reply_view *reply)
 {
     struct blocked *b = (struct blocked *)wait;
@@ -343,7 +348,8 @@ static bool has_gone(struct blocked *b, const struct reply_view *error)
         end_with(b, no_stream_error);
     } else if (waiter_is_consumer(&b->waiter) && wait_reply_is(error, "NOGROUP ")) {
         ask_about_keys(b, "EXISTS", (struct wait_request){.reader = read_exists, .is_internal_read = true});
-    } else if (is_other_type && (b->command->keys[1].use & KEY_INSERT) == 0) { /* else it may be the destination */
+    } else if (is_other_type && (b->command->keys[1].use & KEY_INSERT) == 0) {
+        /* The error is not about a destination. */
         set_stage(b, STAGE_PICKING);
         b->waiter.found = false;
         wait_go(&b->wait);
@@ -358,7 +364,7 @@ static bool has_gone(struct blocked *b, const struct reply_view *error)
 static void read_types(struct wait *wait, struct reply_view *reply)
 {
     struct blocked *b = (struct blocked *)wait;
-    const bool is_answer = reply->first.kind == REPLY_ARRAY; /* else no leader is ready */
+    const bool is_answer = reply->first.kind == REPLY_ARRAY; /* any other reply means that no leader is ready */
 
     if (is_redirected(b, reply)) {
         return;
@@ -386,7 +392,8 @@ static bool finds(const struct blocked *b, const struct reply_element *reply)
     return has_waited(b) ? arg_is(reply->text, waits_type(b->waiter.kind)) : !arg_is(reply->text, "none");
 }
 
-/* Probes the keys in this node's replica, which usually suffices. False: the probe must be submitted as a request. */
+/* Probes the keys in this node's replica, which usually suffices. Returns false if the probe must be submitted as a
+ * request. */
 static bool probe_locally(struct blocked *b)
 {
     const struct store_command *command = store_command_find(b->probe->iov_base, b->probe->iov_len);
@@ -405,8 +412,8 @@ static bool probe_locally(struct blocked *b)
     return true;
 }
 
-/* XREAD has found nothing, so the streams that it reads with + are empty. A later try with + would skip all new entries
- * but the last. */
+/* Replaces each id + by 0-0 after XREAD has found nothing, which shows that those streams are empty. A later try with +
+ * would skip all new entries but the last. */
 static void pin_empty_streams(struct blocked *b)
 {
     const bool is_xread = store_command_has(b->command, TRAIT_RELATIVE_IDS);
@@ -436,7 +443,7 @@ static void read_reply(struct wait *wait, struct reply_view *reply)
         } else {
             wait_on(b, true);
         }
-    } else { /* With several keys, it may have been woken by one that it did not pop from. */
+    } else { /* With several keys, the client may have been woken by one that it did not pop from. */
         b->waiter.took = kind != REPLY_ERROR && (b->waiter.n_keys == 1 || b->waiter.kind == WAITS_FOR_STREAM);
         catch_up_pass_on(wait, reply);
     }
@@ -444,8 +451,8 @@ static void read_reply(struct wait *wait, struct reply_view *reply)
 
 /* --- XREAD from $ on ---------------------------------------------------------------------------------------------- */
 
-/* The index of the first id `$` in XREAD, or 0. The store would resolve it anew at every try. `*key`: the number of its
- * key. */
+/* Returns the index of the first id `$` in XREAD, or 0 if there is none, and sets `*key` to the number of its key. The
+ * id must be replaced, since the store would resolve it anew at every try. */
 static unsigned find_end_mark(const struct blocked *b, unsigned *key)
 {
     const unsigned first = b->wait.argc - b->waiter.n_keys;
@@ -462,7 +469,7 @@ static unsigned find_end_mark(const struct blocked *b, unsigned *key)
 /* The last id in the reply of XINFO STREAM. An error says that there is no such stream. */
 static struct iovec last_id(struct reply_view *reply)
 {
-    const enum reply_kind kind = reply->first.kind; /* an array has come through a tunnel in RESP2 */
+    const enum reply_kind kind = reply->first.kind; /* a RESP2 reply from a tunnel is an array, not a map */
     struct reply_element e;
 
     for (size_t left = kind == REPLY_MAP     ? reply->first.n
@@ -506,7 +513,7 @@ static void read_last_id(struct wait *wait, struct reply_view *reply)
     wait_go(wait);
 }
 
-/* False: there is no stream whose end is still to be found. */
+/* Asks for the last id of the next stream that is read from `$`. Returns false if there is no such stream. */
 static bool ask_for_end(struct blocked *b)
 {
     unsigned key = 0;
@@ -547,7 +554,7 @@ static bool is_over(const struct blocked *b)
 }
 
 /* Queues a new client without a try, so that it takes nothing from earlier waiters. Unless this node knows that there
- * is no data, the client tries at its timeout, as nil could be wrong. False: the client may try at once. */
+ * is no data, the client tries at its timeout, as nil could be wrong. Returns false if the client may try at once. */
 static bool waits_behind(struct blocked *b)
 {
     const bool knows = can_probe(b) && probe_locally(b);
@@ -561,15 +568,15 @@ static bool waits_behind(struct blocked *b)
     return true;
 }
 
-/* True if the data that the leader has found may be due to earlier waiters, which are being woken at their nodes. */
+/* True if the data that the leader has found may be owed to earlier waiters, which are being woken at their nodes. */
 static bool is_for_others(const struct blocked *b)
 {
     return has_waited(b) && !b->wait.late && replica_is_leader(group_replica(b->waiter.group)) &&
            !waiter_may_take(&b->waiter);
 }
 
-/* A push has arrived between this new client's command and its first try. Clients that were blocked before it have
- * been woken for the element, but their tries are queued after this one. */
+/* True if a push has arrived between this new client's command and its first try. Clients that were blocked earlier
+ * have been woken for the element, but their tries are queued after this one. */
 static bool lets_others_go_first(struct blocked *b)
 {
     const struct waiter *first = waiter_first(&b->waiter);
@@ -627,7 +634,7 @@ static void try_cb(struct wait *wait)
     }
 }
 
-/* True if a new client would take what is due to an earlier waiter: others wait for the same lock, or a client of
+/* True if a new client would take what is owed to an earlier waiter: others wait for the same lock, or a client of
  * another node has just been woken. */
 static bool queues_without_trying(struct blocked *b)
 {
@@ -661,7 +668,8 @@ struct key_list {
     bool is_lock;
 };
 
-/* Collects the keys to wait on. Destination keys, as of BLMOVE, don't count; a lock is written, but does. */
+/* Collects the keys to wait on. Destination keys, such as BLMOVE's, are left out. The key of LOCK is included, although
+ * the command writes it. */
 static void key_cb(void *ctx, struct iovec name, unsigned use)
 {
     struct key_list *list = ctx;
@@ -675,7 +683,7 @@ static void key_cb(void *ctx, struct iovec name, unsigned use)
     }
 }
 
-/* False: out of memory. */
+/* Builds the probe, if the command can have one. Returns false if memory is exhausted. */
 static bool make_probe(struct blocked *b)
 {
     if (b->waiter.kind == WAITS_FOR_STREAM || b->waiter.n_keys == 0) {
@@ -686,7 +694,7 @@ static bool make_probe(struct blocked *b)
     return b->probe != NULL;
 }
 
-/* NULL: the error has been replied. */
+/* Creates the state of a blocked client. On failure, replies with an error and returns NULL. */
 static struct blocked *blocked_new(struct call *call)
 {
     const struct store_command *command = call->command->row;
@@ -720,7 +728,7 @@ static struct blocked *blocked_new(struct call *call)
     return b;
 }
 
-/* False: the error has been replied. */
+/* True unless the command is an invalid LOCK, in which case the client gets an error. */
 static bool lock_is_valid(struct call *call)
 {
     struct session *s = call->session;
@@ -742,7 +750,7 @@ void run_blocking(struct call *call)
     if (b == NULL) {
         return;
     }
-    (void)wait_set_blocking(&b->wait, b->command); /* valid: block_is_wanted */
+    (void)wait_set_blocking(&b->wait, b->command); /* block_is_wanted has validated the timeout */
     session_wait(s, &b->wait);
     /* Try at once, unless that would overtake earlier waiters. */
     if (wait_has_begun(&b->wait) &&

@@ -6,19 +6,19 @@
 #include "cmd/lockstepd/session/session.h"
 #include "store/shares.h"
 
-/* A share is ample if it covers a full pipeline of such decrements. */
+/* A region's share is ample if it covers this many decrements of the same size: a full pipeline. */
 #define AMPLE_DECREMENTS REPLIES_PENDING_MAX
-/* A longer measured round trip is due to the backlog after a partition, not to distance. */
+/* The cap on a measured round trip. A longer one is due to the backlog after a partition, not to distance. */
 #define ROUND_TRIP_MS_MAX 1000
 
 struct bounded_decrement {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     const struct store_command *command;
-    struct exec_user user; /* by whose rules the command was allowed */
+    struct exec_user user; /* the user whose permissions allowed the command */
     uint64_t units;
 };
 
-/* What the command subtracts. 0: it is no decrement, or the store will refuse its argument. */
+/* Returns the amount that the command subtracts, or 0 if it is no decrement or the store will refuse its argument. */
 static uint64_t units_of(const struct client_request *r)
 {
     const bool adds = r->entry->row->id == COMMAND_ID_INCRBY;
@@ -33,7 +33,7 @@ static uint64_t units_of(const struct client_request *r)
     return (uint64_t)(adds ? -by : by);
 }
 
-/* False: the store is in use. */
+/* Reads the shares of the counter. Returns false if the store is busy. */
 static bool read_shares(const struct session *s, struct iovec key, uint64_t units, struct store_shares *shares)
 {
     if (executor_uses_store(s->at->executor)) {
@@ -45,7 +45,8 @@ static bool read_shares(const struct session *s, struct iovec key, uint64_t unit
 
 /* --- How long ----------------------------------------------------------------------------------------------------- */
 
-/* The time from when `origin` made its last delta until `info`'s group merged it. Includes their clock offset. */
+/* Sets `*ms` to the time from when `origin` made its last delta until `info`'s group merged it, which includes their
+ * clock offset. Returns false if that time is unknown. */
 static bool find_delay(const struct store_merge_info *info, uint32_t origin, int64_t *ms)
 {
     for (unsigned i = 0; i < info->n_origins; i++) {
@@ -58,8 +59,8 @@ static bool find_delay(const struct store_merge_info *info, uint32_t origin, int
     return false;
 }
 
-/* The timeout, from the round trip between regions. Clock offsets cancel out in the sum of both directions. Unlike the
- * round trips of heartbeats, followers know it too. */
+/* The timeout, from the round trip between regions. Clock offsets cancel out in the sum of both directions. Followers
+ * know these delays too, unlike the round trips of heartbeats. */
 static uint64_t timeout_ms(struct node *node, struct group *own)
 {
     uint64_t ms = replica_election_timeout_ms(group_replica(own));
@@ -124,7 +125,7 @@ bool bounded_decrement_may_wait(const struct session *s, const struct client_req
            (routing_merge_rules(s->owner->node, r->argv[1], &prefix_len) & STORE_MERGE_BOUNDED) != 0;
 }
 
-/* Without memory for waiting, the command is executed once. */
+/* If there is no memory for the wait, this returns false, and the command is executed once, without retries. */
 bool bounded_decrement_takes_over(struct session *s, const struct client_request *r)
 {
     const uint64_t units = bounded_decrement_may_wait(s, r) ? units_of(r) : 0;

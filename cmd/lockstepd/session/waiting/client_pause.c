@@ -14,9 +14,9 @@
 
 /* --- What a pause of writes holds --------------------------------------------------------------------------------- */
 
-enum pause_rule { PAUSE_EXEMPT, PAUSE_BY_SCRIPT_FLAGS /* of a script, which the leader knows */, PAUSE_APPLIES };
+enum pause_rule { PAUSE_EXEMPT, PAUSE_BY_SCRIPT_FLAGS /* the leader knows the flags */, PAUSE_APPLIES };
 
-/* As in Redis, PFCOUNT counts as a write: its key is specified so. */
+/* As in Redis, PFCOUNT counts as a write: its key specification says so. */
 static enum pause_rule pause_rule_of_command(struct store_queued words)
 {
     const struct store_command *command = store_command_find(words.argv[0].iov_base, words.argv[0].iov_len);
@@ -110,8 +110,8 @@ static void ask_for_flags_cb(struct wait *wait)
     free(argv);
 }
 
-/* In Redis CLIENT UNPAUSE waits, too, if everything is paused. Then nobody could end the pause. Before it, a new client
- * has to log in. */
+/* True for CLIENT UNPAUSE, and for the commands with which a new client logs in before it. They are never paused, or
+ * nobody could end the pause. (Redis does pause CLIENT UNPAUSE if everything is paused.) */
 static bool ends_pauses(const struct client_request *request)
 {
     return (request->entry->row->flags & COMMAND_NO_AUTH) != 0 ||
@@ -181,7 +181,7 @@ void run_client_pause(struct call *call)
         call_error(call, "ERR timeout is negative");
         return;
     }
-    /* A pause can be extended, and not shortened. */
+    /* A pause can be extended, but not shortened. */
     const uint64_t end_ms = uv_now(owner->loop) + (uint64_t)(ms < PAUSE_MS_MAX ? ms : PAUSE_MS_MAX);
     pause->end_ms = end_ms > pause->end_ms ? end_ms : pause->end_ms;
     pause->all = pause->all || !only_writes;

@@ -27,18 +27,18 @@ struct missing {
     struct hashed place;
     struct fillers *all;
     struct list clients; /* struct filler, the oldest first */
-    struct filler *asks; /* the one that asks for the lease; NULL: none does */
+    struct filler *asks; /* the client that asks for the lease, or NULL */
     struct timeout lease_ends;
     unsigned database;
-    struct iovec name; /* behind this struct */
+    struct iovec name; /* the bytes follow this struct */
 };
 
 struct filler {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     struct list link;
     struct missing *missing;
-    bool looks_for_all; /* once it knows the lease's length, the others need not read */
-    bool asks;          /* its next request is for the lease */
+    bool looks_for_all; /* this client reads the key for all: once it knows the lease's length, the others need not */
+    bool asks;          /* this client's next request asks for the lease */
 };
 
 /* --- Whose turn it is --------------------------------------------------------------------------------------------- */
@@ -114,7 +114,7 @@ static void changed_cb(void *ctx, struct group *group, const struct store_change
 
 /* --- Waiting ------------------------------------------------------------------------------------------------------ */
 
-/* NULL: out of memory. */
+/* Adds an entry for the key. Returns NULL if memory is exhausted. */
 static struct missing *missing_new(struct fillers *all, unsigned database, struct iovec name, uint64_t hash)
 {
     struct missing *m = calloc(1, sizeof *m + name.iov_len);
@@ -181,8 +181,8 @@ static void release_cb(struct wait *wait)
 
 /* What the store has replied to a GETFILL, or to an internal read. */
 struct outcome {
-    struct reply_element value; /* or an error */
-    int64_t number;             /* the token; of an internal read: see store/fill.h */
+    struct reply_element value; /* the key's value, or an error */
+    int64_t number;             /* GETFILL's token, or for an internal read the number described in store/fill.h */
 };
 
 static struct outcome outcome_read(struct reply_view reply)
@@ -273,7 +273,8 @@ static void value_read_cb(struct wait *wait, struct reply_view *reply)
     }
 }
 
-/* The lease may have ended a moment ago by this node's clock, but not yet by the cluster's. */
+/* Handles the reply to a request for the lease, and retries if a blocking client did not get it. The lease may have
+ * ended a moment ago by this node's clock, but not yet by the cluster's. */
 static void lease_reply_cb(struct wait *wait, struct reply_view *reply)
 {
     struct filler *f = (struct filler *)wait;
@@ -317,7 +318,7 @@ static void begin_cb(struct wait *wait)
 
 /* --- The command -------------------------------------------------------------------------------------------------- */
 
-/* Most calls find the value in this node's replica. False: the client has to wait for something. */
+/* Answers from this node's replica, which suffices for most calls. Returns false if the client has to wait. */
 static bool answer_at_once(const struct call *call)
 {
     struct session *s = call->session;

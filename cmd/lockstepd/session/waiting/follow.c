@@ -19,12 +19,12 @@
 #define REPLY_BYTES ((size_t)1024 * 1024)
 
 struct feed_client {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     struct feed_listener listener;
-    struct executor *awaits; /* executor_await_changes; NULL: the client has not waited yet */
+    struct executor *awaits; /* the executor of executor_await_changes, or NULL before the first wait */
     struct group *group;
-    struct iovec name;   /* of the stream: in argv */
-    struct iovec prefix; /* of the keys: in argv */
+    struct iovec name;   /* the stream's name, which points into argv */
+    struct iovec prefix; /* the prefix of the keys, which points into argv */
     struct feed_reader reader;
     bool from_now;  /* the client gave $, and the search has not begun */
     bool has_place; /* `from` is valid */
@@ -98,7 +98,8 @@ static void write_mark(struct resp_buffer *out, uint64_t revision)
     resp_write_text(out, "0");
 }
 
-/* True if nothing was found, but the client can resume from a later position. After $ it has none yet. */
+/* True if nothing was found, but the client can resume from a later position. A client that gave $ has no position yet,
+ * so any is later. */
 static bool has_moved(const struct feed_client *f)
 {
     return f->wait.is_blocking && (!f->has_place || f->reader.search.position.revision > f->from);
@@ -162,7 +163,7 @@ static void wait_on(struct feed_client *f)
     wait_park(&f->wait, false);
 }
 
-/* NULL, or why the client can't follow here. */
+/* Returns the reason why the client can't follow the feed on this node, or NULL if it can. */
 static const char *find_refusal(struct feed_client *f)
 {
     struct session *s = f->wait.session;
@@ -174,7 +175,7 @@ static const char *find_refusal(struct feed_client *f)
         return error;
     }
     if (session_forwards(s)) {
-        return ERROR_PER_SHARD; /* it began to wait while the cluster had one shard */
+        return ERROR_PER_SHARD; /* the client began to wait while the cluster had one shard */
     }
     if (group_is_retired(f->group)) {
         return ERROR_RETIRED;
@@ -255,7 +256,7 @@ static void ready_cb(struct feed_listener *listener)
 
 /* --- The command -------------------------------------------------------------------------------------------------- */
 
-/* "$", "REVISION", which stands for all its parts, or "REVISION-PART". */
+/* Parses a position: "$", "REVISION-PART", or "REVISION", which stands for all parts of that revision. */
 static bool parse_position(struct feed_client *f, struct iovec text)
 {
     struct feed_position *position = &f->reader.search.position;
@@ -279,7 +280,7 @@ static bool parse_position(struct feed_client *f, struct iovec text)
     return arg_digits(rest, &position->part);
 }
 
-/* NULL, or the text of an error. */
+/* Parses the arguments. Returns the text of an error, or NULL on success. */
 static const char *parse(struct feed_client *f, unsigned keys, unsigned n)
 {
     int64_t count;

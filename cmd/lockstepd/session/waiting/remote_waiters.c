@@ -19,8 +19,8 @@
 
 /* A client of another node, as the leader knows it. */
 struct remote_waiter {
-    struct waiter waiter; /* first */
-    uint64_t term;        /* in which this node leads */
+    struct waiter waiter; /* must be first */
+    uint64_t term;        /* the term in which this node, as leader, registered the client */
     size_t bytes;
     struct waited_key keys[];
 };
@@ -38,7 +38,7 @@ static void give_ticket(struct waiter *w)
     buckets_add(&w->blocks->remote.by_ticket, &w->by_ticket, ticket_hash(w->node, w->came));
 }
 
-/* NULL: there is no such client, or it waits for another group. */
+/* Returns the waiter with this ticket, or NULL if there is none or it waits for another group. */
 static struct waiter *find(const struct blocks *blocks, const struct group *group, uint64_t node, uint64_t ticket)
 {
     const struct buckets *by_ticket = &blocks->remote.by_ticket;
@@ -53,7 +53,7 @@ static struct waiter *find(const struct blocks *blocks, const struct group *grou
     return NULL;
 }
 
-/* False: the other node is not connected, or its version knows no such messages. */
+/* Sends `m` to `node`. Returns false if that node is not connected, or its version knows no such messages. */
 static bool send_to(const struct blocks *blocks, struct group *group, uint64_t node, const struct waiter_message *m)
 {
     struct resp_buffer frame;
@@ -73,7 +73,7 @@ static bool leads(const struct blocks *blocks, struct group *group)
 
 /* --- Clients of this node ----------------------------------------------------------------------------------------- */
 
-/* Fills in the registration message. False: the leader can't queue this client. */
+/* Fills in the registration message. Returns false if the leader can't queue this client. */
 static bool describe(const struct waiter *w, struct waiter_message *m)
 {
     size_t bytes = w->consumers.iov_len;
@@ -94,7 +94,7 @@ static bool describe(const struct waiter *w, struct waiter_message *m)
         }
         m->names[m->n_names++] = w->keys[i].name;
     }
-    return m->n_names > 0; /* without keys, as in BLMPOP 1 0, the leader would take the frame for malformed */
+    return m->n_names > 0; /* without keys, as in BLMPOP 1 0, the leader would reject the frame as malformed */
 }
 
 void remote_waiters_register(struct waiter *w)
@@ -179,7 +179,8 @@ static void refused(const struct blocks *blocks, const struct group *group, uint
     }
 }
 
-/* Handles the leader's wake-up. If the client has left, that message may have been lost, and the leader would wait. */
+/* Handles the leader's wake-up. If the client has left, the leader is notified again: the first notice may have been
+ * lost, and the leader would keep waiting. */
 static void called(const struct blocks *blocks, struct group *group, uint64_t leader, const struct waiter_message *m)
 {
     struct waiter *w = find(blocks, group, 0, m->ticket);
@@ -217,8 +218,8 @@ static void ask_who_waits(const struct blocks *blocks, struct group *group, uint
     (void)send_to(blocks, group, node, &m);
 }
 
-/* Forget the clients of `node` (0: of all nodes) that wait for this group, but not those registered since this node
- * leads in `term`. */
+/* Forgets the clients of `node` (of all nodes if it is 0) that wait for this group, except those registered in
+ * `term`. */
 static void forget_all(struct blocks *blocks, const struct group *group, uint64_t node, uint64_t term)
 {
     for (struct list *l = blocks->all.next, *next; l != &blocks->all; l = next) {
@@ -273,7 +274,8 @@ static void try_cb(struct wait *wait)
     }
 }
 
-/* NULL: there is no memory for the waiter. Its client then competes for elements, without a queue position. */
+/* Creates the waiter for another node's client. Returns NULL if memory is exhausted. The client then competes for
+ * elements without a queue position. */
 static struct waiter *remote_waiter_new(struct blocks *blocks, struct group *group, uint64_t node,
                                         const struct waiter_message *m)
 {
@@ -332,7 +334,7 @@ static void take_registration(struct blocks *blocks, struct group *group, uint64
         }
         waiter_enter(w);
     } else if (w->wait.state == WAIT_DUE) {
-        return; /* a repeated registration; it will be woken in this loop iteration */
+        return; /* a repeated registration; the waiter will be woken in this loop iteration */
     }
     timeout_clear(&blocks->sessions->timeouts, &w->wakeup_timeout);
     const bool changed = w->wait.event == WAIT_CHANGED;

@@ -3,7 +3,7 @@
 #include "cmd/lockstepd/session/session.h"
 
 struct kept_call {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     struct rerun_condition again;
 };
 

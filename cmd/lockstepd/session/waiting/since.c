@@ -22,18 +22,18 @@
 #define SEEN 1024u
 
 struct since {
-    struct wait wait; /* first. Its arguments are the prefixes */
+    struct wait wait; /* must be first; its arguments are the prefixes */
     struct feed_reader reader;
-    struct group *group; /* NULL: the keys belong to several ones */
-    uint64_t asked_us;   /* when the command came, on the scale of env */
-    uint64_t n_names;    /* in search.entries: not sent yet */
+    struct group *group; /* the group of the keys, or NULL if they belong to several groups */
+    uint64_t asked_us;   /* when the command arrived, by the env's clock */
+    uint64_t n_names;    /* the number of names in search.entries that are not sent yet */
     size_t told_bytes;
     bool is_now;   /* the client only asks for the position */
     bool all;      /* any key may have changed */
     bool has_gone; /* the client has disconnected */
     /* The positions of names in the current message, so that a key that changes often appears only once in it. */
     struct seen_name {
-        size_t at, len; /* len 0: this entry is free */
+        size_t at, len; /* `len` is 0 if this entry is free */
     } seen[SEEN];
 };
 
@@ -126,7 +126,7 @@ static bool end_with_all(struct since *s)
 
 /* --- Searching ---------------------------------------------------------------------------------------------------- */
 
-/* May be called on any thread. */
+/* Collects the name of a changed key. May be called on any thread. */
 static void take_cb(struct feed_search *search, struct iovec name)
 {
     struct since *s = LIST_OWNER(LIST_OWNER(search, struct feed_reader, search), struct since, reader);
@@ -166,7 +166,7 @@ static bool is_too_old(const struct since *s)
     return old;
 }
 
-/* NULL: the prefixes belong to several groups, or to one that can't be trusted. */
+/* Returns the group of the prefixes, or NULL if they belong to several groups, or to a retired or quarantined one. */
 static struct group *find_group(struct node *node, const struct iovec *prefixes, unsigned n)
 {
     struct group *group = node_group_of_key(node, prefixes[0]);
@@ -194,7 +194,7 @@ static bool answer_cb(struct wait *wait, bool late)
     if (!is_current(s)) {
         return false;
     }
-    /* This replica may have been behind when the command came, and have lacked a change of prefixes. */
+    /* This replica may have lagged when the command arrived, and so lacked a change of prefixes. */
     if (find_group(wait->session->owner->node, s->wait.argv, s->reader.search.n_prefixes) != s->group) {
         return end_with_all(s);
     }
@@ -239,7 +239,8 @@ static void ready_cb(struct feed_reader *reader)
     }
 }
 
-/* The client may keep keys that it has read on an earlier connection. False: out of memory. */
+/* Records that the client may cache keys that it has read on an earlier connection. Returns false if memory is
+ * exhausted. */
 static bool note_copies(struct session *s, struct group *group)
 {
     struct session_part *part = group != NULL ? parts_get(s, group) : &s->first;

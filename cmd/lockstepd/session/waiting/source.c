@@ -37,8 +37,8 @@ bool source_is_divided(struct node *node, const struct group *group, struct iove
     return search.found;
 }
 
-/* The row of a part that is frozen does not say when the prefix came, but the row of a shorter prefix does. The empty
- * prefix has always been here: its row only dates from the second group. */
+/* Finds the revision at which the prefix came to this group. A frozen row does not record it, so the row of a shorter
+ * prefix is used. The empty prefix has always been here: its row only dates from the creation of the second group. */
 uint64_t source_came_at(struct group *group, struct iovec prefix)
 {
     struct store_prefix row;

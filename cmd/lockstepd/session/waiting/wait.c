@@ -250,7 +250,7 @@ static bool has_moved(const struct wait *wait)
 }
 
 /* The client began to wait while the cluster had one shard, and now its keys are in another. The command is forwarded
- * like a new one, and its time begins again. */
+ * like a new one, and its timeout restarts. */
 static void forward_again(struct wait *wait)
 {
     struct iovec *old = wait->argv, *argv = args_copy(old, wait->argc); /* some arguments may be freed with the wait */
@@ -261,7 +261,7 @@ static void forward_again(struct wait *wait)
     }
     wait->argv = argv;
     dispatch_again(wait);
-    free(old); /* only now: `release` needs the names of the keys */
+    free(old); /* not earlier, since `release` needs the names of the keys */
 }
 
 static void step_cb(struct deferred_call *step)

@@ -19,8 +19,8 @@ static void wake(struct waiter *w)
     }
 }
 
-/* Wakes a waiter whoever leads: it may get an error, or its key belongs to another group. Parked clients of other nodes
- * are woken by those nodes. */
+/* Wakes a waiter regardless of which node leads, because it may get an error, or its key belongs to another group.
+ * Parked clients of other nodes are woken by those nodes. */
 static void wake_here(struct waiter *w)
 {
     if (w->wait.state != WAIT_PARKED || w->node == 0) {
@@ -33,7 +33,7 @@ static uint64_t waits_hash(enum waits_for kind, unsigned database, struct iovec 
     return name_hash(name, (uint64_t)kind * STORE_DATABASES + database);
 }
 
-/* The first client for this key, from `at` on; NULL: there is none. */
+/* Returns the first client for this key from `at` on, or NULL if there is none. */
 static struct waited_key *find_from(const struct blocks *blocks, struct hashed *at, struct iovec name)
 {
     for (; at != NULL; at = buckets_next(&blocks->keys, at)) {
@@ -92,7 +92,7 @@ static struct waited_key *next_consumer(const struct waited_key *key)
 #define TRIES_MAX 256u
 
 /* An element of a list or sorted set goes to the first waiter. Its pop changes the key again, which wakes the next one.
- * If a waiter was woken early for this element, the element is still due to that waiter. */
+ * If a waiter was woken early for this element, the element is still owed to that waiter. */
 static void wake_taker(struct waited_key *key)
 {
     struct waiter *busy = key != NULL ? key->by : NULL;
@@ -118,10 +118,11 @@ static void wake_taker(struct waited_key *key)
 /* What has happened to a stream. */
 enum stream_event {
     STREAM_HAS_MORE, /* a new entry, for one consumer of each group */
-    STREAM_WAS_READ  /* by a consumer: there may be more for the next one */
+    STREAM_WAS_READ  /* a consumer has read, and there may be more for the next one */
 };
 
-/* A consumer whose try is in progress may have been too early for a new entry, and so remains eligible for it. */
+/* True if this consumer should be woken for the event. A consumer whose try is in progress may have been too early for
+ * a new entry, and so remains eligible for it. */
 static bool can_use(const struct waiter *w, enum stream_event event)
 {
     return event == STREAM_HAS_MORE ? !w->early : w->wait.state == WAIT_PARKED;
@@ -175,7 +176,7 @@ static void wake_all(struct blocks *blocks)
     }
 }
 
-/* Does the command add elements to its key, for which clients may wait? */
+/* True if the command adds elements to its key, for which clients may wait. */
 static bool adds(const struct store_command *command, enum waits_for *kind)
 {
     const struct store_key_range *key = &command->keys[0];
@@ -185,7 +186,7 @@ static bool adds(const struct store_command *command, enum waits_for *kind)
            (key->use & KEY_RW) != 0 && (key->use & (KEY_INSERT | KEY_UPDATE)) != 0;
 }
 
-/* The command will add elements: the clients that have waited longest for them try at once. */
+/* Wakes the longest-waiting clients early, for a command that is about to add elements. */
 static void call_takers(const struct blocks *blocks, const struct executor *executor, struct store_request in)
 {
     const struct store_command *command =
@@ -324,7 +325,8 @@ static void enter_queue(struct waited_key *key)
     }
 }
 
-/* The client right before this one; NULL: this is the first. Of consumers, those of the same group count. */
+/* Returns the client right before this one, or NULL if this is the first. For a consumer, only consumers of the same
+ * group count. */
 static struct waited_key *previous_of(const struct waited_key *key)
 {
     const struct waiter *w = key->by;
@@ -359,8 +361,9 @@ static struct waited_key *find_overtaker(const struct waited_key *key)
     return overtaker;
 }
 
-/* A node registers a client with the leader when the client's first try has found nothing. A client that came later may
- * have been faster: its node could answer from memory, for example. */
+/* Restores the arrival order of one node's clients. A node registers a client with the leader when the client's first
+ * try has found nothing. A client that came later may have been faster: its node could answer from memory, for
+ * example. */
 static void restore_order(struct waited_key *key)
 {
     struct blocks *blocks = key->by->blocks;
@@ -380,7 +383,7 @@ static void restore_order(struct waited_key *key)
     }
 }
 
-/* The next consumer of the group takes the place of the first one. */
+/* Removes a client from a key's queue. If it was the first consumer of its group, the next one takes its place. */
 static void leave_queue(struct waited_key *key)
 {
     struct blocks *blocks = key->by->blocks;
@@ -445,7 +448,7 @@ static bool has_something(const struct waiter *w, const struct waited_key *wante
     const struct waited_key *key = left > 0 ? first_of(w->blocks, wanted->place.hash, wanted->name) : NULL;
     for (unsigned n = 0; n < TRIES_MAX && key != NULL && key->by != w && left > 0; n++, key = next_of(key)) {
         left -= key->by->wait.state != WAIT_PARKED;
-        key->by->more = key->by->more || left == 0; /* it may have taken another element, and leave this one */
+        key->by->more = key->by->more || left == 0; /* that waiter may pop another element, and leave this one */
     }
     return left > 0;
 }

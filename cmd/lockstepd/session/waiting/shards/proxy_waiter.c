@@ -15,12 +15,13 @@
 
 static_assert(sizeof(struct proxy_waiter_head) == 16, "wire format");
 
-/* Its wait has the arguments of `register`, and is WAIT_BUSY from a wake-up to the next registration. */
+/* A blocked client's entry in this shard's queues. Its wait holds the arguments of `register`, and is WAIT_BUSY from a
+ * wake-up to the next registration. */
 struct proxy_waiter {
-    struct waiter waiter; /* first */
+    struct waiter waiter; /* must be first */
     struct session *session;
     struct proxy_waiter **holder;
-    struct timeout silence; /* for the client's node to answer a wake-up */
+    struct timeout silence; /* the timeout for the client's node to answer a wake-up */
     struct waited_key keys[];
 };
 
@@ -118,7 +119,7 @@ static void try_cb(struct wait *wait)
 
 /* --- Requests ----------------------------------------------------------------------------------------------------- */
 
-/* NULL: the arguments are malformed, or memory is exhausted. */
+/* Creates a proxy waiter. Returns NULL if the arguments are malformed, or memory is exhausted. */
 static struct proxy_waiter *proxy_waiter_new(struct session *s, const struct iovec *words, unsigned n)
 {
     struct proxy_waiter_head head;
@@ -156,8 +157,8 @@ static struct proxy_waiter *proxy_waiter_new(struct session *s, const struct iov
     return in;
 }
 
-/* An element may have come since the client's try. A leader that knows the proxy waiter checks that by itself. An
- * entry that can be claimed is left to the timer, since the try may just have failed to claim it. */
+/* Checks whether an element has arrived since the client's try. A leader that knows the proxy waiter checks that by
+ * itself. An entry that can be claimed is left to the timer, since the try may just have failed to claim it. */
 static void check_keys(struct waiter *w)
 {
     if (is_reader(w) || has_lost_keys(w)) {

@@ -9,11 +9,11 @@
 #include "cmd/lockstepd/util/name_hash.h"
 
 struct registration {
-    struct router_operation operation; /* first. Nothing is pending after the proxy waiter's wake-up */
+    struct router_operation operation; /* must be first; has nothing pending after the proxy waiter's wake-up */
     struct list link;
-    struct waiter *waiter; /* NULL: the client has left, and `settle` is pending */
-    struct destination to; /* chosen by the first key in that shard */
-    uint64_t digest;       /* of its keys */
+    struct waiter *waiter; /* the client, or NULL if it has left and `settle` is pending */
+    struct destination to; /* the shard, chosen by the client's first key in it */
+    uint64_t digest;       /* a hash of the registered keys */
 };
 
 static unsigned slot_of(const struct waiter *w, unsigned key)
@@ -86,8 +86,8 @@ static bool send_keys(struct registration *r, const uint8_t *owners)
 /* Which shard owns which keys of a client. */
 struct key_owners {
     struct group *group;
-    uint8_t *owners;                    /* of each key */
-    uint64_t digests[STORE_SHARDS_MAX]; /* 0: the shard needs no further registration */
+    uint8_t *owners;                    /* the shard of each key */
+    uint64_t digests[STORE_SHARDS_MAX]; /* the hash of each shard's keys, or 0 if it needs no further registration */
 };
 
 static bool add(struct list *all, struct waiter *w, const struct key_owners *p, unsigned first_key)
@@ -138,8 +138,9 @@ bool registrations_renew(struct list *all, struct waiter *w)
     return is_complete;
 }
 
-/* A participant applies a pop after the client has its reply. If the proxy waiter left before that, the next waiter
- * would be woken for the same element. */
+/* Ends the registrations. A proxy waiter that has woken its client first gets a `settle` request. A participant applies
+ * a pop after the client has its reply. If the proxy waiter left before that, the next waiter would be woken for the
+ * same element. */
 void registrations_end(struct list *all)
 {
     const struct iovec settle = arg_of(PROXY_WAITER_COMMAND);
