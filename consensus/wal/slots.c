@@ -41,14 +41,15 @@
 
 #define SLOTS_NAME_NEW "state.new"
 #define SLOTS_VERSION_PLAIN 1u
-/* The highest version: the same layout, written while the directory is being repaired. */
+/* The highest version. It has the plain layout, and is written while the directory is being repaired. */
 #define SLOTS_VERSION_MAX 3u
 /* The version written by slots_mark_encode. No format of slots ever has this number. */
 #define SLOTS_VERSION_MARK 2u
 
 static const char slot_magic[8] = {'L', 'S', 'T', 'P', 'S', 'L', 'O', 'T'};
 
-/* All in the first 512-byte sector of the slot's block. The check covers that sector, in every version. */
+/* The offsets of a slot's fields, which all lie in the first 512-byte sector of its block. In every version, the
+ * checksum covers that sector. */
 enum {
     SLOT_VERSION = 8,
     SLOT_SEQ = 16,
@@ -58,7 +59,7 @@ enum {
     SLOT_STARTS = 56,
     SLOT_TERM = 64,
     SLOT_VOTE = 72,
-    SLOT_COPY = 80, /* 0 stands for 1: slots had no such field at first */
+    SLOT_COPY = 80, /* a stored 0 is read as 1, since older slots lack this field */
     SLOT_FLAGS = 88,
     SLOT_LOG_SALT = 92,
     SLOT_LOG_SEQ = 96,
@@ -197,7 +198,7 @@ static bool state_same_node(const struct slots_state *a, const struct slots_stat
            a->incarnation == b->incarnation;
 }
 
-/* NULL if one of these two good slots can have followed the other, else what is wrong with them. */
+/* Returns NULL if one of these two good slots can have followed the other. Otherwise returns what is wrong. */
 static const char *slots_contradiction(const struct slot *a, const struct slot *b)
 {
     const struct slot *newer = a->seq > b->seq ? a : b, *older = newer == a ? b : a;
@@ -264,7 +265,7 @@ static enum env_status write_slot(struct slots *slots, unsigned which)
     return slots->env->ops->write_sync(slots->env, slots->file, (uint64_t)which * ENV_BLOCK, slots->block, ENV_BLOCK);
 }
 
-/* Both slots, in the order on which the rule rests. */
+/* Makes slot A durable, and then slot B. The proof at the top of this file relies on that order. */
 static enum env_status write_both(struct slots *slots, uint64_t seq, const struct slots_state *state)
 {
     slot_encode(slots->block, seq, state);
@@ -275,7 +276,7 @@ static enum env_status write_both(struct slots *slots, uint64_t seq, const struc
     return status;
 }
 
-/* The file appears under its name only when both slots are in it, so an empty or half-written one is never met. */
+/* The file gets its name only when both slots are in it, so a start never finds it empty or half-written. */
 enum slots_status slots_renew(struct slots *slots, const struct slots_state *state)
 {
     struct env *env = slots->env;
@@ -323,7 +324,7 @@ bool slots_match(const struct slots *slots, const uint8_t *bytes)
     return memcmp(bytes, slots->block, SLOT_CHECK + 8) == 0 && memcmp(bytes + ENV_BLOCK, bytes, SLOT_CHECK + 8) == 0;
 }
 
-/* A slot that the disk can't read counts as bad, if it can read the other one and that is good. */
+/* Reads both slots. An unreadable slot counts as merely bad if the other one is readable and good. */
 static enum slots_status read_slots(struct slots *slots, struct slot pair[2])
 {
     bool has_failed = false;

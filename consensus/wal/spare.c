@@ -90,13 +90,13 @@ static void table_written_cb(struct env_disk_req *req, enum env_status status)
         wal_fail(wal, status);
         return;
     }
-    wal_segment_close(wal, segment); /* there may be hundreds */
+    wal_segment_close(wal, segment); /* there may be hundreds of spares */
     wal_segment_ready(wal, segment);
     wal->stats.recycled++;
     wal_segments_changed(wal);
 }
 
-/* False: out of memory. */
+/* Starts writing the table of the segment's sector checksums. Returns false if memory is exhausted. */
 static bool write_table(struct wal *wal, const struct wal_segment *segment)
 {
     const struct wal_image image = {.size = segment->size, .generation = segment->generation, .salt = wal->salt};

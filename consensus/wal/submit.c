@@ -98,7 +98,7 @@ static void write_done_cb(struct env_disk_req *req, enum env_status status)
     }
 }
 
-/* The env's lanes are opened at the first need, since they cost threads. */
+/* True if writes may overlap now. The env's write lanes are opened only when first needed, since they cost threads. */
 static bool overlap_is_on(struct wal *wal, const struct wal_chunk *chunk, uint64_t now_us)
 {
     if (!wal_overlap_is_on(&wal->overlap, chunk->used, now_us) || wal->env->ops->open_lanes == NULL) {
@@ -138,7 +138,7 @@ static bool may_overlap(struct wal *wal, const struct wal_chunk *chunk)
     return now_us >= due_us;
 }
 
-/* Only the sectors with new records are hashed: the others are unchanged, or zeros. */
+/* Updates the checksums of the sectors with new records. The other sectors are unchanged, or hold zeros. */
 static void sum_sectors(struct wal_segment *segment, const struct wal_chunk *chunk, size_t len)
 {
     const size_t first = chunk->repeated / WAL_SECTOR, end = (chunk->used + WAL_SECTOR - 1) / WAL_SECTOR;
@@ -184,7 +184,7 @@ static void start_write(struct wal *wal, struct wal_chunk *chunk, struct wal_seg
     wal->env->ops->submit(wal->env, &chunk->req);
 }
 
-/* The end of the file's creation or opening submits the write again. */
+/* Has the segment's file created or opened. When that completes, the waiting write is submitted again. */
 static void await_file(struct wal *wal, const struct wal_segment *segment, uint64_t now_us)
 {
     if (wal->file_wait_us == 0 && wal->space == WAL_SPACE_OK) {

@@ -1,5 +1,5 @@
-/* The WAL's interface: opening, appending, flushing, what is held and what is durable. See write.c for the way to
- * disk and recover.c for the way back. */
+/* The WAL's interface: opening, appending, flushing, and queries of which entries are stored and durable. write.c
+ * writes records to disk, and recover.c reads them back. */
 #include "consensus/wal/wal.h"
 
 #include <stdio.h>
@@ -82,7 +82,7 @@ static void wal_free(struct wal *wal)
     free(wal);
 }
 
-/* The log holds the entry at which the newest snapshot ends, or continues right after it. */
+/* True if the log holds the entry at which the newest snapshot ends, or continues right after it. */
 static bool covers_start(const struct wal *wal)
 {
     uint64_t index = wal->config.start_index;
@@ -92,7 +92,7 @@ static bool covers_start(const struct wal *wal)
     return index <= wal->index.last && wal_term_of(wal, index) == wal->config.start_term;
 }
 
-/* Empty the log, which continues after (index, term). False: out of memory, and nothing has changed. */
+/* Empties the log, which continues after (index, term). If memory is exhausted, changes nothing and returns false. */
 static bool reset(struct wal *wal, uint64_t index, uint64_t term)
 {
     if (!wal_write_reset(wal, index, term)) {

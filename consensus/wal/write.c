@@ -27,7 +27,7 @@ static bool fits_segment(uint64_t size, uint64_t used, size_t record)
     return start + record <= size;
 }
 
-/* Where the next record would go: the same steps are walked once to reserve memory and once to write. */
+/* The position of the next record. An append advances it twice by the same steps: to reserve memory, then to write. */
 struct cursor {
     uint64_t segment_size; /* its capacity */
     uint64_t segment_used;
@@ -72,7 +72,7 @@ static size_t chunk_prefix(uint64_t segment_used)
     return segment_used == 0 ? WAL_HEADER_BYTES : (size_t)(segment_used % ENV_BLOCK);
 }
 
-/* Walk the cursor over one record that fits into its segment; false: no memory. */
+/* Advances the cursor over one record that fits into its segment. Returns false if memory is exhausted. */
 static bool reserve_in_segment(struct wal *wal, struct cursor *cursor, size_t record)
 {
     if (cursor_needs_chunk(cursor, record)) {
@@ -95,8 +95,8 @@ static bool reserve_in_segment(struct wal *wal, struct cursor *cursor, size_t re
     return true;
 }
 
-/* Walk the cursor over one record; false: no memory. `*rolls` counts new segments. A spare segment that is too small
- * for the record gets a mark alone, since each segment of the log has a record. */
+/* Advances the cursor over one record, and counts new segments in `*rolls`. Returns false if memory is exhausted. A
+ * spare segment that is too small for the record gets only a mark, since each segment of the log must have a record. */
 static bool reserve_record(struct wal *wal, struct cursor *cursor, size_t record, size_t behind, size_t *rolls)
 {
     while (cursor_rolls(cursor, record, behind)) {
@@ -253,8 +253,9 @@ static void put_mark(struct wal *wal)
     put(wal, WAL_RECORD_MARK, &entry, &place);
 }
 
-/* Padding is a long mark. Its payload is random: if it were zeros, the zeros that end a later write could complete a
- * torn padding record, and so link the writes after it to the log again. `behind` more bytes have to fit the chunk. */
+/* Pads the chunk with a long mark, leaving space for `behind` more bytes. The payload is random: if it were zeros, the
+ * zeros that end a later write could complete a torn padding record, and so link the writes after it to the log
+ * again. */
 static void pad(struct wal *wal, size_t behind)
 {
     uint64_t payload[(ENV_BLOCK + WAL_NONCE_BYTES) / sizeof(uint64_t)];
@@ -364,7 +365,7 @@ bool wal_write_reset(struct wal *wal, uint64_t index, uint64_t term)
         return false;
     }
     for (struct wal_chunk *chunk = wal->head; chunk != NULL; chunk = chunk->next) {
-        chunk->last_index = index; /* nothing that is being written counts any more */
+        chunk->last_index = index; /* pending writes must not report their old entries as durable */
     }
     wal->durable = index;
     wal_index_reset(&wal->index, index + 1);
@@ -374,7 +375,7 @@ bool wal_write_reset(struct wal *wal, uint64_t index, uint64_t term)
     return true;
 }
 
-/* Entries from `from` on are being replaced: what is still to become durable no longer counts for them. */
+/* Entries from `from` on are being replaced, so pending writes must no longer report these indexes as durable. */
 void wal_write_clip(struct wal *wal, uint64_t from)
 {
     for (struct wal_chunk *chunk = wal->head; chunk != NULL; chunk = chunk->next) {
@@ -405,7 +406,7 @@ void wal_write_idle_cb(struct env_timer *timer)
     struct wal *wal = timer->data;
     wal->idle_armed = false;
     if (wal->stage != WAL_RUNNING || wal_is_writing(wal)) {
-        return; /* the completion arms it again */
+        return; /* the write's completion arms the timer again */
     }
     uint64_t now_us = wal->env->ops->now_us(wal->env);
     if (now_us < wal->idle_since_us + WAL_IDLE_MARK_US) {
@@ -414,7 +415,7 @@ void wal_write_idle_cb(struct env_timer *timer)
         return;
     }
     if (wal->pending_bytes > 0) {
-        return; /* waits for the caller's flush or for a segment */
+        return; /* the pending bytes wait for the caller's flush or for a segment */
     }
     if (wal->last_is_mark || wal_write_seal(wal)) {
         wal->flush_seq = wal->seq;
