@@ -1,4 +1,4 @@
-/* One client connection: accept and close. conn_input.c and conn_output.c have what lies between. */
+/* Accepts and closes client connections. conn_input.c handles their requests, and conn_output.c their replies. */
 #include "net/conn.h"
 
 #include <assert.h>
@@ -42,7 +42,7 @@ static void conn_closed_cb(uv_handle_t *handle)
             conn->codec_state = NULL;
         }
         server->config.closed(conn->session, conn, conn->why);
-        conn->session = NULL; /* the connection outlives it until the transport has left */
+        conn->session = NULL; /* the connection outlives its session until the transport has left */
     }
     if (++conn->closed_handles < 2) {
         return;
@@ -68,7 +68,7 @@ void conn_begin(struct conn *conn)
     }
 }
 
-/* NULL: out of memory. */
+/* Allocates a connection on this port. Returns NULL if memory is exhausted. */
 static struct conn *conn_new(struct server *server, struct server_port *port)
 {
     struct conn *conn = aligned_alloc(_Alignof(struct conn), sizeof(*conn));
@@ -217,8 +217,8 @@ void conn_close_after_write(struct conn *conn)
     conn->why = "closed after the last reply";
     conn_reserve_reject(conn);
     list_remove(&conn->ready);
-    conn_read_on(conn);      /* to discard what comes */
-    (void)conn_output(conn); /* has conn_flush called, which closes the connection when all has been written */
+    conn_read_on(conn);      /* to discard further input */
+    (void)conn_output(conn); /* schedules conn_flush, which closes the connection when all is written */
 }
 
 /* --- Metrics ---------------------------------------------------------------------------------------------------- */

@@ -12,7 +12,7 @@ struct conn *conn_new_carried(struct server *server, struct conn_carrier *carrie
         return NULL;
     }
     memset(conn, 0, sizeof(*conn));
-    conn->reader = resp_reader_new(&server->config.limits); /* stays empty */
+    conn->reader = resp_reader_new(&server->config.limits); /* the reader never gets input */
     if (conn->reader == NULL) {
         free(conn);
         return NULL;

@@ -1,5 +1,5 @@
-/* Connections in the TLS handshake, which their transports make. A connection gets a session when its handshake is
- * complete. At most HANDSHAKE_MAX handshakes continue at a time, each for at most HANDSHAKE_MS. */
+/* Tracks connections while their transports perform the TLS handshake. A connection gets a session when its handshake
+ * is complete. At most HANDSHAKE_MAX handshakes run at a time, each for at most HANDSHAKE_MS. */
 #include "net/conn.h"
 
 #define HANDSHAKE_MAX 256u
@@ -64,7 +64,7 @@ void conn_tls_failed(struct conn *conn, const char *why)
         conn_close(conn, "TLS failed");
         return;
     }
-    /* A client may send its first requests before it hears that the handshake has failed. */
+    /* A client may send its first requests before it learns that the handshake has failed. */
     conn_handshake_end(conn);
     conn->refused_request = true;
     conn->why = "TLS failed";

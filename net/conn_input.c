@@ -73,7 +73,7 @@ void conn_make_ready(struct conn *conn)
 struct previews {
     unsigned n;
     struct server_preview all[SERVER_PREVIEWS_MAX];
-    struct iovec guessed[SERVER_PREVIEWS_MAX][2]; /* arguments for those of a codec */
+    struct iovec guessed[SERVER_PREVIEWS_MAX][2]; /* the arguments of previews that come from a codec */
 };
 
 static void previews_add(struct previews *previews, const struct conn *conn, const struct resp_batch *batch)
@@ -166,7 +166,7 @@ static void conn_request(struct conn *conn, const struct iovec *argv, unsigned a
     }
 }
 
-/* False: no request is complete. */
+/* Has the codec decode the next request. Returns false if it needs more input. */
 static bool conn_decode(struct conn *conn)
 {
     const struct iovec input = resp_reader_peek(conn->reader);
@@ -180,7 +180,7 @@ static bool conn_decode(struct conn *conn)
     return step != CODEC_NEEDS_INPUT;
 }
 
-/* Give requests to the owner. True: all that were read have been given. False: the rest must wait. */
+/* Gives requests to the owner. Returns true if all that were read have been given, or false if the rest must wait. */
 static bool requests_hand_out(struct conn *conn)
 {
     const uint64_t pause = conn->server->config.output_bytes_pause;
@@ -197,7 +197,7 @@ static bool requests_hand_out(struct conn *conn)
             }
             continue;
         }
-        if (n == 1) { /* not earlier: if each request waits, the others would be parsed again and again */
+        if (n == 1) { /* only after the first request: if each one blocks, the rest would be parsed repeatedly */
             parse_ahead(conn);
         }
         switch (resp_reader_next(conn->reader, &argv, &argc)) {
@@ -272,7 +272,7 @@ void conn_resume(struct conn *conn)
 static void input_arrived(struct conn *conn, struct transport_report *report)
 {
     conn->credit_owed += report->len;
-    if (conn->state != CONN_OPEN) { /* nobody wants these bytes */
+    if (conn->state != CONN_OPEN) { /* discard the input */
         conn->heard_ms = uv_now(conn->server->config.loop);
         conn_read_on(conn);
         return;
@@ -308,7 +308,7 @@ static void socket_failed(struct conn *conn, const char *why)
         return;
     }
     conn->is_lost = conn->eof = true;
-    conn_make_ready(conn); /* not at once: a send may fail in the middle of a request */
+    conn_make_ready(conn); /* close it later, since a send may fail in the middle of a request */
 }
 
 static void report_handle(struct conn *conn, struct transport_report *report)

@@ -3,7 +3,7 @@
  *
  * Half-read requests can't deadlock: the head of the queue needs no grant, but may have to wait for requests that the
  * owner has. A connection whose client is slow loses its place and its grant, and joins the end when it sends again.
- * What these two rules let in is bounded by `crowded`. */
+ * The memory that these two rules let in is bounded by the owner's `crowded` callback. */
 #include "net/conn.h"
 
 /* Limit of one grant of memory, since a client can announce any length at no cost. */

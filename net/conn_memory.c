@@ -1,6 +1,6 @@
-/* Counts the memory of all connections together, so that the owner can close some when it is too much. A connection is
- * counted again after its output was written, at the end of the iteration. Before that it is counted only if it has no
- * output, or much. */
+/* Counts the memory of all connections together, so that the owner can close some when the total is too high. A
+ * connection is recounted at the end of the iteration, after its output was written. Before that it is recounted only
+ * if its output is empty or large. */
 #include "net/conn.h"
 
 #define MUCH_BYTES (64u * 1024)

@@ -44,7 +44,7 @@ static void give_spare(struct server *server, struct resp_buffer *bytes)
     }
 }
 
-/* Shared bytes count once in the server's memory, however many connections have them. */
+/* Releases the output's share of the memory count. Shared bytes count once, however many connections queue them. */
 static void shared_uncount(struct server *server, const struct outgoing *outgoing)
 {
     for (size_t i = 0; i < outgoing_splices(outgoing); i++) {
@@ -89,7 +89,7 @@ size_t conn_output_bytes(const struct conn *conn)
            (conn->write_busy ? transport_unsent(&conn->transport) : 0);
 }
 
-/* True if the connection was closed. */
+/* Closes the connection and returns true if its output exceeds the limit, or could not be allocated. */
 static bool output_limit_check(struct conn *conn)
 {
     struct server *server = conn->server;
@@ -106,7 +106,7 @@ static bool output_limit_check(struct conn *conn)
     return true;
 }
 
-/* Take back what the transport was lent. False: it is still sending. */
+/* Takes back the output that was lent to the transport. Returns false if the transport is still sending it. */
 static bool reclaim(struct conn *conn)
 {
     if (conn->write_busy && transport_unsent(&conn->transport) == 0) {
@@ -127,7 +127,7 @@ static void lend(struct conn *conn)
     transport_send(&conn->transport);
 }
 
-/* Schedule a flush for the end of the loop iteration. False: one was already scheduled. */
+/* Schedules a flush for the end of the loop iteration. Returns false if one was already scheduled. */
 static bool mark_dirty(struct conn *conn)
 {
     if (!list_empty(&conn->dirty)) {

@@ -39,7 +39,7 @@ int iteration_init(struct iteration *iteration, uv_loop_t *loop)
     iteration->awake = false;
     iteration->open = 0;
     iteration->closed = NULL;
-    /* These never fail in libuv. */
+    /* These calls never fail in libuv. */
     uv_prepare_init(loop, &iteration->prepare);
     uv_check_init(loop, &iteration->check);
     uv_idle_init(loop, &iteration->idle);

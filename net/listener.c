@@ -17,7 +17,7 @@ static void readable_cb(uv_poll_t *poll, int status, int events);
 static void release(const struct listener *l, const struct listener_socket *s)
 {
     if (l->is_unix) {
-        (void)unlink(s->address); /* first: after the close, the path may be another process's */
+        (void)unlink(s->address); /* unlink first: after the close, another process may own the path */
     }
     (void)close(s->fd);
 }
@@ -59,7 +59,7 @@ static int open_all(struct listener *l, const char **error)
 
 static void timer_cb(uv_timer_t *timer);
 
-/* When no socket is left, the listener pauses or ends. */
+/* Once all sockets have closed, starts the timer that ends the pause, or finishes closing the listener. */
 static void go_on(struct listener *l)
 {
     if (l->n_closing > 0) {
@@ -118,7 +118,8 @@ static void readable_cb(uv_poll_t *poll, int status, int events)
     for (unsigned i = 0; i < ACCEPTS_MAX && l->n_open > 0; i++) {
         const int fd = accept4(s->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
         if (fd < 0) {
-            /* Without descriptors, accept fails even if nobody waits. Only the first call knows that somebody does. */
+            /* Without free descriptors, accept fails even if no client waits. Only at the first call is one known to be
+             * waiting. */
             if (i == 0 && errno != EAGAIN && errno != EINTR && errno != ECONNABORTED) {
                 listener_pause(l, uv_strerror(uv_translate_sys_error(errno)));
             }

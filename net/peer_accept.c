@@ -23,7 +23,7 @@
 /* A partly received frame is reported to the owner from this size on, and then at this interval. */
 #define LARGE_BYTES (64u * 1024)
 #define ARRIVING_MS 10u
-/* TLS handshakes take much CPU time: this many steps of them are made in one loop iteration. */
+/* The most TLS handshake steps in one loop iteration. They are limited because they take much CPU time. */
 #define ITERATION_HANDSHAKE_STEPS 8u
 
 enum accepted_state { ACCEPTED_HANDSHAKE, ACCEPTED_UP, ACCEPTED_CLOSING };
@@ -34,8 +34,8 @@ struct accepted {
     struct list all;
     enum accepted_state state;
     bool no_memory;
-    bool has_begun;  /* something has arrived */
-    bool has_waited; /* the owner was busy when it was to be read last */
+    bool has_begun;  /* the first byte has arrived */
+    bool has_waited; /* the last read was deferred, because the owner was busy */
     struct peer_tls tls;
     uint64_t id, connection;
     uint64_t heard_ms;
@@ -176,7 +176,7 @@ static void accepted_send_refusal(struct accepted *in, const char *why)
     accepted_end(in, why);
 }
 
-/* If the first frame is a query (peers_config.query), answer it and close the connection. False: it is no query. */
+/* If the first frame is a query (peers_config.query), answers it, closes the connection and returns true. */
 static bool accepted_answer(struct accepted *in, const void *frame, size_t len)
 {
     const struct peers_config *config = &in->peers->config;
@@ -321,7 +321,7 @@ static void accepted_alloc_cb(uv_handle_t *handle, size_t suggested, uv_buf_t *b
     }
     const size_t want = in->state == ACCEPTED_UP ? READ_BYTES_WANT : frame_wire_bytes(PEER_HELLO_BYTES_MAX);
     if (frame_reader_space(&in->reader, want, &space, &len) != FRAME_OK) {
-        in->no_memory = true; /* the read callback closes the connection: that is not allowed here */
+        in->no_memory = true; /* closing is not allowed here, so the read callback does it */
         return;
     }
     const size_t most = had_waited ? READ_BYTES_WANT : READ_BYTES_MAX;
@@ -347,7 +347,7 @@ static bool accepted_move(struct accepted *in, const char *bytes, size_t len)
     return true;
 }
 
-/* The first bytes of a connection show whether it speaks TLS. False: the connection was closed. */
+/* Decides by the connection's first byte whether it uses TLS. Returns false if the connection was closed. */
 static bool accepted_begin(struct accepted *in, char first)
 {
     struct peers *peers = in->peers;
@@ -367,7 +367,7 @@ static bool accepted_begin(struct accepted *in, char first)
     return true;
 }
 
-/* Bring what has arrived to the reader. False: the connection was closed. */
+/* Passes received bytes to the frame reader, decrypting them if needed. Returns false if the connection was closed. */
 static bool accepted_receive(struct accepted *in, const char *bytes, size_t len)
 {
     if (!in->has_begun && !accepted_begin(in, bytes[0])) {

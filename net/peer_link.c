@@ -32,8 +32,8 @@
 /* Bytes of frames that are encrypted at a time. */
 #define SEAL_BYTES (256u * 1024)
 
-/* Most attempts to connect end soon, since a new one is faster than TCP's repetitions. One in so many waits longer, in
- * case the round trip is long. */
+/* One in this many attempts to connect has a long timeout, in case the round trip is long. The others time out soon,
+ * since a new attempt is faster than TCP's retransmissions. */
 #define PATIENT_EVERY 4u
 
 /* A buffer of frames in their wire format. */
@@ -55,8 +55,8 @@ struct link {
     unsigned port;
     enum link_state state;
     bool removed;
-    bool was_up;  /* the owner knows it as up */
-    bool refused; /* by the peer, at the last attempt: the next one comes after backoff_max_ms */
+    bool was_up;  /* the owner was told that the link is up */
+    bool refused; /* the peer refused the last attempt, so the next one comes after backoff_max_ms */
     bool no_memory;
     bool was_poked; /* since the link was last up, link_poke has ended a handshake */
     bool plain;     /* the next attempt is made without TLS, if that is allowed: the last one with TLS has failed */
@@ -70,17 +70,17 @@ struct link {
     uv_getaddrinfo_t resolve;
     uv_write_t write;
     unsigned pending;  /* how many of timer, tcp and resolve are on the loop: the link is freed after the last one */
-    unsigned failures; /* since the link was last up for a while */
+    unsigned failures; /* failed attempts since the link was last up for a while */
     bool write_busy;
     uint64_t dialled_ms, up_ms, pinged_ms;
     uint64_t heard_ms;      /* when the peer last answered, or took data */
-    size_t unwritten_bytes; /* at the last timer check: if fewer now, the peer is reading */
+    size_t unwritten_bytes; /* unsent bytes at the last timer check; a decrease shows that the peer is reading */
     uint64_t timer_due_ms;
     struct frame_reader reader;
-    struct list chunks;  /* to be sent */
+    struct list chunks;  /* chunks that wait to be sent */
     struct list writing; /* uv_write is sending these */
     struct chunk *spare;
-    uint64_t queue_bytes; /* in `chunks` and `writing` */
+    uint64_t queue_bytes; /* the bytes in `chunks` and `writing` */
     char host[PEER_HOST_MAX + 1];
     char reason[PEER_REASON_MAX]; /* why there is no link, as last logged */
 };
@@ -180,7 +180,7 @@ static bool frame_queue(struct link *link, enum frame_kind kind, const struct io
 }
 
 /* Writes the frame from the caller's memory, and copies only what the socket does not take. The chunk is reserved
- * first, since half a frame can't be taken back. After an error, link_flush meets it again. */
+ * first, since half a frame can't be taken back. A write error is left to link_flush, which will get it again. */
 static bool frame_send_now(struct link *link, const struct iovec *pieces, unsigned n, size_t len)
 {
     unsigned char header[FRAME_HEADER_BYTES];
@@ -394,7 +394,7 @@ static void link_write_rest(struct link *link)
     link->unwritten_bytes = link->tcp.write_queue_size;
 }
 
-/* Encrypt the next frames. False: the link was dropped. */
+/* Encrypts the next frames. Returns false if the link was dropped. */
 static bool link_seal(struct link *link)
 {
     for (size_t sealed = 0; sealed < SEAL_BYTES && !list_empty(&link->chunks);) {
@@ -568,7 +568,7 @@ static void link_alloc_cb(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 
 static int link_hello(struct link *link);
 
-/* Encrypted bytes have arrived. The hello follows the handshake. False: the link was dropped. */
+/* Decrypts received bytes, and sends the hello after the TLS handshake. Returns false if the link was dropped. */
 static bool link_decrypt(struct link *link, const char *bytes, size_t len)
 {
     const bool was_ready = link->tls.ready;
@@ -861,7 +861,7 @@ void link_readdress(struct link *link, const char *host, unsigned port)
 void link_poke(struct link *link)
 {
     const uint64_t now = link_now(link);
-    /* Only once: over a slow network each new attempt of this node would end the peer's, and the other way round. */
+    /* Restart a handshake only once, or on a slow network both nodes would keep ending each other's attempts. */
     if (link->state == LINK_HANDSHAKE && now - link->heard_ms >= link->peers->config.backoff_max_ms &&
         !link->was_poked) {
         link->was_poked = true;
@@ -890,7 +890,7 @@ void link_remove(struct link *link)
         link_drop(link, "removed");
     }
     if (link->state == LINK_RESOLVING) {
-        (void)uv_cancel((uv_req_t *)&link->resolve); /* if it has begun, the link is freed after its end */
+        (void)uv_cancel((uv_req_t *)&link->resolve); /* a running look-up delays freeing the link until it ends */
     }
     uv_close((uv_handle_t *)&link->timer, link_timer_closed_cb);
 }

@@ -1,4 +1,4 @@
-/* TLS of connections between nodes: what both directions share. */
+/* The TLS code that incoming and outgoing connections between nodes share. */
 #include "net/peer_private.h"
 #include "net/tls_stream.h"
 
@@ -17,7 +17,7 @@ static const char *decrypt(struct tls *tls, struct frame_reader *reader)
             frame_reader_fed(reader, len);
             break;
         case TLS_AGAIN:
-        case TLS_END: /* the socket will say so, too, when the last frames have been handled */
+        case TLS_END: /* the socket reports the end, too, after the last frames have been handled */
             return NULL;
         case TLS_FAILED:
             return tls_error(tls);

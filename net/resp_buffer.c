@@ -8,7 +8,7 @@
 /* A cleared buffer keeps at most this much memory. */
 #define KEEP_BYTES_MAX (16u * 1024)
 #define FIRST_BYTES 512u
-/* A larger buffer grows by an eighth: its capacity counts against limits of memory. */
+/* A buffer doubles up to this size. Then it grows by an eighth, since its capacity counts against memory limits. */
 #define DOUBLED_BYTES_MAX (16u * 1024 * 1024)
 
 void resp_buffer_init(struct resp_buffer *b)

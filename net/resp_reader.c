@@ -41,9 +41,9 @@ struct resp_reader {
     char *data;
     size_t start, cursor, end, capacity;
     int64_t bulk;       /* length of the argument that is arriving, or NO_BULK: its header comes next */
-    uint32_t args_left; /* of the request being parsed; 0 between requests */
+    uint32_t args_left; /* arguments still missing from the current request; 0 between requests */
     unsigned argc, argv_capacity;
-    struct iovec *argv;        /* argv_few or from the heap */
+    struct iovec *argv;        /* points to argv_few, or to an array on the heap */
     const struct iovec *ahead; /* the cell of the request at `start`, in a borrowed batch */
     unsigned n_ahead;          /* requests left in that batch */
     bool lent;
@@ -147,7 +147,7 @@ static void buffer_compact(struct resp_reader *r)
     offsets_rebase(r);
 }
 
-/* How many bytes of a large argument have not arrived; 0: it is not large, or none is arriving. */
+/* Returns how many bytes of a large argument have not arrived, or 0 if no large argument is arriving. */
 static size_t bulk_missing(const struct resp_reader *r)
 {
     const size_t end = r->cursor + (size_t)(r->bulk + 2);
@@ -299,7 +299,7 @@ static bool is_digit(char c)
     return c >= '0' && c <= '9';
 }
 
-/* A decimal number by Redis's rules: a minus sign is allowed; a plus sign, blanks and leading zeros are not. */
+/* Parses a decimal number by Redis's rules: a minus sign is allowed; a plus sign, blanks and leading zeros are not. */
 static bool number_parse(const char *p, size_t len, int64_t *value)
 {
     const bool negative = len > 0 && *p == '-';
@@ -328,8 +328,8 @@ static bool number_parse(const char *p, size_t len, int64_t *value)
     return true;
 }
 
-/* The usual header line: `mark` and a number of up to PLAIN_DIGITS_MAX digits. Requests spend most of their parsing
- * time here, so it is read without a search for its end. Returns that end. NULL: it is another line, or incomplete. */
+/* Parses the usual header line, `mark` and up to PLAIN_DIGITS_MAX digits, and returns its end. Returns NULL for any
+ * other or incomplete line. Most parsing time is spent here, so this does not search for the line's end first. */
 static inline const char *plain_line(const char *line, const char *end, char mark, size_t *value)
 {
     if (end - line < 4 || line[0] != mark || !is_digit(line[1])) {
@@ -347,8 +347,8 @@ static inline const char *plain_line(const char *line, const char *end, char mar
     return p + 2;
 }
 
-/* Read the line "<type byte><number>\r\n" at *p, and move *p after it. *valid: it holds a number, *value. Like Redis,
- * this does not look at the byte after CR. */
+/* Reads the line "<type byte><number>\r\n" at *p, and moves *p after it. Sets *valid if it holds a number, which goes
+ * to *value. Like Redis, this does not check the byte after CR. */
 static inline enum resp_status number_line(struct resp_reader *r, const char **p, bool *valid, int64_t *value,
                                            const char *too_big)
 {
@@ -374,7 +374,7 @@ static inline enum resp_status number_line(struct resp_reader *r, const char **p
     return RESP_OK;
 }
 
-/* "$<length>\r\n", in all cases that the fast path in reader_args leaves out. */
+/* Parses "$<length>\r\n" in all cases that the fast path in reader_args leaves out. */
 static enum resp_status bulk_header(struct resp_reader *r, const char **p, int64_t *bulk)
 {
     const char *const line = *p;
@@ -423,7 +423,7 @@ static bool argv_grow(struct resp_reader *r)
     return true;
 }
 
-/* The arguments of a request, from the cursor on. */
+/* Parses the arguments of a request, from the cursor on. */
 static enum resp_status reader_args(struct resp_reader *r)
 {
     const char *p = r->data + r->cursor;
@@ -457,7 +457,7 @@ static enum resp_status reader_args(struct resp_reader *r)
     return status;
 }
 
-/* "*<count>\r\n" at the cursor. */
+/* Parses "*<count>\r\n" at the cursor. */
 static enum resp_status reader_count(struct resp_reader *r)
 {
     const char *p = r->data + r->cursor;
@@ -510,8 +510,8 @@ static char escape_take(const char **p, const char *end)
     }
 }
 
-/* Decode a quoted part of an argument, which begins at *p, to *to. The result is never longer, so both may be the same
- * buffer. False: the closing quote is missing. */
+/* Decodes a quoted part of an argument, which begins at *p, to *to. The result is never longer, so both may be the same
+ * buffer. Returns false if the closing quote is missing. */
 static bool quoted_take(const char **p, const char *end, char **to)
 {
     const char quote = **p;
@@ -604,7 +604,7 @@ static enum resp_status reader_inline(struct resp_reader *r)
 
 /* --- Batches ---------------------------------------------------------------------------------------------------- */
 
-/* Fills a cell for each argument, and returns the end of the last. NULL: one is incomplete, too long or unusual. */
+/* Fills a cell for each argument. Returns the end of the last, or NULL if one is incomplete, too long or unusual. */
 static inline const char *batch_args(const char *p, const char *end, size_t bulk_bytes_max, struct iovec *cell,
                                      size_t n)
 {

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A type byte, 20 digits and sign, CRLF. */
+/* The longest line with a number: a type byte, a sign, 20 digits and CRLF. */
 #define NUMBER_LINE_MAX 24u
 
 static const char digit_pairs[201] = "00010203040506070809101112131415161718192021222324252627282930313233343536373839"
@@ -43,7 +43,7 @@ static char *crlf_put(char *to)
     return to + 2;
 }
 
-/* "<type><value>\r\n" */
+/* Writes "<type><value>\r\n". */
 static void header_write(struct resp_buffer *b, char type, uint64_t value)
 {
     char *to = resp_buffer_reserve(b, NUMBER_LINE_MAX);
@@ -173,8 +173,7 @@ void resp_write_push(struct resp_buffer *b, int proto, size_t n)
     header_write(b, proto >= 3 ? '>' : '*', n);
 }
 
-/* Seventeen significant digits, as Redis 7.0 prints doubles in both protocols. */
-/* A whole number of at most 17 digits. Returns the length of its text. */
+/* Writes a whole number of at most 17 digits, and returns the length of its text. */
 static int whole_real_put(char *text, double value)
 {
     char *digits = text;
@@ -184,6 +183,7 @@ static int whole_real_put(char *text, double value)
     return (int)(unsigned_put(digits, (uint64_t)fabs(value)) - text);
 }
 
+/* Prints 17 significant digits, as Redis 7.0 does for doubles in both protocols. */
 void resp_write_real(struct resp_buffer *b, int proto, double value)
 {
     char text[64];
@@ -192,7 +192,7 @@ void resp_write_real(struct resp_buffer *b, int proto, double value)
         len = snprintf(text, sizeof(text), "nan");
     } else if (isinf(value)) {
         len = snprintf(text, sizeof(text), "%s", value > 0 ? "inf" : "-inf");
-    } else if (fabs(value) < 1e17 && value == (double)(int64_t)value) { /* as printf, in a tenth of its time */
+    } else if (fabs(value) < 1e17 && value == (double)(int64_t)value) { /* same text as printf, ten times faster */
         len = whole_real_put(text, value);
     } else {
         len = snprintf(text, sizeof(text), "%.17g", value);

@@ -137,7 +137,7 @@ int server_listen(struct server *server, const char *host, unsigned port, const 
     return server_listen_tls(server, host, port, NULL, error);
 }
 
-/* NULL: *error says why. */
+/* Allocates a port. On failure, returns NULL and sets *error. */
 static struct server_port *port_new(struct server *server, struct tls_keys *keys, const char **error)
 {
     *error = server->n_ports == SERVER_PORTS_MAX ? "too many ports to listen on" : "out of memory";
@@ -156,7 +156,7 @@ static struct server_port *port_new(struct server *server, struct tls_keys *keys
     return new;
 }
 
-/* Takes the port, whose listener was opened with this result. */
+/* Adds the port to the server if `status`, the result of opening its listener, is 0. Otherwise closes the port. */
 static int port_add(struct server *server, struct server_port *new, int status)
 {
     if (status != 0) {

@@ -82,7 +82,7 @@ int socket_listen(const char *host, unsigned port, int backlog, const char **err
         return UV_EINVAL;
     }
     const int on = 1, fd = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    /* IPV6_V6ONLY: so that "0.0.0.0" and "::" can be bound side by side. */
+    /* IPV6_V6ONLY lets "0.0.0.0" and "::" be bound side by side. */
     if (fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
         (address.ss_family != AF_INET6 || setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on)) == 0) &&
         bind(fd, (const struct sockaddr *)&address, sizeof(address)) == 0 && listen(fd, backlog) == 0) {
@@ -93,7 +93,7 @@ int socket_listen(const char *host, unsigned port, int backlog, const char **err
     return status;
 }
 
-/* A process that is killed leaves its socket behind. */
+/* Removes a socket file that a killed process has left behind. */
 static void remove_if_abandoned(const struct sockaddr_un *address)
 {
     struct stat st;

@@ -13,7 +13,7 @@ struct keys {
 
 static struct keys *current;
 
-/* GnuTLS gets the text, since it would take some file names for URLs of smart cards. */
+/* Reads the certificate chain. GnuTLS gets the file's text, since it would mistake some names for smart card URLs. */
 static int read_chain(const char *file, struct keys *keys)
 {
     gnutls_datum_t text = {0};

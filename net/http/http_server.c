@@ -18,7 +18,7 @@
 #define IDLE_CHECK_MS 1000u
 
 struct http_connection {
-    int fd;            /* -1: this slot is free */
+    int fd;            /* -1 if this slot is free */
     uint64_t since_ms; /* time of the last answer, or of the accept */
 };
 
@@ -27,7 +27,7 @@ struct http_server {
     struct listener listener;
     struct MHD_Daemon *daemon;
     uv_poll_t poll;
-    uv_timer_t again; /* the library wants to be called again, though its descriptor is not readable */
+    uv_timer_t again; /* fires when the library must run although its descriptor is not readable */
     uv_timer_t idle;
     unsigned handles; /* libuv handles not closed yet; the listener counts as one */
     struct http_connection connections[HTTP_CONNECTIONS_MAX];
@@ -61,7 +61,7 @@ static void poll_cb(uv_poll_t *poll, int status, int events)
     run(poll->data);
 }
 
-/* The library notices that the socket is shut down, and closes the connection. */
+/* Shuts down the sockets of idle connections. The library notices that, and closes the connections. */
 static void idle_cb(uv_timer_t *timer)
 {
     struct http_server *s = timer->data;
@@ -86,7 +86,7 @@ static void connection_cb(struct listener *listener, int fd)
         (void)close(fd); /* the client has gone */
         return;
     }
-    (void)MHD_add_connection(s->daemon, fd, (struct sockaddr *)&address, len); /* closes it if it fails */
+    (void)MHD_add_connection(s->daemon, fd, (struct sockaddr *)&address, len); /* closes `fd` on failure */
     run(s);
 }
 
@@ -97,7 +97,7 @@ static void paused_cb(struct listener *listener, const char *why)
     s->config.paused(s->config.ctx, why);
 }
 
-/* `*place` is what the library keeps for us with each connection. */
+/* `*place` is the context pointer that the library stores for each connection. */
 static void connection_notify_cb(void *ctx, struct MHD_Connection *connection, void **place,
                                  enum MHD_ConnectionNotificationCode event)
 {
@@ -110,7 +110,7 @@ static void connection_notify_cb(void *ctx, struct MHD_Connection *connection, v
     for (unsigned i = 0; i < HTTP_CONNECTIONS_MAX && *place == NULL; i++) {
         *place = s->connections[i].fd < 0 ? &s->connections[i] : NULL;
     }
-    assert(*place != NULL); /* the library allows no more connections than there are places */
+    assert(*place != NULL); /* the library allows no more connections than there are slots */
     *(struct http_connection *)*place = (struct http_connection){
         .fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd,
         .since_ms = uv_now(s->config.loop),
@@ -209,8 +209,8 @@ static enum MHD_Result refuse(struct MHD_Connection *connection, unsigned status
     return result;
 }
 
-/* The parameters are those that the library prescribes. It calls this when it has the headers, again for each part of a
- * body, and once more at the end. Only then the connection can be kept for further requests. */
+/* Handles a request. The library calls this when it has the headers, again for each part of a body, and once more at
+ * the end. The connection can be kept for further requests only after that last call. */
 static enum MHD_Result request_cb(void *ctx, struct MHD_Connection *connection, const char *path, const char *method,
                                   const char *version, const char *upload, size_t *upload_len, void **request_ctx)
 {

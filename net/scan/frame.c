@@ -34,7 +34,7 @@ static void le_put(unsigned char *to, uint64_t value, unsigned bytes)
     }
 }
 
-/* The checksum covers the first half of the header as its seed. */
+/* Computes a frame's checksum. The first half of the header is the seed, so the checksum covers it, too. */
 static uint64_t frame_checksum(const unsigned char *frame, size_t wire_bytes)
 {
     return XXH3_64bits_withSeed(frame + FRAME_HEADER_BYTES, wire_bytes - FRAME_HEADER_BYTES, le_get(frame, 8));
@@ -114,7 +114,7 @@ static void reader_compact(struct frame_reader *r)
     r->end = held;
 }
 
-/* How many bytes of the frame at the front have not arrived; 0: not known yet. */
+/* Returns how many bytes of the first buffered frame have not arrived, or 0 if that is not known yet. */
 static size_t frame_missing(const struct frame_reader *r)
 {
     if (r->end < FRAME_HEADER_BYTES) {

@@ -18,7 +18,7 @@ static inline bool number_parse(const char *text, size_t len, int64_t *number)
         int digit = text[i] - '0';
         if (digit < 0 || digit > 9 || __builtin_mul_overflow(value, 10, &value) ||
             __builtin_sub_overflow(value, digit, &value)) {
-            return false; /* the value is built as a negative number, because there is one more of those */
+            return false; /* the value is built as a negative number, since INT64_MIN has no positive counterpart */
         }
     }
     if (!negative && value == INT64_MIN) {
@@ -46,7 +46,7 @@ static void outermost_keep(struct resp_scan_stream *stream, const char *line, si
     }
 }
 
-/* Accounts for one line, which ends with LF. False: it is not RESP. `stream` may be NULL. */
+/* Accounts for one line, which ends with LF. Returns false if it is not RESP. `stream` may be NULL. */
 static inline __attribute__((always_inline)) bool scan_line(struct resp_scan *scan, const char *line, size_t len,
                                                             struct resp_scan_stream *stream)
 {
@@ -174,8 +174,8 @@ void resp_scan_init(struct resp_scan_stream *stream)
     memset(stream, 0, sizeof *stream);
 }
 
-/* Appends to the incomplete line. Only a text can be too long for the buffer: it keeps its start and its last 2 bytes.
- */
+/* Appends to the incomplete line. Only a text line can be too long for the buffer, which then keeps the line's start
+ * and its last 2 bytes. */
 static void line_append(struct resp_scan_stream *stream, const char *data, size_t len)
 {
     for (size_t i = 0; i < len; i++) {

@@ -5,7 +5,7 @@
 
 long base64_decode(const char *text, char *to, size_t capacity)
 {
-    /* OpenSSL would skip white space, and accept "=" anywhere. */
+    /* Validate the text first, since OpenSSL would skip white space, and accept "=" anywhere. */
     const size_t len = strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/");
     const size_t padding = strspn(text + len, "="), bytes = len * 3 / 4;
 

@@ -15,7 +15,7 @@ struct tls_client {
     struct tls *tls;
     int fd;
     bool has_more;
-    char sealed[SEALED_BYTES]; /* what the socket gave */
+    char sealed[SEALED_BYTES]; /* encrypted bytes from the socket */
 };
 
 static bool flush(struct tls_client *c)
@@ -65,7 +65,7 @@ static const char *receive_until(struct tls_client *c, uint64_t until_ms)
     }
 }
 
-/* Returns NULL, or why it failed. */
+/* Performs the handshake. Returns NULL, or the reason why it failed. */
 static const char *run_handshake(struct tls_client *c, unsigned timeout_ms)
 {
     const uint64_t until_ms = now_ms() + timeout_ms;
@@ -134,7 +134,7 @@ bool tls_client_send(struct tls_client *c, const void *data, size_t len)
     return flush(c);
 }
 
-/* Decrypt what is there. */
+/* Decrypts the bytes that have arrived. Returns their number, 0 at the end of the stream, or -1 with errno set. */
 static ssize_t take(struct tls_client *c, char *to, size_t capacity)
 {
     size_t taken = 0;
@@ -170,7 +170,7 @@ ssize_t tls_client_recv(struct tls_client *c, void *to, size_t capacity)
     tls_feed(c->tls, c->sealed, (size_t)n);
     const ssize_t taken = take(c, to, capacity);
     const int error = errno;
-    (void)flush(c); /* an alert, perhaps */
+    (void)flush(c); /* send the TLS alert, if there is one */
     errno = error;
     return taken;
 }

@@ -135,7 +135,8 @@ static void configure(SSL_CTX *ctx, const struct tls_settings *s)
         SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | (s->auth == TLS_AUTH_YES ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
                            tls_verify_cb);
     }
-    /* Clients keep what resumes a session, encrypted with a key of this context. The server keeps nothing. */
+    /* Sessions resume from tickets that clients store, encrypted with a key of this context. The server has no
+     * cache. */
     (void)SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
     (void)SSL_CTX_set_session_id_context(ctx, name, sizeof(name) - 1);
     if (!s->resumes) {

@@ -11,7 +11,7 @@
 struct revocations {
     atomic_uint references, version;
     pthread_mutex_t mutex;      /* protects `lists` */
-    STACK_OF(X509_CRL) * lists; /* NULL: none */
+    STACK_OF(X509_CRL) * lists; /* NULL if there are no revocation lists */
 };
 
 struct revocations *revocations_new(void)

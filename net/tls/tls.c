@@ -20,7 +20,7 @@
 #define IDLE_BYTES (20u * 1024)
 #define BUSY_BYTES (48u * 1024)
 
-/* Bytes for the network. */
+/* A buffer of encrypted bytes that wait to be sent. */
 struct tls_buffer {
     char *data;
     size_t len, capacity;
@@ -30,10 +30,10 @@ struct tls {
     SSL *ssl;
     struct revocations *revocations;
     unsigned cleared; /* version of the revocation lists that the peer's certificate last passed */
-    const char *in;   /* what has come from the network, borrowed */
+    const char *in;   /* the bytes received from the network, borrowed */
     size_t in_len;
     struct tls_buffer out;
-    size_t sent; /* bytes of `out` */
+    size_t sent; /* how many bytes of `out` have been sent */
     bool no_memory;
     char error[256];
 };
@@ -157,7 +157,7 @@ const char *tls_reason(void)
     return text != NULL ? text : ERR_SYSTEM_ERROR(code) ? strerror(ERR_GET_REASON(code)) : "unknown error";
 }
 
-/* What the other side has done, or has said in an alert. */
+/* Describes an OpenSSL reason code: what the other side has done wrong, or has reported in an alert. */
 static const char *reason_text(int reason)
 {
     switch (reason) {
@@ -239,7 +239,8 @@ int tls_verify_cb(int is_good, X509_STORE_CTX *store)
     return 0;
 }
 
-/* The lists may have changed since the handshake. A resumed session has no chain. */
+/* True if a certificate of the peer is revoked. The revocation lists may have changed since the handshake. A resumed
+ * session has no chain, so only the peer's own certificate is checked then. */
 static bool is_revoked(struct tls *tls)
 {
     const unsigned version = revocations_version(tls->revocations);
@@ -284,7 +285,7 @@ enum tls_status tls_read(struct tls *tls, void *to, size_t capacity, size_t *len
 {
     assert(capacity > 0);
     if (tls->in_len == 0 && SSL_has_pending(tls->ssl) == 0 && SSL_is_init_finished(tls->ssl)) {
-        return TLS_AGAIN; /* OpenSSL would take and release a buffer to find that out */
+        return TLS_AGAIN; /* OpenSSL would allocate and free a buffer only to find that there is no input */
     }
     if (is_revoked(tls)) {
         return TLS_FAILED;

@@ -58,7 +58,7 @@ void transport_fail(struct transport *transport, int error)
 
 void transport_fail_tls(struct transport *transport)
 {
-    (void)transport_write_sealed(transport); /* the alert says why */
+    (void)transport_write_sealed(transport); /* send the TLS alert, which tells the client the reason */
     transport_stop(transport);
     transport_notify(transport, TRANSPORT_TLS_FAILED, tls_error(transport->tls));
 }
@@ -92,7 +92,7 @@ void transport_choose_plain(struct transport *transport)
 static void poll_cb(uv_poll_t *handle, int status, int events)
 {
     struct transport *transport = LIST_OWNER(handle, struct transport, poll);
-    if (status != 0) { /* libuv watches no longer. Reading or writing gives the error, after what has arrived. */
+    if (status != 0) { /* libuv has stopped polling. A read or write reports the error, after any pending input. */
         events = transport->watched;
         transport->watched = 0;
     }

@@ -5,7 +5,7 @@
 #include "net/shared.h"
 
 struct splice {
-    size_t at; /* in `bytes` */
+    size_t at; /* the offset in `bytes` */
     struct shared *shared;
 };
 

@@ -28,7 +28,7 @@ static void input_end(struct transport *transport)
     transport_notify(transport, TRANSPORT_INPUT_ENDED, NULL);
 }
 
-/* Returns the bytes read. 0: none are available, or an error or the end of input was reported to the owner. */
+/* Returns the number of bytes read, or 0 if none are available or an error or EOF was reported to the owner. */
 static size_t receive(struct transport *transport, char *to, size_t room)
 {
     const ssize_t len = recv(transport->fd, to, room, 0);
@@ -40,7 +40,7 @@ static size_t receive(struct transport *transport, char *to, size_t room)
     return len > 0 ? (size_t)len : 0;
 }
 
-/* True: the socket may have more. */
+/* Reads from a socket without TLS. Returns true if the socket may have more input. */
 static bool read_plain(struct transport *transport)
 {
     struct transport_report *report = transport->loop->room(transport->loop);
@@ -52,7 +52,7 @@ static bool read_plain(struct transport *transport)
     return len == room;
 }
 
-/* False: the handshake is not complete. */
+/* Advances the TLS handshake. Returns true once it is complete. */
 static bool run_handshake(struct transport *transport)
 {
     const enum tls_status status = tls_handshake(transport->tls);
@@ -122,7 +122,7 @@ static bool read_sealed(struct transport *transport)
     return len == sizeof(loop->sealed);
 }
 
-/* The first byte tells a TLS handshake from a request. False: it has not arrived. */
+/* Decides by the first byte between a TLS handshake and a plain request. Returns false if it has not arrived. */
 static bool choose_protocol(struct transport *transport)
 {
     char first = 0;

@@ -4,7 +4,7 @@
 static unsigned threads_needed(const struct spread *spread, uint64_t elapsed_ms, uint64_t cpu_us)
 {
     const uint64_t calls = spread->threads > 0 ? SPREAD_CALLS / 2 : SPREAD_CALLS;
-    const uint64_t percent = cpu_us / (10 * elapsed_ms); /* of one core */
+    const uint64_t percent = cpu_us / (10 * elapsed_ms); /* in percent of one core */
     const bool is_busy = spread->calls * SPREAD_PERIOD_MS >= calls * elapsed_ms || percent >= SPREAD_KEEP_PERCENT;
     if (spread->connections < SPREAD_CONNECTIONS || !is_busy) {
         return 0;

@@ -27,7 +27,7 @@ struct transport_thread {
     TRANSPORT_APART _Atomic uint64_t posted;
     /* Written by the owner's thread. */
     TRANSPORT_APART _Atomic uint64_t taken;
-    struct transport *newest, *oldest; /* of the transports with orders that were not passed yet */
+    struct transport *newest, *oldest; /* the list of transports whose orders were not passed on yet */
     pthread_t id;
     /* Written by both threads. */
     TRANSPORT_APART struct transport *_Atomic ordered;
@@ -64,7 +64,7 @@ static struct transport_report *report_at(struct transport_thread *thread, uint6
     return (struct transport_report *)(void *)(thread->ring + position % RING_BYTES);
 }
 
-/* A report begins where the largest would fit before the end of the ring. */
+/* Returns the position of the next report. It wraps around unless the largest report fits before the ring's end. */
 static uint64_t position_after(uint64_t position, const struct transport_report *report)
 {
     position += report->size;
@@ -150,7 +150,7 @@ void transport_thread_order(struct transport_thread *thread, struct transport *t
 {
     assert(orders != 0);
     if (atomic_fetch_or_explicit(&transport->orders, orders, memory_order_acq_rel) != 0) {
-        return; /* it is in the list, or on the stack */
+        return; /* the transport is already in the list, or on the stack */
     }
     transport->next_ordered = thread->newest;
     thread->newest = transport;
@@ -183,7 +183,7 @@ static void woken_cb(struct wakeup *wakeup)
         first = transport;
     }
     for (struct transport *transport = first, *next; transport != NULL; transport = next) {
-        next = transport->next_ordered; /* before the owner may put the transport into another list */
+        next = transport->next_ordered; /* read this before the owner can put the transport into another list */
         transport_obey(transport, &thread->loop, atomic_exchange_explicit(&transport->orders, 0, memory_order_acq_rel));
     }
     if (atomic_load(&thread->ends)) {
@@ -203,7 +203,7 @@ static void *thread_main(void *data)
     return NULL;
 }
 
-/* Signals stay with the other threads. */
+/* Starts the I/O thread with signals blocked, so that other threads handle them. */
 static bool thread_start(struct transport_thread *thread, unsigned number)
 {
     sigset_t all, before;

@@ -12,14 +12,14 @@
 
 struct transports {
     struct transports_config config;
-    struct transport_loop loop; /* the owner's */
+    struct transport_loop loop; /* the owner's loop */
     struct spread spread;
     struct transports_stats stats;
     struct wakeup wakeup; /* open if there are threads */
     void (*closed)(void *ctx);
     _Alignas(struct transport_report) char room[TRANSPORT_REPORT_BYTES_MAX];
     unsigned n_threads;
-    uint32_t tickets; /* given so far */
+    uint32_t tickets; /* the number of tickets drawn so far */
     struct transport_thread *threads[];
 };
 
@@ -35,8 +35,8 @@ static unsigned threads_active(const struct transports *transports)
     return transports->config.threads_always ? transports->n_threads : transports->spread.threads;
 }
 
-/* Transports draw a ticket when they leave the owner's loop. Idle ones don't, so the threads get equal shares of the
- * busy ones. */
+/* Returns the loop that should serve the transport. A transport draws a ticket, which selects its thread, when it
+ * leaves the owner's loop. Idle ones draw none, so the threads get equal shares of the busy ones. */
 static struct transport_loop *loop_for(struct transport *transport)
 {
     struct transports *transports = transport->transports;
@@ -93,7 +93,7 @@ static void threads_decide(struct transports *transports)
     spread_decide(&transports->spread, now_ms, cpu_us);
 }
 
-/* A transport moves when it has traffic, so idle ones cost nothing. */
+/* Counts traffic, and moves the transport to another loop if needed. Idle transports never move, so cost nothing. */
 static void traffic_count(struct transport *transport, size_t bytes)
 {
     struct transports *transports = transport->transports;

@@ -1,5 +1,5 @@
-/* A transport sends what it was lent, from where that lies. With TLS it encrypts a part, and the next one only when the
- * socket has taken the last. So a slow client holds little more memory than without TLS. */
+/* A transport sends the output that it was lent, without copying it. With TLS it encrypts one part at a time, and the
+ * next only when the socket has taken the last. So a slow client holds little more memory than without TLS. */
 #include <errno.h>
 #include <sys/socket.h>
 
@@ -81,7 +81,7 @@ int transport_write_sealed(struct transport *transport)
     return error;
 }
 
-/* EPROTO: TLS has failed. */
+/* Encrypts and sends the next part of the output. Returns 0 or an errno, which is EPROTO if TLS has failed. */
 static int write_encrypted(struct transport *transport)
 {
     for (const bool is_free = transport->sealed == 0;
