@@ -47,7 +47,7 @@ struct side {
 
 struct coroutine {
     struct side inside, outside;
-    void (*function)(void *ctx); /* NULL: none is running or paused */
+    void (*function)(void *ctx); /* NULL if no function is running or paused */
     void *ctx;
     bool running;
     uint8_t *stack; /* begins with GUARD_BYTES that can't be touched */

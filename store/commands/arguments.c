@@ -42,7 +42,7 @@ static bool token_is(struct store_substring word, const char *text)
     return strlen(text) == word.len && memcmp(text, word.text, word.len) == 0;
 }
 
-/* False: no type has this name. */
+/* Finds the argument type with this name. Returns false if there is none. */
 static bool type_find(struct store_substring word, enum store_argument_type *type)
 {
     for (size_t i = 0; i < TYPES; i++) {

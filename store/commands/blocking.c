@@ -11,7 +11,7 @@
 #include "store/keyspace/keyspace.h"
 #include "store/value/stream/stream_queue.h"
 
-/* Most deleted pending entries to skip. Beyond that, only running the command shows whether it gets an entry. */
+/* The most deleted pending entries to skip. Beyond that, only running the command shows whether it gets an entry. */
 #define DELETED_SKIPS_MAX 256u
 
 static const char *read_seconds(struct iovec arg, uint64_t *ms)
@@ -107,7 +107,7 @@ bool store_group_has_new_entries(const struct store *store, unsigned database, s
     if (!stream_group_find(&stream, group_name, &group)) {
         return true;
     }
-    return stream_has_after(&stream, group.last); /* not the last id that was ever added: that entry may be deleted */
+    return stream_has_after(&stream, group.last); /* the last id ever added won't do: that entry may be deleted */
 }
 
 uint64_t store_group_claim_ms(const struct store *store, unsigned database, struct iovec name, struct iovec group_name,

@@ -47,7 +47,7 @@ void reply_integer(struct store_call *call, int64_t value)
     }
 }
 
-/* Copying many bytes takes a while: see keyspace_should_continue. */
+/* Replies a long string in chunks, so that the command can pause between them (keyspace_should_continue). */
 __attribute__((noinline)) void reply_bulk_in_chunks(struct store_call *call, struct iovec bytes)
 {
     struct store_reply *reply = call->reply;

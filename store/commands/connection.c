@@ -1,4 +1,4 @@
-/* Commands that need no data. They are here so that they may stand in a transaction. */
+/* Commands that need no data. The store implements them so that they can be part of a transaction. */
 #include "store/commands/call.h"
 
 void cmd_ping(struct store_call *call)
@@ -17,7 +17,7 @@ void cmd_echo(struct store_call *call)
     reply_bulk(call, call->argv[1]);
 }
 
-/* In a transaction there is nothing left to forget: EXEC has compared the revisions already. */
+/* UNWATCH does nothing in a transaction, since EXEC has already compared the revisions of the watched keys. */
 void cmd_unwatch(struct store_call *call)
 {
     reply_ok(call);

@@ -94,7 +94,7 @@ static const struct rule {
     [STORE_EVENT_JSON_ARRINSERT] = {" json.arrinsert ", FORM_WHOLE},
     [STORE_EVENT_JSON_ARRPOP] = {" json.arrpop ", FORM_WHOLE},
     [STORE_EVENT_JSON_ARRTRIM] = {" json.arrtrim ", FORM_WHOLE},
-    /* What consumers have been given depends on the clock. It is left out, as in keyspace notifications. */
+    /* Deliveries to consumers depend on the clock. They are left out, as in keyspace notifications. */
     [STORE_EVENT_XREADGROUP] = {"", FORM_NONE},
     [STORE_EVENT_XACK] = {"", FORM_NONE},
     [STORE_EVENT_XCLAIM] = {"", FORM_NONE},
@@ -146,7 +146,8 @@ static void put_cb(void *ctx, const void *data, size_t len)
     payload->len += len;
 }
 
-/* No bytes: they would be too many. A sparse Bloom filter is much smaller in memory. */
+/* Serializes the value as DUMP does. Returns an empty payload if it would exceed `bytes_max`. The size is measured
+ * first, since a sparse Bloom filter is much larger when serialized than in memory. */
 static struct payload dump(struct store *store, const struct key *key, size_t bytes_max)
 {
     struct payload payload = {0};
@@ -376,7 +377,7 @@ static void write_command(const struct store_change *change, size_t value_bytes_
     case FORM_ANEW:
         write_whole(change, value_bytes_max, effect);
         break;
-    case FORM_FIELDS: /* after HGETDEL key FIELDS n */
+    case FORM_FIELDS: /* the fields follow "HGETDEL key FIELDS n" */
         add_text(effect, "HDEL");
         add(effect, change->name);
         effect->tail = call->argv + 4;
@@ -417,7 +418,7 @@ static void write_command(const struct store_change *change, size_t value_bytes_
     }
 }
 
-/* FLUSHALL and its like. SWAPDB comes as two changes: the first one gets the command. */
+/* Describes FLUSHALL, FLUSHDB or SWAPDB. SWAPDB comes as two changes, of which the first gets the command. */
 static void write_dataset_change(const struct store_change *change, struct store_effect *effect)
 {
     const struct store_call *call = change->store->running.call;

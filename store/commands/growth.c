@@ -34,7 +34,7 @@ static uint64_t value_bytes_max(const struct store *store)
     return store->wide_bytes > 0 ? STUB_STRING_BYTES_MAX : STUB_EXTENT_BYTES_MAX;
 }
 
-/* NULL: the key is absent, or nothing is known about it. */
+/* Returns the key, or NULL if it is absent or nothing is known about it. */
 static const struct key *known_key(const struct store_growth *g, struct iovec name)
 {
     return g->is_next ? keyspace_find_header(g->store, g->database, name) : NULL;
@@ -58,7 +58,8 @@ uint64_t growth_unbounded(struct store_growth *g, const struct iovec *argv, unsi
 
 /* --- Strings ------------------------------------------------------------------------------------------------------ */
 
-/* An edit expands a compressed string, and pads a short one up to `offset`. One that gets too long can't be spilled. */
+/* Bounds the growth of an edited string. An edit expands a compressed string, and pads a short one up to `offset`. A
+ * string that gets too long can no longer be spilled. */
 static uint64_t edit_string(struct store_growth *g, struct iovec name, uint64_t offset, uint64_t len)
 {
     const struct key *key = known_key(g, name);
@@ -161,7 +162,7 @@ uint64_t growth_rename(struct store_growth *g, const struct iovec *argv, unsigne
     return bytes;
 }
 
-/* A payload may be compressed, and a malformed one takes memory up to the damage. */
+/* RESTORE's payload may be compressed. A malformed one also takes memory, until the parser reaches the damage. */
 uint64_t growth_restore(struct store_growth *g, const struct iovec *argv, unsigned argc)
 {
     struct rdb_reader reader = {
@@ -189,12 +190,13 @@ void growth_may_pin(struct store_growth *g, struct iovec name)
         const struct key *key = keyspace_find_header(g->store, (unsigned)__builtin_ctz(left), name);
         saving = max_u64(saving, key != NULL ? stub_saving(key) : 0);
     }
-    /* After other writes, the present size is only a hint. Values that it misses become oversized (tier/stub.h). */
+    /* After other writes, the present size is only a hint. Values that this test misses become oversized
+     * (tier/stub.h). */
     g->resident_bytes += g->is_next || saving + g->bytes > STUB_COLLECTION_BYTES_MAX / 8 * 7 ? saving : 0;
     g->resident_bytes += g->is_next ? 0 : VALUE_SMALL_BYTES;
 }
 
-/* A collection gets its second tree when it becomes large, for the elements that it has already, too. */
+/* Counts the second tree that a collection gets when it becomes large. That tree also holds the existing elements. */
 static void may_index(struct store_growth *g, uint64_t n)
 {
     g->resident_bytes += (VALUE_SMALL_ELEMENTS + n) * SECOND_ELEMENT_BYTES;

@@ -50,7 +50,7 @@ bool number_parse_real(struct iovec text, unsigned level, long double *value)
     if ((size_t)(end - copy) != text.iov_len || error == EINVAL || isnan(parsed)) {
         return false;
     }
-    /* ERANGE with another value is a denormal: rounded, but a number. */
+    /* Refuse overflow, and underflow to zero. ERANGE with any other value means a denormal, which is valid. */
     if (error == ERANGE && (isinf(parsed) || fpclassify(parsed) == FP_ZERO)) {
         return false;
     }
@@ -58,7 +58,8 @@ bool number_parse_real(struct iovec text, unsigned level, long double *value)
     return true;
 }
 
-/* Most numbers are short. Then digits and power of ten are exact doubles, and their quotient is rounded correctly. */
+/* The fast path for short numbers. Their digits and power of ten are exact doubles, so the quotient is rounded
+ * correctly. */
 static bool parse_short(struct iovec text, double *value)
 {
     static const double powers[] = {1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15};

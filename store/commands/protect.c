@@ -1,4 +1,4 @@
-/* Ledgers that have money, KEEP or a consumer: which commands may write to them. */
+/* Decides which commands may write to protected ledgers: those that have money, KEEP or a consumer. */
 #include "store/commands/call.h"
 #include "store/command_databases.h"
 #include "store/keyspace/state.h"

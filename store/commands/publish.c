@@ -1,5 +1,5 @@
 /* Messages to channels. They go through the log, so that all subscribers see them in one order with the writes. The
- * store has no subscribers: its observers hear of them. */
+ * store has no subscribers, and only notifies its observers. */
 #include "store/commands/call.h"
 #include "store/keyspace/mutation.h"
 

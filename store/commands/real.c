@@ -44,7 +44,7 @@ static wide middle_near(wide value)
     return of_bits((bits_of(value) & ~(UNIT - 1)) | UNIT / 2);
 }
 
-/* The neighbour of `middle` on the side of `excess`, which is the true result minus `middle`; on a tie the even one. */
+/* Rounds `middle` towards the true result, which is `middle` + `excess`. A tie goes to the even neighbour. */
 static long double round_midpoint(wide middle, wide excess)
 {
     const wide_bits inner = bits_of(middle) - UNIT / 2;

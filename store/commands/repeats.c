@@ -5,13 +5,13 @@
 #include "store/entry/allocate.h"
 #include "store/keyspace/keyspace.h"
 
-/* Keys that were named: a hash table whose size is a power of two, at least twice as many as there are names. */
+/* A hash table of the keys named so far. Its size is a power of two, and at least twice the number of names. */
 struct seen {
     const struct key **keys;
     size_t mask;
 };
 
-/* Adds a key to the table. False: it was there already. */
+/* Adds a key to the table. Returns false if it was there already. */
 static bool seen_add(const struct seen *seen, const struct key *key)
 {
     size_t at = ((uintptr_t)key * UINT64_C(0x9e3779b97f4a7c15)) >> 32 & seen->mask;

@@ -124,7 +124,7 @@ uint32_t store_command_categories(const struct store_command *command)
 const char *const store_key_use_names[KEY_USES] = {
     "RO", "RW", "OW", "RM", "access", "update", "insert", "delete", "variable_flags", "not_key"};
 
-/* BITFIELD writes unless there is nothing but GET. */
+/* BITFIELD is a write unless all its operations are GET. */
 static unsigned use_of_bitfield(const struct iovec *argv, unsigned argc)
 {
     unsigned i = 2;
@@ -228,7 +228,7 @@ bool store_command_keys(const struct store_command *command, const struct iovec 
         command = store_subcommand_find(command, argv, argc);
     }
     if (command == NULL || !store_command_arity_ok(command, argc)) {
-        return true; /* it will be refused, and touches nothing */
+        return true; /* the call will be refused, and touches nothing */
     }
     for (unsigned i = 0; i < COMMAND_KEY_RANGES && command->keys[i].use != 0; i++) {
         const struct store_key_range *range = &command->keys[i];

@@ -1,6 +1,6 @@
-/* lockstep.script: changes the texts of scripts and libraries (store/script/texts.h). Clients send EVAL, SCRIPT and
- * FUNCTION, whose effects on the texts are logged as this command. Also the function of the rows of EVAL and the like,
- * which are never in the log. */
+/* lockstep.script changes the texts of scripts and libraries (store/script/texts.h). Clients send EVAL, SCRIPT and
+ * FUNCTION, whose effects on the texts are logged as this command. This file also has the handler in the command table
+ * for EVAL and the like, which are never in the log. */
 #include <string.h>
 
 #include "base/levels.h"
@@ -117,7 +117,7 @@ void cmd_script_text(struct store_call *call)
     }
 }
 
-/* The leader runs these before it logs their effects (store/script.h). */
+/* Refuses EVAL and the like. The leader runs them as speculations, and logs only their effects (store/script.h). */
 void cmd_script(struct store_call *call)
 {
     reply_error(call, "ERR a script can't be executed from the log");

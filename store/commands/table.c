@@ -43,7 +43,7 @@ static uint32_t fold(char c)
     return folded[(unsigned char)c];
 }
 
-/* Few names agree in their length and these three characters. */
+/* Hashes a name by its length and three of its characters. Few command names agree in all of these. */
 static unsigned bucket_of(const char *name, size_t len)
 {
     const uint32_t word = (uint32_t)len | fold(name[0]) << 8 | fold(name[len / 2]) << 16 | fold(name[len - 1]) << 24;
@@ -59,7 +59,7 @@ __attribute__((constructor)) static void build(void)
         const struct store_command *command = &rows[i];
         const size_t len = command->name_len;
         if (memchr(command->name, '|', len) != NULL) {
-            continue; /* a subcommand: an entry has its container's number */
+            continue; /* skip a subcommand, since a log entry has its container's number */
         }
         assert(command->number > 0);
         assert(command->number < COMMAND_NUMBERS);

@@ -60,7 +60,7 @@ static void leave_mixed_batch(struct store_scripts *s)
     }
 }
 
-/* The speculations of all shards overlap in time, so no slot is counted twice. */
+/* Checks that the shards together own all slots. Their speculations overlap in time, so no slot is counted twice. */
 uint64_t cross_lock_all(struct store_scripts *s)
 {
     const struct store_cross_host *host = &s->cross.exchange.host;
@@ -85,7 +85,7 @@ uint64_t cross_lock_all(struct store_scripts *s)
 
 /* --- KEYS and SCAN ------------------------------------------------------------------------------------------------ */
 
-/* Moves from the beginning of SCAN's reply to its keys. False: it is malformed. */
+/* Reads the cursor of a reply to SCAN, and moves on to its keys. Returns false if the reply is malformed. */
 static bool take_cursor(struct reply_reader *reader, uint64_t *cursor)
 {
     struct reply_element element;

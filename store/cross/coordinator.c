@@ -117,7 +117,8 @@ void cross_send(const struct cross_call *call, struct operation operation, unsig
     exchange_send(call->scripts, cross_shard_of(call->scripts, operation.request.argv[1]), &operation);
 }
 
-/* Tokens and fills belong to a whole shard, so they may change between the speculation and the commit. */
+/* True if the command issues or checks a token. Tokens and fills belong to a whole shard, so they may change between
+ * the speculation and the commit. */
 static bool uses_tokens(const struct store_request *r)
 {
     if ((r->command->flags & COMMAND_BLOCKING) != 0) {
@@ -136,8 +137,8 @@ static bool is_idmp_lookup(const struct store_command *row)
     return store_command_has(row, TRAIT_IDMP_LOOKUP);
 }
 
-/* Checks memory in advance, since a command over several shards can't be refused once one has done its part. False: the
- * request was aborted, or the refusal has been replied. */
+/* Checks memory in advance, since a command over several shards can't be refused once one has done its part. Returns
+ * false if the request was aborted, or the refusal has been replied. */
 static bool has_free_memory(const struct cross_call *call)
 {
     struct store_scripts *s = call->scripts;

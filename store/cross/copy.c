@@ -19,7 +19,7 @@ static bool ask_cb(void *ctx)
     return s->ended == NULL || running == NULL || (running->command->flags & COMMAND_WRITE) != 0;
 }
 
-/* NULL: the request has ended. */
+/* Prepares and returns the scratch store. If memory is exhausted, aborts the request and returns NULL. */
 static struct store *scratch_begin(struct store_scripts *s, uint64_t time_ms)
 {
     if (s->cross.scratch == NULL) {
@@ -40,7 +40,7 @@ static struct store *scratch_begin(struct store_scripts *s, uint64_t time_ms)
     return scratch;
 }
 
-/* False: the reply is an error. */
+/* Executes the request on the scratch store. Returns false if the reply is an error. */
 static bool scratch_execute(struct store *scratch, const struct store_request *r, struct store_reply *reply)
 {
     struct store_call call = {.store = scratch,
@@ -86,8 +86,8 @@ bool cross_syntax_ok(const struct cross_call *call)
 struct copy {
     const struct cross_call *call;
     struct store *scratch;
-    size_t ticket;            /* of the next key */
-    unsigned target_database; /* of the key that is overwritten */
+    size_t ticket;            /* the ticket of the next key */
+    unsigned target_database; /* the database of the key that is overwritten */
     /* The keys that the command may change, with the event of the change. */
     struct written {
         struct iovec name;
@@ -195,7 +195,7 @@ static void execute(struct copy *c)
     }
 }
 
-/* A write is refused if it names a protected ledger, in its own database or in the one that it writes to. */
+/* Probes the keys of a write in its own and in its target database. A protected ledger in either refuses the write. */
 static void probe_all(const struct copy *c)
 {
     struct cross_call call = *c->call;

@@ -168,7 +168,7 @@ bool exchange_read_report(struct iovec bytes, struct exchange_report *report)
            report->kind != STORE_FAILURE_FOREIGN;
 }
 
-/* Stores a shard's replies in its tickets. False: there is not exactly one for each open ticket. */
+/* Stores a shard's replies in its tickets. Returns false unless there is exactly one for each open ticket. */
 static bool take_replies(struct store_scripts *s, unsigned shard, struct exchange_report *report)
 {
     struct exchange *x = &s->cross.exchange;
@@ -228,7 +228,7 @@ void exchange_take_failure(struct store_scripts *s, unsigned shard, struct iovec
     }
 }
 
-/* Empty frames are sent only if `to_all`. */
+/* Sends each participating shard its frame. Empty frames are sent only if `to_all`. */
 static bool send_frames(struct store_scripts *s, bool to_all, bool is_last)
 {
     struct exchange *x = &s->cross.exchange;

@@ -12,7 +12,7 @@
 /* Largest chunk that BF.SCANDUMP returns. Redis's 16 MiB would not fit a log entry. */
 #define CHUNK_BYTES_MAX ((uint64_t)1 << 20)
 
-/* False: the error has been replied. */
+/* Opens the filter, which must exist, and reads its header. Returns false after replying an error. */
 static bool read_existing(struct store_call *call, struct value *value, struct bloom_header *header)
 {
     if (!collection_read(call, call->argv[1], KEYSPACE_BLOOM, value)) {
@@ -34,7 +34,7 @@ struct writing {
     bool is_changed; /* the header is new, or differs from the stored one */
 };
 
-/* False: the error has been replied. */
+/* Parses an insertion, and opens or initializes the filter. Returns false after replying an error. */
 static bool begin_writing(struct store_call *call, struct writing *w)
 {
     const char *error = bloom_insertion_parse(&w->insertion, call->argv, call->argc);
@@ -108,7 +108,7 @@ void cmd_bf_add(struct store_call *call)
     }
 }
 
-/* Checks the write against maxmemory, since a few items can fill many pages. False: the error has been replied. */
+/* Checks the write against maxmemory, since a few items can fill many pages. Returns false after replying an error. */
 static bool is_admitted(struct store_call *call, struct writing *w)
 {
     const uint32_t n_layers = w->header.n_layers, n = call->argc - w->insertion.first_item;
@@ -165,7 +165,7 @@ void cmd_bf_card(struct store_call *call)
 
 struct info_field {
     const char *option, *label;
-    int64_t value; /* negative: null */
+    int64_t value; /* a negative value is replied as null */
 };
 
 static void reply_value(struct store_call *call, const struct info_field *field)
@@ -288,7 +288,7 @@ void cmd_bf_scandump(struct store_call *call)
     }
 }
 
-/* Returns NULL, or the error. */
+/* Loads one chunk of BF.LOADCHUNK. Returns NULL, or the error. */
 static const char *load_chunk(struct value_change *change, int64_t iterator, struct iovec chunk)
 {
     struct bloom_header header;

@@ -4,7 +4,7 @@
 #include "store/commands/number.h"
 
 #define CAPACITY_MAX (1 << 30)
-#define ERROR_RATE_MAX 0.25 /* higher ones are lowered */
+#define ERROR_RATE_MAX 0.25 /* higher error rates are lowered to this one */
 
 static const char *parse_error_rate(struct bloom_options *options, struct iovec text)
 {

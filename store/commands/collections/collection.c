@@ -93,7 +93,7 @@ static bool scans_in_one_call(const struct value *value)
     return value->large == NULL || encoding[0] == 'l' || encoding[0] == 'i';
 }
 
-/* Puts `first` on the first element for this SCAN cursor, and returns the SCAN cursor after about `count` elements; 0:
+/* Puts `first` on the first element for this SCAN cursor. Returns the SCAN cursor after about `count` elements, or 0 at
  * the end. Elements with the same SCAN cursor are never split between two calls. */
 static uint64_t scan_bounds(struct store *store, const struct value *value, uint64_t scan_cursor, uint64_t count,
                             struct cursor *first)

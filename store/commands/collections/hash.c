@@ -1,4 +1,4 @@
-/* Hashes. */
+/* The commands on hashes. */
 #include "store/value/hash.h"
 
 #include <math.h>
@@ -21,7 +21,7 @@ static uint64_t count_live(const struct store_call *call, const struct value *ha
     return hash_count(hash, store_time_ms(call->store));
 }
 
-/* False: there is no such field, or its deadline has passed. */
+/* Finds a field. Returns false if there is none, or its deadline has passed. */
 static bool find_live(const struct store_call *call, const struct value *hash, struct iovec name,
                       struct hash_field *field)
 {
@@ -34,7 +34,7 @@ static bool find_live(const struct store_call *call, const struct value *hash, s
     return is_live(call, field);
 }
 
-/* The field argv[2] of the hash argv[1]. False: a WRONGTYPE has been replied. */
+/* Reads the field argv[2] of the hash argv[1]. Returns false after replying WRONGTYPE. */
 static bool read_field(struct store_call *call, struct hash_field *field, bool *found)
 {
     struct value hash;
@@ -102,7 +102,7 @@ void cmd_hmget(struct store_call *call)
     }
 }
 
-/* Names, values or both of all fields. */
+/* Replies the names, the values or both of all fields. */
 static void reply_fields(struct store_call *call, bool names, bool values)
 {
     struct value hash;
@@ -213,7 +213,7 @@ static void reply_drawn(struct store_call *call, const struct value *hash)
     reply_field(call, &field, false);
 }
 
-/* Returns the ranks of the unexpired fields, in an array that the caller frees. NULL: out of memory. */
+/* Returns the ranks of the unexpired fields in an array that the caller frees, or NULL if memory is exhausted. */
 static uint64_t *live_ranks(const struct store_call *call, const struct value *hash, uint64_t live)
 {
     uint64_t *ranks = malloc(live * sizeof *ranks);
@@ -307,7 +307,7 @@ void cmd_hrandfield(struct store_call *call)
 
 /* --- Writing ------------------------------------------------------------------------------------------------------ */
 
-/* False: the error has been replied. */
+/* Sets the call's fields, and counts the new ones in `*added`. Returns false after replying an error. */
 static bool set_fields(struct store_call *call, int64_t *added)
 {
     struct value_change hash;
@@ -375,7 +375,8 @@ void cmd_hdel(struct store_call *call)
     reply_integer(call, removed);
 }
 
-/* The field argv[2]; its value's iov_base is NULL if there is none. False: a WRONGTYPE has been replied. */
+/* Begins a change of the field argv[2]. If the field is absent, its value's iov_base is NULL. Returns false after
+ * replying WRONGTYPE. */
 static bool change_field(struct store_call *call, struct value_change *hash, struct hash_field *field)
 {
     struct wanted wanted;
@@ -390,7 +391,7 @@ static bool change_field(struct store_call *call, struct value_change *hash, str
     return true;
 }
 
-/* The field keeps its deadline. */
+/* Stores the new value of the field argv[2], which keeps its deadline, and ends the change. */
 static void end_field(struct store_call *call, struct value_change *hash, const struct hash_field *old,
                       struct iovec value, enum store_event event)
 {

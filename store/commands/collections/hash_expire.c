@@ -42,7 +42,8 @@ static bool fields_parse(struct store_call *call, unsigned word, unsigned width,
     return (n > 0 && (uint64_t)n == fields->n && fields->n * width == call->argc - word - 2) || refuse_number(call);
 }
 
-/* Begins a change of the fields that are named after argv[1]: FIELDS n field... False: the error has been replied. */
+/* Begins a change of the fields that are named after argv[1]: FIELDS n field... Returns false after replying an
+ * error. */
 static bool fields_change(struct store_call *call, struct fields *fields, struct value_change *hash)
 {
     if (!arg_is(call->argv[2], "FIELDS")) {
@@ -52,7 +53,7 @@ static bool fields_change(struct store_call *call, struct fields *fields, struct
     return fields_parse(call, 2, 1, fields) && collection_change(call, call->argv[1], KEYSPACE_HASH, hash);
 }
 
-/* The time must not be negative; 0 is allowed. */
+/* Parses a time into a deadline. The time may be 0, but not negative. */
 static bool deadline_parse(struct store_call *call, struct iovec arg, enum expiry_unit unit, int64_t *deadline_ms)
 {
     int64_t value = 0;
@@ -65,7 +66,7 @@ static bool deadline_parse(struct store_call *call, struct iovec arg, enum expir
 
 /* --- Reading deadlines -------------------------------------------------------------------------------------------- */
 
-/* The deadline in ms, counted from `origin_ms`; -2 and -1 for no field and no deadline. */
+/* Returns the field's deadline in ms from `origin_ms`, -2 if there is no such field, or -1 if it has no deadline. */
 static int64_t deadline_from(const struct store_call *call, const struct value *hash, struct iovec name,
                              uint64_t origin_ms)
 {
@@ -127,7 +128,7 @@ void cmd_hpexpiretime(struct store_call *call)
 
 /* --- Setting deadlines -------------------------------------------------------------------------------------------- */
 
-/* Returns 2 if the field was removed, since the deadline has passed. */
+/* Sets the field's deadline and returns 1. If the deadline has passed, removes the field and returns 2. */
 static int64_t set_deadline(const struct store_call *call, struct value_change *hash, const struct cursor *cursor,
                             int64_t deadline_ms)
 {
@@ -230,7 +231,7 @@ void cmd_hpersist(struct store_call *call)
 
 /* The options before "FIELDS" in HGETEX and HSETEX. */
 struct options {
-    enum expiry_unit unit; /* EXPIRY_NONE: no new deadline */
+    enum expiry_unit unit; /* EXPIRY_NONE if no new deadline is given */
     struct iovec time;
     bool persist, keep_ttl; /* PERSIST of HGETEX, KEEPTTL of HSETEX */
     bool nx, xx, fnx, fxx;  /* conditions of HSETEX */
@@ -280,7 +281,7 @@ static bool options_parse(struct store_call *call, unsigned end, bool sets, stru
     return true;
 }
 
-/* Replies the value of a field, or null. True: there is such a field. */
+/* Replies the value of a field, or null. Returns true if the field exists. */
 static bool reply_value(struct store_call *call, const struct value_change *hash, struct iovec name,
                         struct wanted *wanted, struct cursor *cursor)
 {

@@ -85,8 +85,8 @@ void cmd_linsert(struct store_call *call)
 
 /* --- By index ----------------------------------------------------------------------------------------------------- */
 
-/* Puts `cursor` on the element with the index argv[2]; a negative one counts from the end. False: there is none, or an
- * error has been replied and *failed is set. */
+/* Puts `cursor` on the element with the index argv[2]; a negative one counts from the end. Returns false if there is
+ * none, or after replying an error, which also sets *failed. */
 static bool find_index(struct store_call *call, const struct value *list, struct cursor *cursor, bool *failed)
 {
     int64_t index;
@@ -133,8 +133,8 @@ void cmd_lset(struct store_call *call)
     }
 }
 
-/* The elements from argv[2] to argv[3] are those from `first` up to, but not including, `end`. False: the error has
- * been replied. */
+/* Converts the indexes argv[2] and argv[3] to the ranks from `first` up to, but not including, `end`. Returns false
+ * after replying an error. */
 static bool parse_range(struct store_call *call, uint64_t *first, uint64_t *end, uint64_t count)
 {
     int64_t from, to;
@@ -202,7 +202,7 @@ void cmd_lrem(struct store_call *call)
     }
     const bool backward = count < 0;
     const uint64_t most = count == 0 ? UINT64_MAX : backward ? 0 - (uint64_t)count : (uint64_t)count;
-    uint64_t rank = backward ? list.value.count : 0; /* backward: one above the next element's rank */
+    uint64_t rank = backward ? list.value.count : 0; /* if backward, this is one above the next element's rank */
     bool more = list.value.count > 0;
     while (more && (uint64_t)removed < most && (backward ? rank > 0 : rank < list.value.count)) {
         (void)value_at(&list.value, backward ? rank - 1 : rank, &cursor);

@@ -63,7 +63,7 @@ void cmd_rpop(struct store_call *call)
 
 /* --- From list to list -------------------------------------------------------------------------------------------- */
 
-/* LEFT or RIGHT. False: the error has been replied. */
+/* Parses LEFT or RIGHT. Returns false after replying an error. */
 static bool parse_end(struct store_call *call, struct iovec arg, bool *head)
 {
     *head = arg_is(arg, "LEFT");
@@ -126,7 +126,7 @@ void cmd_rpoplpush(struct store_call *call)
 
 /* --- From the first list that has elements ------------------------------------------------------------------------ */
 
-/* LEFT or RIGHT, and COUNT. False: the error has been replied. */
+/* Parses LEFT or RIGHT, and COUNT. Returns false after replying an error. */
 static bool parse_pop_options(struct store_call *call, unsigned at, bool *head, int64_t *count)
 {
     if (at >= call->argc) {
@@ -139,7 +139,7 @@ static bool parse_pop_options(struct store_call *call, unsigned at, bool *head, 
     return collection_pop_count(call, at + 1, count);
 }
 
-/* The number of keys is at argv[`at`]. */
+/* Pops from the first non-empty one of several lists. The number of keys is at argv[`at`]. */
 static void pop_several(struct store_call *call, unsigned at)
 {
     struct value_change list;

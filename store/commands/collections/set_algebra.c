@@ -24,7 +24,7 @@ struct algebra_walk {
     void *ctx;
 };
 
-/* Opens the sets from argv[first] on, in an array that the caller frees. NULL: the error has been replied. */
+/* Returns the sets from argv[first] on in an array that the caller frees, or NULL after replying an error. */
 static struct value *open_sets(struct store_call *call, unsigned first, unsigned n)
 {
     struct value *sets = malloc(n * sizeof *sets);
@@ -49,8 +49,8 @@ static struct value *open_sets(struct store_call *call, unsigned first, unsigned
 
 /* --- Looking members up ------------------------------------------------------------------------------------------- */
 
-/* Members are taken from this set, and looked for in the others: the first one, in an intersection the first of the
- * smallest ones. The order of the result depends on it. */
+/* Returns the set whose members are looked up in the others. That is the first set, or for an intersection the first of
+ * the smallest ones. The order of the result depends on this choice. */
 static unsigned base_of(const struct algebra_walk *walk)
 {
     unsigned base = 0;
@@ -110,7 +110,7 @@ static void remove_member(void *ctx, struct iovec member)
     (void)set_remove(ctx, member);
 }
 
-/* Calls `each` for the members of the sets from number `from` on. False: the result takes more than `bytes_max`. */
+/* Calls `each` for the members of the sets [from, to). Returns false if the result exceeds `bytes_max`. */
 static bool for_members(const struct algebra_walk *walk, unsigned from, unsigned to,
                         void (*each)(void *ctx, struct iovec member))
 {
@@ -140,7 +140,7 @@ static bool removes_others(const struct algebra_walk *walk)
     return walk->algebra == DIFFERENCE && walk->sets[0].count * (walk->n - 1) > walk->sets[0].count + others;
 }
 
-/* Builds the result in `walk->ctx`, a value_change. False: it takes more than `bytes_max`. */
+/* Builds the result in `walk->ctx`, a value_change. Returns false if it exceeds `bytes_max`. */
 static bool make_result(struct algebra_walk *walk)
 {
     if (walk->algebra == UNION) {
@@ -218,7 +218,7 @@ void cmd_sdiff(struct store_call *call)
     reply_result(call, DIFFERENCE);
 }
 
-/* The number of keys in argv[1]. False: the error has been replied. */
+/* Parses the number of keys in argv[1]. Returns false after replying an error. */
 static bool parse_key_count(struct store_call *call, unsigned *n)
 {
     int64_t number;

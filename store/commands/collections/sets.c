@@ -1,4 +1,4 @@
-/* Sets: everything but what combines several of them (set_algebra.c). */
+/* The commands on sets, except those that combine several sets (set_algebra.c). */
 #include "base/levels.h"
 #include "store/value/set.h"
 

@@ -23,9 +23,9 @@
 
 /* Marks a compressed weight. It is expanded for each comparison, since all of them might not fit into memory. */
 #define WEIGHT_COMPRESSED UINT32_MAX
-/* Weights that are only lent (keyspace_borrow) are copied whole, up to WHOLE_BYTES in all. Of further ones the first
- * PREFIX_BYTES are copied, up to COPIES_BYTES. WEIGHT_LENT marks those. They are looked up for each comparison that
- * their prefix does not decide. */
+/* Borrowed weights (keyspace_borrow) are copied whole, up to WHOLE_BYTES in all. Of further weights only the first
+ * PREFIX_BYTES are copied, up to COPIES_BYTES in all. These are marked WEIGHT_LENT, and are looked up again for each
+ * comparison that their prefix does not decide. */
 #define WHOLE_BYTES ((size_t)4 * 1024 * 1024)
 #define COPIES_BYTES ((size_t)5 * 1024 * 1024)
 #define PREFIX_BYTES ((size_t)64)
@@ -39,8 +39,8 @@ struct sort_item {
     const char *element;
     union {
         double score;
-        const char *weight;           /* with ALPHA; NULL: the element has no weight */
-        const struct key *compressed; /* ALPHA, if `weight_len` is WEIGHT_COMPRESSED */
+        const char *weight;           /* the weight for ALPHA, or NULL if the element has none */
+        const struct key *compressed; /* the weight's key, if `weight_len` is WEIGHT_COMPRESSED */
     };
     uint32_t element_len, weight_len;
 };
@@ -52,7 +52,7 @@ struct sort {
     struct sort_finder finder, second; /* the second is for the other side of a comparison */
     struct sort_item *items;
     struct iovec *gets; /* the GET patterns; empty for one that can't find a value */
-    char *copies;       /* COPIES_BYTES, or NULL */
+    char *copies;       /* a buffer of COPIES_BYTES for borrowed weights, or NULL */
     size_t copied_bytes;
     uint64_t n;
     uint64_t from, to; /* the range of items that LIMIT selects */
@@ -81,7 +81,7 @@ static struct plain item_weight(const struct sort *sort, struct sort_finder *fin
     struct iovec bytes = {(char *)(uintptr_t)item->weight, item->weight_len};
 
     if (item->weight_len == WEIGHT_LENT && !sort_finder_value(finder, sort->options.by, item_element(item), &bytes)) {
-        bytes.iov_len = 0; /* the command has been given up */
+        bytes.iov_len = 0; /* the command has been aborted */
     }
     return item->weight_len == WEIGHT_COMPRESSED ? plain_open(sort->call->store, item->compressed)
                                                  : (struct plain){.bytes = bytes};
@@ -99,7 +99,7 @@ static struct iovec element_of(const struct value *value, const struct cursor *c
     return member.name;
 }
 
-/* False: the error has been replied. */
+/* Opens the collection to be sorted. Returns false after replying an error. */
 static bool open_value(struct store_call *call, struct value *value)
 {
     const struct key *key = keyspace_find_read(call->store, call->argv[1]);
@@ -182,7 +182,7 @@ static void keep_lent_weight(struct sort *sort, struct sort_item *item, struct i
     sort->copied_bytes += len;
 }
 
-/* Loads the weight that each item is sorted by. False: the error has been replied. */
+/* Loads the weight that each item is sorted by. Returns false after replying an error. */
 static bool load_weights(struct sort *sort)
 {
     const bool by = sort->options.by.iov_base != NULL;
@@ -266,7 +266,7 @@ static int compare_items(void *ctx, const void *a, const void *b)
     return sort->options.descending ? -order : order;
 }
 
-/* False: the error has been replied. */
+/* Sorts the items by their weights. Returns false if an error has been replied, or the read was cancelled. */
 static bool sort_items(struct sort *sort)
 {
     const struct merge_sort by = {.item_bytes = sizeof *sort->items, .compare = compare_items, .ctx = sort};
@@ -302,7 +302,7 @@ static void load_gets(struct sort *sort)
     assert(n == sort->options.gets);
 }
 
-/* Limits the bytes that the GET patterns copy from elements into key names. False: the error has been replied. */
+/* Limits the bytes that the GET patterns copy from elements into key names. Returns false after replying an error. */
 static bool names_ok(const struct sort *sort)
 {
     const bool wraps = sort->call->level < LEVEL_BOUNDS; /* old log entries keep the old overflow */
@@ -420,7 +420,7 @@ void cmd_sort(struct store_call *call)
         return; /* no client waits for the reply */
     }
     if (sort.options.in_order && value.type->type == KEYSPACE_SET) {
-        /* A set has no order that anybody may rely on. */
+        /* A set has no defined order, so sort it by its bytes even if no sorting was requested. */
         sort.options.in_order = false;
         sort.options.alpha = true;
     }

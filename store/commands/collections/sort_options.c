@@ -59,7 +59,7 @@ static bool pattern_ok(struct store_call *call, const char *option, struct iovec
     return true;
 }
 
-/* Parses an option with arguments at argv[at]. Returns the number of its arguments; 0: the error has been replied. */
+/* Parses an option with arguments at argv[at]. Returns the number of its arguments, or 0 after replying an error. */
 static unsigned parse_long(struct store_call *call, unsigned at, struct sort_options *options)
 {
     const struct iovec word = call->argv[at], *more = &call->argv[at + 1];

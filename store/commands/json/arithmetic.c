@@ -21,8 +21,8 @@ static long double times(long double a, long double b)
     return product > 0x1p2000L ? 0x1p2000L : product < 0x1p-2000L ? 0x1p-2000L : product;
 }
 
-/* pow() differs between C libraries. This multiplies a repeated square, or square root, for each bit of the exponent.
- */
+/* Replaces pow(), whose results differ between C libraries. For each bit of the exponent, this multiplies by a repeated
+ * square or square root of the base. */
 static double real_power(double base, double exponent)
 {
     double whole, fraction = modf(fabs(exponent), &whole);

@@ -1,7 +1,7 @@
 /* JSON.GET and JSON.MGET. */
 #include "store/commands/json/request.h"
 
-/* Repeated paths are found by comparing all pairs. */
+/* The most paths in one command. They are limited because repeated paths are found by comparing all pairs. */
 #define PATHS_MAX 4096u
 
 struct options {
@@ -54,7 +54,7 @@ static bool select_path(struct json_request *r, struct iovec path)
     return json_request_path(r, path) && (json_select(&r->document, &r->path, &r->matches) || json_request_ok(r));
 }
 
-/* For a legacy path the first match, if there is one; otherwise an array of all. */
+/* Writes an array of all matches. For a legacy path, writes only the first match, if there is one. */
 static void write_matches(struct json_request *r, bool is_legacy)
 {
     const size_t n = is_legacy && r->matches.n > 0 ? 1 : r->matches.n;
@@ -125,7 +125,7 @@ static bool is_repeated(struct json_request *r, const struct options *o, size_t 
     return false;
 }
 
-/* An object with a member for each path. */
+/* Builds an object with a member for each path. */
 static void get_several(struct json_request *r, const struct options *o)
 {
     bool is_legacy = true;
@@ -151,7 +151,7 @@ static void get_several(struct json_request *r, const struct options *o)
     reply_indented(r, o);
 }
 
-/* An array of matches for each path. In the results, their number precedes them. */
+/* Collects an array of matches for each path. In the results, each array begins with its number of matches. */
 static void get_expanded(struct json_request *r, const struct options *o)
 {
     for (size_t i = 0; i < o->n_paths; i++) {

@@ -2,15 +2,15 @@
  * for the first match alone. */
 #include "store/commands/json/request.h"
 
-/* The errors differ from command to command as in RedisJSON. NULL: the reply is a null. */
+/* Describes one of these reads. Its errors are those of RedisJSON; where an error is NULL, the reply is a null. */
 struct inspection {
     void (*each)(struct json_request *r, const struct json_node *node);
-    enum json_kind kind; /* JSON_NULL: any */
+    enum json_kind kind; /* the kind of match that `each` accepts, or JSON_NULL for any */
     enum json_format format;
     const char *no_key, *legacy_no_key, *legacy_no_match, *legacy_other_kind;
 };
 
-/* False: an error has been replied. */
+/* Collects a result for each match. Returns false after replying an error. */
 static bool collect(struct json_request *r, const struct inspection *how)
 {
     const bool is_legacy = r->path.is_legacy;
@@ -27,7 +27,7 @@ static bool collect(struct json_request *r, const struct inspection *how)
         }
         json_result_end(r);
     }
-    json_result_end(r); /* the null, if there is no match */
+    json_result_end(r); /* adds the null that is replied if there is no match */
     return error != NULL ? json_request_fail(r, error) : json_request_ok(r);
 }
 

@@ -24,7 +24,7 @@ static enum outcome fail(struct json_request *r, const char *error)
     return FAILED;
 }
 
-/* A singular path without a match may name a new member. */
+/* Plans adding a member to an object, for a singular path that has no match. */
 static enum outcome plan_member(struct json_request *r)
 {
     struct json_node parent;
@@ -65,7 +65,7 @@ static enum outcome plan_whole(struct json_request *r)
     return json_needs_memory_for(&r->document, json_buffer_bytes(&r->values)) || json_request_ok(r) ? WHOLE : FAILED;
 }
 
-/* `words` are key, path and value. The document is open. */
+/* Plans one write to the open document. `words` are its key, path and value. */
 static enum outcome plan(struct json_request *r, const struct iovec words[3], enum mode mode, bool exists)
 {
     if (!json_request_value(r, words[2]) || !json_request_path(r, words[1])) {
@@ -187,7 +187,7 @@ static bool try_all(struct store_call *call)
     for (unsigned i = 0; i < n; i++) {
         rank[at[i] / 3] = i;
     }
-    for (unsigned i = 0; ok && i < n; i++) { /* each key where it is first named */
+    for (unsigned i = 0; ok && i < n; i++) { /* handle each key once, where it is first named */
         const unsigned first = rank[i];
         unsigned end = first + 1;
         if (first > 0 && by_key(call, &at[first - 1], &at[first]) == 0) {

@@ -13,7 +13,8 @@ struct update {
 
 #define NO_RESULT SIZE_MAX
 
-/* `*last` is the offset of the last result for a match of the right kind. False: an error has been replied. */
+/* Plans the edits of all matches of the right kind, and sets `*last` to the offset of the last one's result. Returns
+ * false after replying an error. */
 static bool plan_all(struct json_request *r, const struct update *how, size_t *last)
 {
     const char *error = r->key == NULL ? JSON_NO_KEY : NULL;

@@ -49,7 +49,7 @@ struct restore {
     struct store_call *call;
     struct rdb_reader reader;
     const struct rdb_type *type;
-    int64_t deadline_ms; /* 0: none */
+    int64_t deadline_ms; /* 0 if the key gets no deadline */
     bool replaces;
 };
 
@@ -138,7 +138,7 @@ static bool parse_options(struct restore *restore, bool *absolute)
     return true;
 }
 
-/* False: the error has been replied. */
+/* Parses the arguments of RESTORE. Returns false after replying an error. */
 static bool parse(struct restore *restore)
 {
     struct store_call *call = restore->call;

@@ -10,7 +10,7 @@
 
 static const struct rule {
     enum keyspace_type type;
-    const char *elements, *bytes; /* options: how many elements, and how long they may be */
+    const char *elements, *bytes; /* the names of the options that limit the elements' number and length */
     const char *small, *large;
 } rules[] = {
     {KEYSPACE_HASH, "hash-max-listpack-entries", "hash-max-listpack-value", "listpack", "hashtable"},

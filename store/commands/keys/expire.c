@@ -43,7 +43,7 @@ void cmd_pexpireat(struct store_call *call)
     expire(call, EXPIRY_PXAT);
 }
 
-/* The deadline of the key in ms, counted from `origin_ms`; -2 and -1 as Redis has them for no key and no deadline. */
+/* Returns the key's deadline in ms from `origin_ms`, -2 if there is no such key, or -1 if it has no deadline. */
 static int64_t deadline_from(const struct store_call *call, uint64_t origin_ms)
 {
     const struct key *key = keyspace_peek(call->store, call->argv[1]);
@@ -55,7 +55,7 @@ static int64_t deadline_from(const struct store_call *call, uint64_t origin_ms)
         return -1;
     }
     assert(deadline_ms <= INT64_MAX);
-    /* A key that lives on until the next entry removes it has 0 left. */
+    /* An overdue key has 0 ms left until the next log entry removes it. */
     return deadline_ms > origin_ms ? (int64_t)(deadline_ms - origin_ms) : 0;
 }
 

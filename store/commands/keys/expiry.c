@@ -80,7 +80,7 @@ bool expiry_parse(struct store_call *call, struct iovec arg, enum expiry_unit un
 static void reply_unsupported_option(struct store_call *call, struct iovec option)
 {
     const char *text = option.iov_base;
-    /* Longer ones are cut by reply_error; Redis stops at a zero byte and trims its error lines. */
+    /* reply_error truncates longer options anyway. Like Redis, stop at a zero byte, and trim trailing line breaks. */
     int len = (int)strnlen(text, option.iov_len < 1024 ? option.iov_len : 1024);
     while (len > 0 && (text[len - 1] == '\r' || text[len - 1] == '\n')) {
         len--;

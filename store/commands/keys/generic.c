@@ -38,8 +38,8 @@ void cmd_type(struct store_call *call)
     reply_status(call, key != NULL ? keyspace_type_name(key_type(key)) : "none");
 }
 
-/* False: there is no such key, which has been replied. *renamed is false as well if the key has that name already, or
- * if it would replace another one and must not. */
+/* Renames argv[1] to argv[2], and sets *renamed. Does nothing if the names are equal, or if argv[2] exists and
+ * `replace` is false. Returns false after replying an error, if there is no such key. */
 static bool rename_key(struct store_call *call, bool replace, bool *renamed)
 {
     struct iovec from = call->argv[1], to = call->argv[2];
@@ -91,7 +91,7 @@ void cmd_evict(struct store_call *call)
 
 /* --- Between databases -------------------------------------------------------------------------------------------- */
 
-/* False: there is no such database, which has been replied. */
+/* Parses a database number. Replies an error and returns false if there is no such database. */
 static bool read_database(struct store_call *call, struct iovec arg, unsigned *database)
 {
     const unsigned databases = call->level >= LEVEL_DATABASES ? keyspace_databases(call->store) : 1;
@@ -237,7 +237,7 @@ static bool may_flush(struct store_call *call, unsigned database)
     return true;
 }
 
-/* ASYNC and SYNC are the same: memory is always freed incrementally. */
+/* Checks a flush and its option. ASYNC and SYNC mean the same, since memory is always freed incrementally. */
 static bool parse_flush(struct store_call *call, unsigned database)
 {
     if (call->argc > 2 || (call->argc == 2 && !arg_is(call->argv[1], "SYNC") && !arg_is(call->argv[1], "ASYNC"))) {

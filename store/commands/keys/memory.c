@@ -4,7 +4,7 @@
 #include "store/keyspace/keyspace.h"
 #include "store/keyspace/mutation.h"
 
-/* All of the value is counted, however many samples are asked for. */
+/* Validates SAMPLES. It has no effect, since the whole value is always counted. */
 static bool parse_samples(struct store_call *call)
 {
     for (unsigned i = 3; i < call->argc; i++) {
@@ -61,7 +61,7 @@ void memory_malloc_stats(struct store_call *call)
     reply_text(call, "Stats not supported for the current allocator");
 }
 
-/* Freed memory goes back to the system all the time (store_tidy). */
+/* MEMORY PURGE has nothing to do, since store_tidy continually returns freed memory to the system. */
 void memory_purge(struct store_call *call)
 {
     reply_ok(call);

@@ -9,7 +9,7 @@
 /* Integers from 0 up to here are shared in Redis, which shows as the largest reference count. */
 #define SHARED_INTEGERS 10000
 
-/* The key named by argv[2]; a null is replied if there is none. */
+/* Returns the key argv[2]. If there is none, replies a null and returns NULL. */
 static const struct key *find_or_null(struct store_call *call)
 {
     const struct key *key = keyspace_peek(call->store, call->argv[2]);

@@ -16,15 +16,15 @@
 /* Steps of pattern matching between two checks of whether to pause. */
 #define MATCH_STEPS 4096u
 
-/* The reply begins with the next cursor, or with the number of names. So the names found wait until the walk has ended.
- */
+/* A walk over the keys. It collects the names until it ends, since the reply begins with the next cursor or with the
+ * number of names. */
 struct walk {
     struct store_call *call;
     struct scan_filter filter;
     size_t visited;
     const struct key **found; /* borrowed from the dataset */
     size_t n_found, capacity;
-    bool failed; /* out of memory: some are missing */
+    bool failed; /* memory was exhausted, so `found` is incomplete */
 };
 
 /* --- Filtering ---------------------------------------------------------------------------------------------------- */
@@ -158,7 +158,7 @@ bool scan_cursor_parse(struct store_call *call, unsigned at, uint64_t *cursor)
     return ok;
 }
 
-/* An option with a value. False: the error has been replied. */
+/* Parses an option and its value. Returns false after replying an error. */
 static bool parse_pair(struct store_call *call, const struct iovec pair[2], enum scan_subject subject,
                        struct scan_filter *filter, int64_t *count)
 {

@@ -1,4 +1,4 @@
-/* store/ledger_chain.h: hashes of entries and balances that are given as text. */
+/* Implements store/ledger_chain.h, which hashes entries and balances that are given as text. */
 #include "store/commands/ledger/text.h"
 #include "store/value/ledger/ledger_hash.h"
 #include "store/value/ledger/ledger_order.h"

@@ -9,8 +9,8 @@ struct exporter {
     struct store_call *call;
     struct value ledger;
     struct ledger_head head;
-    unsigned extras;       /* of the entries */
-    size_t records, words; /* of the page, and of the open record */
+    unsigned extras;       /* the optional fields to export with each entry */
+    size_t records, words; /* the records in the page, and the words in the open record */
 };
 
 /* --- Fields ------------------------------------------------------------------------------------------------------- */
@@ -21,7 +21,7 @@ static void put_name(struct exporter *x, const char *name)
     x->words += 2;
 }
 
-/* Left out if it is empty. */
+/* Writes a field, unless its value is empty. */
 static void put_bytes(struct exporter *x, const char *name, struct iovec value)
 {
     if (value.iov_len > 0) {

@@ -28,8 +28,8 @@ uint64_t growth_ledger_consumer(struct store_growth *g, const struct iovec *argv
     return arg_is(argv[1], "CREATE") ? add_to_ledger(g, argv + 1, argc - 1, 0) : 0;
 }
 
-/* A name may stand in an element, in its metadata and in a tally. Each leg of a hold takes space, and perhaps a
- * tally. */
+/* An imported name may be stored in an element, in its metadata and in a tally. Each leg of a hold takes space, and
+ * perhaps a tally. */
 uint64_t growth_ledger_import(struct store_growth *g, const struct iovec *argv, unsigned argc)
 {
     uint64_t more = 0;

@@ -123,7 +123,7 @@ struct page {
     uint64_t count, n;
 };
 
-/* Adds up the page on a copy of the walk. False: trimmed entries may belong to it. */
+/* Adds up the page on a copy of the walk. Returns false if trimmed entries may belong to the page. */
 static bool page_sum(struct store_call *call, struct ledger_walk walk, struct page *page)
 {
     const struct ledger_entry *entry = &walk.entry;
@@ -183,7 +183,7 @@ void cmd_ledger_statement(struct store_call *call)
 
 /* --- LEDGER.BALANCEAT --------------------------------------------------------------------------------------------- */
 
-/* False: there is no such account. */
+/* Begins a walk over the account's entries at `id`. Returns false if there is no such account. */
 static bool walk_to(struct ledger_walk *walk, const struct value *ledger, struct iovec name, struct stream_id id)
 {
     struct ledger_account account;

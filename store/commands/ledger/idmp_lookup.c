@@ -47,7 +47,7 @@ static bool parse(const struct iovec *argv, unsigned argc, struct iovec names[2]
     return valid;
 }
 
-/* False: this transfer does not fit, or its arguments are wrong. */
+/* Adds a transfer to the lookup request. Returns false if the request is full, or the arguments are invalid. */
 static bool add(struct store_idmp_lookup *recall, unsigned database, const struct iovec *argv, unsigned argc)
 {
     const unsigned at = recall->request.argc, n = recall->n_transfers;
@@ -136,7 +136,7 @@ struct known {
     enum ledger_detail detail;
 };
 
-/* `names` are the ledger and the id. */
+/* Looks up the stored result of a transfer, whose ledger and id are `names`. Returns false if there is none. */
 static bool look_up(const struct store *store, unsigned database, const struct iovec names[2], uint64_t hash,
                     struct known *known)
 {

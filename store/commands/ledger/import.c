@@ -12,7 +12,7 @@ struct import_call {
     struct value_change ledger;
     struct ledger_head head;
     unsigned at;    /* index of the argument that names the step */
-    uint64_t token; /* 0: none was given */
+    uint64_t token; /* 0 if no token was given */
 };
 
 static bool is_importing(const struct import_call *step)

@@ -16,7 +16,7 @@ struct fields {
     const struct iovec *words;
     unsigned n;
     uint64_t taken; /* bit i: field i has been read */
-    char *error;    /* empty: none */
+    char *error;    /* the first error, or an empty string */
 };
 
 static void fail(struct fields *f, struct iovec name, const char *problem)
@@ -28,7 +28,7 @@ static void fail(struct fields *f, struct iovec name, const char *problem)
     }
 }
 
-/* NULL: the record has no such field. */
+/* Returns the value of a field, or NULL if the record has no such field. */
 static const struct iovec *find(struct fields *f, const char *name)
 {
     const struct iovec wanted = arg_of(name);
@@ -206,7 +206,7 @@ static const char *add_limit(struct fields *f)
     return is_complete(f) ? import_limit(f->import, account, &limit) : f->error;
 }
 
-/* Terms that the entry's kind can't have stay unread, which is an error. */
+/* Reads the terms that this kind of entry can have. Any others stay unread, so is_complete reports an error. */
 static struct iovec read_terms(struct fields *f, enum ledger_entry_kind kind, uint8_t bytes[HOLD_TERMS_BYTES_MAX])
 {
     if (kind == LEDGER_TRANSFER && find(f, "reverses") != NULL) {

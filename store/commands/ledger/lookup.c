@@ -5,7 +5,7 @@
 #include "store/value/ledger/ledger_reversal.h"
 #include "store/value/ledger/ledger_tombstone.h"
 
-/* `asked` is NULL if the legs are not known. */
+/* Replies the legs of a transfer. `asked` has the requested legs, or is NULL if they are not known. */
 static void reply_legs(struct store_call *call, const struct value *ledger, const struct record *record,
                        const struct ledger_legs *asked)
 {
@@ -91,7 +91,7 @@ void cmd_ledger_get(struct store_call *call)
 /* --- LEDGER.HOLDS ------------------------------------------------------------------------------------------------- */
 
 struct holds {
-    const struct iovec *account; /* NULL: any */
+    const struct iovec *account; /* the account to filter by, or NULL for all */
     uint64_t count;
     struct iovec from; /* the label of an ELEMENT_DUE, which the cursor has in hexadecimal */
     uint8_t label[DUE_BYTES_MAX];

@@ -52,7 +52,8 @@ static bool parse_scan(struct store_call *call, struct scan *s)
     return parse_cursor(call, s);
 }
 
-/* Moves a cursor that is past the recent refusals to the older ones, if the scan needs those. False: the scan ends. */
+/* Moves a cursor that is past the recent refusals to the older ones, if the scan needs those. Returns false if the scan
+ * has ended. */
 static bool advance_to_older(const struct scan *s, struct cursor *cursor, bool is_recent)
 {
     if (!is_recent) {
@@ -62,7 +63,7 @@ static bool advance_to_older(const struct scan *s, struct cursor *cursor, bool i
            (s->since_ms + LEDGER_REFUSED_MS <= s->time_ms && ledger_first(&s->ledger, ELEMENT_REFUSAL, cursor));
 }
 
-/* Replies the refusal in `element`. False: it holds none, for example because it is about a hold. */
+/* Replies the refusal in `element`. Returns false if the element is something else, such as a hold. */
 static bool reply_refusal(struct store_call *call, const struct value *ledger, struct iovec element)
 {
     char text[TIMED_ID_TEXT_MAX];

@@ -42,7 +42,8 @@ static bool has_entry(const struct value *ledger, uint64_t n, struct stream_id w
     return ledger_entry_id(ledger, &head.journal, n, &id) && stream_id_compare(id, wanted) == 0;
 }
 
-/* Makes `n` the number of the next entry. False: the reply is given. */
+/* Rewinds the journal so that `n` is the number of the next entry. Returns false after replying a null if that entry
+ * already exists, or an error if the journal can't continue after `previous`. */
 static bool seek(struct store_call *call, struct value_change *ledger, uint64_t n, struct stream_id previous,
                  uint64_t ms)
 {

@@ -7,7 +7,7 @@
 #include "store/value/ledger/ledger_retention.h"
 #include "store/value/ledger/ledger_rewind.h"
 
-/* Changes `head` as the options say. False: the error has been replied. */
+/* Changes `head` as the options say. Returns false after replying an error. */
 static bool parse_config(struct store_call *call, struct ledger_head *head, bool *resumes)
 {
     const struct ledger_range keep = {"KEEP, in seconds,", 0, LEDGER_SECONDS_MAX};
@@ -125,7 +125,7 @@ static bool parse_ack(struct store_call *call, struct acknowledgement *ack)
                                &ack->position.n);
 }
 
-/* False: the error has been replied. */
+/* Checks the acknowledged entry's number, id and hash against the journal. Returns false after replying an error. */
 static bool ack_fits(struct store_call *call, const struct value *ledger, const struct acknowledgement *ack)
 {
     struct ledger_head head;

@@ -110,7 +110,7 @@ static int64_t unit_hash(struct iovec unit)
     return (int64_t)(XXH3_64bits(unit.iov_base, unit.iov_len) >> (SEND_UNIT_SHIFT + 1));
 }
 
-/* False: the error has been replied. */
+/* Makes a dry run of one half of a LEDGER.SEND, and sets `*verdict`. Returns false after replying an error. */
 static bool try_half(struct store_call *call, int64_t *verdict)
 {
     struct ledger_result result = {.outcome = LEDGER_MISSING};
@@ -174,7 +174,8 @@ static const char *find_mismatch(const struct send *send, const int64_t verdicts
     return error;
 }
 
-/* False: an error has been replied, or the request has ended. */
+/* Makes a dry run of both halves, and opens missing clearing accounts. Returns false if an error has been replied, or
+ * the request has ended. */
 static bool check_halves(struct store_call *call, const struct send *send, const struct send_host *host,
                          int64_t verdicts[SEND_SIDES])
 {
@@ -259,7 +260,7 @@ static bool try_halves_cb(void *ctx, const struct send *send, int64_t verdicts[S
     return true;
 }
 
-/* The feed shows each ledger's own command, as it does across shards. */
+/* Runs one half as the current command, so that the feed shows each ledger's own command, as across shards. */
 static void answer_cb(void *ctx, const struct send_command *command, bool must_succeed)
 {
     struct store_call *outer = ctx, call = call_of(outer, command);

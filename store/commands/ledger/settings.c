@@ -44,7 +44,7 @@ static void refresh_reserve(struct store_call *call, struct value_change *ledger
 struct opening {
     int128 floor;
     bool has_floor;
-    const struct iovec *unit, *metadata; /* NULL: not given */
+    const struct iovec *unit, *metadata; /* each is NULL if it was not given */
 };
 
 static bool parse_floor(struct store_call *call, struct iovec arg, int128 *floor)
@@ -89,7 +89,7 @@ static bool parse_opening(struct store_call *call, struct opening *opening)
     return ledger_name_ok(call, call->argv[2], "an account");
 }
 
-/* False: it does not fit the account, which has been replied. */
+/* Checks the options of LEDGER.OPEN against the account. Returns false after replying an error. */
 static bool opening_fits(struct store_call *call, const struct opening *opening, const struct ledger_account *account)
 {
     if (opening->unit != NULL && !arg_equal(*opening->unit, account_unit(account))) {
@@ -121,7 +121,7 @@ static void journal_opening(struct value_change *ledger, const struct ledger_acc
     ledger_journal_setting(ledger, account, &change);
 }
 
-/* The metadata for the journal. No iov_base: it stays as it is. */
+/* Returns the metadata for the journal entry. Its iov_base is NULL if the metadata stays as it is. */
 static struct iovec new_metadata(const struct store_call *call, const struct value *ledger,
                                  const struct opening *opening)
 {
@@ -154,7 +154,7 @@ void ledger_run_open(struct store_call *call, const struct ledger_replay *replay
     const struct ledger_setting change = {.replay = replay,
                                           .kind = exists ? LEDGER_FLOOR_SET : LEDGER_OPENED,
                                           .metadata = new_metadata(call, &ledger.value, &opening)};
-    /* An archive without terms does not show that an entry was made for metadata. */
+    /* An exact replay always makes its entry: an archive without terms does not show that only the metadata changed. */
     const bool is_known_entry = replay != NULL && replay->is_exact && call->level >= LEVEL_TERMS;
     if (!exists || account.floor != opening.floor || change.metadata.iov_base != NULL || is_known_entry) {
         account.floor = opening.floor;

@@ -135,7 +135,7 @@ static inline void end_with(struct store_call *call, struct value_change *ledger
 
 /* --- Arguments ---------------------------------------------------------------------------------------------------- */
 
-/* False: argv[`at`] is no such option. */
+/* Parses WITHSTATUS or WITHBALANCES at argv[`at`]. Returns false if the argument is neither. */
 static bool take_detail(const struct store_call *call, unsigned at, enum ledger_detail *detail)
 {
     const bool balances = arg_is(call->argv[at], "WITHBALANCES");
@@ -157,7 +157,7 @@ static unsigned take_last_details(const struct store_call *call, enum ledger_det
     return argc;
 }
 
-/* "from to amount" at argv[`at`]. False: the error has been replied. */
+/* Parses "from to amount" at argv[`at`]. Returns false after replying an error. */
 static bool parse_leg(struct store_call *call, unsigned at, struct ledger_leg *leg)
 {
     if (at + 3 > call->argc) {
@@ -192,7 +192,7 @@ static bool options_fit(struct store_call *call, const struct ledger_transfer *t
     return false;
 }
 
-/* From argv[`at`] on. False: the error has been replied. */
+/* Parses a transfer's options from argv[`at`] on. Returns false after replying an error. */
 static bool parse_transfer_options(struct store_call *call, unsigned at, struct ledger_transfer *transfer,
                                    enum ledger_detail *detail)
 {
@@ -257,7 +257,7 @@ bool ledger_transfer_parse(struct store_call *call, const struct ledger_replay *
     return parse_transfer_options(call, at, transfer, detail);
 }
 
-/* The first `argc` arguments of POST. False: the error has been replied. */
+/* Parses the first `argc` arguments of POST. Returns false after replying an error. */
 static bool parse_capture(struct store_call *call, unsigned argc, struct ledger_ending *capture)
 {
     const bool per_leg = argc > 4;

@@ -11,7 +11,7 @@
 
 #define ALIASES_MAX 64u
 
-/* Finds an index by name or alias. NULL: there is none. */
+/* Finds an index by name or alias. Returns NULL if there is none. */
 static const struct search_definition *find(const struct store_call *call, struct iovec name)
 {
     const struct search_index *index =
@@ -77,7 +77,7 @@ static uint64_t estimate(struct store *store, const struct search_definition *ol
                                 : unbuilt + search_estimate_growth(store, altered, old->n_fields, free_bytes - unbuilt);
 }
 
-/* Mistakes in the arguments are left to FT.ALTER. */
+/* Fails if the altered index would not fit into memory. Invalid arguments are left for FT.ALTER to report. */
 static void check_memory(struct store_call *call, struct search_error *error)
 {
     struct store *store = call->store;
@@ -88,7 +88,8 @@ static void check_memory(struct store_call *call, struct search_error *error)
     if (altered != NULL && search_definition_encode(&stored, altered)) {
         const struct search_index *index = search_catalog_find(store, call->argv[1]);
         const struct search_size known = search_backfill_known_size(index);
-        const uint64_t built = search_index_charged_bytes(index); /* beyond the known size, the estimate has it */
+        /* The estimate includes what was built beyond the known size, so the limit below is raised by that much. */
+        const uint64_t built = search_index_charged_bytes(index);
         const uint64_t used = search_estimate_lasting(store) + search_backfill_reserved_bytes(store);
         const uint64_t limit = store->local.search_limit_bytes + (built > known.bytes ? built - known.bytes : 0);
         const uint64_t free_bytes = used < limit ? limit - used : 0;
@@ -158,7 +159,7 @@ static void update_alias(struct store_call *call, struct search_error *error)
     }
 }
 
-/* NULL: the call's alias doesn't exist. */
+/* Returns the index that has the call's alias, or NULL if there is none. */
 static const struct search_definition *find_aliased(const struct store_call *call)
 {
     const struct search_definition *index = find(call, call->argv[1]);

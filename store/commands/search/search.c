@@ -35,7 +35,8 @@ void search_reply_outcome(struct store_call *call, const struct search_error *er
     }
 }
 
-/* `is_alone`: the client's node knows of no other group, though it may lag. NULL: the error has been replied. */
+/* Returns the index argv[1], or NULL after replying an error. `is_alone` means that the client's node knows of no other
+ * group. That node may lag, so this checks it. */
 static struct search_index *find_index(struct store_call *call, bool is_alone)
 {
     const struct store *owner = call->store->beneath != NULL ? call->store->beneath->store : call->store;
@@ -169,7 +170,7 @@ static struct store_reply *pausing_sink(struct store_call *call, struct pausing_
     return pausing_reply_init(pausing, call->reply, spend_cb, call->store);
 }
 
-/* The reply is a second copy of the part. */
+/* Replies the partial result as one string. That makes a second copy, so memory is reserved first. */
 static void reply_packed(struct store_call *call, const struct reply_record *part)
 {
     const struct store *store = call->store;
@@ -204,7 +205,7 @@ static void reply_rows(struct store_call *call, struct query *query, enum agg_ou
     reply_record_fini(&part);
 }
 
-/* False: the query has failed. */
+/* Finishes building the index. Returns false if the query has failed. */
 static bool await_index(struct query *q)
 {
     if (!search_backfill_finish(q->store, q->index) || q->index->state != SEARCH_READY) {
@@ -216,7 +217,7 @@ static bool await_index(struct query *q)
     return search_ok(&q->error);
 }
 
-/* Takes the query if it was already run ahead of this call. NULL: it was not. */
+/* Takes the query if it was already run ahead of this call. Otherwise returns NULL. */
 static struct query *take_prepared(struct store_call *call, struct search_index *index, enum pending_kind kind)
 {
     struct store *store = call->store;
@@ -258,7 +259,7 @@ void cmd_search_part(struct store_call *call)
     search_documents(call, AGG_PART);
 }
 
-/* False: the error has been replied. */
+/* Writes this group's part of FT.INFO to `to`. Returns false after an error, or if no client awaits the reply. */
 static bool describe(struct store_call *call, bool is_alone, struct store_reply *to)
 {
     struct search_index *index = call->reply != NULL ? find_index(call, is_alone) : NULL;
@@ -363,7 +364,7 @@ void cmd_ft_tagvals(struct store_call *call)
     search_list_tags(call, AGG_REPLY);
 }
 
-/* The client's node has the cursors, and answers the command unless it is part of another. */
+/* Refuses FT.CURSOR inside another command. Otherwise the client's node, which has the cursors, answers it. */
 void cmd_ft_cursor(struct store_call *call)
 {
     reply_error(call, AGG_CURSOR_ALONE);

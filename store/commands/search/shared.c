@@ -99,7 +99,8 @@ static void call_as(const struct store_call *call, const char *name, unsigned sk
     }
 }
 
-/* The slots whose keys are visible. False: some are frozen for a move or a recovery, so their keys must not change. */
+/* Finds the slots whose keys are visible. Returns false if some are frozen for a move or a recovery, so that their keys
+ * must not change. */
 static bool find_slots(const struct store *store, struct slot_set *slots)
 {
     bool are_open = !store_is_recovering(store);

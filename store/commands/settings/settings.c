@@ -8,7 +8,7 @@
 #include "store/prepared.h"
 #include "store/settings.h"
 
-#define FIRST 2u         /* argument: the first name */
+#define FIRST 2u         /* the index of the first name in argv */
 #define ARGS_PER_ITEM 3u /* name, type, value */
 /* Below this feature level, the new values must fit beside the old ones. */
 #define REPLACES_FROM 3u

@@ -7,7 +7,7 @@
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/state.h"
 
-#define FIRST 1u         /* argument: the first name */
+#define FIRST 1u         /* the index of the first name in argv */
 #define ARGS_PER_ITEM 3u /* name, revision, rules */
 #define PREFIX_BYTES (sizeof STORE_USER_PREFIX - 1)
 /* Bytes of STORE_SETTINGS_BYTES_MAX that are reserved for options, however many users there are. */

@@ -60,7 +60,7 @@ void geo_reply_distance(struct store_call *call, double distance)
 
 /* --- GEOADD ------------------------------------------------------------------------------------------------------- */
 
-/* The arguments of a ZADD that does the same: those up to `first`, then scores and members. */
+/* Executes GEOADD as a ZADD, which gets the arguments before `first`, and then scores and members. */
 static void add_as_zadd(struct store_call *call, unsigned first)
 {
     const unsigned n = (call->argc - first) / 3;
@@ -147,7 +147,7 @@ void cmd_geopos(struct store_call *call)
     reply_points(call, geo_reply_point, reply_null_array);
 }
 
-/* The standard form has 55 bits in 11 letters. A score has 52 bits; Redis makes the last letter a zero. */
+/* Replies a standard geohash, which has 55 bits in 11 letters. A score has only 52, so the last letter is "0". */
 static void reply_standard_hash(struct store_call *call, struct geo_point point)
 {
     static const char letters[] = "0123456789bcdefghjkmnpqrstuvwxyz";

@@ -144,7 +144,7 @@ static bool neighbours_cover(struct geo_cell cell, const struct geo_box *box)
            geo_cell_box(geo_cell_move(cell, -1, 0)).low.longitude <= box->low.longitude;
 }
 
-/* The smallest cells of which three by three hold all vertices. */
+/* Finds the smallest cells of which a block of three by three holds all vertices. */
 static void polygon_cells(const struct geo_shape *shape, struct geo_cell cells[GEO_CELLS])
 {
     struct geo_box box = {shape->vertices[0], shape->vertices[0]};

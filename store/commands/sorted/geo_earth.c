@@ -26,7 +26,7 @@ static long double pi_minus(unsigned level, long double part, long double angle)
     return real_add(level, high, part * real_round(level, PI_LOW));
 }
 
-/* Taylor's series, for angles up to pi / 2. */
+/* Computes the sine of an angle up to pi / 2 by its Taylor series. */
 static long double sine_short(unsigned level, long double angle)
 {
     const long double square = real_multiply(level, angle, angle);
@@ -53,7 +53,7 @@ double earth_cosine(unsigned level, double angle)
     return (double)sine_short(level, pi_minus(level, 0.5L, size));
 }
 
-/* The angle of a sine from 0 to 0.5, as a series. */
+/* Computes the arcsine of a value from 0 to 0.5 by a series. */
 static long double arcsine_short(unsigned level, long double sine)
 {
     const long double square = real_multiply(level, sine, sine), negligible = real_round(level, 1e-21L);

@@ -14,7 +14,7 @@
 
 enum geo_command {
     GEO_RADIUS,    /* GEORADIUS: a point, a radius and a unit, then options */
-    GEO_BY_MEMBER, /* GEORADIUSBYMEMBER: a member instead of the place */
+    GEO_BY_MEMBER, /* GEORADIUSBYMEMBER: a member instead of the point */
     GEO_SEARCH     /* GEOSEARCH: options alone */
 };
 enum { SHOW_DISTANCE = 1, SHOW_HASH = 2, SHOW_POINT = 4 };
@@ -65,7 +65,7 @@ static bool parse_length(struct search *search, struct iovec arg, const char *na
     return ok;
 }
 
-/* Radius and unit. */
+/* Parses a radius and its unit. */
 static bool parse_circle(struct search *search, const struct iovec args[2])
 {
     struct geo_shape *shape = &search->shape;
@@ -84,7 +84,7 @@ static bool parse_circle(struct search *search, const struct iovec args[2])
     return true;
 }
 
-/* Width, height and unit. */
+/* Parses a width, a height and their unit. */
 static bool parse_box(struct search *search, const struct iovec args[3])
 {
     struct geo_shape *shape = &search->shape;
@@ -106,8 +106,8 @@ static bool parse_box(struct search *search, const struct iovec args[3])
     return true;
 }
 
-/* The number of vertices, then their points; there are `n_args` arguments in all. Distances are in metres, from the
- * centroid of the vertices. False: the error has been replied, or the read was cancelled. */
+/* Parses the number of vertices and their points, from at most `n_args` arguments. Distances are in metres, from the
+ * centroid of the vertices. Returns false if an error has been replied, or the read was cancelled. */
 static bool parse_polygon(struct search *search, const struct iovec *args, unsigned n_args)
 {
     struct geo_shape *shape = &search->shape;
@@ -149,7 +149,7 @@ static bool parse_count(struct search *search, struct iovec arg)
     return true;
 }
 
-/* Parses an option without arguments. False: `word` is no such option. */
+/* Parses an option without arguments. Returns false if `word` is no such option. */
 static bool parse_flag(struct search *search, struct iovec word)
 {
     search->shows |= arg_is(word, "WITHDIST") ? SHOW_DISTANCE : 0u;
@@ -161,7 +161,8 @@ static bool parse_flag(struct search *search, struct iovec word)
            arg_is(word, "ASC") || arg_is(word, "DESC");
 }
 
-/* Parses an option that only GEOSEARCH has. Returns its number of arguments; 0: another option, or an error (`ok`). */
+/* Parses an option that only GEOSEARCH has, and returns its number of arguments. Returns 0 for any other option. An
+ * error clears `*ok`. */
 static unsigned parse_search_option(struct search *search, unsigned at, bool *ok)
 {
     const struct iovec *argv = &search->call->argv[at];
@@ -198,7 +199,7 @@ static unsigned parse_search_option(struct search *search, unsigned at, bool *ok
     return 0;
 }
 
-/* STORE and STOREDIST of GEORADIUS. */
+/* Parses STORE or STOREDIST of GEORADIUS. Returns the number of arguments taken, or 0 for any other option. */
 static unsigned parse_store_option(struct search *search, unsigned at)
 {
     const struct iovec *argv = &search->call->argv[at];
@@ -259,7 +260,7 @@ static bool check_options(const struct search *search)
     return false;
 }
 
-/* Parses the arguments before the options. Returns the index of the first option; 0: the error has been replied. */
+/* Parses the arguments before the options. Returns the index of the first option, or 0 after replying an error. */
 static unsigned parse_begin(struct search *search, unsigned key)
 {
     const struct iovec *argv = search->call->argv;
@@ -282,7 +283,7 @@ static bool cells_equal(const struct geo_cell *a, const struct geo_cell *b)
     return a->column == b->column && a->row == b->row && a->steps == b->steps;
 }
 
-/* The members of one cell. False: end the command at once. */
+/* Adds the cell's members that lie in the shape to `found`. Returns false if the command must end at once. */
 static bool search_cell(const struct search *search, struct geo_cell cell, uint64_t limit, struct found *found)
 {
     const struct zset_border border = {.score = (double)geo_cell_score(cell, false)};
@@ -375,7 +376,7 @@ static void finish(const struct search *search, struct found *found)
                 search->command == GEO_SEARCH ? STORE_EVENT_GEOSEARCHSTORE : STORE_EVENT_GEORADIUSSTORE);
 }
 
-/* `key`: the argument that names the set. */
+/* Runs a search in the sorted set argv[`key`]. */
 static void run(struct search search, unsigned key)
 {
     struct found found;

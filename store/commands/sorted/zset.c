@@ -38,7 +38,7 @@ static unsigned parse_add_options(const struct store_call *call, unsigned *flags
     return call->argc;
 }
 
-/* Redis's checks of everything but the key, in its order. False: the error has been replied. */
+/* Makes Redis's checks of everything but the key, in the same order. Returns false after replying an error. */
 static bool check_add(struct store_call *call, unsigned first, unsigned flags)
 {
     const unsigned n = call->argc - first;
@@ -69,7 +69,7 @@ static bool check_add(struct store_call *call, unsigned first, unsigned flags)
     return true;
 }
 
-/* False: the score would not be a number. */
+/* Adds or updates one member as ZADD's flags say. Returns false if the score would be NaN. */
 static bool add_member(struct value_change *zset, struct iovec name, double score, struct added *added)
 {
     const unsigned flags = added->flags;

@@ -42,7 +42,7 @@ struct algebra {
 
 /* --- Arguments ---------------------------------------------------------------------------------------------------- */
 
-/* The number of keys at argv[`at`], which they follow. False: the error has been replied. */
+/* Parses the number of keys at argv[`at`]. Returns false after replying an error. */
 static bool parse_count(struct algebra *algebra, unsigned at)
 {
     struct store_call *call = algebra->call;
@@ -75,7 +75,7 @@ static bool open_source(struct store_call *call, struct iovec name, struct sourc
     return true;
 }
 
-/* The keys from argv[`at`] on. False: the error has been replied. */
+/* Opens the keys from argv[`at`] on. Returns false after replying an error. */
 static bool open_sources(struct algebra *algebra, unsigned at)
 {
     struct store_call *call = algebra->call;
@@ -136,7 +136,7 @@ static bool parse_limit(struct algebra *algebra, struct iovec arg)
     return true;
 }
 
-/* The options from argv[`at`] on. False: the error has been replied. */
+/* Parses the options from argv[`at`] on. Returns false after replying an error. */
 static bool parse_options(struct algebra *algebra, unsigned at)
 {
     struct store_call *call = algebra->call;
@@ -216,7 +216,7 @@ static double combine(enum aggregate aggregate, double a, double b)
 
 /* --- Making the result -------------------------------------------------------------------------------------------- */
 
-/* What a step of the walk over a source does with a member. False: end the walk. */
+/* Handles one member in the walk over a source. Returns false to end the walk. */
 typedef bool (*member_step)(struct algebra *algebra, const struct source *source, const struct zset_member *member);
 
 static bool walk(struct algebra *algebra, const struct source *source, member_step step)
@@ -234,7 +234,7 @@ static bool walk(struct algebra *algebra, const struct source *source, member_st
     return true;
 }
 
-/* Adds a member to the result. False: the result is long enough. */
+/* Adds a member to the result. Returns false if the result has reached a limit on its members or memory. */
 static bool add(struct algebra *algebra, struct iovec name, double score)
 {
     if (!keyspace_admits(algebra->call->store, value_bytes(&algebra->result.value) + name.iov_len, 0)) {
@@ -264,7 +264,7 @@ static bool step_union(struct algebra *algebra, const struct source *source, con
     return true;
 }
 
-/* The member is looked for in all other sources. */
+/* Adds a member to the intersection if all other sources have it. */
 static bool step_intersection(struct algebra *algebra, const struct source *source, const struct zset_member *member)
 {
     double score, result = no_nan(weigh(algebra, source, member->score));
@@ -348,7 +348,7 @@ static int compare_sources(void *ctx, const void *a, const void *b)
     return left->number < right->number ? -1 : 1;
 }
 
-/* Sorts the sources, the smallest first. False: the read was cancelled. */
+/* Sorts the sources, the smallest first. Returns false if the read was cancelled. */
 static bool sort_sources(struct algebra *algebra)
 {
     const struct merge_sort by = {.item_bytes = sizeof *algebra->sources, .compare = compare_sources};
@@ -387,7 +387,7 @@ static void reply_members(const struct algebra *algebra)
     }
 }
 
-/* `event`: of a command that stores the result. */
+/* Stores or replies the result. `event` is used only if the result is stored. */
 static void finish(struct algebra *algebra, enum store_event event)
 {
     if (algebra->stores) {

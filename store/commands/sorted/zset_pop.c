@@ -1,4 +1,4 @@
-/* Sorted sets: members from the ends, and at random. */
+/* Sorted sets: commands that pop members from either end, or pick them at random. */
 #include "store/commands/collections/collection.h"
 #include "store/commands/collections/picks.h"
 #include "store/value/zset.h"
@@ -81,7 +81,7 @@ void cmd_zpopmax(struct store_call *call)
     pop_from_key(call, true);
 }
 
-/* MIN or MAX at argv[`at`], and COUNT. False: the error has been replied. */
+/* Parses MIN or MAX at argv[`at`], and COUNT. Returns false after replying an error. */
 static bool parse_pop_options(struct store_call *call, unsigned at, bool *highest, int64_t *count)
 {
     *highest = at < call->argc && arg_is(call->argv[at], "MAX");
@@ -92,7 +92,7 @@ static bool parse_pop_options(struct store_call *call, unsigned at, bool *highes
     return collection_pop_count(call, at + 1, count);
 }
 
-/* The number of keys is at argv[`at`]. */
+/* Pops from the first non-empty one of several sorted sets. The number of keys is at argv[`at`]. */
 static void pop_several(struct store_call *call, unsigned at)
 {
     struct value_change zset;

@@ -21,8 +21,8 @@ struct range {
     enum range_by by; /* ANY: the command's name leaves it to the options */
     enum range_direction direction;
     bool with_scores;
-    int64_t offset, limit; /* limit below 0: all */
-    int64_t first, last;   /* ranks; below 0: from the end */
+    int64_t offset, limit; /* a negative limit selects all members */
+    int64_t first, last;   /* ranks; negative ones count from the end */
     struct border from, to;
 };
 
@@ -59,7 +59,7 @@ static bool parse_name(struct iovec arg, bool is_end, struct border *border)
     return true;
 }
 
-/* False: the error has been replied. */
+/* Parses the two bounds of a range. Returns false after replying an error. */
 static bool parse_borders(struct store_call *call, struct iovec from, struct iovec to, struct range *range)
 {
     if (range->by == BY_RANK) {
@@ -103,8 +103,8 @@ static bool parse_option(struct store_call *call, unsigned *at, bool stores, str
     return true;
 }
 
-/* Reads the two borders at argv[`at`], and the options after them. `range` has what the command's name says. False: the
- * error has been replied. */
+/* Parses the two bounds at argv[`at`], and the options after them. On entry, `range` has what the command's name
+ * implies. Returns false after replying an error. */
 static bool parse_range(struct store_call *call, unsigned at, bool stores, struct range *range)
 {
     range->limit = -1;
@@ -147,7 +147,8 @@ static bool comes_before(const struct zset_member *member, const struct border *
     return order < 0 || (order == 0 && border->at.after);
 }
 
-/* Ranges of names are meant for members of one score. Redis takes any set as if it were in the order of names. */
+/* Returns the rank of a bound by name. Such ranges are meant for members of equal score, but like Redis, this searches
+ * any set as if it were ordered by name. */
 static uint64_t name_rank(const struct value *zset, const struct border *border)
 {
     uint64_t low = 0, high = zset->count;

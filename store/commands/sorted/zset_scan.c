@@ -23,7 +23,7 @@ struct scan {
     struct store_call *call;
     struct value zset;
     struct scan_filter filter;
-    uint64_t from, to; /* hashes of this step; `to` 0: all from `from` on */
+    uint64_t from, to; /* the range of hashes of this step, which has no end if `to` is 0 */
     bool scans_all;
     bool is_listpack;
     size_t n; /* replies so far */
@@ -34,7 +34,7 @@ static bool is_in_step(const struct scan *scan, uint64_t hash)
     return hash >= scan->from && (scan->to == 0 || hash < scan->to);
 }
 
-/* As text in both protocols. Integers are written in full if Redis keeps them as such. */
+/* Replies a score as text in both protocols. Integers are written in full if Redis stores them as integers. */
 static void reply_score(const struct scan *scan, double score)
 {
     char text[NUMBER_DOUBLE_BYTES_MAX];
@@ -65,8 +65,8 @@ static uint64_t members_of_score(const struct value *zset, double score)
     return zset_seek(zset, &(struct zset_border){.score = score, .after = true}, &cursor) - before;
 }
 
-/* Sets `to` after about `count` members, never between equal hashes. False: two have one hash, or too many have one
- * score. */
+/* Sets `to` after about `count` members, never between equal hashes. Returns false if two members have the same hash,
+ * or too many have the same score. */
 static bool find_end(struct scan *scan, uint64_t count)
 {
     struct cursor cursor;

@@ -9,7 +9,7 @@
 #include "store/commands/streams/text.h"
 #include "store/value/stream/stream_producer.h"
 
-/* The stream argv[1], which must exist. False: the error has been replied. */
+/* Begins a change of the stream argv[1], which must exist. Returns false after replying an error. */
 static bool change_existing(struct store_call *call, struct value_change *stream)
 {
     if (!collection_change(call, call->argv[1], KEYSPACE_STREAM, stream)) {
@@ -23,7 +23,7 @@ static bool change_existing(struct store_call *call, struct value_change *stream
 
 /* --- XADD --------------------------------------------------------------------------------------------------------- */
 
-/* No option begins as an id does. */
+/* True if the word may be an option. Options begin with a letter, which an id never does. */
 static bool may_be_option(struct iovec word)
 {
     return word.iov_len > 0 && *(const char *)word.iov_base > '9';
@@ -47,7 +47,7 @@ struct stream_addition_layout stream_addition_layout(const struct iovec *argv, u
 
 enum id_form { ID_GIVEN, ID_ANY, ID_ANY_SEQ };
 
-/* The id of the next entry. False: the error has been replied. */
+/* Chooses the id of the next entry. Returns false after replying an error. */
 static bool choose_id(struct store_call *call, enum id_form form, struct stream_id last, struct stream_id *id)
 {
     if (stream_id_compare(last, STREAM_ID_MAX) == 0) {
@@ -89,7 +89,7 @@ static bool parse_new_id(struct store_call *call, struct iovec arg, enum id_form
 struct addition {
     struct trim trim;
     bool only_if_it_exists;
-    struct stream_record record; /* for IDMP, if it has a producer; without an iid, for IDMPAUTO */
+    struct stream_record record; /* the idempotency record, if it has a producer; IDMPAUTO gives no iid */
     bool is_imported;            /* another server has chosen the id, and has found that this is no retry */
     enum id_form form;
     struct stream_id id;
@@ -97,7 +97,7 @@ struct addition {
     unsigned n;
 };
 
-/* IDMP with a producer and an iid, or IDMPAUTO with a producer. False: the error has been replied. */
+/* Parses IDMP with a producer and an iid, or IDMPAUTO with a producer. Returns false after replying an error. */
 static bool parse_producer(struct store_call *call, unsigned *at, struct stream_record *record)
 {
     const bool has_iid = arg_is(call->argv[*at], "IDMP");
@@ -138,7 +138,7 @@ static bool parse_option(struct store_call *call, unsigned *at, struct addition 
     return trim_parse_option(call, at, &new->trim, known);
 }
 
-/* False: the error has been replied. */
+/* Parses the arguments of XADD. Returns false after replying an error. */
 static bool parse_addition(struct store_call *call, struct addition *new)
 {
     unsigned at = 2;
@@ -175,7 +175,7 @@ static bool parse_addition(struct store_call *call, struct addition *new)
     return true;
 }
 
-/* True: the producer has sent this entry before, and the id that it got then has been replied. */
+/* If the producer has sent this entry before, replies the id that it got then, and returns true. */
 static bool reply_to_retry(struct store_call *call, struct value_change *stream, struct stream_record *record)
 {
     struct stream_producers producers;
@@ -284,7 +284,8 @@ void cmd_xidmprecord(struct store_call *call)
     reply_ok(call);
 }
 
-/* The option argv[at] of XCFGSET. `*value` is 0 unless it was given before. False: the error has been replied. */
+/* Parses XCFGSET's option argv[at]. On entry, `*value` is 0 unless the option was given before. Returns false after
+ * replying an error. */
 static bool parse_limit(struct store_call *call, unsigned at, bool is_duration, uint32_t *value)
 {
     const char *name = is_duration ? "IDMP-DURATION" : "IDMP-MAXSIZE";
@@ -341,10 +342,10 @@ void cmd_xcfgset(struct store_call *call)
 /* What XSETID sets. Options that are not given are as in the stream. */
 struct setting {
     struct stream_id last, deleted;
-    int64_t added; /* -1: not given */
+    int64_t added; /* -1 if it was not given */
 };
 
-/* False: the error has been replied. */
+/* Parses the arguments of XSETID. Returns false after replying an error. */
 static bool parse_setting(struct store_call *call, struct setting *new)
 {
     *new = (struct setting){.added = -1};
@@ -376,7 +377,7 @@ static bool parse_setting(struct store_call *call, struct setting *new)
     return ok;
 }
 
-/* Checks XSETID's values against the stream's entries. False: the error has been replied. */
+/* Checks XSETID's values against the stream's entries. Returns false after replying an error. */
 static bool setting_fits(struct store_call *call, const struct value *stream, const struct setting *new)
 {
     const uint64_t length = stream_length(stream);

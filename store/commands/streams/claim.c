@@ -12,7 +12,7 @@ struct claim {
     bool only_ids;
     bool force;            /* FORCE: also take entries that are not pending */
     struct stream_id last; /* LASTID */
-    size_t n;              /* claimed */
+    size_t n;              /* the number of entries claimed so far */
 };
 
 static void claim_init(struct claim *claim)
@@ -23,7 +23,7 @@ static void claim_init(struct claim *claim)
     claim->n = 0;
 }
 
-/* False: the error has been replied. */
+/* Opens the stream, group and consumer that argv[1] to argv[3] name. Returns false after replying an error. */
 static bool claim_begin(struct store_call *call, struct claim *claim)
 {
     return visit_begin(call, call->argv[1], call->argv[2], call->argv[3], &claim->visit);
@@ -40,14 +40,14 @@ static bool parse_idle(struct store_call *call, const char *name, struct claim *
     return true;
 }
 
-/* A released entry can be claimed at once. */
+/* True if the pending entry has been idle for long enough. A released entry can be claimed at once. */
 static bool is_idle(const struct store_call *call, const struct claim *claim, const struct stream_pending *pending)
 {
     return stream_pending_is_released(pending) ||
            stream_pending_idle_ms(pending, store_time_ms(call->store)) >= claim->idle_min_ms;
 }
 
-/* `entry` is a cursor on the stream entry. */
+/* Assigns a pending entry to the consumer, and replies it. `entry` is a cursor on the stream entry. */
 static void take(struct store_call *call, struct claim *claim, struct stream_pending *pending,
                  const struct cursor *entry)
 {
@@ -68,7 +68,7 @@ static void take(struct store_call *call, struct claim *claim, struct stream_pen
 
 /* --- XCLAIM ------------------------------------------------------------------------------------------------------- */
 
-/* IDLE, TIME or RETRYCOUNT, and its value. */
+/* Parses IDLE, TIME or RETRYCOUNT, and its value. */
 static bool parse_claim_number(struct store_call *call, unsigned at, struct claim *claim)
 {
     static const char *const names[] = {"IDLE", "TIME", "RETRYCOUNT"};
@@ -93,7 +93,7 @@ static bool parse_claim_number(struct store_call *call, unsigned at, struct clai
     return true;
 }
 
-/* Returns the number of arguments that an option takes; 0: the error has been replied. */
+/* Parses an option of XCLAIM. Returns the number of arguments that it takes, or 0 after replying an error. */
 static unsigned parse_claim_option(struct store_call *call, unsigned at, struct claim *claim)
 {
     const struct iovec option = call->argv[at];
@@ -291,11 +291,11 @@ enum release_mode {
 struct release {
     enum release_mode mode;
     struct stream_ids ids;
-    int64_t deliveries; /* RETRYCOUNT; -1: as the mode says */
+    int64_t deliveries; /* RETRYCOUNT, or -1 if the mode decides the count */
     bool force;         /* FORCE: also take entries that are not pending */
 };
 
-/* Returns the number of arguments that an option takes; 0: the error has been replied. */
+/* Parses an option of XNACK. Returns the number of arguments that it takes, or 0 after replying an error. */
 static unsigned parse_release_option(struct store_call *call, unsigned at, struct release *release)
 {
     const struct iovec option = call->argv[at];
@@ -328,7 +328,7 @@ static unsigned parse_release_option(struct store_call *call, unsigned at, struc
     return 0;
 }
 
-/* False: the error has been replied. */
+/* Parses the arguments of XNACK. Returns false after replying an error. */
 static bool parse_release(struct store_call *call, struct release *release)
 {
     const struct iovec mode = call->argv[3];
@@ -353,7 +353,7 @@ static bool parse_release(struct store_call *call, struct release *release)
     return stream_ids_check(call, release->ids);
 }
 
-/* False: the entry is not pending, and can't be made so. */
+/* Releases one entry from its consumer. Returns false if the entry is not pending, and can't be made pending. */
 static bool release_one(struct value_change *stream, const struct release *release, uint64_t group, struct stream_id id)
 {
     struct stream_pending pending;

@@ -14,8 +14,8 @@ struct delivery {
     uint64_t n, most; /* entries replied so far, and their limit */
 };
 
-/* ">" asks for entries that the group has not delivered yet. An id asks again for those after it that are pending for
- * this consumer. False: the error has been replied. */
+/* Parses ">", which asks for entries that the group has not delivered yet, or an id, which asks again for this
+ * consumer's pending entries after it. Returns false after replying an error. */
 static bool parse_wanted(struct store_call *call, struct iovec arg, bool *wants_new, struct stream_id *id)
 {
     *wants_new = arg_is(arg, ">");
@@ -151,7 +151,7 @@ static void deliver_again(struct store_call *call, struct delivery *d, struct st
                 pending.deliveries = visit_count(&d->visit, pending.deliveries);
                 visit_deliver(&d->visit, &pending);
             }
-        } else { /* it was removed meanwhile */
+        } else { /* the entry was removed after its delivery */
             reply_array(call, 2);
             stream_reply_id(call, id);
             reply_null_array(call);
@@ -160,7 +160,7 @@ static void deliver_again(struct store_call *call, struct delivery *d, struct st
     }
 }
 
-/* False: there is nothing new, and nothing is replied. */
+/* Delivers entries of the stream argv[`key`]. If there is nothing new, replies nothing and returns false. */
 static bool deliver(struct store_call *call, struct stream_reading *reading, unsigned key, unsigned n_before)
 {
     struct delivery d;
@@ -175,7 +175,7 @@ static bool deliver(struct store_call *call, struct stream_reading *reading, uns
     d.reading = reading;
     d.n = 0;
     d.most = stream_reading_most(reading);
-    reading->claims = reading->claims && wants_new; /* as in Redis, for the later streams too */
+    reading->claims = reading->claims && wants_new; /* as in Redis, this affects the later streams too */
     if (reading->claims && stream_queue_first(&d.visit.stream.value, d.visit.group.number, &idle)) {
         end = visit_queue_end(&d.visit);
         has_idle = find_idle(call, &d, &end, &idle, &entry);

@@ -12,7 +12,7 @@ struct position {
     bool makes_stream;
 };
 
-/* False: the error has been replied. */
+/* Parses the options of CREATE or SETID. Returns false after replying an error. */
 static bool parse_position_options(struct store_call *call, bool creates, struct position *position)
 {
     int64_t entries_read;
@@ -39,7 +39,8 @@ static bool parse_position_options(struct store_call *call, bool creates, struct
     return true;
 }
 
-/* The stream argv[2], which must be there unless one may be made. False: the error has been replied. */
+/* Begins a change of the stream argv[2], which must exist unless `makes_stream`. Returns false after replying an
+ * error. */
 static bool change_stream(struct store_call *call, bool makes_stream, struct value_change *stream)
 {
     if (!collection_change(call, call->argv[2], KEYSPACE_STREAM, stream)) {
@@ -53,7 +54,7 @@ static bool change_stream(struct store_call *call, bool makes_stream, struct val
     return true;
 }
 
-/* The same, and its group argv[3]. */
+/* Begins a change of the stream argv[2], and finds its group argv[3]. Returns false after replying an error. */
 static bool change_group(struct store_call *call, struct value_change *stream, struct stream_group *group)
 {
     if (!change_stream(call, false, stream)) {
@@ -69,7 +70,8 @@ static bool change_group(struct store_call *call, struct value_change *stream, s
     return true;
 }
 
-/* Parses argv[4]: an id, "$" for the last one, or with `takes_ends` "-" or "+". False: the error has been replied. */
+/* Parses argv[4]: an id, "$" for the last one, or with `takes_ends` "-" or "+". Returns false after replying an
+ * error. */
 static bool parse_last(struct store_call *call, const struct value *stream, bool takes_ends, struct stream_id *id)
 {
     struct stream_head head;

@@ -17,7 +17,7 @@ static void reply_position(struct store_call *call, const char *name, struct str
     stream_reply_id(call, id);
 }
 
-/* False: there are no entries. */
+/* Finds the stream's first or last entry. Returns false if there are no entries. */
 static bool find_edge(const struct value *stream, bool last, struct cursor *cursor, struct stream_id *id)
 {
     const uint8_t *end;
@@ -97,7 +97,7 @@ static void reply_stream(struct store_call *call, const struct value *stream, si
     }
 }
 
-/* The stream, or ledger, argv[2]. False: the error has been replied. */
+/* Opens argv[2], which must be a stream, or with `or_ledger` may be a ledger. Returns false after replying an error. */
 static bool find_stream(struct store_call *call, bool or_ledger, struct value *stream)
 {
     if (!(or_ledger ? journal_read(call, call->argv[2], stream)
@@ -131,7 +131,7 @@ static void reply_progress(struct store_call *call, const struct stream_group *g
     }
 }
 
-/* Up to `count` pending entries of a group, or of one of its consumers: then their consumer is left out. */
+/* Replies up to `count` pending entries of a group or of one consumer. The latter omit the consumer's name. */
 static void reply_pending(struct store_call *call, const struct value *stream, enum stream_kind kind, uint64_t section,
                           uint64_t group, uint64_t count)
 {
@@ -255,7 +255,7 @@ void xinfo_consumers(struct store_call *call)
 
 /* --- STREAM ------------------------------------------------------------------------------------------------------- */
 
-/* A ledger has no consumer groups. */
+/* Returns the number of consumer groups, which is 0 for a ledger. */
 static uint64_t count_groups(const struct value *stream)
 {
     return journal_is_ledger(stream) ? 0 : stream_count(stream, STREAM_GROUP, 0);

@@ -4,12 +4,12 @@
 #include "store/commands/number.h"
 #include "store/value/stream/stream_group.h"
 
-/* The form with START, END and COUNT. */
+/* The arguments of XPENDING's extended form, which has START, END and COUNT. */
 struct filter {
     uint64_t idle_min_ms;
     struct stream_id border[2];
     uint64_t count;
-    const struct iovec *consumer; /* NULL: all */
+    const struct iovec *consumer; /* the consumer to filter by, or NULL for all */
 };
 
 static void reply_edge(struct store_call *call, const struct value *stream, uint64_t group, bool last)
@@ -65,7 +65,7 @@ static void reply_summary(struct store_call *call, const struct value *stream, u
     }
 }
 
-/* False: the error has been replied. */
+/* Parses the arguments of the extended form. Returns false after replying an error. */
 static bool parse_filter(struct store_call *call, struct filter *filter)
 {
     const bool idle = arg_is(call->argv[3], "IDLE");

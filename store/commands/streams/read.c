@@ -66,7 +66,7 @@ void cmd_xrevrange(struct store_call *call)
 
 /* --- XREAD -------------------------------------------------------------------------------------------------------- */
 
-/* COUNT or BLOCK, and its value. False: the error has been replied. */
+/* Parses COUNT or BLOCK, and its value. Returns false after replying an error. */
 static bool parse_number_option(struct store_call *call, unsigned at, struct stream_reading *reading)
 {
     int64_t number;
@@ -86,7 +86,7 @@ static bool parse_number_option(struct store_call *call, unsigned at, struct str
     return true;
 }
 
-/* The value of CLAIM. False: the error has been replied. */
+/* Parses the value of CLAIM. Returns false after replying an error. */
 static bool parse_claim(struct store_call *call, struct iovec arg, struct stream_reading *reading)
 {
     int64_t number;
@@ -101,7 +101,7 @@ static bool parse_claim(struct store_call *call, struct iovec arg, struct stream
     return true;
 }
 
-/* One of the options before STREAMS. Returns the number of its arguments; 0: the error has been replied. */
+/* Parses an option before STREAMS. Returns the number of its arguments, or 0 after replying an error. */
 static unsigned parse_option(struct store_call *call, unsigned at, bool by_group, struct stream_reading *reading)
 {
     const struct iovec option = call->argv[at];
@@ -165,7 +165,7 @@ uint64_t stream_reading_most(const struct stream_reading *reading)
     return reading->count < reading->left ? reading->count : reading->left;
 }
 
-/* Parses the id after which to read. False: the error has been replied. */
+/* Parses the id after which to read. Returns false after replying an error. */
 static bool parse_position(struct store_call *call, const struct value *stream, struct iovec arg, struct stream_id *id)
 {
     struct stream_head head;
@@ -192,7 +192,7 @@ static bool parse_position(struct store_call *call, const struct value *stream, 
     return true;
 }
 
-/* All keys and ids must be right before anything is replied. */
+/* Validates all keys and ids before anything is replied. */
 static bool check_streams(struct store_call *call, const struct stream_reading *reading)
 {
     struct value stream;
@@ -207,7 +207,7 @@ static bool check_streams(struct store_call *call, const struct stream_reading *
     return true;
 }
 
-/* Replies the entries after `id`. False: there are none, and nothing is replied. */
+/* Replies the entries after `id`. If there are none, replies nothing and returns false. */
 static bool reply_entries_after(struct store_call *call, struct iovec name, const struct value *stream,
                                 struct stream_id id, struct stream_reading *reading)
 {

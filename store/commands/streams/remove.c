@@ -13,7 +13,7 @@
 #include "store/value/ledger/ledger_retention.h"
 #include "store/value/stream/stream_group.h"
 
-/* KEEPREF, DELREF or ACKED, of which there may be one. False: `word` is something else, or a second one. */
+/* Parses KEEPREF, DELREF or ACKED. Returns false if `word` is none of them, or one was given before. */
 static bool parse_references(const struct store_call *call, struct iovec word, enum stream_references *references)
 {
     if (call->level < LEVEL_STREAMS || *references != REFERENCES_DEFAULT) {
@@ -26,7 +26,7 @@ static bool parse_references(const struct store_call *call, struct iovec word, e
     return *references != REFERENCES_DEFAULT;
 }
 
-/* Applies DELREF or ACKED to the consumer groups' references to an entry. False: the entry must stay. */
+/* Applies DELREF or ACKED to the consumer groups' references to an entry. Returns false if the entry must stay. */
 static bool handle_references(struct value_change *stream, enum stream_references references, struct stream_id id)
 {
     if (references == REFERENCES_DELETE) {
@@ -42,7 +42,7 @@ static uint64_t handled_max(const struct value *stream, enum stream_references r
     return groups == 0 ? UINT64_MAX : groups < STREAM_LOOKUPS_MAX ? STREAM_LOOKUPS_MAX / groups : 1;
 }
 
-/* Notes the id for observers. False: there is no such entry. */
+/* Removes an entry, and records its id for observers. Returns false if there is no such entry. */
 static bool remove_entry(struct value_change *stream, struct stream_id id)
 {
     char text[STREAM_ID_TEXT_BYTES];
@@ -57,7 +57,7 @@ static bool remove_entry(struct value_change *stream, struct stream_id id)
 
 /* --- Trimming ----------------------------------------------------------------------------------------------------- */
 
-/* MAXLEN or MINID and what follows at argv[*at]; moves *at to the last argument. False: the error has been replied. */
+/* Parses MAXLEN or MINID at argv[*at], and moves *at to its last argument. Returns false after replying an error. */
 static bool parse_trim(struct store_call *call, unsigned *at, struct trim *trim)
 {
     const enum trim_by by = arg_is(call->argv[*at], "MAXLEN") ? TRIM_LENGTH : TRIM_ID;
@@ -207,7 +207,7 @@ uint64_t trim_stream(struct value_change *stream, const struct trim *trim)
     return n;
 }
 
-/* The journal of a ledger loses only what is due by its retention. */
+/* Trims a ledger's journal, but only of entries that its retention settings allow to be removed. */
 static void trim_ledger(struct store_call *call, const struct trim *trim)
 {
     struct value_change ledger;
@@ -323,7 +323,7 @@ void cmd_xdel(struct store_call *call)
     reply_integer(call, d.removed);
 }
 
-/* The options from argv[at] on. False: the error has been replied. */
+/* Parses the options from argv[at] on. Returns false after replying an error. */
 static bool parse_deletion(struct store_call *call, unsigned at, struct deletion *d)
 {
     int64_t n;

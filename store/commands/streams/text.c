@@ -5,7 +5,7 @@
 #include "store/arg.h"
 #include "store/commands/ledger/journal.h"
 
-/* The decimal digits, which end before `end`. Returns where they begin. */
+/* Writes the number's decimal digits so that they end before `end`. Returns where they begin. */
 static char *digits_before(char *end, uint64_t number)
 {
     do {

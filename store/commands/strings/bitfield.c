@@ -52,7 +52,7 @@ static bool parse_overflow(struct store_call *call, struct iovec arg, enum field
     return true;
 }
 
-/* Parses one operation at argv[*at], and moves *at past it. False: the error has been replied. */
+/* Parses one operation at argv[*at], and moves *at past it. Returns false after replying an error. */
 static bool parse_field(struct store_call *call, unsigned *at, struct field *field)
 {
     const struct iovec *arg = call->argv + *at;
@@ -85,7 +85,7 @@ static bool parse_field(struct store_call *call, unsigned *at, struct field *fie
     return true;
 }
 
-/* All operations of the call. NULL: the error has been replied. The caller frees them. */
+/* Returns all operations of the call in an array that the caller frees, or NULL after replying an error. */
 static struct field *parse_fields(struct store_call *call, unsigned *n, uint64_t *end)
 {
     struct field *fields = malloc((call->argc / 3 + 1) * sizeof *fields);
@@ -157,7 +157,7 @@ static void field_write(const struct field *field, struct field_bytes *span, uin
     }
 }
 
-/* Applies the overflow policy to `value`. False: the value does not fit, and the policy is FAIL. */
+/* Applies the overflow policy to `value`. Returns false if the value does not fit and the policy is FAIL. */
 static bool field_fit(const struct field *field, wide *value)
 {
     const wide most = ((wide)1 << (field->width - field->has_sign)) - 1;
@@ -174,7 +174,7 @@ static bool field_fit(const struct field *field, wide *value)
 /* The string that the operations of one call work on. */
 struct target {
     struct store_call *call;
-    struct key *key; /* NULL: there was none */
+    struct key *key; /* NULL if the key did not exist */
     struct plain before;
     struct edit edit;
     bool changes; /* the edit has begun */

@@ -97,7 +97,7 @@ struct bit_range {
     uint64_t first, end;
 };
 
-/* BYTE or BIT. False: the error has been replied. */
+/* Parses BYTE or BIT. Returns false after replying an error. */
 static bool parse_unit(struct store_call *call, unsigned at, uint64_t *bits)
 {
     *bits = 8;
@@ -110,7 +110,8 @@ static bool parse_unit(struct store_call *call, unsigned at, uint64_t *bits)
     return true;
 }
 
-/* From `start` to `end` in units of `bits`; negative numbers count from the end of a string of `len` bytes. */
+/* Converts `start` and `end`, in units of `bits`, to a range of bits. Negative numbers count from the end of a string
+ * of `len` bytes. */
 static struct bit_range range_of(int64_t start, int64_t end, uint64_t bits, uint64_t len)
 {
     const int64_t n = (int64_t)(len * 8 / bits);
@@ -274,7 +275,7 @@ struct combination {
     uint8_t *seen; /* for BIT_ONE: the union of the strings so far */
 };
 
-/* As wide as the vectors that every 64-bit processor has. */
+/* The bytes combined at a time: the width of the vectors that every 64-bit processor has. */
 #define LANE_BYTES 16u
 
 /* Combines up to LANE_BYTES at this offset. Inlined, so that `len` and `operation` are constants. */
@@ -335,7 +336,7 @@ static void combine(struct store_call *call, struct combination result, struct i
     }
 }
 
-/* The longest of the strings from argv[3] on. False: one is no string, which has been replied. */
+/* Finds the greatest length of the strings from argv[3] on. Returns false after replying WRONGTYPE. */
 static bool find_longest(struct store_call *call, size_t *longest)
 {
     *longest = 0;

@@ -77,7 +77,7 @@ void cmd_digest(struct store_call *call)
     reply_text(call, digest);
 }
 
-/* DELEX with a condition. False: the key stays, or the error has been replied. */
+/* True if the condition of DELEX holds for the key. Sets `*refused` if an error has been replied. */
 static bool delex_condition(struct store_call *call, const struct key *key, bool *refused)
 {
     struct comparison comparison;

@@ -5,7 +5,7 @@
 #include "store/commands/real.h"
 #include "store/commands/strings/string.h"
 
-/* Reads the value as a 64-bit integer. False: it is not one. */
+/* Reads the value as a 64-bit integer. Returns false if it is not one. */
 static bool value_integer(const struct key *key, int64_t *value)
 {
     struct iovec text = key_string(key);

@@ -20,7 +20,7 @@ static struct hll *hll_new(struct iovec string)
     return hll;
 }
 
-/* False: the error has been replied. */
+/* Checks that the string is a valid HyperLogLog. Returns false after replying an error. */
 static bool check(struct store_call *call, struct iovec string)
 {
     const enum hll_status status = hll_check(string);
@@ -32,7 +32,7 @@ static bool check(struct store_call *call, struct iovec string)
     return status == HLL_OK;
 }
 
-/* Borrows the value of a key; its length is 0 if there is no such key. False: the error has been replied. */
+/* Borrows the value of a key; its length is 0 if there is no such key. Returns false after replying an error. */
 static bool read_key(struct store_call *call, struct iovec name, struct iovec *string)
 {
     bool failed;
@@ -47,7 +47,7 @@ static uint64_t search_work(struct iovec string)
     return hll_is_dense(string) ? KEYSPACE_WORK_ELEMENT : 4 * (uint64_t)string.iov_len;
 }
 
-/* The key keeps its deadline. */
+/* Stores the HyperLogLog in the key, which keeps its deadline. */
 static void write_key(struct store_call *call, struct iovec name, struct hll *hll, enum store_event event)
 {
     const struct key *key = keyspace_peek(call->store, name);
@@ -121,7 +121,7 @@ struct hll_union {
     bool dense;                       /* at least one of the keys was dense */
 };
 
-/* Unites the keys from argv[1] on. False: the error has been replied. */
+/* Computes the union of the keys from argv[1] on. Returns false after replying an error. */
 static bool unite_keys(struct store_call *call, struct hll_union *all)
 {
     memset(all, 0, sizeof *all);
@@ -188,7 +188,7 @@ void cmd_pfmerge(struct store_call *call)
 
 /* --- PFDEBUG ------------------------------------------------------------------------------------------------------ */
 
-/* Returns true if the value was changed. */
+/* Converts the value to the dense encoding. Returns true if that changed it. */
 static bool debug_make_dense(struct store_call *call, struct hll *hll)
 {
     if (hll_is_dense(hll_string(hll))) {
@@ -210,7 +210,7 @@ static void debug_registers(struct store_call *call, struct hll *hll)
     }
 }
 
-/* The runs: z:length and Z:length for zeros, v:value,length for others. */
+/* Replies the runs of the sparse encoding: z:length and Z:length for zeros, v:value,length for others. */
 static void debug_runs(struct store_call *call, struct hll *hll)
 {
     if (hll_is_dense(hll_string(hll))) {

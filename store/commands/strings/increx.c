@@ -9,14 +9,14 @@
 
 struct increx {
     bool real;              /* BYFLOAT: otherwise all numbers are integers */
-    struct iovec by;        /* the increment; iov_base NULL: 1 */
-    struct iovec bounds[2]; /* LBOUND and UBOUND; iov_base NULL: not given */
+    struct iovec by;        /* the increment, which is 1 if iov_base is NULL */
+    struct iovec bounds[2]; /* LBOUND and UBOUND; iov_base is NULL if one is not given */
     bool saturate, persist, enx;
     bool nx, xx; /* only if the key is absent; only if it is there */
     enum expiry_unit unit;
-    struct iovec time; /* when unit is not EXPIRY_NONE */
+    struct iovec time; /* valid unless `unit` is EXPIRY_NONE */
     int64_t deadline_ms;
-    /* The numbers of `by` and `bounds`. */
+    /* The parsed values of `by` and `bounds`. */
     int64_t integer, integers[2];
     long double number, numbers[2];
 };
@@ -25,7 +25,7 @@ static const char *const bound_names[2] = {"LBOUND", "UBOUND"};
 
 /* --- Options ------------------------------------------------------------------------------------------------------ */
 
-/* False: the error has been replied. */
+/* Parses the increment, as a float if `real`. Returns false after replying an error. */
 static bool parse_increment(struct store_call *call, struct iovec arg, bool real, struct increx *options)
 {
     options->by = arg;
@@ -87,7 +87,7 @@ static bool parse_value(struct iovec word, struct iovec value, struct increx *op
     return false;
 }
 
-/* False: the error has been replied. */
+/* Parses the options of INCREX. Returns false after replying an error. */
 static bool parse_options(struct store_call *call, struct increx *options)
 {
     for (unsigned i = 2; i < call->argc; i++) {
@@ -107,7 +107,7 @@ static bool parse_options(struct store_call *call, struct increx *options)
     return true;
 }
 
-/* The bounds can only be read when it is known whether they are integers. False: the error has been replied. */
+/* Parses the bounds, after the options have shown whether they are integers. Returns false after replying an error. */
 static bool parse_bounds(struct store_call *call, struct increx *options)
 {
     for (unsigned i = 0; i < 2; i++) {
@@ -130,7 +130,7 @@ static bool parse_bounds(struct store_call *call, struct increx *options)
     return true;
 }
 
-/* False: the error has been replied. */
+/* Parses and validates all arguments of INCREX. Returns false after replying an error. */
 static bool parse(struct store_call *call, struct increx *options)
 {
     if (!parse_options(call, options) || !parse_bounds(call, options)) {

@@ -19,7 +19,7 @@ enum option { EXPTIME, VIVIFY, RECACHE, FLAGS, CAS, INITIAL, MAXLEN, NX, XX, PRE
 #define BIT(option) (1u << (option))
 
 struct options {
-    unsigned given;      /* bits */
+    unsigned given;      /* BIT(option) is set for each option that was given */
     uint64_t values[NX]; /* a time becomes a deadline. 0 if the option is not given */
 };
 
@@ -41,7 +41,7 @@ static bool parse_time(const struct store *store, struct iovec arg, uint64_t *de
     return true;
 }
 
-/* Parses the arguments from `at` on. False: the error has been replied. */
+/* Parses the arguments from `at` on. Returns false after replying an error. */
 static bool parse_options(struct store_call *call, unsigned at, unsigned allowed, struct options *options)
 {
     static const char *const words[OPTIONS] = {"EXPTIME", "VIVIFY", "RECACHE", "FLAGS", "CAS",
@@ -149,7 +149,7 @@ static struct item lease(struct store_call *call, uint64_t until_ms)
     return item;
 }
 
-/* The item is replied even if its new deadline has passed, and it is deleted. */
+/* Sets the item's deadline, and replies the item. If the new deadline has passed, the item is then deleted. */
 static void touch(struct store_call *call, struct key *key, const struct options *options, bool replies_value)
 {
     struct item item = item_of(key);
@@ -339,7 +339,7 @@ void cmd_item_delete(struct store_call *call)
         return;
     }
     if (key == found) {
-        keyspace_remove(call->store, call->argv[1], key); /* without a key, it ends a fill */
+        keyspace_remove(call->store, call->argv[1], key); /* if the key is absent, this ends a pending fill */
     }
     if (is_removal) {
         reply_error(call, "%.*s", (int)call->argv[3].iov_len, (const char *)call->argv[3].iov_base);

@@ -50,7 +50,7 @@ static uint64_t length_at(const struct lcs *lcs, size_t row, size_t columns)
     return length;
 }
 
-/* False: the read was cancelled. */
+/* Computes all rows of the table. Returns false if the read was cancelled. */
 static bool fill_table(struct lcs *lcs)
 {
     memset(lcs->table, 0xff, lcs->words * sizeof *lcs->table);
@@ -159,7 +159,7 @@ static void reply_result(struct lcs *lcs)
 
 /* --- The command -------------------------------------------------------------------------------------------------- */
 
-/* False: the error has been replied. */
+/* Parses the options of LCS. Returns false after replying an error. */
 static bool parse_options(struct store_call *call, struct lcs_options *options)
 {
     for (unsigned i = 3; i < call->argc; i++) {

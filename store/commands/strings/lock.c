@@ -10,7 +10,7 @@
 /* --- LOCK --------------------------------------------------------------------------------------------------------- */
 
 /* Parses options that each take a number. `words` has their names, and ends with NULL; `given` gets their values.
- * False: an option is unknown or repeated, and the error has been replied. */
+ * Replies an error and returns false if an option is unknown or repeated. */
 static bool parse_options(struct store_call *call, const char *const *words, struct iovec *given)
 {
     for (unsigned i = 2; i < call->argc; i += 2) {
@@ -31,7 +31,7 @@ static bool parse_options(struct store_call *call, const char *const *words, str
     return true;
 }
 
-/* False: the error has been replied. */
+/* Parses the options of LOCK, and computes the deadline from PX. Returns false after replying an error. */
 static bool parse_lock(struct store_call *call, int64_t *deadline_ms)
 {
     static const char *const words[] = {"PX", "BLOCK", NULL};
@@ -69,13 +69,13 @@ void cmd_lock(struct store_call *call)
 
 /* What a GETFILL finds. */
 struct found {
-    const struct key *key; /* NULL: there is no value */
+    const struct key *key; /* NULL if there is no value */
     bool may_fill;         /* the value is absent, or expires soon */
     uint64_t left_ms;      /* time left of another client's fill lease */
     int64_t lease_ms;
 };
 
-/* Fills `found` with the state of the key and its fill lease at `now_ms`. False: the error has been replied. */
+/* Fills `found` with the state of the key and its fill lease at `now_ms`. Returns false after replying an error. */
 static bool probe_fill(struct store_call *call, uint64_t now_ms, struct found *found)
 {
     static const char *const words[] = {"PX", "EARLY", "BLOCK", NULL};

@@ -9,7 +9,7 @@ struct options {
     struct comparison comparison; /* IFEQ and its relatives */
     int64_t token;                /* the argument of IFFILL; 0: not given */
     enum expiry_unit unit;
-    struct iovec time; /* when unit is not EXPIRY_NONE */
+    struct iovec time; /* valid unless `unit` is EXPIRY_NONE */
 };
 
 static bool parse_time_option(const struct store_call *call, unsigned *at, struct options *options)
@@ -85,7 +85,7 @@ static void write_value(struct store *store, struct iovec name, struct iovec val
     keyspace_remove(store, name, keyspace_find(store, name));
 }
 
-/* Reads the options and the deadline; false: the error has been replied. */
+/* Parses the options and the deadline. Returns false after replying an error. */
 static bool parse_set(struct store_call *call, struct options *options, int64_t *deadline_ms)
 {
     for (unsigned i = 3; i < call->argc; i++) {
@@ -97,7 +97,7 @@ static bool parse_set(struct store_call *call, struct options *options, int64_t 
     return options->unit == EXPIRY_NONE || expiry_parse(call, options->time, options->unit, deadline_ms);
 }
 
-/* False: the error has been replied. */
+/* Sets `*holds` to whether the key `old` meets the conditions of SET. Returns false after replying an error. */
 static bool evaluate_condition(struct store_call *call, const struct options *options, const struct key *old,
                                bool *holds)
 {
@@ -155,7 +155,7 @@ void cmd_set(struct store_call *call)
 
 /* --- Many keys ---------------------------------------------------------------------------------------------------- */
 
-/* Parses the options after the `n` pairs, and the deadline. False: the error has been replied. */
+/* Parses the options after the `n` pairs, and the deadline. Returns false after replying an error. */
 static bool parse_msetex(struct store_call *call, unsigned n, struct options *options, int64_t *deadline_ms)
 {
     for (unsigned i = 2 + 2 * n; i < call->argc; i++) {

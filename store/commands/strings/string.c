@@ -107,7 +107,7 @@ void cmd_mget(struct store_call *call)
     }
 }
 
-/* The arguments of MSET and MSETNX are pairs. */
+/* Checks that the arguments of MSET or MSETNX come in pairs. */
 static bool pairs_ok(struct store_call *call)
 {
     if (call->argc % 2 == 0) {
