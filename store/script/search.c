@@ -9,7 +9,8 @@
 
 /* --- Captures ----------------------------------------------------------------------------------------------------- */
 
-/* Capture `i`, from 0. Without any, capture 0 is the whole match from `begin` to `end`. */
+/* Pushes capture `i`, counted from 0. If the pattern has no captures, capture 0 is the whole match from `begin` to
+ * `end`. */
 static void push_capture(lua_State *lua, const struct pattern_match *m, int i, const char *begin, const char *end)
 {
     if (i >= m->level) {
@@ -108,7 +109,7 @@ static int string_match(lua_State *lua)
 
 /* --- gmatch ------------------------------------------------------------------------------------------------------- */
 
-/* The upvalues are text, pattern, and where to go on. */
+/* The iterator of gmatch. Its upvalues are the text, the pattern, and the offset at which to continue. */
 static int gmatch_next(lua_State *lua)
 {
     struct pattern_match m;

@@ -49,7 +49,7 @@ static struct token without_quotes(struct token word)
     return quoted ? (struct token){.text = word.text + 1, .len = word.len - 2} : word;
 }
 
-/* The next token of the line; blanks in quotes belong to it. */
+/* Returns the next token of the line. Blanks in quotes are part of the token. */
 static struct token next_token(const char **at, const char *end)
 {
     char quote = '\0';

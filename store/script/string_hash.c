@@ -12,13 +12,13 @@
 
 #include "store/script/engine.h"
 
-/* Lua hashes all bytes of shorter strings. */
+/* Strings count as long from this length on. Lua itself hashes all bytes of shorter ones. */
 #define LONG_BYTES 32u
 /* The collector's two whites. An object with the one that is not current is garbage, and not yet freed. */
 #define WHITES 3u
 
 struct interned {
-    struct interned *next; /* in its bucket */
+    struct interned *next; /* the next string in the same bucket */
     unsigned char type, color, reserved;
     unsigned hash;
     size_t len;
@@ -76,7 +76,7 @@ struct interned *string_hash_intern(lua_State *lua, const char *bytes, size_t le
     for (struct interned *at = *bucket_of(shared, hash); at != NULL; at = at->next) {
         if (at->hash == hash && at->len == len && memcmp(at->bytes, bytes, len) == 0) {
             if ((at->color & (shared->white ^ WHITES) & WHITES) != 0) {
-                at->color ^= WHITES; /* in use again */
+                at->color ^= WHITES; /* the string is in use again, so the collector must not free it */
             }
             return at;
         }

@@ -14,7 +14,7 @@ struct script_row {
     uint64_t revision, owner;
     enum script_origin origin;
     size_t name_len, text_len;
-    char bytes[]; /* name, text */
+    char bytes[]; /* the name, followed by the text */
 };
 
 void script_sha(struct iovec text, char sha[SCRIPT_SHA_BYTES])
@@ -67,7 +67,7 @@ static struct script_row *row_new(const struct script_text *from)
     return row;
 }
 
-/* Each EVAL looks up several names. They are never NULL, so this omits the check that arg_compare makes for that. */
+/* Compares two names. Each EVAL looks up several, so this omits arg_compare's check for NULL, which names never are. */
 static int compare(struct iovec a, struct iovec b)
 {
     const int order = memcmp(a.iov_base, b.iov_base, a.iov_len < b.iov_len ? a.iov_len : b.iov_len);
@@ -156,7 +156,7 @@ bool script_text_is_valid(const struct script_text *text)
     return false;
 }
 
-/* The size above which texts of EVAL are evicted, if the others take `bytes`. */
+/* Returns the total size above which texts of EVAL are evicted, if the stored texts take `bytes`. */
 static size_t limit_for(size_t bytes)
 {
     return bytes > SCRIPT_TEXTS_BYTES_MAX ? SCRIPT_TEXTS_BYTES_LIMIT : SCRIPT_TEXTS_BYTES_MAX;
@@ -179,7 +179,8 @@ bool script_texts_is_aging(const struct script_texts *texts, const struct script
             older_bytes += script_text_bytes(&other);
         }
     }
-    const size_t bytes_left = limit_for(texts->bytes) - texts->bytes + older_bytes; /* before `text` is evicted */
+    /* The bytes that can be added before `text` is evicted. */
+    const size_t bytes_left = limit_for(texts->bytes) - texts->bytes + older_bytes;
     return n_newer >= SCRIPT_EVALUATED_MAX / 2 || newer_bytes > bytes_left;
 }
 

@@ -1,4 +1,4 @@
-/* What indexes add to the memory of a store. */
+/* Accounts for the memory that indexes add to a store. */
 #include "base/number.h"
 #include "store/arg.h"
 #include "store/command.h"
@@ -93,7 +93,7 @@ static bool may_select_others(struct iovec path)
     return selects;
 }
 
-/* Several fields may read one value: in a hash those with its name, and in a JSON document any. */
+/* Several fields may index the same value: in a hash all fields with its name, and in a JSON document any fields. */
 struct search_rates search_rates_of(const struct search_definition *d)
 {
     static const unsigned factors[SEARCH_VECTOR + 1] = {[SEARCH_TEXT] = TEXT_FACTOR, [SEARCH_TAG] = TAG_FACTOR};
@@ -116,11 +116,12 @@ struct search_rates search_rates_of(const struct search_definition *d)
 struct coverage {
     const struct store *store;
     const struct search_index *index;
-    uint64_t bytes; /* that the write brings */
+    uint64_t bytes; /* the bytes that the write adds */
     uint64_t n_keys, revealed_bytes;
 };
 
-/* Any write, even a removal, can bring what a key holds already into the index, if that has failed to index it. */
+/* Counts a written key that the index covers. If the key has failed to be indexed, any write, even a removal, can bring
+ * its existing content into the index. */
 static void count_covered_cb(void *ctx, struct iovec name, unsigned use)
 {
     struct coverage *c = ctx;

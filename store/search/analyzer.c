@@ -175,7 +175,7 @@ bool analyzer_is_near(struct iovec pattern, struct iovec word, unsigned edits, s
     int32_t codes[ANALYZER_FUZZY_BYTES_MAX];
     size_t starts[ANALYZER_FUZZY_BYTES_MAX + 1], at = 0;
     unsigned row[ANALYZER_FUZZY_BYTES_MAX + 1], n = 0, best = 0;
-    bool is_utf8 = true; /* otherwise the same bytes may begin other code points */
+    bool is_utf8 = true; /* in invalid UTF-8, the same bytes may begin other code points */
 
     assert(pattern.iov_len <= ANALYZER_FUZZY_BYTES_MAX);
     for (starts[0] = row[0] = 0; starts[n] < pattern.iov_len; n++) {

@@ -12,7 +12,7 @@
 #define BACKGROUND_WORK (8 * PAUSE_EVERY)
 #define COLD_WORK (PAUSE_EVERY / 4) /* the work of reading a cold document */
 #define OVERSHOOT_PART 32u
-/* An index may take more real memory while the node has so much left. */
+/* An index may allocate more memory as long as the node has this much free. */
 #define SPARE_BYTES ((uint64_t)4 * 1024 * 1024)
 
 void store_search_set_limit(struct store *store, uint64_t bytes)
@@ -29,7 +29,8 @@ void store_search_set_peak(struct store *store, uint64_t bytes, bool is_tiered)
     }
 }
 
-/* An index that is rebuilt may exceed the limit a little: writes in flight may have taken it that far before. */
+/* True if `bytes` is within the limit. An index that is rebuilt may exceed the limit a little, since writes in flight
+ * may have made it that large before. */
 static bool fits(const struct search_index *index, uint64_t bytes, uint64_t limit)
 {
     return limit == 0 || bytes <= limit + (index->is_new ? 0 : limit / OVERSHOOT_PART);
@@ -94,7 +95,8 @@ uint64_t store_search_unbuilt_bytes(const struct store *store)
     return bytes < (double)INT64_MAX ? (uint64_t)bytes : INT64_MAX;
 }
 
-/* The margin keeps a replica at its limit from building the index again and again. */
+/* Empties an index that does not fit, and estimates the memory that a rebuild needs. The estimate has a margin, so that
+ * a replica at its limit does not build the index again and again. */
 static void discard(struct store *store, struct search_index *index, struct memory *recipient)
 {
     const double progress = search_backfill_progress(index);
@@ -110,14 +112,15 @@ static void discard(struct store *store, struct search_index *index, struct memo
                 SEARCH_QUOTED(search_index_name(index)));
 }
 
-/* The owner grants memory only if twice as much is free. */
+/* True if the node has `bytes` free. This asks for half, since search_reserve requires twice the requested amount to be
+ * free. */
 static bool node_has(const struct store *store, uint64_t bytes)
 {
     return store->local.search_reserve == NULL ||
            store->local.search_reserve(store->local.search_reserve_ctx, 0, bytes / 2);
 }
 
-/* NULL: no index has grown above the limit. */
+/* Returns the index that has grown most above the limit, or NULL if none has. */
 static struct search_index *most_grown(const struct store *store)
 {
     struct search_index *most = NULL;
@@ -129,8 +132,9 @@ static struct search_index *most_grown(const struct store *store)
     return most;
 }
 
-/* Admission leaves writes a quarter of the limit and a little more. It can't see an index that is created in flight.
- * After the limit was lowered, the store may be as far above it without any fault of the index. */
+/* Admission control lets writes exceed the limit by a quarter and a little more, but can't account for an index whose
+ * creation is in flight. Only growth above the limit counts against an index, since the store may also be that far
+ * above the limit because the limit was lowered. */
 void search_backfill_check_growth(struct store *store, struct search_index *index, int64_t bytes)
 {
     const uint64_t limit = store->local.search_limit_bytes, all = store_charged_memory(store);
@@ -187,7 +191,7 @@ static const struct search_record *first_outdated(const struct store *store, con
     return expired != NULL ? expired : search_index_postponed(index, search_arrival(store));
 }
 
-/* A discarded index is taken to shrink with the keys of its database. */
+/* Estimates the memory that a discarded index needs now, assuming that it shrinks with the keys of its database. */
 static uint64_t needed_now(const struct store *store, const struct search_index *index)
 {
     const uint64_t bytes = database_bytes(store, 0);

@@ -129,7 +129,7 @@ static void forget(struct store *store, struct search_index *index)
     }
 }
 
-/* `old` may be NULL. */
+/* Defines an index from its stored definition. `old` is its previous version, or NULL if there is none. */
 static void define(struct store *store, struct search_index *old, struct iovec stored, struct search_error *error)
 {
     char marked[1 + SCRIPT_INDEX_NAME_MAX];

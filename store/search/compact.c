@@ -42,7 +42,7 @@ static unsigned compact_document(struct search_index *index, uint32_t id)
     return cost;
 }
 
-/* False: the budget has ended before the index. */
+/* Continues to compact an index. Returns true if it is done, and false if the budget has run out first. */
 static bool compact_index(struct search_index *index, struct compaction *pass, unsigned *budget)
 {
     struct search_index_data *c = &index->content;

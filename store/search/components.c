@@ -7,7 +7,7 @@
 /* IEEE 754 binary16: a sign, 5 bits of exponent and 10 of fraction. */
 #define HALF_FRACTION_BITS 10
 #define HALF_EXPONENT_MAX 31u
-#define HALF_SMALLEST_POWER (-24) /* of the smallest subnormal number */
+#define HALF_SMALLEST_POWER (-24) /* the exponent of the smallest subnormal number */
 #define HALF_MAX 65504.0F
 /* bfloat16 is the upper half of a FLOAT32. */
 #define BFLOAT_FRACTION_BITS 7

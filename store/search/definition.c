@@ -14,7 +14,7 @@ const char *const search_metric_names[] = {"L2", "IP", "COSINE", NULL};
 const char *const search_flag_names[] = {"CASESENSITIVE",  "SORTABLE",   "UNF",          "NOSTEM", "NOINDEX",
                                          "WITHSUFFIXTRIE", "INDEXEMPTY", "INDEXMISSING", NULL};
 
-/* Every release of libstemmer has these. */
+/* The languages that every release of libstemmer supports. */
 static const char *const languages[] = {"english",   "danish",  "dutch",     "finnish",    "french",   "german",
                                         "hungarian", "italian", "norwegian", "portuguese", "romanian", "russian",
                                         "spanish",   "swedish", "turkish",   NULL};
@@ -75,7 +75,7 @@ static void parse_vector(struct search_field *field, struct search_options *o, u
     }
 }
 
-/* False: the next argument begins another field. */
+/* Parses one option of a field. Returns false if the next argument begins another field instead. */
 static bool parse_field_option(struct search_field *field, struct search_options *o)
 {
     enum {
@@ -170,7 +170,7 @@ static bool encode_arg(struct buffer *to, struct iovec word)
     return true;
 }
 
-/* No index has an empty name, so an empty word announces aliases. */
+/* If the index has aliases, the encoding begins with an empty word and the aliases. No index has an empty name. */
 bool search_definition_encode(struct buffer *to, const struct store_index *index)
 {
     bool fits = index->aliases.iov_len == 0 || (encode_arg(to, arg_of("")) && encode_arg(to, index->aliases));
@@ -180,7 +180,7 @@ bool search_definition_encode(struct buffer *to, const struct store_index *index
     return fits;
 }
 
-/* Leaves the arguments in `stored`. */
+/* Returns the aliases at the front of `stored`, if any, and leaves only the arguments in `stored`. */
 static struct iovec take_aliases(struct iovec *stored)
 {
     struct reader r = reader_of(*stored);

@@ -51,7 +51,7 @@ __attribute__((always_inline)) static inline float finish(const void *lanes, boo
         return finish(sums, is_l2);                                                                                    \
     }
 
-/* SSE2 or NEON */
+/* These kernels use the 128-bit registers of SSE2 or NEON. */
 KERNEL(l2_128, , 4, true)
 KERNEL(ip_128, , 4, false)
 #ifdef __x86_64__

@@ -17,7 +17,8 @@
 /* A round with fewer documents says too little about the rest. */
 #define ROUND_DOCUMENTS_MIN 100u
 #define MARGIN 1.1
-/* For a whole index, whose old fields may well have fitted. The estimate of their text can be twice too high. */
+/* The margin for estimating a whole index. It is low because the old fields may well have fitted, and the estimate of
+ * their text can be twice too high. */
 #define WHOLE_MARGIN 0.5
 #define VICTIMS_MAX 8192u
 #define STRIDE UINT64_C(2654435761) /* a prime, so its multiples visit each place of a queue once */
@@ -87,7 +88,8 @@ static double charged(const struct sample *s)
     return (double)search_index_charged_bytes(s->with) - (double)search_index_charged_bytes(s->without);
 }
 
-/* Other documents don't grow. They are passed over quickly, so that the sample also meets a field that is rare. */
+/* True if the document has an added field. Other documents don't grow, and are skipped quickly so that the sample also
+ * finds a rare field. */
 static bool has_added_field(struct sample *s, const struct key *key)
 {
     const struct search_definition *d = &s->with->definition;
@@ -137,7 +139,8 @@ static void add_round(struct sample *s)
     }
 }
 
-/* Adds a round. The remaining keys are taken to cost as much as its keys, since earlier ones paid for common words. */
+/* Samples one more round, and returns the estimate for all keys. The remaining keys are assumed to cost as much as
+ * those of this round, since earlier rounds have paid for the common words. */
 static double extrapolate(struct sample *s)
 {
     const double before = charged(s), begin = (double)s->cursor;
@@ -149,7 +152,7 @@ static double extrapolate(struct sample *s)
     return charged(s) + (s->first > 0 ? MARGIN : WHOLE_MARGIN) * rate * ((double)TABLE_CURSOR_END - end);
 }
 
-/* The result has the fields from `first` on. */
+/* Creates a scratch index with the fields from `first` on. */
 static struct search_index *scratch_new(const struct store *store, struct iovec altered, unsigned first)
 {
     struct search_index *index = search_index_new(altered, store->nodes.secret_seed, &(struct search_error){{0}});

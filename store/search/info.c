@@ -1,5 +1,5 @@
-/* FT.INFO: one group's statistics, and the reply from those of all. Clients read some items by position, so their order
- * is RediSearch's. */
+/* FT.INFO: collects one group's statistics, and merges those of all groups into the reply. Clients read some items by
+ * position, so the order is that of RediSearch. */
 #include "store/search/hidden.h"
 #include "store/search/backfill.h"
 #include "store/search/part.h"
@@ -121,7 +121,7 @@ static void put_field(struct store_reply *to, int proto, const struct search_fie
     }
 }
 
-/* For statistics of RediSearch's own structures, which clients expect to be numbers. The labels end with NULL. */
+/* Writes zeros for statistics of RediSearch's own structures, which clients expect. `labels` ends with NULL. */
 static void put_zeros(struct store_reply *to, const char *const *labels)
 {
     for (; *labels != NULL; labels++) {

@@ -5,7 +5,7 @@
 #include "store/search/pending.h"
 
 #define KEPT_IDS 1024u
-/* An allocation above 1/URGENT_PART of the limit may not fit until dropped graphs are freed, so they go at once. */
+/* An allocation above 1/URGENT_PART of the limit may need the memory of dropped graphs, so it frees them at once. */
 #define URGENT_PART 16u
 
 void store_search_set_spawn(struct store *store, store_search_spawn *spawn)
@@ -13,7 +13,7 @@ void store_search_set_spawn(struct store *store, store_search_spawn *spawn)
     store->local.search_spawn = spawn;
 }
 
-/* An index that has lost all its documents gives back its arrays, too. */
+/* An index that has lost all its documents frees its arrays, too. */
 static void give_back(struct store *store, struct search_index *index)
 {
     search_index_sweep(index, 0);

@@ -15,16 +15,16 @@
 #define NUMBERED UINT32_MAX
 #define NO_TEXT 1u
 
-/* What is known of a word or stem in one index, or of a document. All zero: nothing yet. */
+/* What is known about a word or stem in one index, or about a document. A row of zeros means that nothing is known. */
 struct measured_row {
-    uint32_t hash, check; /* `check` 0: the row is free */
+    uint32_t hash, check; /* `check` is 0 if the row is free */
     union {
         struct {
             uint32_t owner;       /* the document in which it is inlined, or ABSENT, or NUMBERED */
-            uint16_t pass, count; /* how often it has occurred in that call */
+            uint16_t pass, count; /* a call's number, and how often the word occurred in that call */
         } word;
-        uint64_t text_hash; /* of the document's words that were counted last, or NO_TEXT */
-        uint32_t n_words;   /* a document's second row */
+        uint64_t text_hash; /* the hash of the document's words that were counted last, or NO_TEXT */
+        uint32_t n_words;   /* the number of those words, kept in a second row of the document */
     };
 };
 
@@ -73,7 +73,7 @@ static void grow(struct search_measure *m, const struct store *store)
     *m = larger;
 }
 
-/* Finds or adds a row, which is valid until the next call. NULL: the table is full. */
+/* Finds or adds a row, which is valid until the next call. Returns NULL if the table is full. */
 static struct measured_row *row_of(const struct document *d, struct iovec name, uint64_t kind)
 {
     struct search_measure *m = d->measure;
@@ -113,7 +113,7 @@ static uint32_t owner_of(const struct search_index *index, struct iovec name)
     return (uint32_t)(XXH3_64bits_withSeed(name.iov_base, name.iov_len, index->draft.seed) % (ABSENT - 1)) + 1;
 }
 
-/* The word's `owner` in the index as it is. */
+/* Returns the word's `owner` in the real index, without the measured changes. */
 static uint32_t present_owner(const struct search_index *index, struct iovec term, uint32_t *n_documents)
 {
     const struct dictionary *dictionary = &index->content.texts.dictionary;
@@ -134,7 +134,7 @@ static int64_t charge_of(struct iovec term, uint32_t owner)
     return owner == ABSENT ? 0 : (int64_t)texts_word_charge(term.iov_len, owner != NUMBERED);
 }
 
-/* Counts one occurrence of a word or stem. True: its owner has changed, so that of its stem may change, too. */
+/* Counts one occurrence of a word or stem. Returns true if its owner has changed, as its stem's owner then may. */
 static bool add_term(struct document *d, struct iovec term)
 {
     struct search_measure *m = d->measure;
@@ -144,7 +144,7 @@ static bool add_term(struct document *d, struct iovec term)
         row != NULL && row->word.owner != 0 ? row->word.owner : present_owner(d->index, term, &n_documents);
     bool is_alone = before == ABSENT || before == d->owner;
 
-    if (row != NULL && !is_alone && before != NUMBERED) { /* its document may have been removed, as by RENAME */
+    if (row != NULL && !is_alone && before != NUMBERED) { /* the owner may have been removed, as by RENAME */
         const struct measured_row *text = text_row(d, before);
         is_alone = text != NULL && text->text_hash == NO_TEXT;
         row = word_row(d, term);
@@ -159,7 +159,7 @@ static bool add_term(struct document *d, struct iovec term)
     return after != before;
 }
 
-/* The document loses a word that it has in the index. True: no other document has it, so it goes. */
+/* Removes an indexed word from the document. Returns true if no other document has the word, so that it is freed. */
 static bool remove_term(struct document *d, struct iovec term)
 {
     uint32_t n_documents;
@@ -183,7 +183,7 @@ static void change_word(struct document *d, struct iovec term, bool (*change)(st
     d->measure->work += WORK_WORD;
 }
 
-/* The document loses the words `old`, and gets `words`, which are as in search_draft. */
+/* Replaces the document's words `old` by `words`, which have the format of search_draft. */
 static void replace_words(struct document *d, struct text old, struct iovec words)
 {
     struct buffer stem = {0};
@@ -199,14 +199,15 @@ static void replace_words(struct document *d, struct text old, struct iovec word
 
 /* --- Documents ---------------------------------------------------------------------------------------------------- */
 
-/* False: the document has the words that it has in the index. Otherwise `*last` says which ones were counted last. */
+/* Returns true if an earlier measured change has replaced the document's words, and describes those words in `*last`.
+ * Returns false if the document still has the words that it has in the index. */
 static bool find_text(const struct document *d, struct search_record *last)
 {
     const struct measured_row *row = text_row(d, d->owner);
 
     *last = (struct search_record){.text_hash = row != NULL ? row->text_hash : 0};
     row = last->text_hash != 0 ? length_row(d) : NULL;
-    last->has_failed = row == NULL || last->text_hash == NO_TEXT; /* then no text is taken for the same */
+    last->has_failed = row == NULL || last->text_hash == NO_TEXT; /* if set, no new text counts as unchanged */
     last->n_words = row != NULL ? row->n_words : 0;
     return last->text_hash != 0;
 }

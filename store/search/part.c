@@ -73,7 +73,7 @@ bool part_record_check(const struct reply_record *record, struct search_error *e
     if (record->failed) {
         search_fail(error, record->lacks_memory ? QUERY_NO_MEMORY : PART_TOO_LARGE);
     }
-    for (char *at = error->text; (at = strpbrk(at, "\r\n")) != NULL;) { /* it may quote a client's words */
+    for (char *at = error->text; (at = strpbrk(at, "\r\n")) != NULL;) { /* the error may quote client input */
         *at = ' ';
     }
     return search_ok(error);

@@ -14,19 +14,20 @@
 
 #define RUNNING_MAX 16u
 #define RESULTS_MAX 64u
-/* With this many queries queued, further requests wait without getting one. */
+/* Once this many queries are queued, further requests wait without a queued query of their own. */
 #define QUEUED_MAX 1024u
 #define BEGUN_PER_STEP_MAX 4u
 #define UPDATES_PER_SLICE 16u
 #define SLICES_MAX 8u
 #define ARGUMENT_BYTES_MAX ((size_t)128 * 1024)
-/* A query is ready when so few documents have changed. Under a flood of writes, its command does the rest. */
+/* A query is ready when at most this many documents have changed. Under a flood of writes, its command does the
+ * rest. */
 #define CHANGES_MAX 256u
 #define REVISIONS_MAX 4u
-/* Rows beyond the wanted ones, which take the place of those that change. */
+/* A query keeps this many extra rows, which take the place of rows that change. */
 #define SPARE_ROWS 32u
 #define TICKS_UNTAKEN 40u  /* lifetime of an unused query; its request may be waiting for a leader or a lock */
-#define TICKS_UNRENEWED 5u /* after these it gets no more slices, since its client has probably gone */
+#define TICKS_UNRENEWED 5u /* idle ticks until a query gets no more slices: its client has probably gone */
 #define TICKS_TAKEN 2u     /* lifetime after the first use, for equal requests that have waited too */
 #define NO_VIEW UINT64_MAX
 
@@ -43,9 +44,9 @@ struct pending {
     enum pending_state state;
     bool is_lent;
     unsigned revisions, ticks_left;
-    uint64_t view; /* its moment, once an aggregation has found its matches; else NO_VIEW */
+    uint64_t view; /* the store's moment when an aggregation found its matches, or NO_VIEW */
     uint64_t placement;
-    uint64_t hash; /* of the arguments */
+    uint64_t hash; /* the hash of the arguments */
     unsigned argc;
     struct iovec argv[];
 };
@@ -100,7 +101,8 @@ static void will_change_cb(struct search_watch *watch, uint32_t id, const struct
     tier_close(p->query.store, key, opened);
 }
 
-/* True: no work is left, except for changed documents. Paused work may be counting in the store. */
+/* Runs one time slice. Returns true if no work is left, except for changed documents. The store's work counter is saved
+ * and restored, since other paused work may be using it. */
 static bool run_slice(struct pending *p)
 {
     struct query *q = &p->query;
@@ -192,7 +194,7 @@ static struct pending *find(const struct store *store, const struct pending_call
     return found;
 }
 
-/* NULL: the arguments are too long, or memory is exhausted. */
+/* Creates a pending query. Returns NULL if the arguments are too long, or memory is exhausted. */
 static struct pending *pending_new(const struct pending_call *call)
 {
     const struct iovec *argv = call->argv;
@@ -221,7 +223,7 @@ static struct pending *pending_new(const struct pending_call *call)
     return p;
 }
 
-/* Admits the newest query, which has had its first slice. True: its command may run. */
+/* Admits the newest query, which has had its first slice. Returns true if its command may run. */
 static bool admit(struct search_catalog *catalog)
 {
     struct pending *newest = catalog->pending, *stalest = NULL;
@@ -337,8 +339,8 @@ static bool run_share(struct pending *p)
     return is_done;
 }
 
-/* A view needs the matches of one moment, so the last changes are checked with no entry in between. Each attempt at
- * that gets twice the time of the one before. */
+/* A view needs the matches of one moment, so this checks the last changes with no log entry applied in between. Each
+ * attempt gets twice the time of the one before. */
 static void catch_up(struct pending *p)
 {
     for (unsigned i = 0; i < SLICES_MAX / 2 << p->revisions && p->view == NO_VIEW; i++) {

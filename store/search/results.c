@@ -15,7 +15,7 @@
 struct row {
     struct iovec name;
     struct order_key key;
-    uint64_t distance, score; /* ranks */
+    uint64_t distance, score; /* both are encoded by term_rank */
     size_t n_items;
     struct reply_reader items; /* names and values */
 };
@@ -94,7 +94,7 @@ static int by_key(void *results, const void *first, const void *second)
     return order != 0 ? order : term_compare(a->name, b->name);
 }
 
-/* False: out of memory. */
+/* Sorts the rows with `compare`. Returns false if out of memory. */
 static bool sort_rows(struct results *r, int (*compare)(void *results, const void *a, const void *b))
 {
     void *arrays[2] = {r->rows, malloc((r->n + 1) * sizeof *r->rows)};
@@ -108,7 +108,7 @@ static bool sort_rows(struct results *r, int (*compare)(void *results, const voi
     return true;
 }
 
-/* False: out of memory. */
+/* Puts the rows into the order of the reply. Returns false if out of memory. */
 static bool order_rows(struct results *r, unsigned n_parts)
 {
     if ((r->head[PART_FLAGS] & PART_KNN) == 0) {

@@ -8,7 +8,7 @@
 /* The limit of work for the JSON paths of one document: some tens of milliseconds. */
 #define WORK_MAX (UINT64_C(1) << 27)
 
-/* Records a deadline in `due_ms`. False: it has passed. */
+/* Records a deadline in `due_ms`. Returns false if the deadline has passed. */
 static bool note_deadline(struct search_source *s, uint64_t deadline_ms)
 {
     if (deadline_ms > s->time_ms && deadline_ms < s->due_ms) {

@@ -176,7 +176,8 @@ static bool hint_read(struct hint *hint, const struct iovec *argv)
            hint->epoch <= SLOTS_EPOCH_MAX && slot_set_parse(&hint->slots, argv[2]);
 }
 
-/* Applies a hint. Only a shard's own log can give it slots or take them away. True: the table has changed. */
+/* Applies a hint, and returns true if the table has changed. Only a shard's own log can give it slots or remove
+ * them. */
 static bool hint_take(struct slots *slots, const struct hint *hint)
 {
     bool is_new = false;
@@ -572,7 +573,7 @@ enum needs {
 
 static const struct row {
     const char *word;
-    int n_arguments; /* after the subcommand; negative: at least -1 - n_arguments */
+    int n_arguments; /* the count after the subcommand; if negative, at least -1 - n_arguments */
     unsigned n_numbers;
     enum needs needs;
     const char *(*run)(struct change *c);

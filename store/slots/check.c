@@ -8,7 +8,7 @@
 #include "store/slots/table.h"
 
 struct check {
-    const struct slots *slots; /* NULL: all slots are open */
+    const struct slots *slots; /* NULL if all slots are open */
     unsigned slot;
     bool is_open;
     void (*each)(void *ctx, unsigned slot); /* optional */
@@ -51,7 +51,7 @@ static inline void check_keys(struct check *check, const struct store_request *r
     }
 }
 
-/* How many keys directly follow the command's name. 0: it has others, or none. */
+/* Returns how many keys directly follow the command's name, or 0 if it has no keys, or has keys elsewhere. */
 static inline unsigned leading_keys(const struct store_request *request)
 {
     const struct store_command *command = request->command;
@@ -72,7 +72,7 @@ static inline struct check check_any(const struct slots *slots, const struct sto
     return check;
 }
 
-/* Every request of a shard passes here, so the usual ones need no callback. */
+/* Every request of a shard is checked here, so common requests take a fast path without a callback. */
 __attribute__((always_inline)) static inline struct check check_request(const struct slots *slots,
                                                                         const struct store_request *request)
 {
@@ -149,7 +149,7 @@ bool slots_command_is_quiet(const struct store_command *command, const struct io
         return false;
     }
     if (command->id != COMMAND_ID_SLOTS) {
-        return command->id == COMMAND_ID_ARRIVE; /* its keys are hidden */
+        return command->id == COMMAND_ID_ARRIVE; /* the keys that arrive are still hidden */
     }
     return arg_is(argv[1], "drop") || arg_is(argv[1], "learn") || arg_is(argv[1], "walked") ||
            (STORE_PLANT(STORE_PLANT_MOVE_FREEZE_UNSEEN) && (arg_is(argv[1], "freeze") || arg_is(argv[1], "give")));

@@ -116,7 +116,7 @@ bool store_division_take(struct store *to, struct store *from, const struct slot
         take_scripts(to, from, SCRIPT_INDEX);
     }
     take_scripts(to, from, SCRIPT_LOADED);
-    to->revision = revision > from->revision ? revision : from->revision; /* imported keys have kept their own */
+    to->revision = revision > from->revision ? revision : from->revision; /* imported keys keep their revisions */
     to->time_ms = to->time_ms > from->time_ms ? to->time_ms : from->time_ms;
     store_succession_inherit(to, from);
     tokens_raise(&to->tokens, from->tokens.last);

@@ -3,10 +3,10 @@
 #include <string.h>
 
 #define POLYNOMIAL 0x1021u
-/* Bytes that are taken at once (Kounavis and Berry: slicing). A shard needs the slot of every key that it touches. */
+/* The CRC takes this many bytes per step (Kounavis and Berry: slicing), since a shard needs the slot of every key. */
 #define SLICES 8u
 
-/* tables[n][byte] is the CRC of that byte with n zeros behind it. Made once, and constant from then on. */
+/* The entry tables[n][byte] is the CRC of that byte followed by n zeros. The tables are constant once built. */
 static uint16_t tables[SLICES][256];
 
 __attribute__((constructor)) static void tables_build(void)

@@ -1,4 +1,4 @@
-/* `lockstep.owned`: a command over all shards asks this before and after, to see that it has covered each slot once. */
+/* `lockstep.owned`: a command over all shards calls this before and after, to check that it covered each slot once. */
 #include "store/owned.h"
 
 #include "store/commands/call.h"
@@ -15,7 +15,7 @@ static uint64_t boundary_hash(unsigned slot)
     return x ^ x >> 31;
 }
 
-/* A slot's number is the difference between the hashes of its two boundaries, so a range of any length takes two. */
+/* A slot's digest is the difference between the hashes of its two boundaries, so any range needs only two hashes. */
 static struct owned_digest digest_of_range(unsigned first, unsigned end)
 {
     return (struct owned_digest){end - first, boundary_hash(end) - boundary_hash(first)};
@@ -42,8 +42,9 @@ bool owned_digest_is_whole(struct owned_digest total)
     return total.n_slots == KEY_SLOTS && total.sum == digest_of_range(0, KEY_SLOTS).sum;
 }
 
-/* The sum differs if a slot has left and come back. A store without a table has all slots. During a conversion, a third
- * element shows whether this shard has seen the prefix's assignment. */
+/* The reply includes the sum of the slots' epochs, which differs if a slot has left and come back. A store without a
+ * table has all slots. During a conversion, a third element shows whether this shard has seen the prefix's
+ * assignment. */
 void cmd_owned(struct store_call *call)
 {
     struct slot_set owned = {{0}};

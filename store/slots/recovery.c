@@ -1,4 +1,4 @@
-/* What a store does in a recovery. recovery_plan.c has the decision. */
+/* Carries out a recovery in a store. recovery_plan.c decides who gets each slot. */
 #include "store/entry/allocate.h"
 #include "store/recovery.h"
 
@@ -111,7 +111,7 @@ void store_recovery_widen(struct store *store, const struct store *of, const str
 
 /* --- The commands ------------------------------------------------------------------------------------------------- */
 
-/* The part of a report that only a store with one-shot batches has. Returns its end. */
+/* Writes the part of a report that only a store with one-shot batches has. Returns the end of that part. */
 static uint8_t *report_one_shots(uint8_t *to, const struct prepared *p)
 {
     uint8_t *at = to + SLOTS_REPORT_ONE_SHOTS_HEAD_BYTES;
@@ -251,7 +251,8 @@ static void resume_batches(struct change *c, const struct slots *table)
     }
 }
 
-/* Takes the marks that the copy may lack, and ends its own one-shot batches: their coordinators may be gone by now. */
+/* Adds the batch marks that the restored copy may lack, and ends this shard's prepared one-shot batches, since their
+ * coordinators may be gone by now. */
 static void resume_one_shots(struct change *c)
 {
     const struct iovec marks = c->call->argc > ARG_MARKS ? c->call->argv[ARG_MARKS] : (struct iovec){0};

@@ -14,20 +14,21 @@
 #include "store/slots/table.h"
 #include "store/succession.h"
 
-/* Exceeds any epoch that the lost shards may have used unnoticed. Epochs follow the cluster time, in ms. */
+/* This margin exceeds any epoch that the lost shards may have used unnoticed. Epochs follow the cluster time, in ms. */
 #define EPOCH_MARGIN 1000u
 
 struct store_recovery_plan {
     struct store_recovery_round round;
     uint64_t heard; /* a bit for each shard that has reported */
     uint64_t epoch, revision, token, time_ms;
-    uint64_t living_revision;   /* the highest of a living shard; those of the others are lifted already */
+    uint64_t living_revision;   /* the highest revision of a living shard; the others' are raised already */
     struct slots table;         /* only owners and epochs */
-    struct slot_set served;     /* by living shards */
-    struct slot_set own;        /* complete in the copy of the shard that resumes */
-    uint64_t ranks[KEY_SLOTS];  /* of the newest complete copy; 0: there is none */
-    uint8_t holders[KEY_SLOTS]; /* of that copy */
-    struct store_move pending[STORE_SHARDS_MAX]; /* given or ready, between this living shard and a lost one */
+    struct slot_set served;     /* the slots that living shards serve */
+    struct slot_set own;        /* the slots that are complete in the copy of the shard that resumes */
+    uint64_t ranks[KEY_SLOTS];  /* the rank_of each slot's newest complete copy, or 0 if there is none */
+    uint8_t holders[KEY_SLOTS]; /* the shard that holds that copy */
+    /* By living shard: its move from or to a lost shard, if that move is in the stage GIVEN or READY. */
+    struct store_move pending[STORE_SHARDS_MAX];
     /* For a coordinator that resumes. By shard: the batch that it has prepared last, the one that it has applied last,
      * and the one that the coordinator has committed for it. */
     struct store_batch_id prepared[STORE_SHARDS_MAX], applied[STORE_SHARDS_MAX], committed[STORE_SHARDS_MAX];
@@ -61,8 +62,8 @@ struct store_recovery_plan *store_recovery_plan_new(const struct store_recovery_
     return v;
 }
 
-/* Orders the copies of a slot by age. For the move with epoch e: its source until it knows of an abort, 2e - 1; its
- * ready target, 2e; whoever owns the slot afterwards, 2e + 1. */
+/* Returns a rank that orders the copies of a slot by age. For the move with epoch e, the source has 2e - 1 until it
+ * knows of an abort, the ready target has 2e, and whoever owns the slot afterwards has 2e + 1. */
 static uint64_t rank_of(const struct slots *from, unsigned slot)
 {
     if (slot_set_has(&from->move.slots, slot)) {
@@ -151,7 +152,7 @@ static void decide_batches(struct store_recovery_plan *v)
     v->n_held = n;
 }
 
-/* Takes the one-shot batches off the front of a report, if it has any. False: they are malformed. */
+/* Takes the one-shot batches off the front of a report, if it has any. Returns false if they are malformed. */
 static bool hear_one_shots(struct store_recovery_plan *v, unsigned shard, struct iovec *report)
 {
     const uint8_t *bytes = report->iov_base, *at = bytes + SLOTS_REPORT_ONE_SHOTS_HEAD_BYTES;

@@ -13,7 +13,7 @@
 #include "store/slots/table.h"
 #include "store/value/value.h"
 
-/* The work of a step of the walk, in bytes that are hashed; and what a key counts as besides. */
+/* The work limit of one step of the walk, in bytes hashed, and the fixed cost of each key. */
 #define STEP_WORK ((uint64_t)512 * 1024)
 #define KEY_WORK 1024u
 
@@ -206,7 +206,6 @@ uint64_t slots_checksum(const struct slots *slots, const struct slot_set *set)
             }
         }
     }
-    const size_t n =
-        words[DATABASE_CELLS][1] > 0 ? SLOTS_DATABASES : STORE_DATABASES; /* version 0.3.0 knows no cells */
-    return XXH3_64bits(words, n * sizeof *words) >> 1; /* so that its text is an integer with or without a sign */
+    const size_t n = words[DATABASE_CELLS][1] > 0 ? SLOTS_DATABASES : STORE_DATABASES; /* version 0.3.0 has no cells */
+    return XXH3_64bits(words, n * sizeof *words) >> 1; /* 63 bits parse as signed and as unsigned */
 }

@@ -1,4 +1,4 @@
-/* Pure: lockstep-sync links this file without the rest of the store. */
+/* This file must not depend on the rest of the store, since lockstep-sync links it alone. */
 #include "store/together.h"
 
 #include <assert.h>

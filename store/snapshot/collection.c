@@ -22,8 +22,8 @@ void collection_reader_fini(struct collection_reader *r)
     r->held = NULL;
 }
 
-/* Bytes of the count or element that begins here. Above `len`: more must come, and the result may change. 0: damaged.
- */
+/* Returns the size of the count or element that begins here, or 0 if it is damaged. A result above `len` means that
+ * more bytes are needed, and the size may still change. */
 static size_t unit_bytes(const struct collection_reader *r, const uint8_t *from, size_t len)
 {
     size_t element;

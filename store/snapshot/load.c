@@ -28,7 +28,7 @@
 #include "store/search/hooks.h"
 #include "store/tier/hooks.h"
 
-/* Keys between being read and being linked. */
+/* This many keys may have been read but not yet linked into the table. */
 #define AHEAD 16u
 /* The most keys for which the table is presized if the stream's length is unknown. */
 #define KEYS_UNPROVEN UINT64_C(1000000)
@@ -65,18 +65,18 @@ struct store_loader {
     size_t open_left;
     size_t piece_left;
     XXH3_state_t *open_hash;
-    uint64_t open_sum;  /* of the chunks so far, if it is a chunked string */
+    uint64_t open_sum;  /* the sum of the chunks so far, if the key is a chunked string */
     bool open_has_tree; /* a large collection, whose name ends after open_left bytes: the rest goes to `collection` */
     struct collection_reader collection;
     uint64_t announced; /* keys of databases other than 0, for which tables were presized */
     bool reserved;      /* the table of database 0 was presized, too */
-    bool has_cells;     /* they were announced: this is a merge group, whose values stay in memory */
+    bool has_cells;     /* cells were announced: this is a merge group, whose values stay in memory */
     /* A script of which only some chunks have come. */
     uint8_t *script;
     size_t script_len;
     struct slots_reader slots;
     struct prepared_loader prepared;
-    /* A unit of which only the beginning has come. */
+    /* A partly received header, record or trailer. */
     size_t held;
     uint8_t hold[UNIT_MAX];
     char error[200];
@@ -288,7 +288,7 @@ static bool record_check(struct store_loader *loader, const struct snapshot_reco
     return true;
 }
 
-/* A key is about to be loaded. False: it is refused. */
+/* Prepares to load a key. Returns false if the key is refused. */
 static bool record_begin(struct store_loader *loader, const struct snapshot_record *record)
 {
     if (!record_check(loader, record)) {
@@ -302,7 +302,7 @@ static bool record_begin(struct store_loader *loader, const struct snapshot_reco
     return true;
 }
 
-/* A block without name and value; its deadline is set when it is linked. `type` is as for key_header_write. */
+/* Allocates a key's block. Name, value and deadline are set later. `type` is as for key_header_write. */
 static struct key *block_new(struct store *store, const struct snapshot_record *record, unsigned type)
 {
     size_t header = key_header_bytes(type, record->name_len, record->value_len, record->has_deadline);
@@ -669,8 +669,8 @@ static size_t chunk_feed(struct store_loader *loader, const uint8_t *data, size_
 
 /* --- Units -------------------------------------------------------------------------------------------------------- */
 
-/* The length of the header, record or trailer that begins with these `len` bytes. If the result is above `len`, more
- * bytes are needed, and the length may still change. 0: the bytes are damaged. */
+/* Returns the length of the header, record or trailer that begins with these `len` bytes, or 0 if they are damaged. If
+ * the result is above `len`, more bytes are needed, and the length may still change. */
 static size_t unit_bytes(struct store_loader *loader, const uint8_t *from, size_t len)
 {
     if (loader->state == LOADER_HEADER) {

@@ -7,7 +7,7 @@
 
 #define CHECK_AT 12u
 
-/* The digest of the dataset knows nothing of removals, so each record has a checksum. */
+/* The digest of the dataset does not cover removals, so each record has a checksum. */
 static uint32_t check_of(const uint8_t *record, size_t len)
 {
     uint8_t copy[SNAPSHOT_REMOVALS_MAX];

@@ -36,7 +36,7 @@ struct store_snapshot {
     struct snapshot_header header;
     enum store_snapshot_state state;
     bool begun; /* the header has been emitted */
-    /* Records of settings, prefixes, scripts, tokens and databases; NULL: there are none. */
+    /* The records of settings, prefixes, scripts, tokens and databases, or NULL if there are none. */
     uint8_t *tables;
     size_t tables_at, tables_end; /* what is still to be emitted */
     uint64_t tables_digests;
@@ -46,14 +46,14 @@ struct store_snapshot {
     struct view_large *open;
     size_t open_at; /* bytes emitted of its name and value; for a collection, of the name or the current run */
     XXH3_state_t *open_hash;
-    uint64_t open_sum; /* of the chunks so far, if it is a chunked string */
+    uint64_t open_sum; /* the sum of the chunks so far, if the key is a chunked string */
     /* If it is a large collection: the run that is being emitted, how many elements were before, and their sum. */
     bool in_runs;
     struct cursor run;
     uint64_t run_begin, run_sum;
     /* The state of the running store_snapshot_step. */
     int64_t budget;
-    bool waits; /* for the scratch file */
+    bool waits; /* the step has to wait for the scratch file */
     void (*emit)(void *ctx, const void *data, size_t len);
     void *emit_ctx;
     size_t gathered;
@@ -99,7 +99,7 @@ static uint8_t *databases_encode(uint8_t *to, const struct store *store)
     return to;
 }
 
-/* Settings, prefixes, scripts, tokens, the sizes of databases, and slots. False: out of memory. */
+/* Copies settings, prefixes, scripts, tokens, the sizes of databases, and slots. Returns false if out of memory. */
 static bool tables_copy(struct store_snapshot *snapshot, const struct store *store)
 {
     struct store_setting setting;
@@ -136,7 +136,7 @@ static bool tables_copy(struct store_snapshot *snapshot, const struct store *sto
     return true;
 }
 
-/* The first version that can hold the dataset: during a rolling upgrade older programs must be able to load it. */
+/* Returns the oldest format that can hold the dataset, so that older nodes can load it during a rolling upgrade. */
 static uint32_t version_of(const struct store *store)
 {
     if (store->slots != NULL && store->slots->prepared.digest != 0) {
@@ -492,7 +492,7 @@ static void cold_emit(struct store_snapshot *snapshot)
     read_ahead_pop(&cut->cold, snapshot->store);
 }
 
-/* The walk goes on until it has queued enough cold values for long reads. */
+/* True if a cold value is to be emitted next. Until then the walk queues cold values, so that reads can be long. */
 static bool cold_is_next(const struct snapshot_view *cut)
 {
     return cut->cold.first != NULL && (read_ahead_is_full(&cut->cold, cut->store) || read_ahead_has_begun(&cut->cold) ||

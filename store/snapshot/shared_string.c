@@ -11,7 +11,7 @@ static size_t pages_of(size_t len)
     return (len + DIGEST_CHUNK_BYTES - 1) / DIGEST_CHUNK_BYTES;
 }
 
-/* The string's bytes in the pages from `first` up to `end`. */
+/* Returns how many of the string's bytes lie in the pages from `first` up to `end`. */
 static size_t bytes_of(const struct shared_string *s, size_t first, size_t end)
 {
     return (end * DIGEST_CHUNK_BYTES < s->len ? end * DIGEST_CHUNK_BYTES : s->len) - first * DIGEST_CHUNK_BYTES;

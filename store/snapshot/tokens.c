@@ -1,6 +1,6 @@
 #include "store/snapshot/tokens.h"
 
-/* The name of a fill is the hash of the key's name; the value is the token. */
+/* In the record of a fill, the name is the hash of the key's name, and the value is the token. */
 #define HASH_BYTES 16u
 #define TOKEN_BYTES 8u
 #define FILL_BYTES (SNAPSHOT_RECORD_HEADER_BYTES + 8u + HASH_BYTES + TOKEN_BYTES)

@@ -14,7 +14,7 @@
 
 static_assert(sizeof(struct view_chunk) == VIEW_CHUNK_BYTES, "a chunk is what it is counted as");
 
-/* The table of excluded keys begins with so many buckets, and grows with them. */
+/* The table of excluded keys begins with this many buckets, and grows with the number of keys. */
 #define EXCLUDED_BUCKETS_MIN 8191u
 
 struct view_excluded {
@@ -138,7 +138,7 @@ static bool saving_is_off(void)
     return STORE_PLANT(STORE_PLANT_INCONSISTENT_VIEW);
 }
 
-/* The link to the key's exclusion. NULL: it has none. */
+/* Returns the link to the key's exclusion, or NULL if it has none. */
 static struct view_excluded **exclusion_of(const struct snapshot_view *cut, uint32_t table_id, const struct key *key)
 {
     const uint64_t revision = key_revision_get(key);
@@ -172,7 +172,8 @@ static bool is_ahead(const struct snapshot_view *cut, const struct key *key)
     return table->id * TABLE_CURSOR_END + table_cursor(table_hash(table, name.iov_base, name.iov_len)) >= cut->front;
 }
 
-/* The limit is checked before something is added, so one chunk or block, of any size, may exceed it. */
+/* Fails the view and returns true if its saved data exceeds the limit. This is checked before something is added, so
+ * one chunk or block, of any size, may exceed the limit. */
 static bool side_is_full(struct snapshot_view *cut)
 {
     cut->failed = cut->side_bytes + cut->cold.memory_bytes > cut->side_bytes_max;
@@ -206,7 +207,7 @@ static uint8_t *side_reserve(struct snapshot_view *cut, size_t bytes)
     return chunk->data;
 }
 
-/* The result has a copy of the key's block. */
+/* Allocates a view_large together with a copy of the key's block. */
 static struct view_large *copy_new(const struct key *key, unsigned database)
 {
     struct key_view view;

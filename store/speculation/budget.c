@@ -10,14 +10,15 @@
 #include "store/speculation/speculation.h"
 #include "store/speculation/overlay_indexes.h"
 
-/* A script's commands that are allowed when memory is full, such as EXPIRE, may pass `memory_max` by so much. */
+/* A script's commands that are allowed when memory is full, such as EXPIRE, may exceed `memory_max` by this much. */
 #define MEMORY_SLACK ((uint64_t)1024 * 1024)
 
 const char speculation_reads_too_much[] = "ERR the script reads too much data: not executed";
 
 /* --- This node's memory ------------------------------------------------------------------------------------------- */
 
-/* The host grants twice what it is asked for, since a script's results are copied. False: the request is aborted. */
+/* Reserves memory from the host, or aborts the request and returns false. The host grants twice what it is asked for,
+ * since a script's results are copied. */
 static bool ask_host(struct store_scripts *s, uint64_t bytes)
 {
     const char *error = s->host.reserve != NULL ? s->host.reserve(s->host.ctx, bytes) : NULL;
@@ -76,15 +77,15 @@ static void refuse(struct store_scripts *s)
     s->ended = s->ended != NULL ? s->ended : s->speculation.no_memory;
 }
 
-/* Notes that the speculation adds `bytes`. Returns what must be evicted for that, before a measured request is run
- * again and logged. That much is free by then, so this run goes on to show the whole need. */
+/* Records that the speculation adds `bytes`. Returns the bytes that must be evicted before a measured request is run
+ * again and logged. They will be free by then, so this run continues, to find out the whole need. */
 static uint64_t note_need(struct store_scripts *s, uint64_t bytes)
 {
     s->budget.needed = max_u64(s->budget.needed, bytes);
     return s->measure != NULL && s->state.request == 0 ? saturating_sub(s->budget.needed, s->measure->free_bytes) : 0;
 }
 
-/* keyspace_admits. JSON and Bloom commands know their `bytes` only roughly. */
+/* Implements keyspace_admits for the overlay. JSON and Bloom commands know their `bytes` only roughly. */
 static bool admits_cb(void *ctx, uint64_t bytes, uint64_t working_bytes)
 {
     struct store_scripts *s = ctx;
@@ -103,7 +104,7 @@ static bool admits_cb(void *ctx, uint64_t bytes, uint64_t working_bytes)
                    evicted = note_need(s, least);
     b->working = max_u64(b->working, working_bytes);
     const uint64_t peak = max_u64(allocated, bytes) + b->working + o->source_bytes;
-    const uint64_t counted = min_u64(b->working, b->peak_ahead); /* in the resident size already */
+    const uint64_t counted = min_u64(b->working, b->peak_ahead); /* this part is in the resident size already */
     b->peak = max_u64(b->peak, peak);
     if (least > max_u64(s->speculation.memory_max, b->now.bytes) ||
         budget_exceeds(saturating_sub(b->now.resident_bytes + peak, evicted + counted), s->speculation.peak_max)) {

@@ -24,7 +24,7 @@ struct visit {
     bool is_ready;    /* no earlier command on its keys is left */
 };
 
-/* False: the command may use keys that it does not name. */
+/* Calls `each` for the command's keys. Returns false if the command may also use keys that it does not name. */
 static bool visit_keys(struct visit *v, void (*each)(void *ctx, struct iovec name, unsigned use))
 {
     const struct store_request r = store_request_at(v->transaction, v->at);
@@ -50,7 +50,7 @@ static void note_cb(void *ctx, struct iovec name, unsigned use)
     }
 }
 
-/* Call for the commands from the last to the first. */
+/* Records which keys the command uses. Call this for the commands in reverse order. */
 static void note_command(struct visit *v, bool keeps_replies)
 {
     struct last_uses *uses = v->uses;
@@ -91,7 +91,7 @@ static void make_lists(struct visit v)
     }
 }
 
-/* The first command that names the key and has not run; 0: there is none. */
+/* Returns the first command that names the key and has not run, or 0 if there is none. */
 static unsigned next_use(const struct visit *v, struct iovec name)
 {
     const struct last_uses *uses = v->uses;

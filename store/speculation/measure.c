@@ -12,7 +12,7 @@
 #include "store/speculation/overlay_indexes.h"
 #include "store/speculation/speculation.h"
 
-/* A result is logged if it has at most one byte for so many nanoseconds of work, and the work is not tiny. */
+/* A result is logged if it took WORK_NS_PER_BYTE of work for each of its bytes, and at least WORK_NS_MIN in all. */
 #define WORK_NS_PER_BYTE 100u
 #define WORK_NS_MIN 100000u
 #define RESULT_BYTES_MAX 16384u
@@ -45,8 +45,9 @@ struct ahead {
     struct store_reply *reply;
 };
 
-/* What a command frees ahead of its turn is no credit, since the commands before it will need their memory earlier.
- * And its working memory must fit beside what those add, so it stays counted. */
+/* Runs command `at` ahead of its position in the transaction. Memory that it frees is not credited, since the commands
+ * before it will need their memory earlier. Its working memory stays counted, since it must fit beside what they
+ * add. */
 static void run_ahead_cb(void *ctx, unsigned at)
 {
     const struct ahead *ahead = ctx;
@@ -93,7 +94,8 @@ static void note_target_cb(void *target, struct iovec name, unsigned use)
     *(struct iovec *)target = (use & KEY_RO) == 0 ? name : *(struct iovec *)target;
 }
 
-/* False: the effects don't have the result of the request, which has taken `work_ns` and made `changes`. */
+/* Logs the result of a request that took `work_ns` and made `changes`, if that is worthwhile. Returns true if the
+ * effects now hold the result. */
 static bool log_result(struct store_scripts *s, const struct store_request *r, uint64_t work_ns, uint64_t changes)
 {
     struct iovec argv[4] = {arg_of(CROSS_PUT_COMMAND)};
@@ -141,7 +143,8 @@ static bool outruns_eviction(const struct store_scripts *s)
     return outruns;
 }
 
-/* The overlay may have no memory for strings that the store edits in place. Their lengths bound the first request. */
+/* True if the first request fits by an upper bound that is computed without running it. This is needed because the
+ * overlay may lack the memory to copy strings that the store edits in place. */
 static bool fits_unmeasured(struct store_scripts *s, const struct store_request *request, uint64_t *needed,
                             uint64_t allowed)
 {
@@ -232,7 +235,7 @@ enum store_speculation_result store_speculation_measure(struct store_scripts *s,
     }
     replies->len = begin;
     replies->failed = false;
-    struct store_request unwatched = *request; /* the apply must not judge its watched keys otherwise */
+    struct store_request unwatched = *request; /* the apply must not check the watched keys again */
     unwatched.n_watches = 0;
     if (fits && log_request(s, &unwatched, to) == STORE_SPECULATION_LOGGED) {
         /* The apply expires overdue parts in its own way, and finds the keys that were deleted without a copy. */

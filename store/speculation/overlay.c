@@ -118,7 +118,7 @@ static void copy_pages_cb(void *ctx, uint64_t first, uint64_t last)
     }
 }
 
-/* A command, and the overlay on which it is about to run. `command` NULL: all of each value is needed. */
+/* A command, and the overlay on which it is about to run. If `command` is NULL, whole values are needed. */
 struct touching {
     struct overlay *overlay;
     const struct store_command *command;
@@ -214,7 +214,7 @@ static bool can_map(struct overlay *o, const struct key *key)
     return can;
 }
 
-/* Gives the key with its value, for tier_close. Waiting for a cold one is work of the speculation, which may pause. */
+/* Opens the key with its value, until tier_close. Waiting for a cold value counts as work, so this may pause. */
 static const struct key *open_beneath(struct overlay *o, unsigned database, uint64_t hash, const struct key *key)
 {
     if (o->beneath->local.tier == NULL) {
@@ -248,7 +248,7 @@ static struct overlay_name *take_over(struct overlay *o, struct iovec name)
         }
         const uint64_t shared = o->state.shared;
         copy_in(o, opened, touched->pages != NULL);
-        if (opened != key && key_large(opened) != NULL) { /* the tree of a cold value ends before the overlay */
+        if (opened != key && key_large(opened) != NULL) { /* a cold value's tree is freed before the overlay */
             keyspace_own_tree(o->store, name, o->beneath);
             o->state.shared = shared;
         }
@@ -260,7 +260,7 @@ static struct overlay_name *take_over(struct overlay *o, struct iovec name)
     return touched;
 }
 
-/* The key beneath, also an expired one, unless its name was touched. */
+/* Returns the key beneath, even if it has expired, unless the overlay has touched its name. */
 static const struct key *find_beneath(const struct overlay *o, struct iovec name)
 {
     const unsigned database = o->origins[o->store->selected];
@@ -269,7 +269,7 @@ static const struct key *find_beneath(const struct overlay *o, struct iovec name
     return is_touched ? NULL : look_beneath(o, database, hash, name);
 }
 
-/* In place of take_over, for a key beneath that the command will only borrow. */
+/* Used instead of take_over for a key beneath that the command will only borrow. */
 static void lend(struct overlay *o, const struct key *key)
 {
     o->state.conflicts =
@@ -280,7 +280,7 @@ static void lend(struct overlay *o, const struct key *key)
     }
 }
 
-/* In place of take_over, for a key that is deleted next. The command finds it absent, so its value is not needed. */
+/* Used instead of take_over for a key that is deleted next. The command finds it absent, and needs no value. */
 static void hide(struct overlay *o, const struct key *key)
 {
     const unsigned database = o->origins[o->store->selected];
@@ -330,7 +330,7 @@ static void copy_fills(struct overlay *o, unsigned database, struct iovec name)
 static void touch(const struct touching *t, struct iovec name)
 {
     struct overlay *o = t->overlay;
-    if (o->beneath->tokens.n_fills > 0) { /* also if only WATCH has looked at the key before */
+    if (o->beneath->tokens.n_fills > 0) { /* even if WATCH has already touched the key */
         copy_fills(o, o->origins[o->store->selected], name);
     }
     struct overlay_name *touched = take_over(o, name);
@@ -392,7 +392,8 @@ static bool may_write_long(const struct touching *t, struct iovec name)
     return key != NULL && key_value_bytes(key) > QUICK_VALUE_BYTES;
 }
 
-/* DEL, UNLINK and MSET fail as a whole for a ledger that holds money, a missing value, or the rules of merge keys. */
+/* True if the command is certain to remove the old values of its keys. DEL, UNLINK and MSET can fail as a whole because
+ * of a ledger that holds money, a missing argument, or the rules of merge keys. */
 static bool deletes_surely(const struct touching *t)
 {
     const struct store *store = t->overlay->store;
@@ -453,7 +454,7 @@ static void take_over_cb(void *ctx, struct key *key)
     }
 }
 
-/* Copy in keys of the selected database until there is one. */
+/* Copies in keys of the selected database until the overlay has at least one. */
 static void touch_one(struct overlay *o)
 {
     const unsigned database = o->origins[o->store->selected];
@@ -571,7 +572,7 @@ void overlay_touch_guard(struct overlay *o, const struct guard *guard)
         touch(&(struct touching){.overlay = o}, guard->conditions[i].key);
         expire_due(o, guard->conditions[i].key, false);
     }
-    /* The guard of a transaction does not tell the record's database, so all scopes are searched. */
+    /* The guard of a transaction does not name the record's database, so all scopes are searched. */
     for (unsigned scope = 0; guard->has_idmp && scope < IDMP_SCOPES; scope++) {
         const struct key *receipt = idmp_record_find(o->beneath, &wanted, scope);
         if (receipt != NULL && is_alive(o, receipt) && idmp_record_find(o->store, &wanted, scope) == NULL) {
@@ -634,7 +635,7 @@ static void unshare_flushed(struct overlay *o, const struct store_queued *words)
     database_select(o->store, words->database);
 }
 
-/* SWAPDB has exchanged two databases of the overlay. */
+/* Call this after SWAPDB has exchanged two databases of the overlay. */
 static void exchange(struct overlay *o, const unsigned databases[COMMAND_DATABASES])
 {
     const unsigned origin = o->origins[databases[0]];

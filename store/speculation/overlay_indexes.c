@@ -23,7 +23,7 @@ void overlay_indexes_changed(struct overlay *o, struct overlay_name *touched, co
     store_add_work(o->store, indexes->measure.work);
 }
 
-/* Keys beneath may be millions, so they are only hidden. */
+/* The store beneath may have millions of documents, so they are hidden instead of deleted. */
 static void delete_documents_cb(void *ctx, const struct search_definition *definition)
 {
     struct overlay *o = ctx;

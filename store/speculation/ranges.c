@@ -20,7 +20,7 @@ static uint64_t byte_of(const struct ranges *r, int64_t index, unsigned parts)
     return (uint64_t)(at < 0 ? 0 : at < all ? at : all - 1) / parts;
 }
 
-/* START END [BYTE|BIT] */
+/* Reports the range that the arguments START END [BYTE|BIT] select. */
 static bool use_between(const struct ranges *r, const struct iovec *words, unsigned n)
 {
     int64_t start, end;

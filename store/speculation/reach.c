@@ -6,7 +6,7 @@
 #include "store/speculation/speculation.h"
 #include "store/slots/table.h"
 
-/* Used if a request may span slots. The host's text, store_speculation.other_group, would then wrongly blame slots. */
+/* The error for a request that may span slots. The host's text (store_speculation.other_group) would blame slots. */
 #define OTHER_GROUP "CROSSSLOT the keys belong to different groups: not executed, use keys of one group at a time"
 
 /* --- Failures ----------------------------------------------------------------------------------------------------- */

@@ -97,7 +97,7 @@ static bool is_without_effect_anywhere(struct store_scripts *s)
            (s->state.reach != STORE_REACH_CLUSTER || (exchange_flush(s, false) && !s->cross.exchange.has_effects));
 }
 
-/* A script that fails because a bounded counter's share is short must not invite a retry, unless it had no effects. */
+/* A script that fails because a bounded counter's share is too small may invite a retry only if it had no effects. */
 static void forbid_retry(struct store_scripts *s, struct reply_record *reply, size_t begin)
 {
     struct reply_reader reader;
@@ -228,7 +228,7 @@ static bool admits(struct store_scripts *s, const struct guard *guard, const str
     return guard_conditions_met(s->overlay.store, guard, request->command == NULL, reply);
 }
 
-/* A script, or a command across shards, wrapped in IDMP or CHECK. */
+/* Runs a script, or a command across shards, that is wrapped in IDMP or CHECK. */
 static void run_guarded(struct store_scripts *s, const struct store_queued *words, struct reply_record *reply)
 {
     struct guard guard;
@@ -303,7 +303,8 @@ static bool has_only_pending_key(const struct store_scripts *s, const struct sto
            command->keys[1].use == 0 && s->host.is_pending(s->host.ctx, store_key_hash(s->store, request->argv[1]));
 }
 
-/* The overlay has no postings. And expiry may release the last hold of a ledger for which it has refused a flush. */
+/* Search writes may differ, since the overlay has no postings. So may a flush, since expiry may release the last hold
+ * of a ledger for which the overlay has refused it. */
 bool speculation_may_differ(const struct store_scripts *s, const struct store_request *r)
 {
     const struct store_command *row = store_command_measured(r->command, r->argv, r->argc);
@@ -381,7 +382,7 @@ static const char *error_of_run(const struct store_scripts *s, const struct repl
                              : NULL;
 }
 
-/* If the request must be refused after all, `error` is set, and nothing is added. */
+/* Adds the request's effects to the batch. If the request must be refused after all, sets `error` and adds nothing. */
 static enum store_status add_effects(struct store_scripts *s, struct store_batch *to, const char **error)
 {
     const unsigned count = to->count;
@@ -539,7 +540,8 @@ void store_speculation_set_time(struct store_scripts *s, uint64_t time_ms, uint6
     begin_overlay(s);
 }
 
-/* A TTL that is over by the participant's time ends 1 ms after it (keyspace_deadline_after), and so is too long. */
+/* A TTL that has already run out at the participant's time is set to end 1 ms later (keyspace_deadline_after). The key
+ * then lives too long, so this returns an empty span. */
 struct lifespan store_speculation_lifespan(const struct store_scripts *s)
 {
     const struct lifespan span = s->overlay.lifespan;

@@ -19,15 +19,15 @@ struct tier_batch {
     struct store_tier_io io; /* must be the first member */
     struct tier *tier;
     struct buffer items; /* a struct item and a name for each value */
-    uint64_t discards;   /* the store's, before the first value was added */
+    uint64_t discards;   /* store->local.discards before the first value was added */
     bool is_done;
 };
 
 enum item_kind { ITEM_NARROW, ITEM_WIDE, ITEM_OF_LONG, ITEM_MOVE };
 
 struct item {
-    struct stub_extent from; /* of ITEM_MOVE; else only its length counts */
-    uint64_t version;        /* ITEM_WIDE: the key's revision. ITEM_OF_LONG: tier_long.number */
+    struct stub_extent from; /* the source of an ITEM_MOVE; other kinds use only its length */
+    uint64_t version;        /* the key's revision for ITEM_WIDE, or tier_long.number for ITEM_OF_LONG */
     uint16_t name_len;
     uint8_t database, kind;
 };
@@ -148,7 +148,7 @@ void tier_batch_abort_long(struct tier *tier)
     l->number++;
 }
 
-/* NULL: it has changed. */
+/* Returns the key of the long value that is being spilled, or NULL if the key has changed. */
 static struct key *find_long(const struct tier *tier)
 {
     const struct tier_long *l = &tier->batches.long_value;
@@ -176,7 +176,8 @@ bool tier_batch_continue_long(struct tier *tier)
         }
         l->added_len += item.from.len;
     }
-    if (l->revision != 0 && (key == NULL || b->len == 0)) { /* or the device is full, or another batch has the rest */
+    /* Give up if the key has changed, the device is full, or another batch has the rest of the value. */
+    if (l->revision != 0 && (key == NULL || b->len == 0)) {
         tier_batch_abort_long(tier);
     }
     b->is_full = b->is_full || l->revision != 0;
@@ -246,8 +247,8 @@ static void commit_move(struct tier *tier, struct key *key, struct stub_extent f
     }
 }
 
-/* Anything may have happened to the key since it was added. So a short value is compared. For the others the revision
- * suffices, unless the dataset was replaced. */
+/* True if the key still has the value that was added to the batch. A short value is compared byte by byte. For other
+ * values the revision suffices, unless the dataset was replaced. */
 static bool is_unchanged(const struct tier_batch *batch, const struct item *item, const struct key *key,
                          struct iovec value)
 {
@@ -260,7 +261,7 @@ static bool is_unchanged(const struct tier_batch *batch, const struct item *item
                      stub_value_bytes(key) == value.iov_len;
 }
 
-/* The item's bytes begin at byte `at` of the batch. */
+/* Points the item's key to its written bytes, which begin at byte `at` of the batch, unless the key has changed. */
 static void commit_item(const struct tier_batch *batch, const struct item *item, struct iovec name, size_t at)
 {
     struct tier *tier = batch->tier;
@@ -304,7 +305,9 @@ static void commit(struct tier *tier, struct tier_batch *batch)
     database_select(tier->store, selected);
     note_error(tier, batch->io.error);
     if (batch->io.error == ENOSPC && tier->batches.len == 0) {
-        tier_segments_close(&tier->segments); /* a segment that is freed has its disk space already */
+        /* The disk is full. Close the open segment, so that the next batch can reuse a freed one, whose disk space is
+         * already allocated. */
+        tier_segments_close(&tier->segments);
     }
     tier_segments_unpin(&tier->segments, batch->io.offset);
     buffer_clear(&batch->items);

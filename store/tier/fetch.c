@@ -12,8 +12,9 @@
 #include "store/value/flat.h"
 
 #define PREFETCHED_TICKS 3u
-/* The newest fetch stays in any case, since a reply may borrow it after its command has ended (COMMAND_LENDS).
- * Trees get more, so that a transaction can read two of any size in turn. */
+/* The size limit of fetches that are kept while unused. The newest stays in any case, since a reply may borrow it after
+ * its command has ended (COMMAND_LENDS). Trees get more, so that a transaction can alternate between two of any
+ * size. */
 #define UNUSED_BYTES_MAX (2 * (uint64_t)STUB_EXTENT_BYTES_MAX)
 /* A read includes gaps between its values of up to GAP_BYTES, and takes no further value beyond READ_BYTES. */
 #define GAP_BYTES 8192u
@@ -24,13 +25,13 @@ struct fetch_read {
     struct store_tier_io io; /* must be the first member */
     struct tier *tier;
     struct tier_fetch *first;
-    unsigned extent;         /* of each of its fetches */
-    struct fetch_read *next; /* in its queue */
+    unsigned extent;         /* which extent it reads of each of its fetches */
+    struct fetch_read *next; /* the next read in the same queue */
 };
 
 struct built_copy {
     struct tier_fetch *fetch;
-    uint64_t discards; /* the store's, when the tree was built in its memory */
+    uint64_t discards; /* store->local.discards when the tree was built in the store's memory */
     uint8_t key[];
 };
 
@@ -77,7 +78,7 @@ struct tier_fetch *tier_fetch_find(const struct tier *tier, const struct key *st
     return *link_to(&tier->fetches, &value);
 }
 
-/* Writes the header and the name of `like` for another value. */
+/* Writes a key with the name, revision and deadline of `like`, for a value of another type and length. */
 static struct key *key_like(uint8_t *to, const struct key *like, unsigned type, size_t value_len)
 {
     const struct iovec name = key_name(like);
@@ -126,7 +127,7 @@ static struct tier_fetch *fetch_new(struct tier *tier, const struct key *key)
     return fetch;
 }
 
-/* A flush has freed the tree together with the store's memory. */
+/* Frees the tree that was built from the fetch, unless a flush has already freed it with the store's memory. */
 static void drop_built(struct tier *tier, struct tier_fetch *fetch)
 {
     if (fetch->built != NULL && fetch->built->discards == tier->store->local.discards) {
@@ -271,7 +272,7 @@ void tier_fetches_clear(struct tier *tier)
 
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
 
-/* Has no buffer yet. */
+/* Returns a request for the whole blocks that cover the bytes from `from` to `to`. It has no buffer yet. */
 static struct store_tier_io io_of(enum store_tier_io_kind kind, uint64_t from, uint64_t to)
 {
     const uint64_t offset = from / STORE_TIER_BLOCK * STORE_TIER_BLOCK;
@@ -285,7 +286,7 @@ static bool is_missing(const struct tier_fetch *fetch, unsigned i)
     return (fetch->missing >> i & 1) != 0;
 }
 
-/* Takes extent `i` from a finished read. False: the read has failed, or has brought other bytes than were written. */
+/* Takes extent `i` from a finished read. Returns false if the read failed, or its bytes are not those written. */
 static bool fill(struct tier_fetch *fetch, unsigned i, const struct store_tier_io *io)
 {
     const struct stub_extent *extent = &fetch->extents[i];
@@ -344,7 +345,8 @@ static void submit_reads(struct tier *tier, struct fetch_queue *queue)
     }
 }
 
-/* After a bad read, the value gets a second one of its own: the damage may be in a gap, or the error may pass. */
+/* After a bad read, the value is read once more by itself: the damage may be in a gap, or the error may be
+ * transient. */
 static void read_done_cb(struct store_tier_io *io)
 {
     struct fetch_read *read = (struct fetch_read *)io;
@@ -372,7 +374,7 @@ struct tier_fetch *tier_fetch_begin(struct tier *tier, const struct key *stub)
     struct tier_fetch *fetch = tier_fetch_find(tier, stub);
 
     if (fetch == NULL) {
-        fetch = fetch_new(tier, stub); /* this reference is the read's */
+        fetch = fetch_new(tier, stub); /* the read owns this reference */
         buffer_add(&tier->fetches.starting, (struct iovec){(void *)&fetch, sizeof(struct tier_fetch *)});
     }
     fetch_get(&tier->fetches, fetch);

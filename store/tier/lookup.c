@@ -18,7 +18,8 @@ void tier_close_copy(const struct store *store, const struct key *copy)
     tier_fetch_put(store->local.tier, tier_fetch_of(copy));
 }
 
-/* A promotion costs a write later. So while memory is full, only a second read in a short time earns one. */
+/* True if a value that is read should be promoted back to memory. That costs a write later, so while memory is full it
+ * takes a second read within a short time. */
 static bool is_hot(struct tier *tier, const struct key *stub)
 {
     const struct stub value = stub_of(stub);
@@ -56,7 +57,8 @@ const struct key *tier_open_used(const struct store *store, unsigned database, u
     return key_is_cold(key) ? tier_fetch_copy(store->local.tier, use(store->local.tier, database, key)) : key;
 }
 
-/* A query may update its index, where a key that seems absent would do harm. */
+/* True if the read is aborted instead of waiting for the cold value. A search query never is, since it may update its
+ * index, where a key that seems absent would do harm. */
 static bool aborts(struct tier *tier, const struct store_call *call, const struct key *stub)
 {
     struct store *store = tier->store;
@@ -78,7 +80,7 @@ static bool aborts(struct tier *tier, const struct store_call *call, const struc
     return true;
 }
 
-/* Takes the reference. */
+/* Replaces the stub by its value for a write, and returns the new key. Consumes the caller's reference to `fetch`. */
 static struct key *promote_to_write(struct tier *tier, struct key *stub, struct tier_fetch *fetch)
 {
     const uint64_t hash = keyspace_hash(tier->store, key_name(stub));

@@ -12,8 +12,8 @@ struct tier_prefetch {
     unsigned database;
     enum store_tier_state state;
     bool is_repeated;       /* an earlier call has started a read that is still in flight */
-    uint64_t bytes;         /* of the values so far */
-    uint64_t command_bytes; /* of those of the current command */
+    uint64_t bytes;         /* the size of the values so far */
+    uint64_t command_bytes; /* the size of the current command's values */
     uint64_t command_bytes_max;
 };
 

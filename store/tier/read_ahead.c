@@ -7,8 +7,8 @@
 
 struct read_ahead_item {
     struct read_ahead_item *next;
-    struct tier_fetch *fetch; /* NULL: the read has not begun */
-    uint16_t bytes;           /* of this item */
+    struct tier_fetch *fetch; /* NULL until the read has begun */
+    uint16_t bytes;           /* the size of this item */
     uint8_t database;
     uint8_t stub[];
 };

@@ -3,7 +3,7 @@
 #include "store/tier/state.h"
 #include "store/value/flat.h"
 
-/* More than the trees of one value have that can be spilled. */
+/* An upper bound on the inner nodes in the trees of a value that can be spilled. */
 #define TREE_INNER_NODES_MAX 512u
 
 void tier_count_stub(struct tier *tier, const struct key *key, uint64_t by)
@@ -23,7 +23,7 @@ void tier_count_stub(struct tier *tier, const struct key *key, uint64_t by)
     }
 }
 
-/* `type` is as for key_header_write. */
+/* Replaces `old` by a key with the same name, revision and deadline. `type` is as for key_header_write. */
 static struct key *replace(struct store *store, uint64_t hash, struct key *old, unsigned type, struct iovec value)
 {
     struct key_view view;

@@ -21,7 +21,7 @@ static bool has_sum(const struct key *key, size_t len)
     return key_type(key) != KEYSPACE_STRING || len > DIGEST_CHUNKS_ABOVE;
 }
 
-/* Where the place and the hash of an extent stand. */
+/* Returns the address in the stub of the position and the hash of extent `i`. */
 static uint8_t *extent_at(const struct key *key, unsigned i)
 {
     struct key_view view;
@@ -174,7 +174,7 @@ bool stub_is_wide(const struct key *key)
            (key_type_exact(key) == KEYSPACE_HASH && (*(const uint8_t *)value.iov_base & VALUE_SMALL_TIMED) != 0);
 }
 
-/* Returns 0 if the key can't have a stub. */
+/* Returns the bytes that a stub saves for a value of `len` bytes, or 0 if the key can't have a stub. */
 static uint64_t saving_of(const struct key *key, size_t len)
 {
     if (len <= NARROW_BYTES_MAX || (!key_is_cold(key) && !stub_is_possible(key))) {

@@ -6,11 +6,12 @@
 #include "store/tier/state.h"
 
 #define STEP_KEYS 2048u
-/* The first turn clears the marks. After two turns without a value they are ignored, and after three the sweep rests.
- */
+/* A turn is one pass of the sweep over all keys. The first turn clears the marks of use. After two more turns that find
+ * no value to spill the marks are ignored, and after three the sweep rests. */
 #define TURNS_TO_FORCE 3u
 #define TURNS_TO_REST 4u
-/* Segments are collected below LIVE_PERCENT, once their garbage is 1/GARBAGE_PART of all. Short of space: _SHORT. */
+/* Segments with less than LIVE_PERCENT live data are collected once their garbage is 1/GARBAGE_PART of all space. The
+ * _SHORT values apply when disk space is short. */
 #define LIVE_PERCENT 50u
 #define LIVE_PERCENT_SHORT 72u
 #define GARBAGE_PART 4u
@@ -18,8 +19,8 @@
 /* After a turn that has found few small values, the next waits until the data in memory has grown by this part. */
 #define FUTILE_PART 32u
 
-/* A value of this size that a write has had to load is spilled again only after so many turns without a use. Its second
- * mark counts them in its low bits. */
+/* A value of at least CHANGED_BYTES_MIN that a write had to load is spilled again only after CHANGED_TURNS turns
+ * without a use. The low bits of its second mark count these turns. */
 #define CHANGED_BYTES_MIN 16384u
 #define CHANGED_TURNS 7u
 
@@ -28,7 +29,7 @@ struct visit {
     struct tier *tier;
     uint64_t keep_bytes;
     bool collects, takes_small;
-    unsigned budget; /* keys */
+    unsigned budget; /* the number of keys left to visit */
 };
 
 void tier_sweep_note_value(struct tier *tier, uint64_t hash)
@@ -96,7 +97,8 @@ void tier_sweep_plan(struct tier *tier)
     }
 }
 
-/* The cells of a merge group refer to the bytes of its values. A snapshot's loader has to see to that. */
+/* True for a merge group, whose values can't be spilled because its cells refer to their bytes. While a snapshot is
+ * loaded, the cells alone may show that this is one. */
 static bool merges(const struct store *store)
 {
     return store->merge != NULL || database_table(store, DATABASE_CELLS)->n_keys > 0;
@@ -116,7 +118,8 @@ bool tier_sweep_can_spill(const struct tier *tier)
     return tier->batches.error == 0 && has_space(tier);
 }
 
-/* Once a batch has begun it is filled, even if less would do: the device gets few, large writes. */
+/* True if more values should be spilled. A batch that has begun is filled, so that the device gets few, large
+ * writes. */
 static bool wants_spill(const struct visit *v)
 {
     const struct tier *tier = v->tier;
@@ -152,7 +155,7 @@ static bool is_spillable(const struct tier *tier, const struct key *key)
            stub_value_bytes(key) <= tier_batch_value_bytes_max(tier);
 }
 
-/* Counts a turn. */
+/* True if a write has recently had to load this value (see CHANGED_TURNS). Each call counts as one turn. */
 static bool is_changed_often(const struct tier *tier, const struct key *key, uint64_t hash, bool is_used)
 {
     uint8_t *mark = second_mark(tier, hash);
@@ -165,7 +168,8 @@ static bool is_changed_often(const struct tier *tier, const struct key *key, uin
     return true;
 }
 
-/* Queries read documents without declaring them. So indexed ones stay, while they take less than half of the room. */
+/* True if the key stays in memory for this turn, because it was used, is changed often, or is indexed. Queries read
+ * documents without declaring them, so indexed keys stay while they take less than half of `keep_bytes`. */
 static bool is_spared(struct tier *tier, const struct key *key, unsigned database)
 {
     struct tier_sweep *s = &tier->sweep;
@@ -242,7 +246,7 @@ static void walk(struct visit *v)
     if (has_ended) {
         const uint64_t fixed = fixed_bytes(v->tier), step = fixed / FUTILE_PART;
         s->futile_bytes = !s->has_skipped_small && s->small_bytes <= step / 2 ? fixed + step : s->futile_bytes;
-        s->progress_turn += v->takes_small && !wants_spill(v); /* this turn was no search for other values */
+        s->progress_turn += v->takes_small && !wants_spill(v); /* a turn that only sought small values isn't futile */
         s->has_skipped_small = false;
         s->small_bytes = 0;
         v->takes_small = wants_small(v->tier);
@@ -270,7 +274,8 @@ static void add_moves(struct tier *tier)
     }
 }
 
-/* Fills the open batch, and writes it when nothing more can be added soon. True: call it again. */
+/* Fills the open batch, and writes it when nothing more can be added soon. Returns true if it should be called
+ * again. */
 static bool advance(struct visit *v, bool blocks)
 {
     struct tier *tier = v->tier;

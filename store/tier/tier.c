@@ -13,15 +13,15 @@
 #include "store/tier/hooks.h"
 #include "store/tier/lookup.h"
 
-/* The tables of marks, ghosts and fetches have one place for so many bytes of their limit. */
+/* The tables of marks, ghosts and fetches have one entry for this many bytes of their limit. */
 #define BYTES_PER_MARK 512u
 #define BYTES_PER_GHOST 16384u
 #define BYTES_PER_BUCKET 1024u
 #define PLACES_MIN 256u
 #define PLACES_MAX (UINT64_C(1) << 26)
-/* With spills_all, a store with at most so many keys spills after each command. */
+/* With spills_all, a store with at most this many keys spills after each command. */
 #define SPILL_ALL_KEYS_MAX 256u
-/* A load measures its real memory once in so many keys. */
+/* A load measures its real memory each time it has added this many keys. */
 #define MEASURE_KEYS 64u
 
 void *tier_io_buffer(size_t len)
@@ -167,11 +167,11 @@ void tier_key_written(struct store *store, const struct key *key)
     const uint64_t hash = keyspace_hash(store, key_name(key));
 
     assert(!key_is_cold(key));
-    assert(table_contains(&store->table, hash, key)); /* or a copy was changed */
+    assert(table_contains(&store->table, hash, key)); /* fails if a copy of the key was changed */
     tier_sweep_note_value(store->local.tier, hash);
 }
 
-/* Nobody waits for a blocking store to find space again. */
+/* Fails the device if its writes fail while memory is overfull. A blocking store can't wait for free space. */
 static void fail_if_overfull(struct tier *tier)
 {
     if (tier->batches.error != 0 && is_overfull(tier)) {
@@ -257,7 +257,8 @@ static uint64_t spillable_here(const struct store *store)
     return store->merge == NULL ? store->spillable_bytes : 0;
 }
 
-/* A store that was just loaded knows no level. Too low a result would make its leader evict cold keys. */
+/* A store that was just loaded does not know its feature level yet, and counts values with wide stubs as spillable. Too
+ * low a result would make its leader evict cold keys. */
 uint64_t store_spillable_memory(const struct store *store)
 {
     const bool has_older = store->running.level != 0 && store->running.level < LEVEL_WIDE_STUBS && store->merge == NULL;

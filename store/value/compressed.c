@@ -5,7 +5,7 @@
 #include <string.h>
 
 #define HEAD_BYTES sizeof(uint32_t)
-/* A string must shrink by this part to be worth the time of its reads. */
+/* A string must shrink by 1/GAIN_PART to be worth decompressing on each read. */
 #define GAIN_PART 8u
 
 /* From the LZ4 Block Format Description. */

@@ -64,7 +64,7 @@ const char *delta_insert(struct value_change *change, uint64_t rank, struct iove
     return NULL;
 }
 
-/* `has_cells`, here and below: the elements are cells of a merged key. */
+/* Here and below, `has_cells` is true if the elements are cells of a merged key. */
 static const char *insert(struct value_change *change, uint64_t rank, struct iovec element, bool has_cells)
 {
     const char *error = delta_insert(change, rank, element);
@@ -105,7 +105,7 @@ static const char *apply_splices(struct value_change *change, struct reader *r, 
     return NULL;
 }
 
-/* Joins the elements of the staging list, and removes it. Returns bytes for free(); NULL: there is no such list. */
+/* Joins the elements of the staging list, and removes it. Returns bytes to free(), or NULL if there is no such list. */
 static struct iovec unstage(struct store *store, struct key *staged, enum store_event event)
 {
     struct value list;
@@ -129,7 +129,7 @@ struct head {
     unsigned flags;
     enum keyspace_type type;
     struct iovec staging;
-    uint64_t count, rank; /* the rank with DELTA_UNSTAGES only */
+    uint64_t count, rank; /* `rank` is used only with DELTA_UNSTAGES */
 };
 
 static bool head_read(const struct store *store, struct reader *r, struct iovec name, struct head *head)

@@ -39,11 +39,11 @@ struct delta_sender {
     uint64_t discards; /* store->local.discards at the time when `tree` was shared */
     uint64_t name_hash[2];
     unsigned slot;
-    /* What the receiver has after the round. Owns its root; NULL: nothing was sent. */
+    /* What the receiver has after the round. `tree` owns its root, which is NULL if nothing was sent. */
     enum keyspace_type type;
     struct tree tree;
     uint64_t churn, revision;
-    struct round *round; /* NULL: none is running */
+    struct round *round; /* the running round, or NULL */
 };
 
 bool delta_is_for(const struct key *key)
@@ -110,8 +110,9 @@ static bool is_related(const struct delta_sender *sender, const struct key *key)
     return sender->tree.root != NULL && !is_discarded(sender) && delta_is_for(key) && key_type(key) == sender->type;
 }
 
-/* The sender co-owns its root, so any change of the key has to copy it. A value that was spilled has got another root
- * without a change, which its revision shows. That of a stream would not: a poll keeps it. */
+/* True if the key equals what was sent. The sender co-owns the root, so any change gives the key another root. Spilling
+ * does so too, but keeps the revision. A stream's revision proves nothing, since a poll changes the stream and keeps
+ * the revision. */
 static bool is_unchanged(const struct delta_sender *sender, const struct key *key)
 {
     return is_related(sender, key) && (key_large(key)->tree.root == sender->tree.root ||
@@ -162,14 +163,15 @@ static bool round_begin(struct delta_sender *sender, const struct key *key)
 /* --- Pieces ---------------------------------------------------------------------------------------------------------
  */
 
-/* Hexadecimal digits that no client can foresee, and two bytes that bring the name's CRC to the key's slot. */
+/* Writes the name of the staging list: hexadecimal digits that no client can predict, and two bytes that make the name
+ * hash to the key's slot. */
 static uint8_t *staging_write(const struct delta_sender *sender, uint8_t *to)
 {
     const size_t digits = DELTA_STAGING_BYTES - 2;
     (void)snprintf((char *)to, digits + 1, "%016llx%016llx", (unsigned long long)sender->name_hash[0],
                    (unsigned long long)sender->name_hash[1]);
-    to[0] = 0;   /* it leaves the CRC alone, so it can be the tag of a cell */
-    to[1] = ' '; /* no prefix that stays together has one */
+    to[0] = 0;   /* a leading zero does not change the CRC, so it can be the tag of a cell */
+    to[1] = ' '; /* no prefix that stays together contains a space */
     unsigned tail = sender->slot;
     for (unsigned bit = 0; bit < 16; bit++) { /* the CRC's shift register runs backwards */
         tail = (tail & 1) != 0 ? (tail ^ 0x11021) >> 1 : tail >> 1;
@@ -254,7 +256,7 @@ static void splices_add(struct splices *s, const struct diff_edit *edit)
     }
 }
 
-/* Returns the end of the chunk, which is its beginning if no edit was found. */
+/* Writes the next edits into the chunk. Returns the chunk's end, which is its beginning if no edit was found. */
 static uint8_t *splice_some(struct delta_sender *sender, const struct delta_chunk *chunk)
 {
     struct diff *diff = &sender->round->diff;

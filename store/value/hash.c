@@ -286,7 +286,7 @@ bool hash_find(const struct value *hash, struct iovec name, struct wanted *wante
     return value_find(hash, wanted, cursor);
 }
 
-/* Bytes before the name. Returns the end. */
+/* Writes what precedes a field's name: the name's length, and the deadline if there is one. Returns the end. */
 static uint8_t *head_write(uint8_t *to, const struct hash_field *field)
 {
     const bool has_deadline = field->deadline_ms != KEYSPACE_NO_DEADLINE;

@@ -83,7 +83,7 @@ struct hll_run hll_run_read(const uint8_t *at)
     return run_read(at);
 }
 
-/* Returns the number of bytes: none for an empty run. */
+/* Writes a run, and returns its size in bytes, which is 0 for an empty run. */
 static size_t run_write(uint8_t *to, unsigned value, unsigned length)
 {
     if (length == 0) {
@@ -152,7 +152,7 @@ static void join_runs(struct hll *hll, size_t at)
     }
 }
 
-/* Splits the run of a register. False: the runs would take too many bytes. */
+/* Raises a register by splitting its run. Returns false if the runs would take too many bytes. */
 static bool sparse_raise(struct hll *hll, unsigned register_at, unsigned value)
 {
     const struct found_run found = sparse_find(hll->bytes, register_at);
@@ -244,7 +244,7 @@ void hll_forget_count(struct hll *hll)
 
 /* --- Elements ----------------------------------------------------------------------------------------------------- */
 
-/* MurmurHash64A with the seed of Redis: strings of the two can be merged. */
+/* MurmurHash64A with the seed of Redis, so that HyperLogLogs of Redis and Lockstep can be merged. */
 static uint64_t hash(struct iovec element)
 {
     return murmur_hash(element, UINT64_C(0xadc83b19));

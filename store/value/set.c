@@ -11,7 +11,7 @@
 /* Redis calls a set with more members, or with one that is no integer, a "hashtable". */
 #define INTSET_MEMBERS 512u
 
-/* Scan cursors are the upper 48 bits. */
+/* A member's mark is its hash. A scan cursor is the upper 48 bits of a mark. */
 uint64_t set_mark(struct iovec member)
 {
     return XXH3_64bits(member.iov_base, member.iov_len);

@@ -234,7 +234,7 @@ static unsigned indexed_alike(const struct value_type *type, const struct large 
     return n;
 }
 
-/* What the index has for `element`, or will have. The length is 0 if it has nothing. */
+/* Sets `x` to the index element that `element` has or will have. Its length is 0 if `element` is not indexed. */
 static void indexed_find(const struct value_type *type, const struct large *large, struct iovec element, bool is_there,
                          struct indexed *x)
 {
@@ -347,7 +347,7 @@ static void large_count(struct nodes *nodes, const struct value_type *type, stru
     }
 }
 
-/* Puts `cursor` where `element` belongs. False: there is such an element. */
+/* Puts `cursor` where `element` belongs. Returns false if an equal element is there already. */
 static bool large_seek(const struct value_type *type, const struct large *large, struct iovec element,
                        struct cursor *cursor)
 {
@@ -467,7 +467,7 @@ static uint64_t sum_at(const struct value_change *change, size_t offset)
     return sum_element(element.iov_base, element.iov_len);
 }
 
-/* In a small value: `removed` bytes at `offset` go, and `element` takes their place. */
+/* Replaces `removed` bytes at `offset` of a small value by `element`. */
 static void small_splice(struct value_change *change, size_t offset, size_t removed, const struct chunks *element)
 {
     struct value *value = &change->value;
@@ -818,7 +818,7 @@ static void change_shrink(struct value_change *change)
     change->large = NULL;
 }
 
-/* A list gets the sums that its changes have left out. */
+/* Updates the sums of a list, which its changes have left out of date. */
 static void change_update_sums(const struct value_change *change)
 {
     uint64_t bytes = change->large != NULL && change->value.type->order.mark == NULL;
@@ -828,7 +828,7 @@ static void change_update_sums(const struct value_change *change)
     }
 }
 
-/* Ends a change that has left the value empty, by removing the key. True: there was a change. */
+/* Ends a change that has left the value empty, by removing the key. Returns true if anything has changed. */
 static bool change_end_empty(struct value_change *change, enum store_event event)
 {
     if (!change->makes_new) {

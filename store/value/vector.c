@@ -1,4 +1,4 @@
-/* A wide loop returns how far it has come. The portable loop does the rest, so every processor runs that one, too. */
+/* Each SIMD loop returns how far it has come. The portable loop does the rest, so it runs on every CPU, too. */
 #include "store/value/vector.h"
 
 #include <string.h>

@@ -24,7 +24,7 @@
 #define SCORE_PLUS 240u
 #define SCORE_MINUS 248u
 #define SCORE_BYTES_MAX 9u
-/* Integers up to here are exact. */
+/* A double holds every integer up to this one exactly. */
 #define SCORE_INTEGER_MAX 9007199254740992.0
 
 static size_t score_write(uint8_t to[SCORE_BYTES_MAX], double score)
@@ -73,7 +73,7 @@ static const uint8_t *score_read(const uint8_t *from, double *score)
     return from + n;
 }
 
-/* Ordered as the scores are. */
+/* Marks sort in the same order as their scores. */
 uint64_t zset_mark(double score)
 {
     const double positive_zero = score + 0.0;

@@ -1,5 +1,5 @@
-/* Each group runs the first stage of a pipeline. Its entries are the partial result. One node merges those, and runs
- * the other stages. */
+/* Each group runs the first stage of a pipeline, and that stage's entries are the group's partial result. One node
+ * merges the partial results, and runs the other stages. */
 #include "store/search/aggregate/aggregate.h"
 
 #include <assert.h>
@@ -12,7 +12,7 @@
 #define PART_ITEMS 3u
 #define REPLY_TEXT_NS 40u
 #define REPLY_NUMBER_NS 200u
-#define ROW_LABEL_BYTES 44u /* in RESP3 */
+#define ROW_LABEL_BYTES 44u /* the bytes of the labels around a row in RESP3 */
 #define STACK_BYTES ((size_t)256 * 1024)
 
 struct result {
@@ -194,7 +194,7 @@ bool agg_read(struct query *q, const struct iovec *argv, unsigned argc, enum agg
         query_read(q, (const void *)words->data, (unsigned)(words->len / sizeof *argv)) && q->knn != NULL) {
         agg_pipeline_add_knn(&a->pipeline, q->k);
     }
-    if (output == AGG_REPLY && a->pipeline.paging.count > 0) { /* the client's node has not taken it over */
+    if (output == AGG_REPLY && a->pipeline.paging.count > 0) { /* the client's node did not handle the cursor */
         search_fail(&q->error, AGG_CURSOR_ALONE);
     }
     q->budget_ns = QUERY_REPLY_BUDGETS * query_budget_ns(q->store);
@@ -202,7 +202,7 @@ bool agg_read(struct query *q, const struct iovec *argv, unsigned argc, enum agg
     return search_ok(&q->error);
 }
 
-/* Only the loader reads the store. All else works on copies, so a slice may end anywhere in it. */
+/* Only the loader reads the store. All other code works on copies, so it can pause anywhere when a time slice ends. */
 static void run_cb(void *ctx)
 {
     struct aggregation *a = ctx;
@@ -228,7 +228,7 @@ static void run_cb(void *ctx)
     agg_pool_drain(&a->work, &a->work.scratch);
 }
 
-/* True: it has ended. */
+/* Starts the aggregation. Returns true if it has ended, and false if it has paused. */
 static bool begin(struct aggregation *a)
 {
     if (!a->work.query->is_sliced) {
@@ -257,7 +257,7 @@ void agg_fini(struct aggregation *a)
     if (a == NULL) {
         return;
     }
-    search_fail(a->work.error, QUERY_CANCELLED); /* so the last step only unwinds */
+    search_fail(a->work.error, QUERY_CANCELLED); /* the error makes the last step only unwind */
     (void)agg_step(a);
     coroutine_free(a->work.coroutine);
     agg_loader_fini(a->loader);

@@ -7,13 +7,13 @@
 #define CONVERSION_BYTES_MAX 32u
 #define CONVERSION_NS 150u
 
-/* Since 1970, before which 477 years were leap years. */
+/* Returns the days from 1970 to the start of `year`. There were 477 leap years before 1970. */
 static int64_t days_before_year(int64_t year)
 {
     return 365 * (year - 1970) + (year - 1) / 4 - (year - 1) / 100 + (year - 1) / 400 - 477;
 }
 
-/* January is 0. */
+/* Returns the days from 1970 to the start of the month. January is month 0. */
 static int64_t days_before_month(int64_t year, int64_t month)
 {
     static const int64_t days[] = {0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334};
@@ -43,7 +43,7 @@ struct calendar calendar_of(int64_t at)
 
 /* --- Formatting --------------------------------------------------------------------------------------------------- */
 
-/* The conversions that stand for others. NULL: this is none. */
+/* Returns the format for which a shorthand conversion stands, or NULL if `letter` is not a shorthand. */
 static const char *expansion_of(char letter)
 {
     static const char *const rows[] = {"c%a %b %e %H:%M:%S %Y", "D%m/%d/%y", "x%m/%d/%y", "F%Y-%m-%d",
@@ -57,7 +57,7 @@ static const char *expansion_of(char letter)
     return NULL;
 }
 
-/* These two return the length that they have written, or 0 if the conversion is of another kind. */
+/* This function and the next return the length written, or 0 if they don't handle the conversion. */
 static int put_name(const struct calendar *d, char letter, char *to)
 {
     static const char *const days[] = {"Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"};
@@ -130,13 +130,13 @@ static int put_digits(const struct calendar *d, char letter, char flag, char *to
     return 0;
 }
 
-/* The rest of an expansion, and then that of the format. */
+/* The unread input: first the rest of an expanded shorthand, then the rest of the format. */
 struct input {
     const char *expansion;
     struct iovec format;
 };
 
-/* 0: the end. */
+/* Returns the next byte of the input, or 0 at its end. */
 static char next_byte(struct input *in)
 {
     if (*in->expansion != '\0') {
@@ -150,7 +150,7 @@ static char next_byte(struct input *in)
     return byte;
 }
 
-/* After a percent sign: takes one conversion, and returns the length that it has written. */
+/* Reads the conversion that follows a percent sign, writes its text, and returns the length of that text. */
 static size_t convert(struct agg_work *w, const struct calendar *date, struct input *in, char *to)
 {
     char letter = next_byte(in), flag = '\0';

@@ -167,7 +167,7 @@ void cells_sort_values(struct agg_work *w, struct cell *list, bool drops_repeats
 
 /* --- Partial results ---------------------------------------------------------------------------------------------- */
 
-/* No number has the rank 0, so that stands for a missing cell. */
+/* A number is written as its rank (term_rank). No number has the rank 0, so 0 stands for a missing cell. */
 void cell_write(struct agg_work *w, struct store_reply *to, struct cell cell)
 {
     if (cell.kind == CELL_LIST) {

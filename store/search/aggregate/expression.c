@@ -28,10 +28,10 @@ struct compiler {
     struct agg_columns *columns;
     const char *begin, *at, *end;
     struct agg_instruction *last;
-    unsigned height; /* of the machine's stack after the instruction `last` */
+    unsigned height; /* the height of the machine's stack after the instruction `last` */
     unsigned depth;
     struct waiting {
-        const struct agg_function *function; /* NULL: a parenthesis */
+        const struct agg_function *function; /* NULL for a plain parenthesis */
         unsigned base;                       /* the stack height below its arguments */
         struct agg_instruction *shortcut;
     } stack[DEPTH_MAX];
@@ -42,7 +42,7 @@ static void fail(struct compiler *c, const char *reason)
     search_fail(c->columns->error, "Syntax error at offset %td of the expression: %s", c->at - c->begin, reason);
 }
 
-/* Skips whitespace. -1: the text has ended, or there is an error. */
+/* Skips whitespace and returns the next byte, or -1 at the end of the text or after an error. */
 static int peek(struct compiler *c)
 {
     while (c->at < c->end && char_is_space(*c->at)) {
@@ -121,7 +121,7 @@ static bool is_ambiguous(const struct agg_function *first, const struct agg_func
            (strcmp(first->name, "!") == 0 && second->precedence > AGG_LOGICAL);
 }
 
-/* Emits the waiting operators that end before this one. NULL: all of them, up to a parenthesis. */
+/* Emits the waiting operators that end before `next`. If `next` is NULL, emits all up to a parenthesis. */
 static void reduce(struct compiler *c, const struct agg_function *next)
 {
     for (const struct agg_function *top; c->depth > 0 && (top = c->stack[c->depth - 1].function) != NULL; pop(c)) {
@@ -172,7 +172,7 @@ static struct cell read_literal(struct compiler *c)
     return cell_of_number(is_negative ? -number : number);
 }
 
-/* Takes a `!`, or a parenthesis with the name before it. False: something else comes next. */
+/* Reads a `!`, or a parenthesis with the name before it. Returns false if something else comes next. */
 static bool read_opening(struct compiler *c)
 {
     const bool negates = take(c, '!');

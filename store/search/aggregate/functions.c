@@ -36,7 +36,7 @@ static struct cell run_arithmetic(const struct agg_call *c)
         return cell_of_number(a * b);
     case '/':
         return cell_of_number(b != 0 ? a / b : (double)NAN);
-    case '%': /* slow for huge numbers */
+    case '%': /* the remainder is slow for huge numbers */
         return cell_of_number(agg_spend(c->work, fabs(a) < 0x1p64 ? 30 : 3000) ? fmod(trunc(a), trunc(b)) : 0);
     default:
         return cell_of_number(pow(a, b));
@@ -45,7 +45,7 @@ static struct cell run_arithmetic(const struct agg_call *c)
 
 enum { BELOW = 1, EQUAL = 2, ABOVE = 4 };
 
-/* A text is compared with a number as a number. If it is none, the two are unequal, but have no order. */
+/* A text is compared with a number numerically. If the text is not a number, the two are unequal and unordered. */
 static struct cell run_comparison(const struct agg_call *c)
 {
     const int accepted = c->function->variant;
@@ -189,7 +189,7 @@ static struct cell run_contains(const struct agg_call *c)
     return cell_of_number(n);
 }
 
-/* A negative number counts from the end. */
+/* Converts `number` to an offset from 0 to `len`. A negative number counts from the end. */
 static size_t offset_within(double number, size_t len)
 {
     return (size_t)fmin(fmax(trunc(number) + (number <= -1 ? (double)len : 0), 0), (double)len);

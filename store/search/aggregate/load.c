@@ -24,7 +24,7 @@ struct loader {
     uint64_t time_ms;
     struct id_set unread;
     uint32_t next;                  /* no lower id is unread */
-    const struct selected **ranked; /* a hash table by id, of a query that ranks */
+    const struct selected **ranked; /* if the query ranks: a hash table of its selected rows, by id */
     uint32_t ranked_mask;
     struct cell rows;
 };
@@ -153,7 +153,7 @@ static const struct selected **find_ranked(const struct loader *l, uint32_t id)
     return &l->ranked[at & l->ranked_mask];
 }
 
-/* The key may have expired since the loader began. False: the query has failed. */
+/* Opens the key, which may have expired since the loader began. Returns false if the query has failed. */
 static bool open_key(struct loader *l, struct iovec name, const struct key *key)
 {
     struct query *q = l->query;
@@ -196,7 +196,7 @@ static void read_row(struct loader *l, uint32_t id, const struct key *key)
     cell_append(&l->work, &l->work.scratch, &l->rows, list);
 }
 
-/* No slice can end inside a document, so most of the budget is withheld meanwhile. */
+/* A time slice can't end inside a document, so most of the budget is withheld while the document is read. */
 void agg_loader_save(struct loader *l, uint32_t id, const struct key *key)
 {
     struct query *q = l->query;

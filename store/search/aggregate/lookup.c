@@ -3,7 +3,7 @@
 /* A list up to this length is searched without an index. */
 #define SHORT_MAX 8u
 #define PROBE_NS 4u
-#define MISS_NS 60u /* of the processor's cache, in a list above MISS_ITEMS */
+#define MISS_NS 60u /* the cost of a CPU cache miss, charged in lists with more than MISS_ITEMS items */
 #define MISS_ITEMS 65536u
 
 /* Open addressing. Buckets keep their hashes, so neither collisions nor growth read the items. */
@@ -11,7 +11,7 @@ struct agg_lookup {
     uint32_t mask;
     struct bucket {
         uint32_t hash;
-        uint32_t number; /* 1 + the position of the item; 0: free */
+        uint32_t number; /* 1 + the position of the item, or 0 if the bucket is free */
     } buckets[];
 };
 

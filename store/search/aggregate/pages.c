@@ -17,7 +17,8 @@ struct store_search_paging store_search_paging_of(const struct iovec *argv, unsi
     if (i >= argc) {
         return (struct store_search_paging){0};
     }
-    (void)agg_pipeline_init(&pipeline, argv, argc, &error); /* the word may be a name or a parameter */
+    /* Parse the whole pipeline, since the word that was found may be just a name or a parameter. */
+    (void)agg_pipeline_init(&pipeline, argv, argc, &error);
     agg_pipeline_fini(&pipeline);
     return search_ok(&error) ? pipeline.paging : (struct store_search_paging){0};
 }

@@ -1,6 +1,6 @@
 #include "store/search/aggregate/pipeline.h"
 
-/* Parsing doesn't pause, so these bound it. */
+/* Parsing can't pause, so these limits bound its time. */
 #define ARGUMENTS_MAX 8192u
 #define STEPS_BYTES_MAX 32768u
 #define SORTED_ROWS_DEFAULT 10u
@@ -10,7 +10,7 @@
 struct parser {
     struct agg_pipeline *pipeline;
     struct search_options options;
-    size_t bytes; /* of the names and expressions so far */
+    size_t bytes; /* the total length of the names and expressions so far */
     struct iovec scorer;
 };
 
@@ -251,7 +251,7 @@ static void parse_step(struct parser *p)
         parse_cursor(p);
     } else if (search_option_is(o, "ADDSCORES")) {
         p->pipeline->has_scores = true;
-    } else if (search_option_is(o, "SCORER")) { /* redis-py names one even if it asks for no scores */
+    } else if (search_option_is(o, "SCORER")) { /* redis-py names a scorer even without scores */
         p->scorer = search_option_arg(o);
     } else {
         parse_query_option(p);

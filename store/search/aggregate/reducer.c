@@ -17,14 +17,15 @@ const char *const reducer_names[] = {
 
 /* --- Exact sums --------------------------------------------------------------------------------------------------- */
 
-/* What `a + b` loses by rounding. */
+/* Returns what `a + b` loses by rounding. */
 static double rounding_error(double a, double b)
 {
     const double sum = a + b, b_rounded = sum - a;
     return (a - (sum - b_rounded)) + (b - b_rounded);
 }
 
-/* A sum is a list of doubles whose bits don't overlap, the smallest first; or else one that is not finite. */
+/* Adds a term exactly. A sum is a list of doubles whose bits don't overlap, the smallest first, or else a single double
+ * that is not finite. */
 static void sum_add(struct agg_work *w, struct agg_pool *pool, struct cell *sum, double term)
 {
     uint32_t n = 0;
@@ -41,7 +42,7 @@ static void sum_add(struct agg_work *w, struct agg_pool *pool, struct cell *sum,
     cell_append(w, pool, sum, cell_of_number(term));
 }
 
-/* The nearest double. Where the larger parts lie halfway between two, the smaller ones decide. */
+/* Rounds a sum to the nearest double. If its larger parts lie halfway between two doubles, the smaller parts decide. */
 static double sum_round(struct cell sum)
 {
     double total = 0, error = 0;

@@ -20,7 +20,7 @@ void agg_table_fini(struct agg_table *t)
     agg_pool_drain(t->work, &t->pool);
 }
 
-/* The entry's other cells are missing. */
+/* Appends an entry that begins with copies of these `n` cells. Its other cells are marked as missing. */
 static void append(struct agg_table *t, const struct cell *cells, unsigned n)
 {
     const struct cell entry = cell_new_list(t->work, &t->pool, t->width);

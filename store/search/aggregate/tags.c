@@ -39,10 +39,10 @@ void agg_list_tags(struct query *q, struct iovec field_name, bool is_alone, stru
     to->reply.ops->close(&to->reply, is_alone ? STORE_SET : STORE_ARRAY, n);
 }
 
-/* The next tag of a part. Each part is sorted, so merging needs no memory but this. */
+/* The next tag of a partial result. Each of those is sorted, so merging needs no other memory. */
 struct head {
     struct part_reader part;
-    size_t left; /* with `tag` */
+    size_t left; /* the number of tags left, including `tag` */
     struct iovec tag;
 };
 
@@ -54,7 +54,7 @@ static void advance(struct agg_work *w, struct head *head)
     (void)part_check(&head->part, w->error);
 }
 
-/* NULL: all parts have ended. */
+/* Returns the head with the lowest tag, or NULL if all partial results have ended. */
 static struct head *lowest(struct agg_work *w, struct head *heads, unsigned n)
 {
     struct head *found = NULL;

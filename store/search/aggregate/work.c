@@ -9,7 +9,7 @@
 #define BLOCK_BYTES_MIN 4000u
 /* Memory is reserved and zeroed in chunks of this size. */
 #define CHUNK_BYTES ((size_t)256 * 1024)
-#define ELEMENT_BYTES 5u /* of a recorded reply, without its text */
+#define ELEMENT_BYTES 5u /* the size of an element of a recorded reply, without its text */
 #define NO_MEMORY QUERY_NO_MEMORY ": narrow it, ask for fewer groups, rows or fields, or add memory"
 
 struct agg_block {
@@ -109,7 +109,7 @@ void *agg_alloc(struct agg_work *w, struct agg_pool *pool, size_t bytes)
     return memory;
 }
 
-/* Returns the length of the block. */
+/* Frees the pool's newest block, and returns its length. */
 static size_t free_newest(struct agg_pool *pool)
 {
     struct agg_block *block = pool->newest;

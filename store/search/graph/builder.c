@@ -10,8 +10,8 @@ struct builder {
     struct hnsw *graph; /* NULL before the first vector */
     struct builder_batch batch;
     atomic_bool has_failed;
-    /* Held only to change the flags below. The graph belongs to the builder while it inserts, and to the store's thread
-     * while that wants it and the builder does not insert. */
+    /* The mutex is held only to change the flags below. The builder owns the graph while it inserts. The store's thread
+     * owns the graph while it has asked for it and the builder is not inserting. */
     pthread_mutex_t mutex;
     pthread_cond_t changed;
     bool is_running, inserts, is_wanted, is_closed;

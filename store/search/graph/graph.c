@@ -1,6 +1,6 @@
 #include "store/search/graph/graph.h"
 
-/* Definitions allow any values. These bound the time of one insertion, for which a search may wait. */
+/* A definition may give any parameters. These limits bound the time of one insertion, for which a search may wait. */
 #define LINKS_MIN 8u
 #define LINKS_MAX 64u
 #define EF_CONSTRUCTION_MAX 512u
@@ -54,7 +54,8 @@ static void drop(struct graph_build *b)
     *b = (struct graph_build){.rest_ticks = b->rest_ticks};
 }
 
-/* Returns the emptied batch, or NULL while it is inserted. A document that has changed meanwhile is not current. */
+/* Records the nodes of a finished batch, and returns the batch emptied, or NULL while it is still being inserted. A
+ * document that has changed meanwhile is not marked as current. */
 static struct builder_batch *collect(struct graph_build *b)
 {
     struct builder_batch *batch = b->builder != NULL ? builder_idle_batch(b->builder) : NULL;
@@ -80,7 +81,7 @@ static uint32_t next_unsent(const struct graph_build *b)
     return id != ID_NONE ? id : id_set_next(&b->unsent, 0);
 }
 
-/* A document with several vectors stays out of the graph. */
+/* Sends the next unsent vectors to the builder. A document with several vectors stays out of the graph. */
 static void send_batch(struct graph_build *b, struct builder_batch *batch, size_t vector_bytes,
                        const struct iovec *column)
 {
@@ -136,8 +137,8 @@ static void begin(struct graph_build *b, const struct id_set *present, const str
     }
 }
 
-/* Moving a node costs ten insertions or more, so a new graph is ready much sooner than a quarter of the nodes is moved.
- * Insertions that are due go first. */
+/* True if over a quarter of the nodes must move. A move costs ten insertions or more, so a new graph is then ready much
+ * sooner. Returns false while an insertion is due next. */
 static bool has_many_to_move(const struct graph *g)
 {
     const struct graph_build *b = &g->searched;
@@ -183,7 +184,7 @@ static uint64_t end_tick(const struct graph *g, struct graph_build *b, const str
     return available_bytes > bytes ? available_bytes - bytes : 0;
 }
 
-/* The margin keeps a field at the limit from being built again and again. */
+/* True if a build may begin. A margin of 25 % keeps a field at the memory limit from being built again and again. */
 static bool may_begin(const struct graph *g, const struct graph_build *b, const struct search_field *field,
                       uint64_t available_bytes)
 {
@@ -199,7 +200,7 @@ uint64_t graph_tick(struct graph *g, const struct search_field *field, uint64_t 
     if (scan_ns < budget_ns / 2) {
         drop(&g->searched);
     } else if (g->searched.builder != NULL) {
-        builder_unlock(g->searched.builder); /* the query that has asked for it may be gone */
+        builder_unlock(g->searched.builder); /* the query that asked for the graph may be gone */
     } else if (scan_ns > budget_ns && may_begin(g, &g->searched, field, available_bytes)) {
         begin(&g->searched, &g->present, field, spawn);
     }

@@ -12,7 +12,7 @@
 #define WORK_TERM 2048u
 #define WORK_WORD_BYTE 64u
 
-/* A term whose bytes follow those of the one before it. Its address is set when all terms are there. */
+/* A term of the draft. Its bytes follow those of the previous term, and its address is set once all terms are added. */
 struct draft_term {
     struct iovec bytes;
 };

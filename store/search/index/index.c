@@ -10,7 +10,7 @@
 #define WORK_POSTING 4096u
 #define STRIPPED_TERMS_MAX 8192u /* the most terms to remove at once, which takes some milliseconds */
 #define WORD_CHARGE 5u           /* bytes charged per word: its token, and its share of the postings */
-/* Above all deadlines. A postponed record is due at this time plus the id of its move. */
+/* This time is later than all deadlines. A postponed record is due at this time plus the id of its move. */
 #define POSTPONED_MS (UINT64_C(1) << 63)
 
 struct search_index *search_index_new(struct iovec stored, uint64_t secret_seed, struct search_error *error)
@@ -225,7 +225,7 @@ uint64_t search_index_array_bytes(const struct search_index *index)
     return each * c->capacity + c->live.bytes + dictionary_array_bytes(&c->texts.dictionary);
 }
 
-/* `by` is 1 or -1. */
+/* Adds the document to the index's counters (`by` is 1), or subtracts it (`by` is -1). */
 static void count(struct search_index *index, uint32_t id, uint64_t by)
 {
     struct search_index_data *c = &index->content;
@@ -312,7 +312,8 @@ static struct iovec replace_block(struct memory *memory, struct iovec old, struc
     return (struct iovec){memcpy(block, new.iov_base, new.iov_len), new.iov_len};
 }
 
-/* `draft` NULL: the id gets nothing. Leaves the words alone, and returns the work. */
+/* Replaces the record and vectors of `id` by the draft's, or removes them if `draft` is NULL. Does not change the
+ * document's words. Returns the work done. */
 static uint64_t replace(struct search_index *index, uint32_t id, const struct search_draft *draft)
 {
     static const struct search_record none = {.due_ms = KEYSPACE_NO_DEADLINE};
@@ -401,7 +402,7 @@ static uint64_t remove_document(struct search_index *index, uint32_t id)
     return work + replace(index, id, NULL);
 }
 
-/* `id` ID_NONE: the document is new. */
+/* Stores the draft as document `id`, or as a new document if `id` is ID_NONE. */
 static uint64_t put_draft(struct search_index *index, uint32_t id)
 {
     struct search_index_data *c = &index->content;
@@ -424,8 +425,8 @@ static uint64_t put_draft(struct search_index *index, uint32_t id)
     return work + replace(index, id, draft);
 }
 
-/* A document that loses many words gets a new id, and leaves them to the sweep. Each write sweeps for as long as it has
- * worked, so that writes can't outrun the sweep. */
+/* A document that loses many words gets a new id, and the sweep removes the old postings. Each write sweeps for as long
+ * as it has worked, so that writes can't outrun the sweep. */
 uint64_t search_index_update(struct search_index *index, struct iovec name, const struct key *key, uint64_t time_ms)
 {
     struct search_index_data *c = &index->content;

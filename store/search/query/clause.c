@@ -50,7 +50,7 @@ struct clause *clause_join(struct query *q, enum clause_kind kind, struct clause
 
 /* --- Strings ------------------------------------------------------------------------------------------------------ */
 
-/* A zero byte follows the term. */
+/* Builds a term in the query's arena. A zero byte follows the term, and is not counted in its length. */
 static struct iovec make_term(struct query *q, uint8_t head, struct iovec value)
 {
     uint8_t *bytes = arena_alloc(&q->arena, value.iov_len + 2);
@@ -99,7 +99,7 @@ struct clause *clause_missing(struct query *q, const struct search_field *field)
     return term_clause(q, field, TERM_STEM, arg_of(""));
 }
 
-/* Takes the lowest TEXT field from the bits. NULL: there is none, or the query has failed. */
+/* Removes the lowest TEXT field from `fields` and returns it, or NULL if there is none or the query has failed. */
 static const struct search_field *next_text_field(const struct query *q, uint64_t *fields)
 {
     const struct search_definition *d = &q->index->definition;
@@ -121,7 +121,7 @@ static struct clause *as_query_term(struct clause *clause)
     return clause;
 }
 
-/* The query term for a word or a stem in these fields. NULL: there is no such field. */
+/* Returns the clause for a word or a stem in these fields, or NULL if there is no such field. */
 static struct clause *in_fields(struct query *q, uint64_t fields, enum term_kind kind, const struct clause_string *word)
 {
     struct clause *any = NULL;
@@ -134,7 +134,7 @@ static struct clause *in_fields(struct query *q, uint64_t fields, enum term_kind
     return as_query_term(any);
 }
 
-/* The words that have the same stem as this one, and the stem itself. */
+/* Returns a clause for the words that have the same stem as `word`, and for the stem itself. */
 static struct clause *other_forms(struct query *q, uint64_t fields, struct iovec word)
 {
     const struct analyzer *analyzer = &q->index->analyzer;

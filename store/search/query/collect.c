@@ -8,10 +8,10 @@
 #define POSTING_BYTE_NS 4u
 #define SEEK_NS 500u
 #define COLLECTED_BYTES_MAX ((size_t)32 * 1024 * 1024)
-/* After so many rejected pairs, a search for the next term is cheaper than reading on. */
+/* After this many rejected pairs, a search for the next term is cheaper than reading on. */
 #define SKIP_AFTER 8u
 
-/* The pairs of a tree that are left of a clause's range. */
+/* The part of a clause's range that is still to be read from a tree of (term, id) pairs. */
 struct span {
     const struct tree *tree;
     struct cursor cursor;
@@ -38,7 +38,7 @@ static void span_open(struct span *s, struct query *q, const struct clause *clau
               resumes && !clause_is_word(clause) ? q->plan.id : 0);
 }
 
-/* Notes where to continue. True: there is nothing left. */
+/* Records in the plan where to continue. Returns true if nothing is left of the span. */
 static bool span_close(struct query *q, const struct span *s, uint32_t id)
 {
     q->plan.term.len = 0;
@@ -49,7 +49,7 @@ static bool span_close(struct query *q, const struct span *s, uint32_t id)
     return s->rank >= s->end;
 }
 
-/* Moves on to the first pair that is not below this one, which comes after the current pair. */
+/* Advances to the first pair at or after (`term`, `id`), which must come after the current pair. */
 static void span_skip(struct query *q, struct span *s, struct iovec term, uint32_t id)
 {
     for (unsigned n = 0; n < SKIP_AFTER && query_spend(q, PAIR_NS + term.iov_len / 16); n++) {
@@ -128,7 +128,7 @@ bool collect_pairs(struct query *q, struct clause *clause)
     return span_close(q, &s, s.rank < s.end ? posting_id(&s.cursor) : 0);
 }
 
-/* Returns the id from which to continue; 0: the list has ended. */
+/* Returns the id from which to continue, or 0 if the list has ended. */
 static uint32_t read_list(struct query *q, struct id_set *ids, const struct word_list *list, uint32_t from)
 {
     struct word_reader r;

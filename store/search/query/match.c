@@ -6,7 +6,7 @@
 #include "store/search/query/phrase.h"
 #include "store/search/query/wildcard.h"
 
-/* The C library decides all but the points next to the border, where its rounding could differ between replicas. */
+/* Uses the C library's math except for points near the border, where its rounding could differ between replicas. */
 static bool is_in_circle(struct query *q, const struct clause *clause, const uint8_t *value)
 {
     const struct geo_point a = clause->centre;

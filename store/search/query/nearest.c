@@ -4,9 +4,9 @@
 
 #include "base/number.h"
 
-/* Clients send Redis's default of 10, which misses many of the neighbours that an exact search finds. */
+/* The narrowest search. Clients send Redis's default of 10, which misses many of the true nearest neighbours. */
 #define EF_MIN 128u
-/* A search of the graph can't pause. */
+/* The time limit of a search of the graph, which can't pause. */
 #define SEARCH_NS_MAX 8000000u
 #define VISIT_NS 60u
 

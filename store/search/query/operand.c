@@ -17,7 +17,7 @@ static enum clause_kind affix_kind(bool has_star_before, bool has_star_after)
     return has_star_after ? CLAUSE_RANGE : CLAUSE_TERM;
 }
 
-/* `w'pattern'` or `w'$parameter'`. False: something else comes next. */
+/* Reads `w'pattern'` or `w'$parameter'`. Returns false if something else comes next. */
 static bool take_wildcard(struct scanner *s, unsigned fold, struct clause_string *pattern)
 {
     if (!scanner_take(s, "w'") && !scanner_take(s, "w\"")) {
@@ -68,7 +68,7 @@ static struct clause *parse_fuzzy(struct scanner *s, uint64_t fields)
     return clause_word(s->query, fields, &word);
 }
 
-/* A word or a compound, with its stars. */
+/* Parses a word or a compound, with its `*` wildcards. */
 static struct clause *parse_words(struct scanner *s, uint64_t fields)
 {
     struct query *q = s->query;
@@ -124,7 +124,7 @@ struct clause *operand_text(struct scanner *s, uint64_t fields)
     return words;
 }
 
-/* Up to the next delimiter, without the unescaped whitespace before that. */
+/* Reads an unquoted tag up to the next delimiter, without trailing unescaped whitespace. */
 static struct iovec take_bare_tag(struct scanner *s)
 {
     const char *begin = s->at, *end = s->at;
@@ -281,7 +281,7 @@ static bool is_tuning(struct iovec name)
     return arg_is_one_of(name, names, sizeof names / sizeof *names);
 }
 
-/* These are hints, so any value is accepted. */
+/* Reads the value of a tuning option of KNN. These options are only hints, so any value is accepted. */
 static void tune(struct scanner *s, struct iovec name)
 {
     const struct iovec value = scanner_value(s);

@@ -16,7 +16,7 @@ enum operation {
     OPERATION_NOT
 };
 
-/* By dialect. Higher ones bind more tightly. */
+/* The precedence of each operator, by dialect. Higher ones bind more tightly. */
 static const unsigned precedences[][OPERATION_NOT + 1] = {
     [1] = {[OPERATION_OPTIONAL] = 1,
            [OPERATION_NOT] = 2,
@@ -34,14 +34,14 @@ static const unsigned precedences[][OPERATION_NOT + 1] = {
 
 struct parser {
     struct scanner scanner;
-    uint64_t fields;        /* where words are looked for */
-    struct clause *operand; /* the last one, or what operators have made of it */
+    uint64_t fields;        /* the fields in which words are searched */
+    struct clause *operand; /* the last operand, or what operators have made of it */
     bool is_word;           /* the last operand was a plain word */
     unsigned depth;
     struct pending {
         enum operation operation;
         struct clause *left;
-        uint64_t fields; /* to restore afterwards */
+        uint64_t fields; /* the parser's `fields`, to be restored after the operator */
     } stack[DEPTH_MAX];
 };
 
@@ -71,8 +71,8 @@ static void push(struct parser *p, enum operation operation)
     }
 }
 
-/* For `@field:(...)` with only stop words, which no index has. Leaving the filter out would widen the result, and a
- * caller may delete that. So the filter lets no document pass, whether it is negated or not. */
+/* Returns the clause for a `@field:(...)` with only stop words, which no index has. Leaving the filter out would widen
+ * the result, which a caller may go on to delete. So the clause matches no document, whether it is negated or not. */
 static struct clause *undecidable_filter(const struct parser *p)
 {
     struct query *q = p->scanner.query;
@@ -103,7 +103,7 @@ static void reduce(struct parser *p, unsigned precedence)
     }
 }
 
-/* `@first|second:` */
+/* Parses a list of text fields, such as `@first|second:`. */
 static void push_text_fields(struct parser *p, const struct search_field *field)
 {
     struct scanner *s = &p->scanner;
@@ -117,7 +117,7 @@ static void push_text_fields(struct parser *p, const struct search_field *field)
     scanner_expect(s, ":");
 }
 
-/* An operand, with the operators before it. */
+/* Parses an operand, with the operators before it. */
 static void parse_operand(struct parser *p)
 {
     struct scanner *s = &p->scanner;
@@ -144,7 +144,7 @@ static void parse_operand(struct parser *p)
     }
 }
 
-/* Closing parentheses, attributes and KNN. */
+/* Parses what may follow an operand: closing parentheses, attributes and KNN. */
 static void parse_suffixes(struct parser *p)
 {
     struct scanner *s = &p->scanner;
@@ -197,7 +197,7 @@ static enum operation weakest_ended(struct scanner *s, enum operation operation)
     return c == '"' || (c == '-' && scanner_negative_bytes(s) == 0) ? OPERATION_NOT : operation;
 }
 
-/* False: the query ends here. */
+/* Parses the explicit or implied operator between two operands. Returns false if the query ends here. */
 static bool parse_operator(struct parser *p)
 {
     struct scanner *s = &p->scanner;

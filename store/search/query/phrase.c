@@ -41,7 +41,7 @@ static bool continues(struct query *q, const struct clause *phrase, const uint8_
     return query_spend(q, 4 * n_tokens) && matches;
 }
 
-/* Passes over the tokens that have a number other than this one. */
+/* Skips tokens until one has this number or is spelled out. */
 static const uint8_t *skip_others(const uint8_t *at, const uint8_t *end, uint32_t number)
 {
     for (const uint8_t *next = at; at < end; at = next) {
@@ -53,7 +53,8 @@ static const uint8_t *skip_others(const uint8_t *at, const uint8_t *end, uint32_
     return at;
 }
 
-/* A scan jumps over the spellings of unique words, so those cost nothing. Only a long text is worth its record. */
+/* Estimates the bytes that a scan reads. It skips the spellings of unique words, so the number of words bounds the
+ * cost. That number is in the document's record, which is worth reading only for a long text. */
 static uint64_t scanned_bytes(const struct query *q, struct text text, uint32_t id)
 {
     enum { SHORT_BYTES = 64, TOKEN_BYTES = 3 };

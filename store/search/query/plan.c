@@ -10,7 +10,7 @@
 
 #define SCAN (UINT64_C(1) << 62)
 #define ESTIMATE_NS 125u
-/* So many postings cost as much as checking one record, or one token. */
+/* Reading this many postings costs as much as checking one record, or one token. */
 #define POSTINGS_PER_CHECK 6u
 
 static struct clause *leftmost(struct clause *clause)
@@ -122,7 +122,7 @@ static void estimate_operator(struct clause *clause)
     }
 }
 
-/* Passes the estimates up, and what follows from them down. */
+/* Passes the estimates up the tree of clauses, and the decisions that follow from them down. */
 static void propagate_estimates(struct query *q)
 {
     const bool needs_scores =
@@ -186,7 +186,7 @@ static bool collect_from_dictionary(struct query *q, struct clause *clause)
     return is_done;
 }
 
-/* Words come first: only afterwards is it known how selective they are. */
+/* Collects the word clauses first, since only afterwards is it known how selective they are. */
 bool plan_collect(struct query *q)
 {
     struct query_plan *plan = &q->plan;

@@ -66,7 +66,7 @@ void query_close(struct query *q)
 
 /* --- Options ------------------------------------------------------------------------------------------------------ */
 
-/* A map in RESP3 must not have a key twice. */
+/* True if the query already returns a column of this name. A map in RESP3 must not have a key twice. */
 static bool is_returned(struct query *q, struct iovec name)
 {
     bool is = false;
@@ -156,7 +156,7 @@ static void parse_option(struct query *q, struct search_options *o)
     }
 }
 
-/* False: neither a distance nor a field of the schema has this name. */
+/* Binds the column to the distance or schema field of this name. Returns false if there is neither. */
 static bool resolve(const struct query *q, struct query_column *column, struct iovec name)
 {
     for (unsigned i = 0; i < q->n_yields; i++) {

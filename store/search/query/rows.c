@@ -15,7 +15,7 @@ struct writer {
     struct query *query;
     struct store_reply *to;
     struct json_buffer scratch;
-    size_t n_pairs; /* of the current row */
+    size_t n_pairs; /* the number of name-value pairs in the current row */
 };
 
 /* Writes a name and its value. A NULL `value` stands for JSON's null. */

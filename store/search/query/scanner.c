@@ -7,7 +7,8 @@
 #include "store/commands/number.h"
 
 #define DIGITS "0123456789"
-/* The hyphen, and punctuation without a meaning in queries. A comma lists words instead of joining them. */
+/* The characters that join words: the hyphen, and punctuation without a meaning in queries. A comma lists words instead
+ * of joining them. */
 #define JOINTS "-./+#&=!?^<>`"
 /* An operand that is no plain word begins with one of these. */
 #define OPERAND_MARKS "(\"'@$%"
@@ -154,7 +155,7 @@ struct iovec scanner_parameter(struct scanner *s)
     return arg_of("");
 }
 
-/* NULL: the string that begins here has no end. */
+/* Returns the closing quote of the string that begins here, or NULL if there is none. */
 static const char *closing_quote(const struct scanner *s)
 {
     for (const char *at = s->at + 1; at < s->end; at += *at == '\\' && at + 1 < s->end ? 2 : 1) {

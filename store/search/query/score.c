@@ -22,7 +22,8 @@ static double logarithm(double x)
     return 2 * z * sum + (exponent - 1) * M_LN2;
 }
 
-/* Likewise, for x >= 0. Doubles the argument of a value that is so small that tanh(x) = x. */
+/* Computes tanh(x) for x >= 0, with equal bits on all replicas. Starts from an argument so small that tanh(x) = x, and
+ * applies the double-angle formula repeatedly. */
 static double hyperbolic_tangent(double x)
 {
     enum { DOUBLINGS = 32, SATURATED = 20 };

@@ -35,14 +35,14 @@ struct selector {
     struct best best;
     uint64_t total;
     struct id_set matches, changed;
-    const struct id_set *with_vector; /* of a KNN that may use a graph; else NULL */
+    const struct id_set *with_vector; /* the documents with a vector, if a KNN may use a graph; else NULL */
     uint32_t at, end;                 /* the range of ids that the stage has yet to process */
     uint32_t window_words;
 };
 
 /* --- Keys --------------------------------------------------------------------------------------------------------- */
 
-/* False: the record has not exactly one such term. */
+/* Sets `value` to that of the record's term with this head. Returns false unless there is exactly one such term. */
 static bool only_term(const struct search_record *record, uint8_t head, struct iovec *value)
 {
     const uint32_t i = search_record_rank(record, arg_span(&head, 1));
@@ -110,7 +110,8 @@ static void rank_by_score(struct selector *s, struct window w, const struct wind
     }
 }
 
-/* For any other order. With KNN, a document without a vector loses its bit. `scores` may be NULL. */
+/* Ranks a window's matches in any order other than by score. With KNN, a document without a vector is cleared from
+ * `bits`. `scores` may be NULL. */
 static void rank(struct selector *s, struct window w, uint64_t *bits, const double *scores)
 {
     struct query *q = s->best.query;
@@ -194,7 +195,7 @@ static void run_window(struct selector *s, struct window w, const uint64_t *due)
 
 /* --- Stages ------------------------------------------------------------------------------------------------------- */
 
-/* False: the stage has no window left. */
+/* Processes the stage's next window of ids. Returns false if none is left. */
 static bool next_window(struct selector *s)
 {
     struct query *q = s->best.query;
@@ -280,7 +281,7 @@ static void rewind_clauses(struct query *q)
     }
 }
 
-/* False: the graph is busy. */
+/* Asks the graph for the nearest candidates, and goes on to the next stage. Returns false if the graph is busy. */
 static bool propose(struct selector *s)
 {
     struct query *q = s->best.query;
@@ -345,7 +346,7 @@ bool select_can_revise(const struct query *q, const struct id_set *changed)
     return left >= rows_wanted(q) || !search_ok(&q->error);
 }
 
-/* What was collected, and where matches were expected, holds only for unchanged documents. */
+/* Drops the collected postings and the expected next matches, which hold only for unchanged documents. */
 static void forget_postings(struct query *q)
 {
     for (unsigned i = 0; i < q->plan.n; i++) {

@@ -14,8 +14,9 @@ bool walk_is_possible(const struct query *q)
            (q->sort == NULL || (q->sort->field != NULL && (q->sort->field->flags & SEARCH_SORTABLE) != 0));
 }
 
-/* Paging by a range of the sort field begins at its border. That is right only where each document has one value, which
- * then is its sort key: another one could be in the range while the first is not. */
+/* If the query is a range of the sort field, a walk can begin at the range's border. That is correct only if each
+ * document has one value, which then is its sort key. Otherwise a later value could be in the range while the first is
+ * not. */
 bool walk_is_in_range(const struct query *q)
 {
     const struct search_field *field = q->sort != NULL ? q->sort->field : NULL;

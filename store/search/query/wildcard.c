@@ -21,7 +21,7 @@ static const uint8_t *skip_one(const struct clause *clause, const uint8_t *at, c
     return at;
 }
 
-/* After a mismatch, only the run of the latest star needs to grow. */
+/* After a mismatch it is enough to backtrack to the latest `*`, and let it match more. */
 bool wildcard_matches(struct query *q, const struct clause *clause, struct iovec value)
 {
     const uint8_t *pattern = clause->pattern.iov_base, *pattern_end = pattern + clause->pattern.iov_len;

@@ -25,7 +25,7 @@ static bool has_bit(const uint64_t *bits, uint32_t at)
 
 /* --- Leaves. They leave the weighted frequency of a word as its score --------------------------------------------- */
 
-/* NULL: the word has no posting from this id on. */
+/* Returns the cursor on the word's postings, or NULL if the word has no posting from `id` on. */
 static struct word_cursor *open_word(struct query *q, struct clause *clause, uint32_t id)
 {
     struct word_cursor *c = clause->cursor != NULL ? clause->cursor : arena_alloc(&q->arena, sizeof *c);
@@ -43,8 +43,8 @@ static struct word_cursor *open_word(struct query *q, struct clause *clause, uin
     return c;
 }
 
-/* Reads the rest of a block, as far as it is in the window. True: the block has ended. This is the innermost loop of
- * text queries, so it lists the wanted postings without a branch. */
+/* Reads the rest of a block, as far as it is in the window. Returns true if the block has ended. This is the innermost
+ * loop of text queries, so it lists the wanted postings without a branch. */
 static bool read_block(struct window w, const struct clause *clause, struct window_result *to)
 {
     struct word_reader r = clause->cursor->reader;
@@ -255,7 +255,8 @@ static void combine(const struct pass *p, struct clause *clause, struct window_r
     (void)query_spend(p->query, 5 + (right != NULL && clause->is_scored ? 2 * (uint64_t)right->n : 0));
 }
 
-/* A left operand shares the result of its parent, so long chains need only two. NULL: the query has failed. */
+/* Returns the result buffer for this depth, or NULL if the query has failed. A left operand shares the buffer of its
+ * parent, so long chains need only two. */
 static struct window_result *result_at(struct query *q, size_t depth)
 {
     void *result;

@@ -56,7 +56,7 @@ bool dictionary_is_sound(const struct dictionary *d)
     return d->terms.count == count_numbers(d) + d->n_inlined;
 }
 
-/* `value` is what the tree has for the term: 0, or an inlined posting. */
+/* Gives a term a number, and returns it. `value` is what the tree has for the term: 0, or an inlined posting. */
 static uint32_t give_number(struct dictionary *d, struct nodes *nodes, struct iovec term, uint32_t value)
 {
     const struct dictionary_entry entry = dictionary_entry(d, value);
@@ -149,7 +149,7 @@ uint32_t dictionary_intern(struct dictionary *d, struct nodes *nodes, const stru
     return *number;
 }
 
-/* Returns the number of the word's stem, which loses a reference. */
+/* Frees a word and its number. Returns the number of the word's stem, which loses a reference. */
 static uint32_t free_number(struct dictionary *d, struct memory *memory, uint32_t number)
 {
     struct word *word = dictionary_word(d, number);

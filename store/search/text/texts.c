@@ -21,7 +21,7 @@ enum side { BEFORE, AFTER };
 struct tally {
     uint32_t number, counts[2];
     bool was_spelled;
-    uint32_t spelled_at; /* in the new tokens */
+    uint32_t spelled_at; /* where the word is spelled out in the new tokens */
     /* One tally *leads* all that have the same word in any field, and has their sums. */
     uint32_t leader;
     uint64_t fields[2], frequency;
@@ -37,7 +37,7 @@ static size_t count_tallies(const struct texts *t)
     return t->tallies.len / sizeof(struct tally);
 }
 
-/* A word's position among the tallies counts only if that tally names the word, so it needs no reset. */
+/* Counts a word and its stem. `word->tally` is valid only if that tally names the word, so it needs no reset. */
 static void tally_word(struct texts *t, uint32_t number, enum side side, bool is_spelled)
 {
     for (struct word *word; number != 0; number = word->stem) {
@@ -72,7 +72,7 @@ static uint64_t begin_change(struct texts *t, struct nodes *nodes, uint32_t id)
     return work;
 }
 
-/* Tallies the document as it will be. Returns as begin_change. */
+/* Tallies the document's new words. Returns the work, without that of the dictionary. */
 static uint64_t tally_words(struct texts *t, struct nodes *nodes, struct iovec words)
 {
     uint64_t work = 0;
@@ -203,7 +203,7 @@ static void trim_scratch(struct texts *t)
     }
 }
 
-/* The document gets the tokens in the scratch. */
+/* Replaces the document's tokens by those in the scratch. */
 static void end_change(struct texts *t, struct memory *memory, uint32_t id)
 {
     if (t->blocks[id] != NULL) {
@@ -234,7 +234,7 @@ uint64_t texts_charged_bytes(const struct texts *t)
     return t->numbered_bytes - (WORD_CHARGE - INLINED_WORD_CHARGE) * t->dictionary.n_inlined;
 }
 
-/* A document gets the word (`by` 1), or loses it (-1). */
+/* Updates the counters when a document gains the word (`by` is 1), or loses it (`by` is -1). */
 static void count(struct texts *t, struct word *word, uint64_t by)
 {
     const unsigned field = term_field(word_term(word));

@@ -12,7 +12,7 @@ static struct word_block *blocks_of(const struct word_list *list)
     return list->n_blocks > 1 ? list->many : (struct word_block *)(uintptr_t)&list->one;
 }
 
-/* The bytes to allocate for a block of length `len`. 0: the block fits into the space of its pointer. */
+/* Returns the bytes to allocate for a block of length `len`, or 0 if the block fits into the space of its pointer. */
 static size_t block_capacity(size_t len)
 {
     return len <= sizeof(uint8_t *) ? 0 : (len + 15) / 16 * 16;
@@ -81,7 +81,7 @@ bool word_list_advance(const struct word_list *list, uint32_t id, struct word_re
 
 /* --- Changes ------------------------------------------------------------------------------------------------------ */
 
-/* The next content of a block. */
+/* A buffer for the new content of a block. */
 struct writer {
     uint8_t bytes[BLOCK_BYTES_MAX + 2 * POSTING_BYTES_MAX];
     uint32_t len, last;
@@ -107,7 +107,7 @@ struct word_list word_list_of(struct word_posting posting)
     return list;
 }
 
-/* Postings that are encoded already, and end with the id `last`. */
+/* Appends postings that are already encoded, and end with the id `last`. */
 static void put_run(struct writer *w, const uint8_t *begin, const uint8_t *end, uint32_t last)
 {
     memcpy(w->bytes + w->len, begin, (size_t)(end - begin));
@@ -177,7 +177,8 @@ static void append(struct word_list *list, struct memory *memory, struct word_po
     insert_block(list, memory, list->n_blocks, &w);
 }
 
-/* Only the posting itself and the delta after it are encoded anew. */
+/* Writes the block with `posting` added or replaced, or removed if its count is 0. Only that posting and the delta
+ * after it are encoded anew. */
 static void splice(struct writer *w, struct word_block *block, struct word_posting posting)
 {
     struct word_reader r = reader_of_block(block), before = r;

@@ -166,7 +166,7 @@ static uint64_t bit_in(const struct bloom_layer *layer, struct probe probe, unsi
     return (probe.first + i * probe.step) % (layer->power > 0 ? UINT64_C(1) << layer->power : layer->bits);
 }
 
-/* The newest layer comes first: it is the largest. */
+/* Checks the newest layer first, since it is the largest. */
 static bool contains(const struct value *value, const struct bloom_header *header, struct probe probe)
 {
     uint64_t offset = bloom_header_offset(header, header->n_layers);

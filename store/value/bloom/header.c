@@ -8,10 +8,10 @@
 #define FIXED_BYTES offsetof(struct bloom_header, layers)
 static_assert(FIXED_BYTES == 20 && sizeof(struct bloom_layer) == 53, "the format");
 
-/* With these 15 digits: Redis refuses a layer unless it computes the same number of hashes. */
+/* These constants must have exactly these 15 digits: Redis refuses a layer unless it computes the same hash count. */
 #define LN_2 0.693147180559945
 #define LN_2_SQUARED 0.480453013918201
-/* Most items in a layer. Sums over layers, and products with the expansion, stay below 2^63. */
+/* The most items that a layer may have. Sums over layers, and products with the expansion, stay below 2^63. */
 #define COUNT_MAX (UINT64_C(1) << 40)
 
 /* The C library's log may differ in the last bit between replicas. This is 2 artanh((m - 1) / (m + 1)) as a series. */

@@ -8,7 +8,7 @@
 #include "store/value/json/text.h"
 #include "store/value/types.h"
 
-/* Far more than a document can use up. */
+/* The highest id, which is far more than a document can use up. */
 #define ID_MAX (UINT64_C(1) << 62)
 
 static struct reader read_key(struct iovec element, uint64_t *id, uint32_t *label)

@@ -50,7 +50,7 @@ static struct json_node read_at(const struct json_layout *layout, uint64_t rank)
     return json_element_read(cursor.element);
 }
 
-/* Must precede the removal of a container: later edits of the plan may still name its id. */
+/* Remembers the highest id. Call this before a container is removed: later edits of the plan may still name its id. */
 static void note_last_id(struct json_layout *layout)
 {
     if (layout->last_id == 0 && layout->change->value.count > 0) {
@@ -89,7 +89,8 @@ void json_layout_remove(struct json_layout *layout, uint64_t id, uint32_t first,
 
 /* --- Labels ------------------------------------------------------------------------------------------------------- */
 
-/* Chooses `n` labels between two that are taken; 0 and JSON_LABELS stand for the ends. Stride 0: they don't fit. */
+/* Chooses `n` labels between two that are taken, where 0 and JSON_LABELS stand for the ends. Returns the stride 0 if
+ * they don't fit. */
 static struct labels labels_between(uint64_t id, uint64_t low, uint64_t high, uint64_t n)
 {
     const uint64_t widest = (high - low) / (n + 1), at_end = json_id_is_object(id) ? 1 : ITEM_STRIDE;
@@ -152,7 +153,7 @@ static struct labels spread(struct json_layout *layout, uint64_t id, uint64_t ra
 
 /* --- Writing ------------------------------------------------------------------------------------------------------ */
 
-/* An embedding is read and written whole, and would be much larger as elements. */
+/* True if the node looks like an embedding, which is read and written whole, and would be much larger if split. */
 static bool is_vector(const struct json_node *node)
 {
     const struct iovec inside = arg_span(node->text + 1, node->len - 2);

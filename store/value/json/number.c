@@ -81,7 +81,7 @@ int json_number_compare(struct iovec a, struct iovec b)
     if (x != y || !json_number_is_whole(a) || !json_number_is_whole(b)) {
         return (x > y) - (x < y);
     }
-    /* Different integers may round to one double. */
+    /* Different integers may round to the same double, so compare their digits. */
     const int order =
         a.iov_len != b.iov_len ? (a.iov_len < b.iov_len ? -1 : 1) : memcmp(a.iov_base, b.iov_base, a.iov_len);
     return x < 0 ? -order : order;

@@ -20,7 +20,7 @@ struct frame {
 struct writer {
     struct json_parse *parse;
     struct json_buffer *text;
-    struct json_buffer names; /* of all open objects: struct json_name */
+    struct json_buffer names; /* a struct json_name for each member of all open objects */
     struct json_splitter splitter;
     struct frame *inner;
     struct frame open[1 + JSON_DEPTH_MAX]; /* the first one holds the root, and never closes */

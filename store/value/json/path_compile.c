@@ -4,14 +4,14 @@
 #include "store/value/json/path_program.h"
 #include "store/value/json/text.h"
 
-/* RFC 9535, section 2.1. */
+/* The largest index that RFC 9535, section 2.1, allows. */
 #define INDEX_MAX ((INT64_C(1) << 53) - 1)
 
 static const char NO_REGEX[] = "regular expressions are not supported";
 
 enum state { AT_SEGMENT, AT_SELECTOR, AFTER_SELECTOR, AT_OPERAND, AFTER_OPERAND, DONE };
 
-/* The types of RFC 9535, section 2.4.1. TYPE_PICKED: nodes that a slice or several selectors have picked. */
+/* The types of RFC 9535, section 2.4.1. TYPE_PICKED is for nodes that a slice or several selectors have picked. */
 enum type { TYPE_SINGULAR, TYPE_NODES, TYPE_PICKED, TYPE_VALUE, TYPE_LOGICAL };
 
 struct pending {
@@ -24,7 +24,7 @@ struct compiler {
     const char *begin, *at, *end;
     struct json_error *error;
     bool has_regex; /* the feature level allows `=~` */
-    enum type type; /* of the query or operand that was read last */
+    enum type type; /* the type of the query or operand that was read last */
     unsigned n_pending;
     struct pending pending[PATH_NESTING_MAX];
 };
@@ -64,7 +64,7 @@ static bool sees_digit(const struct compiler *c)
     return c->at < c->end && *c->at >= '0' && *c->at <= '9';
 }
 
-/* Reads an integer and the blanks around it. PATH_OMITTED: there is none. */
+/* Reads an integer and the blanks around it. Returns PATH_OMITTED if there is none. */
 static int64_t take_integer(struct compiler *c)
 {
     int64_t value = 0;
@@ -100,7 +100,7 @@ static void emit_wildcard(struct compiler *c, enum path_op op)
     emit_op(c, op);
 }
 
-/* The step's text is all of `texts` from `at` on. */
+/* Emits a step whose text is all of `texts` from `at` on. */
 static void emit_text(struct compiler *c, enum path_op op, size_t at)
 {
     emit(c, (struct path_step){.op = op, .text_at = (uint32_t)at, .text_len = (uint32_t)(c->path->texts.len - at)});
@@ -119,7 +119,7 @@ static void emit_json(struct compiler *c, enum path_op op, struct iovec text)
     }
 }
 
-/* `content` is the text between two quotes of this kind. */
+/* Emits a step for a string literal. `content` is the text between the two `quote` characters. */
 static void emit_string(struct compiler *c, enum path_op op, struct iovec content, char quote)
 {
     struct json_buffer text = {0};
@@ -209,7 +209,7 @@ static void read_bare_name(struct compiler *c)
     }
 }
 
-/* What follows the dots of a segment, if it has any. */
+/* Reads the part of a segment that follows its dots, if it has any. */
 static enum state read_segment(struct compiler *c)
 {
     c->path->n_segments += c->n_pending == 0;
@@ -311,7 +311,7 @@ static bool compares(enum path_op op)
     return op >= PATH_EQUAL && op <= PATH_GREATER;
 }
 
-/* Higher binds tighter. 0: an open bracket or parenthesis, which only its closing counterpart ends. */
+/* Higher numbers bind more tightly. An open bracket or parenthesis has 0, since only its counterpart ends it. */
 static unsigned precedence(enum path_op op)
 {
     return op == PATH_NOT ? 4 : compares(op) ? 3 : op == PATH_AND ? 2 : op == PATH_OR ? 1 : 0;

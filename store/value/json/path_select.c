@@ -11,7 +11,7 @@
 struct loop {
     size_t next, end; /* PATH_EACH: the input nodes that are left. The output begins at `end` */
     struct json_node node;
-    struct json_children children; /* PATH_FILTER: of `node` */
+    struct json_children children; /* for PATH_FILTER, the children of `node` */
 };
 
 struct machine {
@@ -59,7 +59,7 @@ static size_t top(const struct machine *m)
     return m->lists[m->n_lists - 1];
 }
 
-/* The top list keeps only the nodes from this height on. */
+/* Drops the nodes of the top list that lie before position `first` in the stack's array. */
 static void keep_from(struct machine *m, size_t first)
 {
     const size_t n = height(m) - first;
@@ -106,7 +106,7 @@ static bool enter(struct json_document *document, const struct json_path *path, 
                                  : json_item(document, node, step->start, node);
 }
 
-/* RFC 9535, section 2.3.4.2.2. `least` is 0, or -1 for a slice that runs backwards. */
+/* Normalizes a slice's bound (RFC 9535, section 2.3.4.2.2). `least` is 0, or -1 for a slice that runs backwards. */
 static int64_t slice_bound(int64_t index, int64_t n, int64_t least)
 {
     index += index < 0 ? n : 0;
@@ -214,7 +214,7 @@ static bool any_pair_satisfies(struct machine *m, enum path_op op, size_t middle
     return if_equal && top(m) == height(m);
 }
 
-/* The same for `=~`, which holds only between strings. */
+/* Like any_pair_satisfies, for `=~`, which holds only between strings. */
 static bool finds_pattern(struct machine *m, size_t middle)
 {
     struct regex regex;
@@ -270,7 +270,7 @@ static void run_unary(struct machine *m, enum path_op op)
 
 /* --- The machine -------------------------------------------------------------------------------------------------- */
 
-/* False: the loop has ended. */
+/* Advances the innermost loop to its next input node. If there is none, ends the loop and returns false. */
 static bool next_input(struct machine *m)
 {
     struct loop *loop = innermost(m);
@@ -293,7 +293,7 @@ static void test_child(struct machine *m)
     }
 }
 
-/* Executes one step. True: jump, and continue after the step at the other end of the loop (`partner`). */
+/* Executes one step. Returns true to continue after the step at the other end of the loop (`partner`). */
 static bool run_step(struct machine *m, const struct path_step *step)
 {
     switch (step->op) {

@@ -20,7 +20,7 @@ struct compiler {
     } groups[DEPTH_MAX];
 };
 
-/* False: there is an error, now or from before. */
+/* Records an error unless `condition` holds. Returns false if there is an error, now or from before. */
 static bool require(struct compiler *c, bool condition)
 {
     return json_check(c->document, condition ? JSON_OK : JSON_BAD_REGEX);
@@ -61,7 +61,7 @@ static void emit(struct compiler *c, enum regex_op op, int32_t a, int32_t b)
 
 /* --- Sets of characters ------------------------------------------------------------------------------------------- */
 
-/* False: none of \d, \s, \w and their opposites comes next. */
+/* Reads \d, \s, \w or one of their opposites. Returns false if something else comes next. */
 static bool read_class(struct compiler *c, int32_t *flags)
 {
     static const struct {
@@ -101,7 +101,7 @@ static int32_t read_character(struct compiler *c, int32_t flags)
     return code;
 }
 
-/* After `[`. Operators on sets are refused. */
+/* Reads a character class after its `[`. Operators on sets are refused. */
 static void read_brackets(struct compiler *c, int32_t *flags)
 {
     *flags |= take(c, "^") ? REGEX_NEGATED : 0;

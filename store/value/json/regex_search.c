@@ -13,7 +13,7 @@ struct states {
 struct matcher {
     const struct regex *regex;
     struct json_document *document;
-    int32_t before, after; /* those two characters */
+    int32_t before, after; /* the characters before and after the current position */
 };
 
 static void clear(struct states *states, const struct regex *regex)

@@ -1,6 +1,6 @@
 #include "store/value/json/splitter.h"
 
-/* Names, numbers and whitespace can't be cut. */
+/* The size limit of a name, a number or a run of whitespace, which can't be cut between chunks. */
 #define TOKEN_BYTES_MAX ((size_t)1024 * 1024)
 
 /* True for a later byte of a UTF-8 sequence, and for the escape of a low surrogate. */
@@ -10,7 +10,7 @@ static bool continues_character(const char *at, size_t left)
            (left > 3 && at[0] == '\\' && at[1] == 'u' && (at[2] | 32) == 'd' && (at[3] | 32) >= 'c');
 }
 
-/* From a character of a string value on: returns the position of the closing quote, or cuts the string. */
+/* Scans a string value from the character at `at`. Returns the position of the closing quote, or cuts the string. */
 static size_t pass_string(struct json_splitter *c, size_t at)
 {
     const char *text = c->text.iov_base;

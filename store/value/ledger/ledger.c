@@ -111,13 +111,13 @@ static uint64_t index_mark(struct iovec element)
     return stream_number_read(element.iov_base, 8);
 }
 
-/* When a suspended ledger trims next. 0: the element is not its head. */
+/* Returns when a suspended ledger trims next, or 0 if the element is not the head of a suspended ledger. */
 static uint64_t suspended_due_ms(struct iovec element)
 {
     return (element_flags(element) & LEDGER_SUSPENDED) != 0 ? max_u64(head_number(element, HEAD_DUE), 1) : 0;
 }
 
-/* Of a large value, it may read only the index, since the elements are about to change. */
+/* For a large value this may read only the index, since the elements are about to change. */
 static uint64_t next_deadline(const struct value *ledger)
 {
     uint64_t next_ms = KEYSPACE_NO_DEADLINE, hidden_ms = 0;

@@ -36,7 +36,7 @@ bool tally_valid(struct iovec element)
     return name.iov_len > 0 && *(const uint8_t *)name.iov_base < TALLIES && take_rest(&r).iov_len == TOTAL_BYTES;
 }
 
-/* Returns the new sum. */
+/* Adds `plus` to a tally and subtracts `minus`. Returns the new sum. */
 static struct amount_total tally_add(struct value_change *ledger, enum tally tally, struct iovec subject, int128 plus,
                                      int128 minus)
 {
@@ -198,7 +198,8 @@ static const char *check_sequence(struct ledger_import *import, const struct led
     return NULL;
 }
 
-/* The next entry changes the account's balance by `change` to `after`. False: the entry before it disagrees. */
+/* Records that the next entry changes the account's balance by `change` to `after`. Returns false if that contradicts
+ * the account's previous entry. */
 static bool chain(struct ledger_import *import, struct ledger_account *account, int128 change, int128 after)
 {
     struct cursor cursor;
@@ -268,7 +269,8 @@ const char *import_entry(struct ledger_import *import, struct ledger_entry *entr
 
 /* --- Ids ---------------------------------------------------------------------------------------------------------- */
 
-/* Accounts for a hold's beginning or end. False: no change of this kind, id and number of legs begins at entry `at`. */
+/* Accounts for a hold's beginning or end. Returns false unless a change of this kind, id and number of legs begins at
+ * entry `at`. */
 static bool claim_change(struct ledger_import *import, const struct record *hold, struct stream_id at,
                          enum ledger_entry_kind kind)
 {

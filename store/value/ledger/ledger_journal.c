@@ -210,7 +210,7 @@ size_t ledger_entry_index(uint8_t to[LEDGER_INDEX_BYTES], struct iovec element, 
     return sample_of(heading.n) <= SAMPLE_TO && heading.kind < LEDGER_OPENED ? index_sample(to, element, seed) : 0;
 }
 
-/* The map leads to the last entry of a transfer that has no record. */
+/* Returns the entry's item in the map. Only the last entry of a transfer without a record has one. */
 static inline struct value_map_item map_item(const struct ledger_entry *entry, uint32_t seed)
 {
     if (!entry->alone || entry->left > 0) {
@@ -337,7 +337,8 @@ void ledger_walk_begin(struct ledger_walk *walk, const struct value *ledger, con
     }
     (void)take_heading(cursor.element, &walk->entry);
     walk->bound = walk->entry.n + exists;
-    /* First try the entries at the bound: a client that reads page by page passes the id of one of the account's. */
+    /* First try the entries at the bound: a client that reads page by page passes the id of one of the account's
+     * entries. */
     if (walk->n >= walk->bound && !walk_jump(walk, walk->bound - 1) && !walk_jump(walk, walk->bound) &&
         ledger->large != NULL) {
         walk_jump_to_sample(walk);

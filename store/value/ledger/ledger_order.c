@@ -33,7 +33,7 @@ static bool is_named(uint64_t kind)
            kind != ELEMENT_REVERSED && kind != ELEMENT_ENTRY;
 }
 
-/* The kind, and the hash of a name or the time. Entries must have the same marks as in streams. */
+/* A mark consists of the kind, and the hash of a name or the time. Entries must have the same marks as in streams. */
 static uint64_t mark_of(uint64_t kind, struct iovec label)
 {
     const uint64_t most = (UINT64_C(1) << LEDGER_MARK_BITS) - 1;
@@ -134,7 +134,7 @@ void ledger_note_account(struct value_change *ledger, uint64_t mark, const struc
     value_memo_add(ledger, mark, cursor);
 }
 
-/* The first chunk has the kind and the label. */
+/* Inserts or replaces an element. Its first chunk must contain the kind and the label. */
 static void put_chunks(struct value_change *ledger, struct chunks chunks)
 {
     const struct iovec element = chunks.at[0];
@@ -175,7 +175,7 @@ static int compare_mark(const struct wanted *wanted, struct iovec element)
     return wanted->mark <= (is_within ? ledger_mark(element) : least) ? -1 : 1;
 }
 
-/* False: all marks are below this one. */
+/* Puts `cursor` on the first element whose mark is at least `mark`. Returns false if there is none. */
 static bool seek_mark(const struct value *ledger, uint64_t mark, struct cursor *cursor)
 {
     if (ledger->count == 0) {

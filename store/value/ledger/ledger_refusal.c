@@ -4,7 +4,7 @@
 #include "store/value/ledger/ledger_order.h"
 #include "store/value/ledger/ledger_retention.h"
 
-/* The kind, the id, the hash of the arguments, and the reason with the leg. */
+/* A refusal consists of the kind, the id, the hash of the arguments, and one byte for the reason and the leg. */
 #define REFUSAL_BYTES (1 + STREAM_ID_BYTES + 8 + 1)
 #define PURGE_INTERVAL_MS UINT64_C(60000)
 #define PURGE_MAX 64u

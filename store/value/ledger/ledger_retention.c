@@ -127,7 +127,8 @@ static void leave_tombstone(struct trimming *t, const struct record *record)
     }
 }
 
-/* Updates a transfer's record before its entries are trimmed. False: they must stay, for an open hold without KEEP. */
+/* Updates a transfer's record before its entries are trimmed. Returns false if the entries must stay, as those of an
+ * open hold do without KEEP. */
 static bool trim_record(struct trimming *t, const struct ledger_entry *first, const struct ledger_legs *legs)
 {
     char id[LEDGER_NAME_BYTES_MAX];

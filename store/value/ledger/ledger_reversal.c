@@ -49,7 +49,7 @@ void reversed_trim(struct value_change *ledger, struct stream_id trimmed)
     }
 }
 
-/* False: the payment's legs between these accounts have less left. */
+/* Adds a reversing leg to `sums`. Returns false if the payment's legs between these accounts have too little left. */
 static bool take_back(const struct ledger_legs *paid, const struct ledger_leg *leg, struct ledger_reversed *sums)
 {
     int128 wanted = leg->amount;

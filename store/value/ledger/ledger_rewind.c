@@ -10,7 +10,7 @@
 #define REOPENED_MS UINT64_C(60000)
 #define WORK_LEG ((uint64_t)64 * KEYSPACE_WORK_KEY)
 
-/* The names are in `names`, so that they outlive changes. */
+/* A copy of legs. Their account names are stored in `names`, so that they outlive changes to the ledger. */
 struct copied_legs {
     struct ledger_legs legs;
     char names[LEDGER_LEGS_MAX][2][LEDGER_NAME_BYTES_MAX];
@@ -84,7 +84,7 @@ static void recover_legs(struct value_change *ledger, const struct record *hold,
     }
 }
 
-/* Returns the number of entries that it has removed. */
+/* Reopens the hold that the journal's last entries have ended. Removes those entries, and returns their number. */
 static uint64_t reopen_last_hold(struct value_change *ledger, bool has_terms)
 {
     char id[LEDGER_NAME_BYTES_MAX];
@@ -138,7 +138,7 @@ bool ledger_rewind(struct value_change *ledger, uint64_t n, bool has_terms)
     return true;
 }
 
-/* Records keep their ranks, since their deadlines and legs come after them. */
+/* The loop can go by rank, since the deadlines and legs that it rewrites sort after all records. */
 void ledger_restore_deadlines(struct value_change *ledger)
 {
     const uint64_t first = ledger_rank(&ledger->value, ELEMENT_RECORD),

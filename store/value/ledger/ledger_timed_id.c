@@ -19,7 +19,7 @@ static const uint8_t digits[256] = {['0'] = 1,       ['1'] = 2,       ['2'] = 3,
                                     LETTER('S', 25), LETTER('T', 26), LETTER('V', 27), LETTER('W', 28), LETTER('X', 29),
                                     LETTER('Y', 30), LETTER('Z', 31)};
 
-/* `n` digits of `bits` each. */
+/* Parses `n` digits of `bits` bits each into `id`. */
 static inline bool parse_digits(const uint8_t *text, unsigned n, unsigned bits, struct timed_id *id)
 {
     uint128 number = 0;

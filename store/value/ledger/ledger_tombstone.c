@@ -7,7 +7,8 @@
 
 #include "store/value/ledger/ledger_order.h"
 
-/* Kind, number, the oldest and the newest time, and the count. All fingerprints follow, and then the rest of each. */
+/* A block begins with its kind, its number, the oldest and the newest time, and the count of tombstones. All their
+ * fingerprints follow, and then the rest of each tombstone. */
 #define BLOCK_HEAD_BYTES (1 + 8 + 2 * STREAM_NUMBER_BYTES + 1)
 #define STATE_BITS 3u
 

@@ -14,7 +14,7 @@
 #include "store/value/ledger/ledger_retention.h"
 #include "store/value/ledger/ledger_reversal.h"
 
-/* One leg changes five elements, some microseconds. */
+/* The work of one leg, which changes five elements and takes some microseconds. */
 #define WORK_LEG ((uint64_t)64 * KEYSPACE_WORK_KEY)
 
 /* --- Planning ----------------------------------------------------------------------------------------------------- */
@@ -27,7 +27,7 @@ struct plan {
     const struct ledger_replay *replay;
     uint64_t time_ms;         /* the time of the new entries */
     struct ledger_hash chain; /* the chain's hash before the new entries */
-    struct iovec terms;       /* of the first new entry */
+    struct iovec terms;       /* the terms of the first new entry */
     struct stream_head head;
     struct cursor last;   /* the last element of the ledger */
     bool starts_trimming; /* the journal is empty, so no trimming is scheduled */
@@ -61,7 +61,7 @@ static inline void plan_begin(struct plan *plan, struct value_change *ledger, un
     }
 }
 
-/* NULL: there is no such account. */
+/* Returns the plan's copy of the account, which is read on first use, or NULL if there is no such account. */
 static struct ledger_account *plan_account(struct plan *plan, struct iovec name)
 {
     const unsigned n = plan->n_accounts;
@@ -79,7 +79,7 @@ static struct ledger_account *plan_account(struct plan *plan, struct iovec name)
     return account;
 }
 
-/* What the legs so far take from the account. */
+/* Returns the amount that the legs planned so far take from the account. */
 static int128 plan_debits(const struct plan *plan, struct iovec account)
 {
     int128 sum = 0;
@@ -161,7 +161,7 @@ static enum ledger_outcome plan_leg(struct plan *plan, const struct ledger_leg *
 
 /* --- Writing a plan ----------------------------------------------------------------------------------------------- */
 
-/* Changes an account where it was found. False: it does not fit there. */
+/* Overwrites an account in place. Returns false if it does not fit there. */
 static bool account_change(const struct plan *plan, unsigned i)
 {
     const struct ledger_account *account = &plan->accounts[i];
@@ -175,7 +175,8 @@ static bool account_change(const struct plan *plan, unsigned i)
            value_overwrite(plan->ledger, &plan->cursors[i], element);
 }
 
-/* Call this before other writes, while the accounts' cursors are valid. True: all other cursors are still valid. */
+/* Writes the accounts. Call this before other writes, while the accounts' cursors are valid. Returns true if all other
+ * cursors are still valid. */
 static bool plan_write_accounts(const struct plan *plan)
 {
     bool stay = true;
@@ -202,7 +203,7 @@ static void plan_charge_limits(const struct plan *plan)
     }
 }
 
-/* Returns the id of the first entry. */
+/* Writes the planned accounts and entries. Returns the id of the first entry. */
 static struct stream_id plan_write(struct plan *plan, struct iovec id, struct iovec data, bool alone)
 {
     struct value_change *ledger = plan->ledger;
@@ -253,7 +254,7 @@ void ledger_journal_setting(struct value_change *ledger, const struct ledger_acc
 
 /* A hold without terms is replayed with this duration in its record, which matches any duration. */
 #define ANY_PENDING_MS 1u
-/* A replayed hold stays open for at least so long, or until the replay ends, since a later entry may capture it. */
+/* A replayed hold stays open at least this long, or until the replay ends, since a later entry may capture it. */
 #define REPLAYED_HOLD_MS (UINT64_C(7) * 24 * 60 * 60 * 1000)
 
 static void repeat(const struct record *record, uint64_t arguments, struct ledger_result *result)
@@ -593,7 +594,7 @@ void ledger_end_hold(struct value_change *ledger, struct iovec id, const struct 
     }
 }
 
-/* A leg takes as long as removing a key, and so does a refusal. */
+/* Each leg and each refusal counts as one against `budget`, since it takes as long as removing a key. */
 unsigned ledger_end_overdue(struct value_change *ledger, unsigned budget)
 {
     struct cursor cursor;

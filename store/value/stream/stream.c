@@ -86,8 +86,8 @@ static uint64_t section_of(struct iovec element)
     return section_key(at[0], layouts[at[0]].has_section ? stream_number_read(at + 1, STREAM_NUMBER_BYTES) : 0);
 }
 
-/* 4 bits for the kind, 16 for the section, and what fits of the label. What is too large counts as the largest: then
- * the elements themselves are compared. */
+/* A mark has 4 bits for the kind, 16 for the section, and what fits of the label. A number that is too large is
+ * clamped, and then the elements themselves are compared. */
 static uint64_t mark_of(uint64_t section, struct iovec label)
 {
     const uint64_t rank = section >> 48;

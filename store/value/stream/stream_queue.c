@@ -34,7 +34,7 @@ size_t stream_queue_element(uint8_t to[VALUE_INDEX_BYTES_MAX], struct iovec elem
     return KEY_BYTES;
 }
 
-/* 16 bits for the group, and 48 for the time. What is too large counts as the largest. */
+/* A mark has 16 bits for the group, and 48 for the time. A number that is too large is clamped. */
 uint64_t stream_queue_mark(struct iovec index_element)
 {
     const uint8_t *key = index_element.iov_base;
@@ -79,7 +79,7 @@ static bool is_beyond(const uint8_t *key, const uint8_t *from, bool is_after)
     return is_after ? memcmp(key, from, KEY_BYTES) > 0 : memcmp(key, from, KEY_BYTES) < 0;
 }
 
-/* The nearest key of the same group after or before this one. False: there is none. */
+/* Finds the nearest key of the same group after or before `key`. Returns false if there is none. */
 static bool neighbor(const struct value *stream, const uint8_t *key, bool is_after, uint8_t *found)
 {
     uint8_t other[VALUE_INDEX_BYTES_MAX];

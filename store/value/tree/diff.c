@@ -73,8 +73,9 @@ static uint64_t leaf_hash(const struct cursor *cursor)
     return (hash ^ hash >> 32) * UINT64_C(0xbf58476d1ce4e5b9);
 }
 
-/* Visits one leaf. True: the other side has seen it, too. Each slot remembers the leaf with the lowest hash, so both
- * sides agree on a sample, and a search over n leaves passes about n / DIFF_SEEN_MAX shared ones before it ends. */
+/* Visits one leaf, and returns true if the other side has seen it, too. Each slot remembers the leaf with the lowest
+ * hash, so both sides agree on a sample, and a search over n leaves passes about n / DIFF_SEEN_MAX shared ones before
+ * it ends. */
 static bool scout_step(struct diff *diff, struct diff_side *side, struct diff_side *other)
 {
     if (side->scout.rank == side->tree->count) {
@@ -94,7 +95,7 @@ static bool scout_step(struct diff *diff, struct diff_side *side, struct diff_si
     return false;
 }
 
-/* Both sides walk at one pace, so the search takes about as long as the gap is. */
+/* Both sides advance at the same pace, so the time of the search is proportional to the length of the gap. */
 static void search_step(struct diff *diff)
 {
     struct diff_side *old = &diff->old, *new = &diff->new;

@@ -1,4 +1,4 @@
-/* Sums of lists, which most changes leave out (tree.h). */
+/* Computes the sums of lists, which most changes don't keep up to date (tree.h). */
 #include "store/value/tree/list_sums.h"
 
 struct list_sums list_sums_at(const struct cursor *cursor, bool erase, const struct chunks *add)

@@ -4,12 +4,13 @@
 #include <stddef.h>
 #include <string.h>
 
-/* A leaf of the map is a small hash table with linear probing. It doubles while it grows. When it is as large as it may
- * be, several small ones take its place, below an inner node that more bits of the hash lead through: 6 in the upper
- * two levels, and 3 below them, where inner nodes would else take as much memory as pages. */
+/* A leaf of the map, called a page, is a small hash table with linear probing that doubles as it grows. At its largest
+ * size it is split into small pages below an inner node, which is indexed by further bits of the hash: 6 bits in the
+ * upper two levels, and 3 below them, where inner nodes would otherwise take as much memory as pages. */
 #define PAGE_BYTES_MIN 64u
 #define PAGE_BYTES_MAX MEMORY_SMALL_MAX
-/* Below this many inner nodes the hash has few bits left: pages grow on. Only billions of numbers get there. */
+/* At this depth the hash has few bits left, so pages keep growing instead of splitting. That takes billions of
+ * numbers. */
 #define DEPTH_MAX 6u
 
 static unsigned bits_at(unsigned depth)
@@ -26,7 +27,7 @@ static unsigned bits_above(unsigned depth)
 struct page {
     struct node node; /* level 0 */
     uint32_t pad;
-    uint64_t slots[]; /* 0: free. Else the hash, and below it the number */
+    uint64_t slots[]; /* each holds a hash in its upper half and the number below, or 0 if free */
 };
 
 /* A link to a page caches what a change must know, so that it need not read the head of the page: in `count` how many

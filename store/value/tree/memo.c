@@ -11,7 +11,7 @@
 
 struct slot {
     const struct node *leaf;
-    uint16_t offset; /* of the element's length prefix in the leaf */
+    uint16_t offset; /* the offset of the element's length prefix in the leaf */
     uint16_t check;  /* bits of the hash */
     uint32_t life;   /* the slot is valid only if this equals the memo's `life` */
 };
@@ -24,7 +24,7 @@ struct memo {
 };
 static_assert(sizeof(struct slot) * SET == CACHE_LINE, "a set is a cache line");
 
-/* The slots begin at the next cache line. */
+/* Returns the size of a memo, including the padding that aligns its slots to a cache line. */
 static size_t memo_bytes(uint32_t n_sets)
 {
     return sizeof(struct memo) + CACHE_LINE + n_sets * SET * sizeof(struct slot);

@@ -136,7 +136,7 @@ void node_drop(struct nodes *nodes, struct node *node)
         memory_release(nodes->memory, MEMORY_FIXED, node, leaf_size_of(node));
         return;
     }
-    /* The list of dead nodes goes through the first mark. */
+    /* The list of dead nodes is linked through the mark of each node's first child. */
     node_children(node)[0].mark = (uint64_t)(uintptr_t)nodes->dead;
     node->bytes = node->n;
     nodes->dead = node;
@@ -178,7 +178,8 @@ static void move_node(void *ctx, enum memory_kind kind, void *to, void *from, si
     *owner->at = memcpy(to, from, bytes);
 }
 
-/* Compacts a node. True: visit its children next. Shared subtrees are skipped, since a snapshot may be reading them. */
+/* Compacts a node, and returns true if its children are to be visited next. Shared subtrees are skipped, since a
+ * snapshot may be reading them. */
 static bool compact_node(struct nodes *nodes, struct node **at, unsigned *cost)
 {
     const struct node *node = *at;

@@ -8,7 +8,7 @@
 __extension__ typedef unsigned __int128 uint128;
 
 #define PRIME ((UINT64_C(1) << 61) - 1)
-/* Any number below the prime, without a pattern. */
+/* The base is an arbitrary number below the prime. */
 #define BASE UINT64_C(0x11a3c95d07be4f26)
 /* BASE * BASE_INVERSE is 1, modulo the prime. */
 #define BASE_INVERSE UINT64_C(0x0659aa4e1fb7e268)

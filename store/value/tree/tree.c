@@ -7,7 +7,7 @@
 #include "store/value/tree/sum.h"
 #include "store/plant.h"
 
-/* Nodes below a quarter are joined with a neighbour if both together fill at most three quarters. */
+/* A node that is less than a quarter full is joined with a neighbour if both together fill at most three quarters. */
 #define LEAF_SPARSE (TREE_LEAF_BYTES / 4)
 #define LEAF_JOINED (TREE_LEAF_BYTES / 4 * 3)
 /* Capacity of a leaf that grows at its end. With its header it has the size that most full leaves have. */
@@ -63,7 +63,7 @@ bool run_at(struct cursor *cursor, const uint8_t *run, size_t bytes, unsigned n,
 
 static bool run_find(struct cursor *cursor, const struct wanted *wanted)
 {
-    uint32_t offsets[FIND_STRIDE + 1]; /* of the elements from `first` on */
+    uint32_t offsets[FIND_STRIDE + 1]; /* the offsets of the elements from `first` on */
     const uint8_t *at = cursor->run;
     unsigned first = 0, low = 0, high = 0;
     cursor->wanted = wanted;
@@ -96,7 +96,7 @@ static bool run_find(struct cursor *cursor, const struct wanted *wanted)
     return false;
 }
 
-/* Puts `cursor` on the element with this prefix. False: there is none, or the prefix is shorter than 8 bytes. */
+/* Puts `cursor` on the element with this prefix. Returns false if there is none, or the prefix is under 8 bytes. */
 static bool run_scan(struct cursor *cursor, struct iovec begin)
 {
     const uint8_t *at = cursor->run;
@@ -154,7 +154,7 @@ static const struct node *cursor_enter(struct cursor *cursor, const struct node 
 bool tree_at(const struct tree *tree, uint64_t rank, struct cursor *cursor)
 {
     const struct node *node = tree->root;
-    uint64_t count = tree->count; /* below `node` */
+    uint64_t count = tree->count; /* the number of elements below `node` */
     cursor_clear(cursor);
     if (node == NULL) {
         return false;
@@ -191,8 +191,8 @@ struct iovec tree_first(const struct tree *tree)
     return first_element(tree->root);
 }
 
-/* How many of the first `n` children have a mark below this one. Without branches that the processor would have to
- * guess: compilers make branches of `?:` here, and none of a mask. */
+/* Returns how many of the first `n` children have a mark below `mark`. To avoid mispredicted branches this uses a mask,
+ * since compilers turn `?:` into a branch here. */
 static unsigned marks_below(const struct child *children, unsigned n, uint64_t mark)
 {
     size_t below = 0;
@@ -296,7 +296,7 @@ uint64_t cursor_rank(const struct cursor *cursor)
     return rank;
 }
 
-/* Moves the cursor to the next or previous leaf. False: there is none, and the cursor is unchanged. */
+/* Moves the cursor to the next or previous leaf. If there is none, returns false and leaves the cursor unchanged. */
 static bool cursor_adjacent_leaf(struct cursor *cursor, bool forward)
 {
     unsigned up = cursor->depth;
@@ -381,7 +381,7 @@ static void fresh_add(struct fresh *fresh, const struct tree_order *order, struc
     fresh->at[fresh->n++] = child_of(order, node);
 }
 
-/* The change of a leaf: bytes [from, to) go, and `add` takes their place. */
+/* A change to a leaf, which replaces the bytes [from, to) by `add`. */
 struct splice {
     const struct tree_edit *edit;
     uint32_t from, to;
@@ -437,7 +437,7 @@ static struct node *leaf_splice(const struct splice *splice, struct node *leaf)
     return to;
 }
 
-/* A leaf for the new element alone. At an end of the tree, more elements will follow it. */
+/* Creates a leaf for the new element alone. At an end of the tree, more elements will follow it. */
 static struct node *leaf_alone(const struct splice *splice)
 {
     const bool grows = splice->at_end && splice->add_bytes <= TREE_LEAF_BYTES / 2;
@@ -701,8 +701,8 @@ static bool path_is_unshared(const struct cursor *cursor)
     return own;
 }
 
-/* The most common change: one leaf gets an element, or loses one at an end of a list, and inner nodes only have to
- * count it. False: more has to be done, and nothing was changed. */
+/* Handles the most common change: one leaf gains an element, or loses one at an end of a list, and inner nodes only
+ * update their counts. Returns false, with nothing changed, if more has to be done. */
 static bool change_one_leaf(const struct splice *splice, const struct cursor *cursor)
 {
     struct tree *tree = splice->edit->tree;
@@ -740,7 +740,7 @@ static bool change_one_leaf(const struct splice *splice, const struct cursor *cu
 /* The inner nodes on a cursor's path, from the root on, all owned by the caller alone. */
 struct way {
     struct node *own[TREE_DEPTH_MAX];
-    uint64_t counts[TREE_DEPTH_MAX + 1]; /* of elements below each of them, before the change */
+    uint64_t counts[TREE_DEPTH_MAX + 1]; /* the elements below each of these nodes, before the change */
 };
 
 /* Unshares the first `depth` inner nodes of the cursor's path, and notes them in `way`. Returns the node below. */
@@ -758,7 +758,7 @@ static struct node *path_take(const struct splice *splice, const struct cursor *
     return *link;
 }
 
-/* `fresh` takes the place of the node below the first `depth` inner nodes. */
+/* Replaces the node below the first `depth` inner nodes by `fresh`. */
 static void path_change(struct splice *splice, const struct cursor *cursor, unsigned depth, const struct way *way,
                         struct fresh *fresh)
 {
@@ -773,7 +773,7 @@ static void path_change(struct splice *splice, const struct cursor *cursor, unsi
     }
 }
 
-/* All other changes: leaves and inner nodes may be copied, split, joined or removed. */
+/* Handles all other changes, in which leaves and inner nodes may be copied, split, joined or removed. */
 static void change_nodes(struct splice *splice, const struct cursor *cursor)
 {
     struct fresh fresh = {.n = 0};
