@@ -8,10 +8,10 @@
 
 /* --- What a call names -------------------------------------------------------------------------------------------- */
 
-/* Commands that name channels: from which argument on, and how many. Leaving a channel is always allowed. */
+/* The commands whose channels are checked, and where those are in the arguments. Unsubscribing is always allowed. */
 static const struct {
     const char *name;
-    bool all; /* arguments from the first on, not only the first */
+    bool all; /* all arguments are channels, not only the first */
     bool is_pattern;
 } channel_commands[] = {
     {"publish", false, false},   {"spublish", false, false}, {"subscribe", true, false},
@@ -19,7 +19,8 @@ static const struct {
 };
 #define CHANNEL_COMMANDS (sizeof channel_commands / sizeof channel_commands[0])
 
-/* HELP has no row, and is allowed if any subcommand is. An unknown subcommand is allowed: it only gets an error. */
+/* True if a container's subcommand that has no row is allowed. HELP is allowed if any other subcommand is. An unknown
+ * subcommand is always allowed, since it only gets an error. */
 static bool is_harmless(const struct acl_selector *part, const struct command_table *table,
                         const struct command_entry *row, const struct iovec *argv, unsigned argc)
 {
@@ -45,7 +46,7 @@ struct key_check {
     const struct acl_selector *part;
     bool follows; /* the key may be a change feed, which shows all keys under its prefix */
     struct iovec refused;
-    unsigned n, refused_at; /* keys so far, and which of them was refused; 0: none */
+    unsigned n, refused_at; /* the number of keys so far, and the position of the refused one, or 0 */
 };
 
 static void check_key(void *ctx, struct iovec key, unsigned use)
@@ -62,8 +63,8 @@ static void check_key(void *ctx, struct iovec key, unsigned use)
     }
 }
 
-/* IDMP gives the reply of an earlier command to whoever names the same producer and id. So a producer is protected like
- * a key. */
+/* Checks the producer of IDMP as if it were a key, since IDMP returns the reply of an earlier command to any client
+ * that names the same producer and id. */
 static void check_producer(const struct store_command *row, const struct iovec *argv, unsigned argc,
                            struct key_check *keys)
 {
@@ -74,7 +75,7 @@ static void check_producer(const struct store_command *row, const struct iovec *
     }
 }
 
-/* Returns the position of the first channel that is refused; 0: none is. */
+/* Returns the position of the first channel that is refused, or 0 if none is. */
 static unsigned check_channels(const struct acl_selector *part, const char *name, const struct iovec *argv,
                                unsigned argc)
 {
@@ -156,7 +157,7 @@ static struct acl_decision check_parts(const struct acl_user *user, const struct
     return worst;
 }
 
-/* Returns the command that IDMP or CHECK wraps, and moves `call` to it. NULL: there is none. */
+/* Returns the command that IDMP or CHECK wraps, or NULL if there is none. Moves `call` to that command. */
 static const struct command_entry *behind_guard(const struct command_table *table, const struct command_entry *entry,
                                                 struct store_queued *call)
 {

@@ -15,7 +15,7 @@ static_assert(STORE_DATABASES < 32, "a mask has a bit for each database");
 
 #define LIST_PREFIX "db="
 #define LIST_PREFIX_LEN (sizeof LIST_PREFIX - 1)
-#define LIST_MAX 1024u /* numbers in one rule. More would not fit into the stored text of a user */
+#define LIST_MAX 1024u /* the most numbers in one rule; more would not fit into a user's stored text */
 
 static uint32_t bit_of(int64_t database)
 {
@@ -36,7 +36,7 @@ bool acl_databases_is_rule(const char *rule)
            strncasecmp(rule, LIST_PREFIX, LIST_PREFIX_LEN) == 0;
 }
 
-/* Parses numbers that are separated by commas. NULL, or the text of an error. */
+/* Parses numbers that are separated by commas. Returns NULL, or the text of an error. */
 static const char *parse_list(const char *text, int32_t numbers[LIST_MAX], unsigned *n)
 {
     for (char *end;; text = end + 1) {
@@ -62,7 +62,7 @@ static int compare_cb(const void *a, const void *b)
     return *(const int32_t *)a - *(const int32_t *)b; /* neither is negative */
 }
 
-/* Gives the rule for these sorted numbers, to be freed with free(). NULL: out of memory. */
+/* Returns the rule for these sorted numbers, or NULL if out of memory. The caller frees it with free(). */
 static char *format_list(const int32_t *numbers, unsigned n)
 {
     const size_t size = sizeof "resetdbs" + n * sizeof ",2147483647";
@@ -110,7 +110,7 @@ static bool is_named(const struct command_entry *leaf, const char *const *names,
     return arg_is_one_of((struct iovec){(void *)(uintptr_t)leaf->name, leaf->name_len}, names, n);
 }
 
-/* With BCAST or SINCE, a client gets the names of changed keys that it has not read, whatever their database. */
+/* True for tracking with BCAST or SINCE, which reports changed keys of any database, even unread ones. */
 static bool tracks_unread_keys(const struct store_queued *call)
 {
     bool found = false;
@@ -150,7 +150,7 @@ static bool uses_selected(const struct command_entry *leaf, const struct store_q
     if (row->keys[0].use != 0) { /* EXEC has keys only in its conditions, and a shard channel is no key */
         return (row->keys[0].use & KEY_NOT_KEY) == 0 && call->argc > 1;
     }
-    if ((row->flags & COMMAND_INTERNAL) != 0) { /* the client's command that it serves was checked */
+    if ((row->flags & COMMAND_INTERNAL) != 0) { /* the client's command that caused this one has been checked */
         return false;
     }
     return (command_categories(leaf) & (CATEGORY_KEYSPACE | CATEGORY_READ | CATEGORY_WRITE)) != 0 ||

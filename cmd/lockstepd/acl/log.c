@@ -12,7 +12,7 @@ static bool is_same(const struct acl_refusal *a, const struct acl_refusal *b)
            strcmp(a->object, b->object) == 0 && strcmp(a->user, b->user) == 0;
 }
 
-/* Find or make the entry for a refusal, and unlink it from the log. NULL: out of memory. */
+/* Finds or creates the entry for a refusal, and unlinks it from the log. Returns NULL if out of memory. */
 static struct acl_refusal *take_entry(struct acl_log *log, const struct acl_refusal *like)
 {
     struct acl_refusal *entry;

@@ -113,7 +113,7 @@ static const char *apply_category(struct acl_selector *s, const struct command_t
     return acl_selector_keep(s, rule);
 }
 
-/* "select|0" for a command that has no subcommands. */
+/* Adds a rule that allows a command without subcommands only with one first argument, such as "select|0". */
 static const char *add_first_argument(struct acl_selector *s, const char *rule)
 {
     const bool known = acl_strings_find(&s->first_arguments, rule + 1) < s->first_arguments.n;
@@ -155,7 +155,7 @@ static const char *apply_command(struct acl_selector *s, const struct command_ta
     return acl_selector_keep(s, rule);
 }
 
-/* Apply a + or - rule. One for a command that only Redis has is kept, in case a later version adds the command. */
+/* Applies a + or - rule. A rule for a command that only Redis has is kept, in case a later version adds it. */
 static const char *apply_signed(struct acl_selector *s, const struct command_table *table, const char *rule)
 {
     const char *error = rule[1] == '@' ? apply_category(s, table, rule) : apply_command(s, table, rule);
@@ -191,7 +191,7 @@ static const char *pattern_of(const char *rule)
     return strchr(rule, '~') + 1;
 }
 
-/* What "%RW~" allows. 0: the rule is not valid. */
+/* Returns the access that a rule such as "%RW~" allows, or 0 if the rule is invalid. */
 static unsigned access_of(const char *rule)
 {
     unsigned access = rule[0] == '~' ? ACL_READ | ACL_WRITE : 0;
@@ -350,7 +350,7 @@ static bool is_either(const char *rule, const char *a, const char *b)
     return strcasecmp(rule, a) == 0 || strcasecmp(rule, b) == 0;
 }
 
-/* Apply a rule that is a single keyword. False: the rule is no such keyword. */
+/* Apply a rule that is a single keyword. Returns false if the rule is not such a keyword. */
 static bool apply_token(struct acl_selector *s, const char *rule)
 {
     if (is_either(rule, "allkeys", "~*") || is_either(rule, "resetkeys", "resetkeys")) {

@@ -12,7 +12,7 @@
 #include "cmd/lockstepd/config/password.h"
 #include "store/arg.h"
 
-#define HASH_LEN 64u /* of SHA-256 in hexadecimal */
+#define HASH_LEN 64u /* the length of a SHA-256 hash in hexadecimal */
 
 /* The prefix of the serial number in a user's stored text. No rule begins like this. */
 static const char serial_mark[] = "serial:";
@@ -30,7 +30,7 @@ uint64_t acl_user_id(struct iovec name)
     return XXH3_64bits(name.iov_base, name.iov_len) | 1;
 }
 
-/* False: out of memory. */
+/* Returns false if out of memory. */
 static bool add_part(struct acl_user *user, struct acl_selector *part)
 {
     struct acl_selector **parts = realloc(user->parts, (user->n_parts + 1) * sizeof(struct acl_selector *));
@@ -98,7 +98,7 @@ static bool is_hash(struct iovec text)
     return n == text.iov_len && n == HASH_LEN;
 }
 
-/* A rule that begins with >, <, # or !. */
+/* Applies a password rule, which begins with >, <, # or !. */
 static const char *apply_password(struct acl_user *user, struct iovec rule)
 {
     const char kind = *(const char *)rule.iov_base;
@@ -144,8 +144,9 @@ static bool has_hash(const struct acl_user *user, const char given[PASSWORD_HASH
     return fits;
 }
 
-/* The hash by which the user may know this password. A password from a file may begin with a byte order mark. Clients
- * that read the same file send the mark, and people don't, so both work. */
+/* Computes the hash to look up among the user's passwords: that of `password`, or else that of `password` after a byte
+ * order mark. A password from a file may begin with the mark. Clients that read the same file send it, and people
+ * don't, so both must work. */
 static void hash_for(const struct acl_user *user, struct iovec password, char hash[PASSWORD_HASH_BYTES])
 {
     enum { MARK_BYTES = 3 };
@@ -219,7 +220,7 @@ static const char *apply_to_part(struct acl_selector *part, const struct command
     return error;
 }
 
-/* Returns the next token, and moves `*text` past it. Empty: there is none. */
+/* Returns the next token, and moves `*text` past it. The token is empty if none is left. */
 static struct iovec next_token(struct iovec *text, bool (*separates)(char c))
 {
     const char *at = text->iov_base, *end = at + text->iov_len;
@@ -235,7 +236,7 @@ static struct iovec next_token(struct iovec *text, bool (*separates)(char c))
     return (struct iovec){(void *)(uintptr_t)word, (size_t)(at - word)};
 }
 
-/* "(~key* +get)" */
+/* Applies a selector in parentheses, such as "(~key* +get)". */
 static const char *apply_parentheses(struct acl_user *user, const struct command_table *table, struct iovec rule,
                                      enum source source)
 {
@@ -266,7 +267,7 @@ static void reset(struct acl_user *user)
     memset(user->parts[0], 0, sizeof *user->parts[0]);
 }
 
-/* Apply a keyword about the user itself, not about its permissions. False: the rule is no such keyword. */
+/* Apply a keyword about the user itself, not about its permissions. Returns false for any other rule. */
 static bool apply_token(struct acl_user *user, struct iovec rule)
 {
     if (arg_is(rule, "on") || arg_is(rule, "off")) {
@@ -328,7 +329,7 @@ static bool is_tab(char c)
     return c == '\t';
 }
 
-/* Moves `text` behind the serial number, if there is one. */
+/* Returns the serial number at the start of `text`, and moves `text` past it. Returns 0 if there is none. */
 static uint64_t take_serial(struct iovec *text)
 {
     struct iovec rest = *text;

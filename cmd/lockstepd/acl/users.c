@@ -19,7 +19,7 @@
 #define PREFIX_BYTES (sizeof STORE_USER_PREFIX - 1)
 #define REVISION_OF_FILE ((uint64_t)INT64_MAX) /* marks users read from the file; no setting has it */
 
-/* Out of memory ends the process: a node that missed a change would admit users whom the cluster has locked out. */
+/* Ends the process when memory runs out: a node that missed a change would admit users who are locked out. */
 static _Noreturn void end_without_memory(void)
 {
     (void)fputs("lockstepd: out of memory for the users of the cluster\n", stderr);
@@ -198,7 +198,7 @@ static bool is_user(const struct store_setting *setting, struct iovec *name)
     return whole.iov_len > PREFIX_BYTES && memcmp(whole.iov_base, STORE_USER_PREFIX, PREFIX_BYTES) == 0;
 }
 
-/* False: no user has changed. */
+/* Reads new and changed users from the store. Returns true if there were any. */
 static bool read_changed(struct acl_users *users, const struct store *store, const struct acl_listener *listener)
 {
     struct store_setting setting;
@@ -241,7 +241,7 @@ static void restore_standard(struct acl_users *users, const struct acl_listener 
     listener->changed(listener->ctx, users->standard);
 }
 
-/* False: no user was removed. */
+/* Drops the users that the store no longer has. Returns true if there were any. */
 static bool drop_removed(struct acl_users *users, const struct store *store, const struct acl_listener *listener)
 {
     bool any = false;
@@ -278,8 +278,8 @@ bool acl_users_follow(struct acl_users *users, const struct store *store, const 
 
 /* --- The file ----------------------------------------------------------------------------------------------------- */
 
-/* Each user has a line with its name and its rules, with tabs in between. Before it stands a line with its version and
- * no tab, which 0.2.0 does not write, and ignores. */
+/* In the file, each user has a line with its name and rules, separated by tabs. The line before it holds the user's
+ * version and has no tab. Release 0.2.0 does not write that line, and ignores it. */
 bool acl_users_load(struct acl_users *users, const char *dir)
 {
     char *text = malloc(FILE_BYTES_MAX);

@@ -15,7 +15,7 @@
 struct audit_file {
     char *path;
     int fd;
-    bool is_reopened; /* `fd` has become another file since the last write began */
+    bool is_reopened; /* the file was reopened since the last write began */
     uv_loop_t *loop;
     uv_work_t work;
     bool is_writing;            /* the writer thread owns the next three fields */
@@ -131,7 +131,7 @@ void audit_file_attach(struct audit_file *file, uv_loop_t *loop)
 bool audit_file_add(struct audit_file *file, const void *line, size_t len)
 {
     if (file->waiting.len + len > AUDIT_WAITING_MAX || resp_buffer_reserve(&file->waiting, len) == NULL) {
-        file->waiting.failed = false; /* it still has whole lines */
+        file->waiting.failed = false; /* the buffer is still valid: it holds only whole lines */
         return false;
     }
     resp_buffer_append(&file->waiting, line, len);

@@ -8,15 +8,15 @@
 #include "cmd/lockstepd/calls/command.h"
 
 struct command_table {
-    struct command_entry *entries; /* one more than `count`: the last has no name */
+    struct command_entry *entries; /* `count` entries, followed by one without a name */
     unsigned count;
-    const struct command_entry **slots; /* by the hash of the name */
+    const struct command_entry **slots; /* a hash table of the entries, keyed by name */
     uint32_t mask;
     unsigned n_state_bits;
 };
 
-/* Length and three bytes tell names apart well enough; this is on every request's path. Setting bit 5 folds the case of
- * letters; that it also maps some other bytes onto each other costs nothing here. */
+/* Hashes only the length and three bytes, which tells names apart well enough and is cheap for every request. Setting
+ * bit 5 folds the case of letters. It also makes some other bytes collide, which is harmless. */
 static uint32_t name_hash(const unsigned char *name, size_t len)
 {
     if (len == 0) {
@@ -54,7 +54,7 @@ static void table_add(struct command_table *table, const struct command_entry *l
     *entry = *like;
     entry->name = like->row->name;
     entry->name_len = strlen(entry->name);
-    const char *permission = entry->row->permission; /* it names an earlier row */
+    const char *permission = entry->row->permission; /* the name of an earlier row */
     entry->permission = permission != NULL ? command_table_find(table, permission, strlen(permission)) : entry;
     assert(entry->permission != NULL);
     if ((entry->row->traits & TRAIT_SETS_STATE) != 0) {
@@ -101,7 +101,7 @@ struct command_table *command_table_new(const struct own_commands *own)
     for (unsigned i = 0; store_command_at(i) != NULL; i++) {
         rows++;
     }
-    while (slots < 4 * rows) { /* so that a search ends soon */
+    while (slots < 4 * rows) { /* a sparse table keeps probe sequences short */
         slots *= 2;
     }
     table->mask = (uint32_t)slots - 1;
@@ -178,7 +178,7 @@ const struct command_entry *command_find_sub(const struct command_entry *command
 
 const struct command_entry *command_leaf(const struct command_entry *command, const struct iovec *argv, unsigned argc)
 {
-    const bool may_contain = command->row->keys[0].use == 0 && argc > 1; /* spares most calls a look at names */
+    const bool may_contain = command->row->keys[0].use == 0 && argc > 1; /* lets most calls skip comparing names */
     const struct command_entry *sub = may_contain ? command_find_sub(command, argv[1]) : NULL;
 
     return sub != NULL ? sub : command;

@@ -1,4 +1,4 @@
-/* CLIENT: what a connection is called, and its settings. LIST and KILL are in client_filter.c. */
+/* CLIENT: a connection's name, and its settings. LIST and KILL are in client_filter.c. */
 #include "cmd/lockstepd/session/describe.h"
 #include "cmd/lockstepd/session/session.h"
 
@@ -49,7 +49,8 @@ void run_client_info(struct call *call)
     resp_buffer_fini(&text);
 }
 
-/* Every node takes writes, so none has to send -REDIRECT. Unknown capabilities are those of newer clients. */
+/* Records the capability `redirect`, although no node has to send -REDIRECT, since every node accepts writes. Unknown
+ * capabilities are ignored: they come from newer clients. */
 void run_client_capa(struct call *call)
 {
     for (unsigned i = 2; i < call->argc; i++) {

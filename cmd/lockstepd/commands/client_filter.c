@@ -1,5 +1,5 @@
-/* CLIENT LIST and CLIENT KILL: the filters that choose clients of this node. A client must pass all of them. Of a
- * filter that is given twice the last one counts, but ids add up. */
+/* CLIENT LIST and CLIENT KILL: the filters that choose clients of this node. A client must pass all of them. If a
+ * filter is given twice, the last one counts, except that ids accumulate. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,7 +9,7 @@
 #include "cmd/lockstepd/session/session.h"
 #include "store/arg.h"
 
-/* Those up to BY_CAPA have a negation, such as NOT-DB. */
+/* The filters up to BY_CAPA have a negation, such as NOT-DB. */
 enum kind {
     BY_ID,
     BY_TYPE,
@@ -40,7 +40,7 @@ enum client_type { TYPE_NORMAL, TYPE_PUBSUB, TYPE_NEVER /* clients of this type 
 struct filter {
     enum kind kind;
     bool is_negated;
-    const struct iovec *value; /* NULL: it was not given */
+    const struct iovec *value; /* NULL if the filter was not given */
     int64_t number;            /* what the value means: a type, a database, seconds, yes or no, or a bit per letter */
     const struct acl_user *user;
 };
@@ -48,7 +48,7 @@ struct filter {
 struct choice {
     struct call *call;
     bool kills;
-    struct filter filters[KINDS][2]; /* plain, negated */
+    struct filter filters[KINDS][2]; /* for each kind, the plain filter and the negated one */
     /* session.listed is `mark` for clients named by ID, and `mark` + 1 for those named by NOT-ID. */
     uint64_t mark;
     struct session **named; /* the clients named by ID, in that order, each once */
@@ -57,7 +57,7 @@ struct choice {
 
 /* --- Arguments ---------------------------------------------------------------------------------------------------- */
 
-/* False: it is no filter. */
+/* Parses the name of a filter. Returns false if the name is unknown. */
 static bool read_kind(struct iovec name, struct filter *filter)
 {
     *filter = (struct filter){.is_negated = name.iov_len > 4 && arg_is((struct iovec){name.iov_base, 4}, "not-")};
@@ -70,7 +70,7 @@ static bool read_kind(struct iovec name, struct filter *filter)
     return filter->kind <= (filter->is_negated ? BY_CAPA : BY_SKIPME);
 }
 
-/* A bit for each letter, by its index in `known`. -1: a letter is unknown. */
+/* Returns a bit for each letter, by its index in `known`, or -1 if a letter is unknown. */
 static int64_t letter_bits(struct iovec letters, const char *known)
 {
     int64_t bits = 0;
@@ -92,7 +92,7 @@ static int64_t read_type(struct iovec name)
     return arg_is(name, "normal") ? TYPE_NORMAL : arg_is(name, "pubsub") ? TYPE_PUBSUB : -1;
 }
 
-/* DB, MAXAGE and IDLE. False: the error has been replied. */
+/* Parses the value of DB, MAXAGE or IDLE. Returns false after an error reply. */
 static bool read_number(struct call *call, struct filter *filter)
 {
     const unsigned databases = call->session->owner->config->databases;
@@ -109,7 +109,7 @@ static bool read_number(struct call *call, struct filter *filter)
     return false;
 }
 
-/* False: the error has been replied. */
+/* Parses a filter's value. Returns false after an error reply. */
 static bool read_value(struct call *call, struct filter *filter)
 {
     const struct iovec value = *filter->value;
@@ -179,7 +179,7 @@ static unsigned read_ids(struct choice *choice, unsigned at, bool is_negated)
     return at;
 }
 
-/* False: the error has been replied. Either way `named` is to be freed. */
+/* Parses all filters. Returns false after an error reply. The caller frees `choice->named` in either case. */
 static bool choice_read(struct choice *choice)
 {
     struct call *call = choice->call;
@@ -271,10 +271,11 @@ static bool choice_has(const struct choice *choice, const struct session *s)
             return false;
         }
     }
-    return s->remote == NULL; /* its client is listed at its own node */
+    return s->remote == NULL; /* a remote session's client is listed by the node that it is connected to */
 }
 
-/* The next matching client after `s` (NULL: the first). `*at` starts at 0. With ID, only named clients are visited. */
+/* Returns the next matching client after `s`, or the first if `s` is NULL. `*at` must start at 0. With an ID filter,
+ * only the named clients are visited. */
 static struct session *choice_next(const struct choice *choice, struct session *s, unsigned *at)
 {
     do {
@@ -305,7 +306,7 @@ void run_client_list(struct call *call)
     free(choice.named);
 }
 
-/* `counts`: the reply is the number of clients. */
+/* Kills the matching clients. If `counts` is set, the reply is their number. */
 static void kill_chosen(const struct choice *choice, bool counts)
 {
     struct call *call = choice->call;

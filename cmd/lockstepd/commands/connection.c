@@ -58,8 +58,8 @@ void run_select(struct call *call)
     }
 }
 
-/* After a login. False: the client is above a limit of connections, and gets the error as its last reply. Inside EXEC
- * the connection can't close, so the client's next command is refused instead. */
+/* Checks the connection limits after a login. Returns false if the client exceeds one: the error is then its last
+ * reply. Inside EXEC the connection can't close, so the client's next command is refused instead. */
 static bool may_stay(struct call *call, bool is_hello)
 {
     const char *error = call->in_exec ? NULL : connection_limits_login(call->session, is_hello);
@@ -71,7 +71,7 @@ static bool may_stay(struct call *call, bool is_hello)
     return error == NULL;
 }
 
-/* False if an error was replied, or the command will be retried later. */
+/* Authenticates the client. Returns false after an error reply, or if the command will be retried later. */
 static bool log_in(struct call *call, struct iovec user, struct iovec password)
 {
     if (login_asks_leader(call, user, password)) {
@@ -131,7 +131,8 @@ struct hello_options {
     bool has_mode;
 };
 
-/* Reads the option at argv[`*at`], and moves `*at` behind it. AUTH logs in at once. False: an error was replied. */
+/* Parses the option at argv[`*at`], and moves `*at` past it. AUTH logs in at once. Returns false after an error
+ * reply. */
 static bool hello_option(struct call *call, unsigned *at, struct hello_options *hello)
 {
     const struct iovec *word = &call->argv[*at];
@@ -162,7 +163,7 @@ static bool hello_option(struct call *call, unsigned *at, struct hello_options *
     return false;
 }
 
-/* False: the error has been replied. */
+/* Returns false after an error reply. */
 static bool hello_parse(struct call *call, struct hello_options *hello)
 {
     if (call->argc > 1 && !arg_integer(call->argv[1], &hello->version)) {

@@ -50,7 +50,8 @@ static void help(struct call *call)
     resp_write_status(call->out, "    Print this help.");
 }
 
-/* An administrative command that waits, as for earlier requests, has its permission checked again afterwards. */
+/* Runs a subcommand. If an administrative one has to wait, for example for earlier requests, its permission is checked
+ * again afterwards. */
 static void run_sub(const struct command_entry *container, const struct command_entry *sub, struct call *call)
 {
     struct session *s = call->session;

@@ -1,5 +1,5 @@
-/* COMMAND: what commands there are, what they take, where their keys stand. Clients read it to route and to complete.
- * Everything comes from the rows of the commands. */
+/* COMMAND: describes the commands, their arguments and the positions of their keys. Clients use it for routing and
+ * completion. Everything comes from the rows of the command table. */
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
@@ -157,7 +157,7 @@ static void reply_find_keys(struct call *call, const struct store_key_range *ran
     }
     reply_number(call, "keystep", range->step);
     if (!counted) {
-        reply_number(call, "limit", streams ? 2 : 0); /* the keys are one half of what is left */
+        reply_number(call, "limit", streams ? 2 : 0); /* the keys are the first half of the remaining arguments */
     }
 }
 
@@ -177,7 +177,7 @@ static void reply_begin_search(struct call *call, const struct store_key_range *
     }
 }
 
-/* One of the key specifications: where the search for keys begins, and which arguments from there on are keys. */
+/* Writes one key specification: where the search for keys begins, and which arguments from there on are keys. */
 static void reply_key_range(struct call *call, const struct store_key_range *range, const char *keyword)
 {
     resp_write_map(call->out, call->proto, 3);
@@ -187,8 +187,8 @@ static void reply_key_range(struct call *call, const struct store_key_range *ran
     reply_find_keys(call, range);
 }
 
-/* Clients ask COMMAND GETKEYS for the key behind the STORE of SORT, and for those of conditions and guarded commands.
- */
+/* Counts the key ranges that have a key specification. The STORE key of SORT, and the keys of conditions and of wrapped
+ * commands, have none: clients ask COMMAND GETKEYS for those. */
 static unsigned count_key_ranges(const struct store_command *row)
 {
     unsigned n = 0;
@@ -205,7 +205,7 @@ static bool is_fixed(const struct store_key_range *range)
     return range->last < KEYS_OF_CONDITIONS;
 }
 
-/* The fields up to the subcommands. */
+/* Writes the fields of a COMMAND INFO entry that come before the subcommands. */
 static void reply_row(struct call *call, const struct store_command *row)
 {
     const unsigned n_ranges = count_key_ranges(row);
@@ -250,7 +250,7 @@ static void reply_info(struct call *call, const struct command_entry *entry)
     }
 }
 
-/* A request with more names than there are commands has duplicates, and could keep the node busy. */
+/* Refuses a request with more names than there are commands: it has duplicates, and could keep the node busy. */
 static bool names_too_many(struct call *call)
 {
     const bool too_many = call->argc > 2 + command_table_count(call->session->owner->commands);
@@ -282,7 +282,7 @@ void run_command_info(struct call *call)
     }
 }
 
-/* COMMAND alone is COMMAND INFO of all. */
+/* COMMAND without arguments is COMMAND INFO for all commands. */
 void run_command(struct call *call)
 {
     if (call->argc == 1) {
@@ -320,7 +320,7 @@ static void reply_argument_flags(struct call *call, const struct store_argument 
     }
 }
 
-/* The fields of one argument. Those inside it follow as its last field. */
+/* Writes the fields of one argument. Its nested arguments follow as its last field. */
 static void reply_argument(struct call *call, const struct store_argument *a)
 {
     const bool flags = a->optional || a->multiple;
@@ -351,7 +351,7 @@ static void reply_argument(struct call *call, const struct store_argument *a)
     }
 }
 
-/* `more` fields follow the texts and the arguments. */
+/* Writes a command's documentation and arguments as a map, to which the caller adds `more` fields. */
 static void reply_texts(struct call *call, const struct store_command *row, size_t more)
 {
     struct store_argument arguments[COMMAND_ARGUMENTS_MAX];
@@ -415,7 +415,7 @@ void run_command_docs(struct call *call)
 
 enum list_filter { LIST_ALL, LIST_MODULE, LIST_PATTERN, LIST_CATEGORY };
 
-#define LIST_PATTERN_MAX 256u /* bytes: all names are much shorter */
+#define LIST_PATTERN_MAX 256u /* in bytes; all command names are much shorter */
 
 static bool in_category(const struct command_entry *entry, struct iovec category)
 {

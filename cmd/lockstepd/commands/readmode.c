@@ -6,7 +6,7 @@
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/session.h"
 
-/* With one group a number. With several groups a token, which READMODE session takes as well. */
+/* Writes the revision: a number with one group, or with several a token, which READMODE session also accepts. */
 static void write_revision(struct call *call)
 {
     const struct session *s = call->session;

@@ -7,8 +7,8 @@
 #define CATCH_UP_MS_MAX 10000u
 
 struct save_wait {
-    struct wait wait; /* first */
-    struct save save; /* of SAVE */
+    struct wait wait; /* must be first */
+    struct save save; /* used only by SAVE */
 };
 
 static void start_in_background(struct call *call, bool is_rewrite)

@@ -68,7 +68,7 @@ static bool is_dispensable(struct sessions *owner)
     return true;
 }
 
-/* No reply: the connection ends with the node. What was acknowledged is durable whatever the option says. */
+/* Stops the node without a reply. Acknowledged writes are durable whatever option SHUTDOWN was given. */
 static void shut_down(struct call *call)
 {
     node_log(call->session->owner->node, 1, "SHUTDOWN by %s", conn_peer_name(call->session->conn));

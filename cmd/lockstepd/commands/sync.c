@@ -20,16 +20,16 @@
 #include "store/tier.h"
 
 #define CATCH_UP_MS_MAX 5000u
-#define STALL_MS_MAX 60000u /* limits a stalled client: copy-on-write memory grows meanwhile */
+#define STALL_MS_MAX 60000u /* the timeout for a stalled client, since copy-on-write memory grows meanwhile */
 #define CHUNK_BYTES 65536u
 #define BACKLOG_BYTES_MAX ((size_t)1024 * 1024)
 
 struct sync {
-    struct wait wait;     /* first */
-    uint64_t since_us;    /* when the earlier requests had ended, on the scale of env */
+    struct wait wait;     /* must be first */
+    uint64_t since_us;    /* when the earlier requests had ended, on the clock of env */
     uint64_t writable_ms; /* when the client's buffer last had space; by uv_now */
-    int pipe;             /* from the child; -1: there is none yet */
-    uv_poll_t poll;       /* of the pipe: only wakes the loop */
+    int pipe;             /* the pipe from the child; -1 until the child has started */
+    uv_poll_t poll;       /* watches the pipe, only to wake the loop */
 };
 
 /* --- The child ---------------------------------------------------------------------------------------------------- */
@@ -52,7 +52,7 @@ static void put_file(void *file, const void *data, size_t len)
     }
 }
 
-/* A file that lacks something must not pass for a backup. */
+/* Fails the export if something would be left out, since an incomplete file must not pass for a backup. */
 static void refuse_cb(void *file, unsigned database, struct iovec name, const char *what)
 {
     (void)database, (void)name;
@@ -108,7 +108,7 @@ static int start_child(struct sync *sync)
     if (pipe2(ends, O_CLOEXEC) != 0) {
         return errno;
     }
-    (void)signal(SIGCHLD, SIG_IGN); /* the kernel reaps it; the client sees whether the file is whole */
+    (void)signal(SIGCHLD, SIG_IGN); /* the kernel reaps the child; the client sees whether the file is whole */
     const pid_t pid = fork();
     if (pid == 0) {
         run_child(group_store(owner->first_group), sync->wait.session->wants_only_functions, ends[1]);
@@ -125,7 +125,7 @@ static int start_child(struct sync *sync)
     return 0;
 }
 
-/* True: the error is written. */
+/* Starts the child once this node has caught up. Returns true if it has replied with an error. */
 static bool try_start(struct sync *sync)
 {
     const struct sessions *owner = sync->wait.session->owner;
@@ -218,7 +218,7 @@ static void release_cb(struct wait *wait)
     }
 }
 
-/* NULL: the client may have the file. */
+/* Returns the error that refuses the file to this client, or NULL if the client may have it. */
 static const char *refusal(const struct session *s)
 {
     const bool gets_messages = !list_empty(&s->subscriptions) || !list_empty(&s->redirected) ||

@@ -24,7 +24,7 @@ static void put_text(struct text *t, const char *text)
 
 /* A group of arguments that is partly written. */
 struct level {
-    const struct store_argument *group; /* NULL: the outermost */
+    const struct store_argument *group; /* NULL at the outermost level */
     unsigned left;
 };
 

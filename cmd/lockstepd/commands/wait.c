@@ -1,32 +1,29 @@
 /* WAIT numreplicas timeout. A majority already stores every write that was answered. So WAIT has to wait only if the
- * client asks for more replicas. The leader then watches how far the others are. Another node can't see that, and
- * replies with the number that the majority guarantees.
- *
- * WAITAOF numlocal numreplicas timeout is the same, since nodes count as having only what is on their disks. It may
- * also wait for the disk of this node, which need not be one of the majority.
- *
- * A non-cluster client of a sharded cluster may have written to any shard. It is told what the majority of the smallest
- * shard guarantees, and that this node's disk has nothing. */
+ * client asks for more replicas. The leader then watches the progress of the followers. Another node can't see that,
+ * and replies with the number that the majority guarantees.  WAITAOF numlocal numreplicas timeout is the same, since a
+ * node counts as having an entry only once it is on disk. It may also wait for the disk of this node, which need not be
+ * one of the majority.  A non-cluster client of a sharded cluster may have written to any shard. It is told what the
+ * majority of the smallest shard guarantees, and that this node's disk has nothing. */
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/session.h"
 
 /* The log of one group that the session has used. */
 struct waited_log {
     struct group *group;
-    uint64_t index;       /* that replicas should have */
-    uint64_t revision;    /* the newest one that the session has seen */
+    uint64_t index;       /* the log index that replicas should have */
+    uint64_t revision;    /* the newest revision that the session has seen */
     uint64_t local_index; /* an entry at or after `revision`; 0: this node has not applied one yet */
 };
 
 struct replicas_wait {
-    struct wait wait; /* first */
-    uint64_t wanted;  /* replicas */
+    struct wait wait; /* must be first */
+    uint64_t wanted;  /* the number of replicas that the client asks for */
     bool tells_local, wants_local;
     unsigned n;
     struct waited_log logs[]; /* one for each group */
 };
 
-/* Replicas, besides the leader, that are known to have a log up to its index. */
+/* Returns how many replicas, besides the leader, are known to have the log up to `log->index`. */
 static uint64_t replicas_of(const struct waited_log *log, bool *leads)
 {
     struct replica_info info;
@@ -43,7 +40,8 @@ static uint64_t replicas_of(const struct waited_log *log, bool *leads)
     return seen > guaranteed ? seen : guaranteed;
 }
 
-/* The fewest replicas over all logs. `*may_grow`: this node leads a group that has fewer than `wanted`. */
+/* Returns the lowest replica count of all logs. Sets `*may_grow` if this node leads a group with fewer than
+ * `wanted`. */
 static uint64_t replicas_at(const struct waited_log *logs, unsigned n, uint64_t wanted, bool *may_grow)
 {
     uint64_t fewest = UINT64_MAX;
@@ -83,7 +81,7 @@ static struct waited_log log_now(const struct session_part *part)
     return log;
 }
 
-/* The logs of the groups in which the session has written or read something, or of the first group. */
+/* Lists the logs of the groups that the session has used, or else that of the first group. Returns their number. */
 static unsigned logs_get(const struct session *s, struct waited_log *logs)
 {
     const struct session_part *part = &s->first;
@@ -131,8 +129,8 @@ static bool answer_cb(struct wait *wait, bool late)
     return true;
 }
 
-/* The replicas that a shard's majority guarantees, in its smallest region, since any may be a group's home. Non-voters
- * can't be recognized in other shards, so an even number of members is rounded down. */
+/* Returns how many replicas a shard's majority guarantees in its smallest region, since any region may be a group's
+ * home. Non-voters can't be recognized in other shards, so an even number of members is rounded down. */
 static uint64_t replicas_of_shard(const struct shard *shard)
 {
     uint64_t fewest = UINT64_MAX;

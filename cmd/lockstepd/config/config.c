@@ -142,7 +142,7 @@ const char *config_choices(enum config_type type)
     case CONFIG_POLICY:
         return STORE_POLICY_NAMES;
     case CONFIG_AUTH:
-        return "no, optional, yes"; /* enum tls_auth */
+        return "no, optional, yes"; /* in the order of enum tls_auth */
     case CONFIG_ORDER:
         return "connection, slot, batch";
     case CONFIG_BALANCE:

@@ -24,7 +24,7 @@ struct conversion {
     char last[CONFIG_NAME_BYTES]; /* the name of the last option that was left out */
 };
 
-/* `text` may quote a value, whose line feed must not end the comment. */
+/* Writes `text` as a comment. It may quote a value with a line feed, which must not end the comment. */
 static void comment(struct conversion *c, const char *text, bool is_problem)
 {
     char line[CONFIG_ERROR_MAX];

@@ -21,7 +21,7 @@ static bool given(const struct config *config, const char *name)
     return config_is_given(config, option);
 }
 
-/* `*own`: this node's member line, NULL if there are no member lines. */
+/* Checks the member lines. Sets `*own` to this node's line, or to NULL if there are no member lines. */
 static bool finish_members(const struct config *config, const struct config_member **own, char *error)
 {
     *own = NULL;
@@ -83,7 +83,7 @@ static bool finish_spare(struct config *config, const struct config_member **own
     }
     if (*own == NULL) {
         *own = m;
-        return true; /* without join, the data directory must name the cluster: spare_knows_cluster */
+        return true; /* without `join`, the data directory must name the cluster; spare_knows_cluster checks that */
     }
     return (strcmp(m->host, (*own)->host) == 0 && m->port == (*own)->port && m->peer_port == (*own)->peer_port &&
             strcmp(m->region, (*own)->region) == 0) ||
@@ -245,7 +245,8 @@ static bool finish_reads(struct config *config, char *error)
                   config->read_mode, READ_MODE_STALE_MS_MAX);
 }
 
-/* Clients that follow -MOVED expect one leader per slot, and a slot may hold keys of several regions. */
+/* Refuses `redirect` with `standalone`, or with several regions. Clients that follow -MOVED expect one leader per slot,
+ * and a slot may hold keys of several regions. */
 static bool finish_redirect(const struct config *config, char *error)
 {
     if (config->redirect && config->standalone) {
@@ -348,7 +349,7 @@ bool config_finish(struct config *config, char *error)
     return errors.n == 0;
 }
 
-/* A value that is refused is replaced by the one before, which has passed the same checks. */
+/* If the value is refused, the previous one is restored, which has passed the same checks. */
 bool config_inherit(struct config *config, const struct config_option *option, const char *value, char *error)
 {
     const unsigned number = config_option_number(option);

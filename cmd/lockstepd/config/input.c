@@ -10,7 +10,7 @@
 #include "cmd/lockstepd/config/internal.h"
 #include "cmd/lockstepd/config/rewrite.h"
 
-#define ERRORS_MAX 500u /* per input, which may not be a configuration at all */
+#define ERRORS_MAX 500u /* the most errors per input, which may not be a configuration at all */
 #define FILES_MAX 256u  /* files per input, counting includes */
 #define DEPTH_MAX 8u    /* nesting depth of includes */
 
@@ -19,8 +19,8 @@ struct source {
     struct source *below; /* the source to read after this one */
     const char *at, *end; /* the rest of the text */
     unsigned line, depth;
-    bool seen[CONFIG_OPTIONS_MAX]; /* options that it has set */
-    char name[256];                /* for errors */
+    bool seen[CONFIG_OPTIONS_MAX]; /* the options that this source has set */
+    char name[256];                /* the source's name in error messages */
     char text[];
 };
 
@@ -207,9 +207,9 @@ static bool has_only_numbers(const char *text)
     return text[strspn(text, "0123456789. \"'")] == '\0';
 }
 
-/* True if nobody misses this option of Redis: it is harmless, or the value turns off what Lockstep lacks anyway. A
- * value is one word, and then only numbers as in `save 60 1`. Anything else could be a mistyped flag, or a file, that
- * matters. */
+/* True if this option of Redis can be ignored: it is harmless, or its value turns off what Lockstep lacks anyway. The
+ * value must be one word, followed only by numbers as in `save 60 1`. Anything else could be a mistyped flag or a file
+ * name that matters. */
 static bool can_ignore(const char *name, const char *value)
 {
     const struct config_advice *advice = config_advice_unless_mistyped(name);
@@ -223,7 +223,7 @@ static bool can_ignore(const char *name, const char *value)
     return is_plain && (advice->harmless || (!advice->matters && strcasecmp(value, "no") == 0));
 }
 
-/* Returns the number of words that the flag has, with its value. 0: it can't be ignored. */
+/* Returns the number of words that the flag has, with its value, or 0 if the flag can't be ignored. */
 static int ignore_flag(struct config *config, const char *name, char **words, int n)
 {
     const char *end = words[0] + strcspn(words[0], "= ");
@@ -241,7 +241,7 @@ static int ignore_flag(struct config *config, const char *name, char **words, in
 }
 
 /* Reads the flag that begins at words[0]. It is `--name value`, `--name=value`, or one word with the name and the value
- * as in a file. Returns the number of words that it has; 0: `why` says what is wrong. */
+ * as in a file. Returns the number of words that it has, or 0 with the error in `why`. */
 static int read_flag(struct input *in, struct source *flags, char **words, int n, char *why)
 {
     struct config_line line;

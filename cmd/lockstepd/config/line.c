@@ -19,8 +19,7 @@ static bool is_blank(char c)
     return c == ' ' || c == '\t';
 }
 
-/* Reads one escape from behind its backslash and moves `*at` behind it. Returns the byte, or -1 if the escape is wrong.
- */
+/* Reads the escape after a backslash, and moves `*at` past it. Returns the byte, or -1 if the escape is invalid. */
 static int unescape(const char **at, const char *end)
 {
     if (*at == end) {
@@ -104,8 +103,8 @@ static const char *read_token(const char **at, const char *end, char *value, siz
     return wrong;
 }
 
-/* Reads the value: the rest of the line up to a comment. One space is kept between words. `*value_end`: behind its last
- * word. Returns what is wrong, or NULL. */
+/* Reads the value: the rest of the line up to a comment. One space is kept between words. Sets `*value_end` to the end
+ * of the last word. Returns what is wrong, or NULL. */
 static const char *read_value(const char *at, const char *end, char *value, const char **value_end)
 {
     size_t len = 0;
@@ -125,7 +124,7 @@ static const char *read_value(const char *at, const char *end, char *value, cons
     return first ? "value is missing" : NULL;
 }
 
-/* NULL: no option has a similar name. */
+/* Returns the name of an option that is similar to `name`, or NULL if there is none. */
 static const char *find_similar(const char *name)
 {
     struct spelling spelling = spelling_of(name, strlen(name));
@@ -211,7 +210,7 @@ bool config_read_line(const char *at, const char *end, struct config_line *line,
     while (at < end && !is_blank(*at)) {
         at++;
     }
-    const char *equals = memchr(name, '=', (size_t)(at - name)); /* what follows it may be a password */
+    const char *equals = memchr(name, '=', (size_t)(at - name)); /* what follows the = may be a password */
     line->option = config_read_name(name, (size_t)((equals != NULL ? equals : at) - name), line->name, error);
     if (line->option == NULL) {
         return false;
@@ -227,7 +226,8 @@ bool config_read_line(const char *at, const char *end, struct config_line *line,
     return wrong == NULL;
 }
 
-/* Without quotes, # at the beginning of a word begins a comment, and of several spaces one is read. */
+/* Quotes the value if needed: without quotes, a # that begins a word starts a comment, and several spaces become
+ * one. */
 void config_write_value(FILE *out, const char *value)
 {
     if (value[0] != '\0' && strcmp(value, "=") != 0 && strpbrk(value, " #\"'") == NULL) {

@@ -15,7 +15,8 @@
 #include <unistd.h>
 
 #define FILE_MODE 0640u
-/* How long a line is waited for. After an error the process may end at once, and the line would be lost. */
+/* How long the caller waits for a line to be written. It waits longer for an error, after which the process may end at
+ * once and lose the line. */
 #define WAIT_MS 100u
 #define LAST_WAIT_MS 1000u
 

@@ -104,7 +104,7 @@ static bool is_loopback(const char *address)
     return strncmp(address, "127.", 4) == 0 || strcmp(address, "::1") == 0;
 }
 
-/* An address can't be bound beside the wildcard of its family, which covers it. */
+/* Stores the addresses in `config`, except those that a wildcard of their family covers: both can't be bound. */
 static void addresses_store(const struct addresses *all, struct config *config)
 {
     size_t len = 0;
@@ -201,7 +201,7 @@ static enum host_kind host_kind_of(const char *host)
     return add_name(&own, host) == NULL ? HOST_THIS : HOST_OTHER;
 }
 
-/* Decide by the option `bind`. If that would work on any host, decide by this node's member line. */
+/* Decides by the option `bind`. If that would work on any host, decide by this node's member line. */
 bool config_is_of_other_host(const struct config *config, char address[CONFIG_ERROR_MAX])
 {
     char word[CONFIG_TOKEN_BYTES];

@@ -80,7 +80,7 @@ static bool parse_region(const char *text, struct config_member *m, char *error)
 bool config_parse_member(const char *text, struct config_member *member, char *error)
 {
     struct config_member m = {0};
-    char address[320]; /* for any name of the DNS, so that the error can say that it is too long */
+    char address[320]; /* fits any DNS name, so that the error can say that the name is too long */
     char *host, *port, *peer_port;
     const char *rest = text;
     if (!config_parse_digits(&rest, &m.id) || m.id == 0 || m.id > INT64_MAX || (*rest != ' ' && *rest != '\t')) {
@@ -119,7 +119,7 @@ bool config_parse_member(const char *text, struct config_member *member, char *e
     return true;
 }
 
-/* The member with the next higher id; NULL: there is none. */
+/* Returns the member with the next higher id, or NULL if there is none. */
 static const struct config_member *member_after(const struct config *config, uint64_t id)
 {
     const struct config_member *next = NULL;

@@ -50,7 +50,8 @@ static bool check_options(const struct config *config, char *error)
            REFUSE(error, "pool-index %u is above pool-nodes %u", config->pool_index, config->pool_nodes);
 }
 
-/* A node of the pool inherits no port, since the other nodes of its host would inherit the same. */
+/* Offsets each given port by this node's index in the pool. A pool node inherits no port from the cluster, since the
+ * other nodes of its host would inherit the same one. */
 static bool shift_ports(struct config *config, char *error)
 {
     const struct config_option *option;

@@ -68,7 +68,7 @@ bool user_limits_next(const char **text, struct user_limits_entry *entry)
     return found;
 }
 
-/* The first entry of a user. Its `user` is NULL if there is none. */
+/* Returns the first entry for a user. The entry's `user` is NULL if there is none. */
 static struct user_limits_entry find(const char *text, const char *user, size_t user_len)
 {
     struct user_limits_entry entry;
@@ -81,7 +81,7 @@ static struct user_limits_entry find(const char *text, const char *user, size_t 
     return (struct user_limits_entry){0};
 }
 
-/* NULL, or what is wrong with the value. */
+/* Returns what is wrong with the value, or NULL. */
 static const char *check(const char *text)
 {
     const char *error = strlen(text) >= CONFIG_USER_LIMITS_BYTES ? "it may have at most 2047 bytes"

@@ -5,7 +5,7 @@
 #include "base/text_list.h"
 #include "cmd/lockstepd/config/internal.h"
 
-/* False: the item has another shape. */
+/* Parses one ID=HOST:PORT. Returns false if the item is malformed. */
 static bool parse_entry(struct text_item item, struct config_via *via)
 {
     const char *port = memrchr(item.at, ':', item.len), *host = item.at;

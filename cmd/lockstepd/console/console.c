@@ -51,7 +51,7 @@ void console_free(struct console *console)
 
 /* --- Who asks ----------------------------------------------------------------------------------------------------- */
 
-/* Several nodes may run on one host, where their ports share all cookies. */
+/* The name of this node's cookie. It differs between nodes, since all ports of one host share their cookies. */
 struct cookie_name {
     char text[40];
 };
@@ -63,7 +63,7 @@ static struct cookie_name cookie_name(const struct console *console)
     return name;
 }
 
-/* The token in the header Cookie; empty: there is none. */
+/* Returns the token in the Cookie header, or an empty one if there is none. */
 static struct iovec token_of(const struct console *console, const struct http_request *request)
 {
     const struct cookie_name name = cookie_name(console);
@@ -96,8 +96,8 @@ static bool is_own_name(const struct console *console, const char *host)
            strncasecmp(host, self.host, len) == 0;
 }
 
-/* A `nopass` user accepts any password. So such a user must connect from where clients need no password, and not
- * through an attacker's page. */
+/* Returns `user`, or NULL if the user is refused. A `nopass` user accepts any password, so it must connect from where
+ * clients need no password, and not through an attacker's page. */
 static const struct acl_user *check(const struct console *console, const struct http_request *request,
                                     const struct acl_user *user)
 {
@@ -110,7 +110,7 @@ static const struct acl_user *check(const struct console *console, const struct 
     return user;
 }
 
-/* The user with this name and password. NULL: refused. */
+/* Returns the user with this name and password, or NULL if the login is refused. */
 static const struct acl_user *admit(struct console *console, const struct http_request *request,
                                     const struct http_basic *basic)
 {
@@ -131,7 +131,7 @@ static const struct acl_user *admit(struct console *console, const struct http_r
     return user;
 }
 
-/* The user of a request. NULL: the request is not authenticated. */
+/* Returns the user of a request, or NULL if the request is not authenticated. */
 static const struct acl_user *user_of(struct console *console, const struct http_request *request)
 {
     struct permissions *permissions = console->sessions->permissions;
@@ -172,7 +172,7 @@ static bool may_view(const struct console *console, const struct acl_user *user)
     return permissions_permit(console->sessions->permissions, user, "lockstep", "status");
 }
 
-/* Name and password are in the header Authorization. Another site's page can't send that without being asked first. */
+/* Logs in with the Authorization header, which another site's page can't send without a CORS preflight. */
 static struct http_answer log_in(struct console *console, const struct http_request *request)
 {
     struct http_basic basic;

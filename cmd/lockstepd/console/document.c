@@ -23,7 +23,7 @@
 
 static_assert(NODE_METRIC_UNKNOWN == UINT64_MAX, "json_put_number writes it as null");
 
-/* The next element of an array. */
+/* Begins element `i` of an array: writes a comma unless it is the first, and then `opens`. */
 static void next(struct resp_buffer *out, unsigned i, const char *opens)
 {
     resp_buffer_append_text(out, i > 0 ? "," : "");
@@ -364,7 +364,7 @@ static void write_view(struct resp_buffer *out, struct sessions *owner, const st
     write_events(out, owner);
 }
 
-/* Without the shard's own view, this node knows only its links. */
+/* Writes another shard whose own view is missing, so that this node knows only its links to that shard. */
 static void write_other_shard(struct resp_buffer *out, const struct state_shard *shard)
 {
     const struct shard *listed = shard->listed;

@@ -15,26 +15,26 @@ enum poll_kind { POLL_REQUEST = 1, POLL_REPORT, POLL_RELAYED };
 
 struct wire_poll {
     uint8_t channel, kind, with_view;
-    uint8_t shard; /* POLL_RELAYED: whose report it is */
+    uint8_t shard; /* for POLL_RELAYED, the shard that made the report */
     uint8_t unused[4];
-    /* By the poller's clock. A report repeats it, so a delayed one does not pass for fresh. POLL_RELAYED has the time
-     * since then instead. */
+    /* When the poll was sent, by the poller's clock. A report repeats this time, so that a delayed report does not pass
+     * for fresh. In POLL_RELAYED, this is the time elapsed since the poll. */
     uint64_t asked_ms;
 };
 static_assert(sizeof(struct wire_poll) == 16, "wire format");
 
 struct polled_link {
     uint64_t id;
-    uint64_t down_ms; /* since when; 0: it is up */
+    uint64_t down_ms; /* when the link went down; 0 while it is up */
 };
 
 struct polled {
-    uint64_t since; /* shards_since; 0: there is no such shard */
+    uint64_t since; /* the value of shards_since; 0 if there is no such shard */
     uint64_t met_ms, asked_ms;
     uint64_t leaderless_ms; /* since when one of its groups has had no leader; 0: all have one */
     struct polled_link links[REPLICA_SERVERS_MAX];
     unsigned second;                /* index of the member that is polled besides the leader */
-    uint64_t reporter, reported_ms; /* who has sent `report`, and when it was asked; 0: there is none */
+    uint64_t reporter, reported_ms; /* the sender of `report`, and when it was polled; 0 if there is none */
     bool is_relayed;                /* this node's leader has relayed a report of this shard */
     struct resp_buffer bytes;
     struct health_report report;
@@ -51,7 +51,7 @@ struct health_poll {
     const uv_loop_t *loop;
     health_poll_report_cb *report;
     void *ctx;
-    struct own_report own[2]; /* without the view, and with it */
+    struct own_report own[2]; /* this node's report without the view, and with it */
     uint64_t views_until_ms;
     unsigned n_shards, next;
     struct polled polled[STORE_SHARDS_MAX];
@@ -82,7 +82,7 @@ static uint64_t link_down_ms(const struct polled *p, uint64_t id, uint64_t now_m
     return now_ms;
 }
 
-/* The first group from `at` on in which the shard has no leader; NULL: there is none. */
+/* Returns the first group from `at` on in which the shard has no leader, or NULL if there is none. */
 static const struct shards *next_leaderless(const struct shards *at, unsigned number)
 {
     while (at != NULL && shards_get(at, number)->is_led) {
@@ -120,7 +120,7 @@ static void follow_shard(struct health_poll *poll, unsigned number, uint64_t now
 
 /* --- Polling ------------------------------------------------------------------------------------------------------ */
 
-/* Chooses the follower to poll: the same one while it answers, or else the next. 0: there is none. */
+/* Chooses the follower to poll: the same one while it answers, or else the next. Returns 0 if there is none. */
 static uint64_t choose_second(struct polled *p, const struct shard *shard, uint64_t leader)
 {
     p->second += p->reported_ms != p->asked_ms;
@@ -183,7 +183,7 @@ void health_poll_want_views(struct health_poll *poll)
     poll->views_until_ms = uv_now(poll->loop) + VIEWS_MS;
 }
 
-/* False: the report is malformed. */
+/* Returns false if the report is malformed. */
 static bool store_report(struct polled *p, uint64_t reporter, uint64_t asked_ms, struct iovec bytes)
 {
     if (bytes.iov_len > HEALTH_REPORT_BYTES_MAX) {
@@ -227,7 +227,8 @@ static bool take_relayed(struct health_poll *poll, struct shard_peer from, struc
     return store_report(p, shard->leader, p->asked_ms, bytes);
 }
 
-/* Of two answers to one poll, the leader's counts. */
+/* Stores a report unless it is stale. Of two answers to one poll, the leader's wins. Returns false if it is
+ * malformed. */
 static bool take_report(struct health_poll *poll, struct shard_peer from, uint64_t asked_ms, struct iovec bytes)
 {
     const struct shard *shard = other_shard(poll, from.shard);
@@ -312,7 +313,7 @@ static void answer(struct health_poll *poll, struct shard_peer from, struct wire
     }
 }
 
-/* Other kinds are those of a later version. */
+/* Frames of unknown kinds are ignored, since they come from a later version. */
 static bool frame_cb(void *ctx, struct shard_peer from, const uint8_t *frame, size_t len)
 {
     struct wire_poll head;

@@ -4,17 +4,18 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The warnings follow, and then the view. */
+/* The header of a report on the wire. The warnings follow it, and then the view. */
 struct wire_report {
     uint32_t warning_bytes, level, level_max;
     uint16_t counts[WARNING_SEVERITIES];
     uint8_t is_checked, protection;
-    uint16_t rehearsal; /* 0: none; else 1 + the minutes from the last good one to the restore point */
+    uint16_t rehearsal; /* 1 + the minutes from the last good rehearsal to the restore point; 0 if there is none */
     uint32_t restore_point_s;
 };
 static_assert(sizeof(struct wire_report) == 24, "wire format");
 
-/* Code, title and text follow, and then text, host and command of each step. Each ends with a NUL. */
+/* The header of a warning on the wire. Its code, title and text follow, and then the text, host and command of each
+ * step. Each of these ends with a NUL. */
 struct wire_warning {
     uint64_t node;
     uint8_t severity, hurts, n_steps, unused[5];
@@ -85,7 +86,8 @@ static bool read_bytes(struct iovec *rest, void *to, size_t len)
     return true;
 }
 
-/* A later version may write longer texts. They are left out: a command that is cut off might mean something else. */
+/* Reads one text. A text that is too long, as from a later version, is left out rather than truncated, since a
+ * truncated command might mean something else. */
 static bool read_text(struct iovec *rest, char *to, size_t size)
 {
     const size_t len = strnlen(rest->iov_base, rest->iov_len);

@@ -66,7 +66,7 @@ static uint64_t take_refusals(struct overview *o, struct error_counts *errors)
     return all;
 }
 
-/* CPU time since the last call, in thousandths of the elapsed time. */
+/* Returns the CPU time since the last call, in thousandths of the elapsed time. */
 static uint64_t take_busy(struct overview *o, uint64_t now_ms)
 {
     struct rusage self;
@@ -117,7 +117,7 @@ static uint64_t troubles_of(struct overview *o, const struct sample *s)
     return troubles;
 }
 
-/* CONFIG RESETSTAT lowers the counters. */
+/* Stores the numbers of lookups since the last call in `f`. If CONFIG RESETSTAT has reset them, counts from 0. */
 static void take_lookups(struct overview *o, const struct sample *s, uint64_t f[NODE_METRICS_N])
 {
     uint64_t all = 0, cold = 0;
@@ -213,7 +213,7 @@ static void follow_link(struct overview *o, struct overview_node *node, bool is_
     node->was_up = node->was_up || is_up;
 }
 
-/* `figures` are newer than those in `node`. */
+/* Records an event if the node has handed over leadership. `readings` are newer than those in `node`. */
 static void follow_handovers(struct overview *o, const struct overview_node *node,
                              const uint64_t readings[NODE_METRICS_N])
 {
@@ -227,7 +227,7 @@ static void follow_handovers(struct overview *o, const struct overview_node *nod
     }
 }
 
-/* What a starting node finds in its log has happened earlier. */
+/* Records the stages of a replacement as events, except those that a starting node replays from its log. */
 static void follow_replacement(struct sessions *owner)
 {
     static const enum overview_event_kind kinds[] = {[REPLACEMENT_RUNNING] = EVENT_REPLACING,
@@ -348,13 +348,14 @@ static void take(struct overview *o, struct overview_node *node, const uint64_t 
     time_series_add(&node->history, readings);
 }
 
-/* A node with a wrong clock may report a backup in the future. That would silence the warning about old backups. */
+/* True if the time is at most CLOCKS_DIFFER_S ahead. A node with a wrong clock may report a backup in the future. That
+ * would silence the warning about old backups. */
 static bool is_past(uint64_t time_s)
 {
     return time_s <= (uint64_t)time(NULL) + CLOCKS_DIFFER_S;
 }
 
-/* A shard reports its own events, but can't report that it has fallen silent. */
+/* Polls the other shards, and records when one goes down or comes back. A shard reports its other events itself. */
 static void follow_shards(struct overview *o, struct notices *notices)
 {
     struct state_shard shard;
@@ -376,7 +377,8 @@ static void follow_shards(struct overview *o, struct notices *notices)
     }
 }
 
-/* Replaying a log would look like fast growth, and a stale dataset like a lagging consumer. */
+/* Advances the scan of each group's ledgers. Skips a group that is loading or stale: replaying a log would look like
+ * fast growth, and a stale dataset like a lagging consumer. */
 static void follow_ledgers(struct sessions *owner, uint64_t now_ms)
 {
     for (unsigned i = 0; i < node_groups(owner->node) && i < CONFIG_GROUPS_MAX; i++) {
@@ -410,7 +412,8 @@ static bool has_reported_protection(const struct overview_node *node, uint64_t n
            node->readings[NODE_METRIC_PROTECTION] != NODE_METRIC_UNKNOWN;
 }
 
-/* Nodes learn of a new password, and report it, at different moments. So the duration of a difference matters. */
+/* Records since when each node has had weaker security settings than others. A short difference is normal, since nodes
+ * learn of a new password, and report it, at different moments. */
 static void follow_protection(struct overview *o, uint64_t now_ms)
 {
     struct overview_node *const end = o->nodes + REPLICA_SERVERS_MAX;

@@ -4,7 +4,8 @@
 #include "cmd/lockstepd/node/shards/shards.h"
 #include "store/recovery.h"
 
-/* A recovering group has not agreed on its slots yet. Merge groups follow the moves of one another. */
+/* True if the group's slots can be compared with the directory. That excludes a recovering group, which has not agreed
+ * on its slots yet, and merge groups, which follow one another's moves. */
 static bool is_comparable(const struct shards *shards)
 {
     struct group *group = shards_group(shards);
@@ -14,8 +15,8 @@ static bool is_comparable(const struct shards *shards)
            !store_is_recovering(store) && !group_merges(group) && !group_is_retired(group);
 }
 
-/* Compares the store's slots with the directory; epoch 0 if nothing differs. Skips slots in STORE_SLOT_READY, which may
- * have been handed over already. */
+/* Compares the store's slots with the directory. The result has epoch 0 if nothing differs. Skips slots in
+ * STORE_SLOT_READY, which may have been handed over already. */
 static struct ownership compare(const struct shards *shards)
 {
     const struct store *store = group_store(shards_group(shards));

@@ -4,7 +4,7 @@
 #include "base/text.h"
 #include "cmd/lockstepd/console/finder.h"
 
-/* An election takes less than a second, and clients' commands wait meanwhile. */
+/* The time without a leader that causes a warning. An election takes under a second, and commands wait for it. */
 #define LEADERLESS_S 2u
 #define UNREPORTED_S 5u
 /* Fewer failures cause no warning, even if they are a large share of few requests. */
@@ -18,8 +18,8 @@ const char *const warning_severities[WARNING_SEVERITIES] = {"critical", "warning
 
 /* --- Writing ------------------------------------------------------------------------------------------------------ */
 
-/* The step that starts a new node. `flags` and `lines` name it, on a command line and in its file. The node inherits
- * the cluster's settings. */
+/* Adds the step that starts a new node. `flags` and `lines` name it, on a command line and in its file. The node
+ * inherits the cluster's settings. */
 static void join_step(const struct finder *f, struct warning *w, const char *text, const char *flags, const char *lines)
 {
     const struct address_of seed = f->seed != NULL ? address_of(f->seed) : (struct address_of){"ANY-MEMBER"};
@@ -38,7 +38,7 @@ static void join_step(const struct finder *f, struct warning *w, const char *tex
     }
 }
 
-/* The steps that start a node and make it a voter. With a region, it gets its vote by itself. */
+/* Adds the steps that start a node and make it a voter. With a region, the node is promoted automatically. */
 static void add_node(struct finder *f, struct warning *w, const char *text, unsigned port, const char *region)
 {
     const struct state_name name = cluster_state_name(f->facts->next_id, f->facts->shard);
@@ -103,7 +103,7 @@ static bool is_cut_off(const struct cluster_state *facts, const struct state_nod
     return facts->self != NULL && node->links[facts->self - facts->nodes].health == LINK_BROKEN;
 }
 
-/* One step for each voter that is down. */
+/* Adds one step for each voter that is down. */
 static void start_voters(const struct finder *f, const struct state_group *group, struct warning *w)
 {
     const struct cluster_state *facts = f->facts;
@@ -265,7 +265,7 @@ static void check_merge(struct finder *f)
 
 /* --- Nodes -------------------------------------------------------------------------------------------------------- */
 
-/* What the loss of this node means: for the group that suffers most. */
+/* Explains what the loss of node `i` means for the group that is affected most. */
 static void explain_loss(const struct cluster_state *facts, unsigned i, struct warning *w)
 {
     const uint64_t silent_s = facts->nodes[i].silent_s;
@@ -609,8 +609,8 @@ static void ledger_cure_steps(const struct finder *f, struct warning *w, const s
     finder_raise_maxmemory(f, w);
 }
 
-/* A journal that is being trimmed grows and shrinks with the load, so its growth predicts only the near future. A burst
- * in a small ledger predicts nothing. */
+/* True if the group's ledgers will soon be full. A trimmed journal grows and shrinks with the load, so its growth
+ * predicts only the near future. A burst in a small ledger predicts nothing. */
 static bool ledgers_are_filling(const struct state_group *group)
 {
     const struct ledgers_report *r = &group->ledgers;
@@ -679,7 +679,7 @@ static void check_ledger_consumers(struct finder *f, const struct ledgers_report
     }
 }
 
-/* A warning about ledgers has a code that begins with "ledger-". */
+/* Removes the ledger's name and the steps from a warning whose code begins with "ledger-". */
 static void hide_ledger(struct warning *w)
 {
     if (strcmp(w->code, "ledger-lag") == 0) {
@@ -708,7 +708,7 @@ void warnings_hide_keys(struct warnings *warnings)
 
 /* --- Clients ------------------------------------------------------------------------------------------------------ */
 
-/* Without a leader there is a warning already. */
+/* Warns if many requests fail, unless a group has no leader, which has its own warning. */
 static void check_failures(struct finder *f)
 {
     const struct state_node *worst = NULL;

@@ -3,7 +3,7 @@
 
 #define REPAIRS_OF_BAD_DISK 2u
 
-/* What a node reports of the group whose repair is the most serious. */
+/* Returns what a node reports of the group whose repair is the most serious. */
 static struct state_repair repair_of(const struct state_node *node)
 {
     if (!node->has_metrics || node->readings[NODE_METRIC_REPAIR] > REPAIR_CONFLICT) {
@@ -50,7 +50,7 @@ bool finder_needs_all_nodes(const struct cluster_state *facts)
     return needs;
 }
 
-/* "entries 5 to 9", "entry 5" or "the entries from 5 on" */
+/* A text such as "entries 5 to 9", "entry 5" or "the entries from 5 on" */
 struct missing {
     char text[64];
 };

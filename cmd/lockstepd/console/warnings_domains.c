@@ -30,7 +30,7 @@ static bool votes_in(const struct cluster_state *facts, const struct state_group
     return votes;
 }
 
-/* All loopback addresses are of one machine. */
+/* True if `place` is in another host or zone than `crowded`. All loopback addresses count as one host. */
 static bool is_elsewhere(const struct place *place, const struct place *crowded, enum domain domain)
 {
     const char *name = domains_name(place, domain), *other = domains_name(crowded, domain);

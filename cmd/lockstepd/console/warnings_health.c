@@ -74,7 +74,7 @@ static void warn_of_link(struct finder *f, const struct state_node *a, const str
     step(w, "Check routes and firewalls between the two hosts, in both directions.", a->host, "ping -c 10 %s", b->host);
 }
 
-/* A node that falls silent has another warning. */
+/* Warns of a node that sends but receives nothing. A node that sends nothing has another warning. */
 static void warn_of_one_way_links(struct finder *f, const struct state_node *node)
 {
     struct warning *w = add(f, WARNING_NORMAL, "broken-link", node->id);
@@ -94,7 +94,8 @@ static bool has_broken_link(const struct cluster_state *facts, const struct stat
     return has;
 }
 
-/* The health of a node does not say which of its disks is bad. True: this warning explains that health. */
+/* Warns of a bad scratch disk. Returns true if that explains the node's health, which does not say which disk is
+ * bad. */
 static bool check_scratch_disk(struct finder *f, const struct state_node *node, bool is_slow)
 {
     const uint64_t troubles = node->has_metrics ? node->readings[NODE_METRIC_TROUBLES] : NODE_METRIC_UNKNOWN;

@@ -121,7 +121,8 @@ static const struct {
     {PROTECTION_NODE_CERTIFICATES, "accepts nodes without a certificate",
      "Give it a certificate and peer-auth yes, and restart it."}};
 
-/* TLS is introduced by a rolling restart, which must be able to go on. */
+/* Warns of a node with weaker security settings than others. The warning is not critical while TLS is being introduced,
+ * since that rolling restart must be able to continue. */
 static void check_protection(struct finder *f, const struct state_node *node)
 {
     const uint64_t lacks = f->facts->protection_of_any & ~node->readings[NODE_METRIC_PROTECTION] & PROTECTIONS_COMPARED;
@@ -151,7 +152,7 @@ static bool has_protection_metric(const struct state_node *node)
     return node->has_metrics && node->readings[NODE_METRIC_PROTECTION] != NODE_METRIC_UNKNOWN;
 }
 
-/* Nodes have the same configuration as a rule, so one warning stands for all. */
+/* Nodes usually have the same configuration, so one warning covers all of them. */
 void finder_check_exposure(struct finder *f)
 {
     const struct state_node *first = NULL;

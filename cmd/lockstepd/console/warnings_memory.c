@@ -84,7 +84,7 @@ static void check_maxmemory(struct finder *f, const struct state_group *group)
     advise_on_maxmemory(f, w);
 }
 
-/* A cache is always at its limit, and that is no fault. */
+/* Warns of a database near its limit, unless it has evictable keys: a cache is always at its limit. */
 static void check_database(struct finder *f, const struct state_group *group, unsigned number)
 {
     const struct store_database *database = &group->databases[number];

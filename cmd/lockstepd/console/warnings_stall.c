@@ -1,4 +1,4 @@
-/* The warning of a log entry that ends the nodes that apply it (consensus/integrity/stall.h). */
+/* The warning of a log entry that crashes the nodes that apply it (consensus/integrity/stall.h). */
 #include "cmd/lockstepd/console/finder.h"
 
 static void explain_deaths(const struct finder *f, const struct state_group *group, struct warning *w)

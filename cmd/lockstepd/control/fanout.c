@@ -7,7 +7,7 @@ static_assert(STORE_SHARDS_MAX <= 64, "a bit for each shard");
 
 struct fanout_call {
     struct fanout_call *next;
-    struct fanout *owner; /* NULL: it is gone */
+    struct fanout *owner; /* NULL if the owner is gone */
     struct shards *via;
     unsigned shard;
     uint64_t round;

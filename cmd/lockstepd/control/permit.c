@@ -5,10 +5,10 @@
 #include "cmd/lockstepd/session/sessions.h"
 #include "consensus/health/stop.h"
 
-/* A restart gives up before the flag of a node that has just stopped expires. */
+/* How long a restart asks for its permit. It gives up before the flag of a node that has just stopped expires. */
 #define RESTART_ASK_MS (STOP_FLAG_MS * 2 / 3)
 #define YIELD_MS 200u
-/* Long enough for a job to get its turn while other nodes, too, overuse their permits. */
+/* The pause after a node has overused its permit. It lets a job get a permit even if other nodes overuse theirs. */
 #define REST_MS 120000u
 
 static void set_flag(struct node *node, bool is_up)

@@ -40,13 +40,13 @@ struct reconciler {
     struct fanout calls;
     enum reconcile_step step;
     unsigned rest_ticks, ticks;
-    /* Of the round */
+    /* The state of the current round. */
     uint64_t list_version;
-    uint64_t shared_version; /* the highest of the other shards */
+    uint64_t shared_version; /* the highest version among the other shards */
     struct store_recovery_round round;
     struct store_recovery_plan *verdict;
     struct store_recovery_summary summary;
-    char failure[200]; /* "": none so far */
+    char failure[200]; /* empty if nothing has failed so far */
 };
 
 static struct store *store_of(const struct reconciler *r)
@@ -115,7 +115,7 @@ static bool take(struct reply_reader *reader, enum reply_kind kind, struct reply
     return element->kind == kind;
 }
 
-/* These return NULL, or why the round fails. */
+/* This function and the following reply handlers return NULL, or why the round fails. */
 static const char *hear_roll_call(struct reconciler *r, unsigned number, struct reply_reader *reader)
 {
     struct reply_element recovers, version, list, shared;
@@ -204,7 +204,8 @@ static void call(struct reconciler *r, unsigned number)
     }
 }
 
-/* The shards to call in this step. In SHARED, only the group that is the source of the shared state asks all. */
+/* Returns the shards to call in this step. In SHARED, only the group that is the source of the shared state asks
+ * all. */
 static uint64_t callees_of(const struct reconciler *r)
 {
     const uint64_t own = UINT64_C(1) << r->round.shard;
@@ -252,8 +253,8 @@ static void begin_step(struct reconciler *r, enum reconcile_step step)
     }
 }
 
-/* The group begins with one voter, and clients' writes must not depend on one disk. With regions, votes follow the
- * group's home by themselves. */
+/* Promotes the learners, since the group begins with one voter, and clients' writes must not depend on one disk. With
+ * regions, the voters follow the group's home automatically. */
 static void promote_members(struct reconciler *r)
 {
     struct replica *replica = group_replica(shards_group(r->shards));

@@ -18,8 +18,8 @@ static bool has_tenants(const struct acl_users *users)
     return has;
 }
 
-/* A coordinator below this level would not say in which database a retry's record is, and records move between groups.
- */
+/* True if all groups of all shards have LEVEL_TENANTS. A coordinator below that level would not say in which database a
+ * retry's record is, and records move between groups. */
 static bool all_have_level(const struct sessions *sessions)
 {
     bool have = true;

@@ -5,7 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Only the text of a forwarded error is known, and EXEC and scripts put their own words before it. */
+/* Returns the bit for the limit that an error reports, or 0. It searches the text, since that is all that is known of a
+ * forwarded error, and EXEC and scripts put their own words before it. */
 static unsigned refusal_of(const char *text, size_t len)
 {
     static const char database[] = "OOM command not allowed when database ", scripts[] = "ERR the scripts of ";

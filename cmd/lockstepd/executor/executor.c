@@ -227,7 +227,7 @@ struct executor *executor_new(const struct executor_config *config)
     }
     ex->config = *config;
     ex->limits = *work_limits();
-    ex->next_session_id = env->ops->random(env) >> 1; /* not an id of an earlier run of this node */
+    ex->next_session_id = env->ops->random(env) >> 1; /* avoids the ids of an earlier run of this node */
     ex->timer = (struct env_timer){.data = ex, .cb = timer_cb};
     ex->timer_us = UINT64_MAX;
     queues_init(&ex->queues);

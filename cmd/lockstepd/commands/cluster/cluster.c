@@ -39,7 +39,7 @@ static void describe(struct call *call, void (*write)(struct call *call, const s
     free(view);
 }
 
-/* The first range of the shard that begins at `*first` or later. False: there is none. */
+/* Finds the shard's first slot range that begins at `*first` or later. Returns false if there is none. */
 static bool next_range(const struct cluster_view *view, const struct cluster_shard *shard, unsigned *first,
                        unsigned *last)
 {
@@ -84,7 +84,8 @@ static bool owns_slots(const struct shards *shards, unsigned number)
     return slot < KEY_SLOTS;
 }
 
-/* With regions, a slot has an owner in each group, and fails if one of them has no leader or lacks its slots. */
+/* Counts the slots that are served. With regions, a slot has an owner in each group, and is not served if one of those
+ * has no leader or lacks its slots. */
 static unsigned count_covered(struct sessions *owner, const struct cluster_state *facts)
 {
     struct slot_set failed = {0};
@@ -106,8 +107,9 @@ static unsigned count_covered(struct sessions *owner, const struct cluster_state
     return KEY_SLOTS - slot_set_count(&failed);
 }
 
-/* ioredis and Redisson refuse to use any shard if a node of their map says "fail". So at the port in that map, the
- * state is that of this node's shard, as in Redis with `cluster-require-full-coverage no`. */
+/* True if the cluster's state is reported as "ok". ioredis and Redisson refuse to use any shard if a node of their map
+ * says "fail". So at the port in that map, the state is that of this node's shard, as in Redis with
+ * `cluster-require-full-coverage no`. */
 static bool is_state_ok(const struct session *s, const struct cluster_view *view, const struct cluster_state *facts)
 {
     const bool is_in_map =

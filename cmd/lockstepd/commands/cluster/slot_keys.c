@@ -11,11 +11,11 @@
 #define STEP_KEYS "1000"
 
 struct slot_walk {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     unsigned slot;
     bool lists;               /* the reply has the names, not only their number */
     uint64_t n, n_max;        /* keys that were found */
-    struct resp_buffer names; /* rendered */
+    struct resp_buffer names; /* the key names, encoded as RESP */
     char cursor[24];
     unsigned group;          /* the number of the group that is being scanned */
     struct session_part *at; /* session.at before the scan */
@@ -43,7 +43,7 @@ static void finish(struct slot_walk *walk)
     wait_end(&walk->wait);
 }
 
-/* False: there is none. Other regions' merge groups hold only copies. */
+/* Advances to the next group, or returns false. Skips other regions' merge groups, which hold only copies. */
 static bool next_group(struct slot_walk *walk)
 {
     struct node *node = walk->wait.session->owner->node;
@@ -127,7 +127,7 @@ static void walk_start(struct call *call, unsigned slot, bool lists, uint64_t n_
 
 /* --- The counters of a sharded store ------------------------------------------------------------------------------ */
 
-/* Counts the slot's keys in this node's replicas. -1: a group has no counters. */
+/* Counts the slot's keys in this node's replicas. Returns -1 if a group has no counters. */
 static int64_t count_keys(struct node *node, unsigned slot)
 {
     int64_t keys = 0;
@@ -147,7 +147,7 @@ static int64_t count_keys(struct node *node, unsigned slot)
     return keys;
 }
 
-/* The counters of a locked slot lack the effects of a transaction that may have been acknowledged. */
+/* True if the slot is locked. Its counters then lack the effects of a transaction that may be acknowledged. */
 static bool is_locked(struct node *node, unsigned slot)
 {
     return store_slot_is_locked(group_store(node_first_group(node)), slot);
@@ -187,7 +187,8 @@ void run_cluster_keyslot(struct call *call)
     resp_write_integer(call->out, store_key_slot(group_store(call->session->owner->first_group), call->argv[2]));
 }
 
-/* Only the first group has passed a read barrier. So several groups are walked, unless there is no quorum for that. */
+/* The counters answer if there is one group, since only the first group has passed a read barrier. With several groups
+ * the keys are scanned instead, unless there is no quorum for that. */
 void run_cluster_countkeysinslot(struct call *call)
 {
     struct node *node = call->session->owner->node;

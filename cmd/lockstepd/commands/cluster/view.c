@@ -12,7 +12,8 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 
-/* A follower waits a moment: it serves clients before all of its links are up. */
+/* True if the member is reported as healthy. A follower reports a disconnected member only after STATE_DOWN_S, because
+ * the follower serves clients before all of its links are up. */
 static bool is_healthy(struct sessions *owner, const struct replica_info *info, const struct member *m)
 {
     const struct overview_node *known = overview_find(owner->services->overview, m->id);
@@ -69,7 +70,7 @@ static void take_other(struct cluster_shard *to, const struct shards *shards, co
     }
 }
 
-/* NULL: the shard is hidden from clients, or is this node's own. */
+/* Returns the shard with this number, or NULL if it is hidden from clients or is this node's own. */
 static const struct shard *other_shard(const struct session *s, unsigned number)
 {
     const struct shards *shards = s->owner->shards;

@@ -9,7 +9,7 @@
 
 #define CONFIG_VALUE_MAX 4096u
 
-/* Settings of Redis that clients and tools ask for, many of them when they connect, and that are always so here.
+/* Settings of Redis that clients and tools ask for, many of them when they connect, and whose values are fixed here.
  * StackExchange.Redis writes only to a node whose replica-read-only it knows. */
 static const struct {
     const char *name, *value;
@@ -43,7 +43,7 @@ struct iovec config_new_name(struct iovec name)
     return name;
 }
 
-/* The pattern that a name matches first, NULL if none does. `*steps`: as for glob_match_within. */
+/* Returns the first pattern that matches `name`, or NULL. `*steps` is as for glob_match_within. */
 static const struct iovec *name_matches(const char *name, const struct iovec *patterns, unsigned n, size_t *steps)
 {
     char lower[128];

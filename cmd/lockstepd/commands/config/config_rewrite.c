@@ -14,17 +14,17 @@
 #include "cmd/lockstepd/session/permissions.h"
 #include "cmd/lockstepd/session/session.h"
 
-/* In the data directory, while the configuration file is written in place. */
+/* The copy that is kept in the data directory while the configuration file is overwritten in place. */
 static const char copy_name[] = "configuration.new";
 
 struct rewrite {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     struct sessions *owner;
     struct disk_work work;
     bool working;
-    bool abandoned; /* the client has gone: the end of the work frees this */
+    bool abandoned; /* the client has gone, so this struct is freed when the work ends */
     struct config_changes changes;
-    char password[PASSWORD_HASH_BYTES]; /* with which the node starts once the file is written */
+    char password[PASSWORD_HASH_BYTES]; /* the password with which the node starts once the file is written */
     int error;                          /* errno */
     char path[4096];
     char data_dir[4096];

@@ -31,8 +31,8 @@
 #define PAIRS_MAX 32u
 #define VALUE_MAX CONFIG_USER_LIMITS_BYTES /* the longest value of a changeable option, except for texts */
 #define INPUT_MAX 4097u                    /* the longest text, or password (which is not stored) */
-/* This node may be partitioned right after the change. After this timeout, the client learns that the change was
- * made. */
+/* How long the reply waits for this node to apply the change. After that the client is told of success anyway, since
+ * this node may have been partitioned right after the change. */
 #define SHOWN_MS_MAX 1000u
 
 struct pair {
@@ -42,11 +42,11 @@ struct pair {
 };
 
 struct config_set {
-    struct wait wait; /* first; only for options of the whole cluster */
+    struct wait wait; /* must be first; used only for cluster-wide options */
     struct pair pairs[PAIRS_MAX];
     unsigned n;
     uint64_t done_ms;              /* when the cluster answered; 0: not yet */
-    char error[256];               /* "": none */
+    char error[256];               /* empty if there is no error */
     struct copies_change *sharded; /* NULL: the cluster has one shard */
 };
 
@@ -71,7 +71,8 @@ static bool set_failed(struct call *call, const char *name, const char *why)
     return false;
 }
 
-/* What a value of this kind must be, in Redis's words where it has the kind. `error` is that of config_set. */
+/* Writes which values the option accepts to `why`, in Redis's words if Redis has that type of option. `error` is the
+ * error from config_set. */
 static void say_allowed(const struct config_option *option, const char *error, char *why, size_t capacity)
 {
     switch (option->type) {
@@ -117,7 +118,7 @@ static void say_allowed(const struct config_option *option, const char *error, c
     }
 }
 
-/* The functions here return false if they replied an error. */
+/* This function and the following ones return false after an error reply. */
 static bool read_name(struct call *call, struct config_set *set, struct iovec argument)
 {
     const struct config_option *option = config_option_named(config_new_name(argument));
@@ -140,7 +141,7 @@ static bool read_name(struct call *call, struct config_set *set, struct iovec ar
     return true;
 }
 
-/* `trial` is a plain copy of the configuration: its texts belong to others. */
+/* Tries the value on `trial`, a shallow copy of the configuration that does not own its strings. */
 static bool read_value(struct call *call, struct config *trial, struct pair *pair, struct iovec argument)
 {
     char **text = pair->option->type == CONFIG_TEXT ? config_text(trial, pair->option) : NULL;
@@ -166,7 +167,7 @@ static bool is_about_tls(const struct pair *pair)
     return strncmp(pair->option->name, "tls-", 4) == 0;
 }
 
-/* Certificates are changed all together, or not at all. */
+/* Checks the new TLS options as a set, since they are changed all together or not at all. */
 static bool check_certificates(struct call *call, const struct config_set *set, const struct config *trial)
 {
     const char *name = NULL;
@@ -181,7 +182,7 @@ static bool check_certificates(struct call *call, const struct config_set *set, 
            set_failed(call, name, error);
 }
 
-/* Nodes of 0.3.0 can't use the value batch. */
+/* Refuses `pipeline-order batch` below feature level 9, since nodes of release 0.3.0 can't use it. */
 static bool check_order(struct call *call, const struct config *trial)
 {
     const struct sessions *owner = call->session->owner;
@@ -208,7 +209,8 @@ static bool check_balance(struct call *call, const struct config *trial)
                       "elastic needs feature level 12: upgrade all nodes, then run lockstep upgrade");
 }
 
-/* A leader of an older version would evict from all databases, and its nodes would ignore the other options. */
+/* Refuses options that need feature level 11 below that level. An older leader would evict from all databases, and
+ * older nodes would ignore the other options. */
 static bool check_level(struct call *call, const struct config_set *set)
 {
     const struct sessions *owner = call->session->owner;
@@ -365,7 +367,7 @@ static void begin_cb(struct wait *wait)
         if (!is_shared(s->owner, &set->pairs[i])) {
             continue;
         }
-        if (set->pairs[i].option->type == CONFIG_PASSWORD) { /* the only one: see check_together */
+        if (set->pairs[i].option->type == CONFIG_PASSWORD) { /* check_together allows no other shared option */
             submit_password(s, &set->pairs[i]);
             return;
         }
@@ -389,7 +391,8 @@ static bool is_shown(struct session *s)
     return shown;
 }
 
-/* If some shards lag, the change is made nonetheless. Then the options of this node change, too. */
+/* Replies once the change across shards has ended, and returns true then. A change that some shards still lack counts
+ * as made, so this node's own options are set in that case, too. */
 static bool answer_sharded(const struct config_set *set, struct call *call)
 {
     const struct copies_outcome *outcome = copies_change_poll(set->sharded);
@@ -444,15 +447,15 @@ static void release_cb(struct wait *wait)
     free(wait);
 }
 
-/* Takes the texts of `read`. */
+/* Starts changing cluster-wide options. Takes ownership of the strings in `read`. */
 static void set_shared(struct call *call, struct config_set *read)
 {
     struct config_set *set;
 
-    if (outside_defers_or_refuses(call)) { /* its first copy of the cluster's options would undo the change */
+    if (outside_defers_or_refuses(call)) { /* joining would overwrite the change */
         return;
     }
-    if (call->is_last_try) { /* it has waited for its shard's admission, and a session has only one wait */
+    if (call->is_last_try) { /* the session's only wait was used for the shard's admission */
         call_error(call, ERROR_TRYAGAIN);
         return;
     }
@@ -472,8 +475,8 @@ static void set_shared(struct call *call, struct config_set *read)
     session_wait(call->session, &set->wait);
 }
 
-/* Users and other settings change by different commands of the store, so they can't change as one. `*n_shared`: how
- * many options concern the whole cluster. */
+/* Refuses to change the password together with another cluster-wide option: users and settings are changed by different
+ * store commands, so that would not be atomic. Sets `*n_shared` to the number of cluster-wide options. */
 static bool check_together(struct call *call, const struct config_set *set, unsigned *n_shared)
 {
     const struct config_option *password = NULL;
@@ -489,7 +492,8 @@ static bool check_together(struct call *call, const struct config_set *set, unsi
            set_failed(call, password->name, "can't be changed together with other options of the whole cluster");
 }
 
-/* Subscribers of keyspace notifications set that option each time they start, also in a partitioned region. */
+/* True if the command only sets the keyspace events to their current value while the region is partitioned. Subscribers
+ * set that option each time they start, so this must work without the first group's leader. */
 static bool is_redundant_in_partition(const struct sessions *owner, const struct config_set *set)
 {
     struct group *own = autonomy_group(owner->node);

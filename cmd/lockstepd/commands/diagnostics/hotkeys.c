@@ -1,4 +1,4 @@
-/* HOTKEYS, as in Redis 8.6: which keys cost this node most time, and most bytes from and to clients. While it collects,
+/* HOTKEYS, as in Redis 8.6: the keys that cost this node the most time and the most client traffic. While it collects,
  * the meter times every command. */
 #include <limits.h>
 #include <stdlib.h>
@@ -22,10 +22,10 @@ struct hotkeys_collection {
     unsigned count;            /* keys to report */
     int64_t sample;            /* one in this many commands is sampled */
     uint64_t duration_ms;      /* as requested; 0: until STOP */
-    uint64_t start_ms, end_ms; /* scale of uv_now */
+    uint64_t start_ms, end_ms; /* on the clock of uv_now */
     uint64_t start_wall_ms;
     uint64_t user_ms, system_ms; /* CPU time of the process at the start */
-    uint64_t ns, bytes;          /* of all commands */
+    uint64_t ns, bytes;          /* the totals of all commands */
     uint64_t sampled_bytes;
     uint32_t random;
     struct hotkeys times, sizes; /* in nanoseconds, and in bytes */
@@ -75,7 +75,7 @@ void hotkeys_free(struct sessions *owner)
 
 /* --- Collecting --------------------------------------------------------------------------------------------------- */
 
-/* Several keys share the cost of a command. */
+/* The cost of one command, which is divided among its keys. */
 struct shares {
     struct hotkeys_collection *collection;
     uint64_t ns, bytes;
@@ -128,7 +128,7 @@ static void each_cb(void *ctx, const struct meter_call *call)
 
 /* --- START -------------------------------------------------------------------------------------------------------- */
 
-/* These functions return false if they replied an error. */
+/* This function and the following parsers return false after an error reply. */
 static bool read_metrics(struct call *call, struct hotkeys_collection *c, unsigned *next)
 {
     int64_t n;
@@ -145,7 +145,7 @@ static bool read_metrics(struct call *call, struct hotkeys_collection *c, unsign
         call_error(call, "ERR METRICS count does not match number of metric types provided");
         return false;
     }
-    for (*next = 4; *next < 4 + (unsigned)n; ++*next) { /* unknown ones may come with later versions */
+    for (*next = 4; *next < 4 + (unsigned)n; ++*next) { /* later versions may add metrics that are unknown here */
         const struct iovec word = call->argv[*next];
         const bool time = arg_is(word, "cpu"), bytes = arg_is(word, "net");
         if ((time && c->by_time) || (bytes && c->by_bytes)) {

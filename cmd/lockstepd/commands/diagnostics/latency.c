@@ -13,7 +13,7 @@ static struct latency *latency_of(const struct call *call)
     return &call->session->owner->observer.latency;
 }
 
-/* NULL: there is no such event, or it has not happened. */
+/* Returns the history of the named event, or NULL if the event is unknown or has not happened. */
 static struct latency_series *find_history(const struct call *call, struct iovec name)
 {
     struct latency *latency = latency_of(call);
@@ -82,10 +82,10 @@ void run_latency_reset(struct call *call)
 
 #define COLUMNS 80u
 #define ROWS 4u
-#define LEVELS 3u /* of one character: _, o and # */
+#define LEVELS 3u /* the heights that one character can show: _, o and # */
 #define LABEL_BYTES 8u
 
-/* The newest samples, each a column: its height, and its age, which is written from top to bottom. */
+/* A graph of the newest samples. Each is a column with a height, and with an age that is written vertically. */
 struct graph {
     unsigned columns, heights[COLUMNS];
     char labels[COLUMNS][LABEL_BYTES];
@@ -250,7 +250,7 @@ static void write_histogram(struct call *call, const struct command_entry *entry
     }
 }
 
-/* A container stands for its subcommands. */
+/* True if the arguments ask for this command. The name of a container asks for all its subcommands. */
 static bool is_asked_for(const struct call *call, const struct command_entry *entry)
 {
     const char *bar = strchr(entry->name, '|');

@@ -18,7 +18,7 @@ static void write_entry(struct call *call, const struct slowlog_entry *e)
     call_bulk_text(call, e->name);
 }
 
-/* The log that the last argument of COMMANDLOG names. NULL: the error has been replied. */
+/* Returns the log that the last argument of COMMANDLOG names, or NULL after an error reply. */
 static struct slowlog *find_log(struct call *call)
 {
     static const char *const names[SLOWLOG_KINDS] = {"slow", "large-request", "large-reply"};
@@ -32,7 +32,7 @@ static struct slowlog *find_log(struct call *call)
     return NULL;
 }
 
-/* False: the error has been replied. */
+/* Returns false after an error reply. */
 static bool read_count(struct call *call, int64_t *n)
 {
     const bool ok = arg_integer(call->argv[2], n) && *n >= -1;
@@ -43,7 +43,7 @@ static bool read_count(struct call *call, int64_t *n)
     return ok;
 }
 
-/* `n` -1: all. */
+/* Replies with the newest `n` entries, or with all if `n` is -1. */
 static void write_newest(struct call *call, const struct slowlog *log, int64_t n)
 {
     n = n == -1 || n > log->n ? log->n : n;

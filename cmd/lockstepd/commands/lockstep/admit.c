@@ -30,12 +30,12 @@ struct member_change {
     char address[REPLICA_ADDRESS_MAX + 1];
     enum { CHANGE_PROBES, CHANGE_RECORDS_KEY } stage;
     struct gate_request new_node;
-    struct gate_request old_node; /* if it has not recorded its key yet */
-    char key[TLS_KEY_ID_BYTES];   /* of the old node; "": there is none to remove */
+    struct gate_request old_node; /* used if the old node has not recorded its key yet */
+    char key[TLS_KEY_ID_BYTES];   /* the old node's key; empty if there is none to remove */
 };
 
 struct member_wait {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     struct member_change change;
 };
 
@@ -193,7 +193,7 @@ void admit_member_change(struct call *call, enum member_action action, uint64_t 
 /* --- Changes of records ------------------------------------------------------------------------------------------- */
 
 struct record_change {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     bool (*is_stored)(struct group *first, const char *key);
     char key[PROOF_TEXT_BYTES];
 };
@@ -225,7 +225,7 @@ static void await_record(struct call *call, bool (*is_stored)(struct group *firs
     }
 }
 
-/* False: the error has been replied. */
+/* True if this node leads and the feature level allows the record. Otherwise replies with an error. */
 static bool may_record(struct call *call)
 {
     struct group *first = call->session->owner->first_group;

@@ -12,9 +12,9 @@
 #define WAIT_MS_MAX 60000
 
 struct digest_wait {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     struct replica *replica;
-    uint64_t index; /* 0 until the wait begins: the newest applied entry */
+    uint64_t index; /* the entry to digest; 0 becomes the last applied entry when the wait begins */
     uint64_t wait_ms;
     struct replica_digest_watch watch;
 };

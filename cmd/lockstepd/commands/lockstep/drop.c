@@ -5,9 +5,9 @@
 #include "consensus/integrity/stall.h"
 
 struct drop_wait {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     struct group *group;
-    uint64_t index, term; /* of the drop */
+    uint64_t index, term; /* the log entry that records the drop */
 };
 
 /* No deadline is needed: a leader that can't commit steps down. */

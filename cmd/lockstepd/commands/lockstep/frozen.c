@@ -20,7 +20,7 @@
 
 /* --- LIST --------------------------------------------------------------------------------------------------------- */
 
-/* The record about a group's end or successor names the region. A restore leaves none. */
+/* Finds an origin's region in the record of its group's end or successor. After a restore there is no such record. */
 static void find_region(struct node *node, struct group *own, uint32_t origin, char region[CONFIG_REGION_MAX + 1])
 {
     uint8_t uuid[16];
@@ -98,7 +98,7 @@ static bool is_retired(struct group *own, uint64_t origin)
     return found;
 }
 
-/* 0: the region has no merge group that runs. */
+/* Returns the origin of the region's running merge group, or 0 if it has none. */
 static uint32_t origin_of_region(struct node *node, struct iovec region)
 {
     for (unsigned i = 0; i < node_groups(node); i++) {
@@ -112,7 +112,7 @@ static uint32_t origin_of_region(struct node *node, struct iovec region)
     return 0;
 }
 
-/* `region` NULL: the shares are written off. */
+/* Gives the shares to `region`, or writes them off if `region` is NULL. */
 static void decide(struct call *call, const struct iovec *region)
 {
     struct node *node = call->session->owner->node;

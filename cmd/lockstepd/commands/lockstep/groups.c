@@ -64,7 +64,7 @@ static bool has_region(const struct replica_info *info, const char *region)
     return false;
 }
 
-/* Change one setting to a word. False: answered. */
+/* Applies HOME, SURVIVES or READS to `placement`. Returns false after an error reply. */
 static bool set(struct call *call, const struct replica_info *info, struct placement *placement)
 {
     const struct iovec setting = call->argv[3], value = call->argv[4];
@@ -104,7 +104,7 @@ static void set_timeout(struct call *call, struct group *group)
     reply_change(call, group, status, why);
 }
 
-/* Why the members can't be put into the region now; NULL: they can. */
+/* Returns why the members can't be put into the region now, or NULL if they can. */
 static const char *why_unnamed(struct replica *replica, const char *region)
 {
     struct replacement_status replacement;

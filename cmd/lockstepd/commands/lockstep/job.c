@@ -18,10 +18,10 @@
 
 struct change {
     struct wait wait;
-    struct job job; /* of CANCEL, only the id */
+    struct job job; /* for CANCEL, only the id is set */
     struct group *group;
     bool is_forced, is_proposed;
-    /* True: answered. */
+    /* Makes the change. Returns true if it has replied. */
     bool (*make)(struct change *change, struct call *call, struct job_table *table);
 };
 
@@ -49,7 +49,7 @@ static void list(struct call *call)
     }
 }
 
-/* True: answered. */
+/* Proposes the job's record. Returns true if it has replied with an error instead. */
 static bool propose(struct change *c, struct call *call, struct job_table *table, struct job *job)
 {
     job->progress_s = (uint64_t)time(NULL);
@@ -60,7 +60,7 @@ static bool propose(struct change *c, struct call *call, struct job_table *table
     return !c->is_proposed;
 }
 
-/* Of the submitted record, only what an operator chooses counts. */
+/* Builds a new job from a submitted record, taking only the fields that an operator chooses. */
 static struct job new_job(const struct job *given)
 {
     struct job job = {.id = given->id, .request = given->request, .created_s = (uint64_t)time(NULL)};
@@ -70,7 +70,7 @@ static struct job new_job(const struct job *given)
     return job;
 }
 
-/* A repeated command amends its job. If it names one that has ended meanwhile, it begins no other. */
+/* Submits a job. A repeated command amends its job, and starts no new one if that job has ended meanwhile. */
 static bool submit_cb(struct change *c, struct call *call, struct job_table *table)
 {
     struct job job = new_job(&c->job);
@@ -165,7 +165,8 @@ static void await_change(struct call *call, const struct change *what)
     }
 }
 
-/* A job's own commands are not checked, so the user must be allowed all of them. NULL, or the error. */
+/* Checks that the user may run all commands that a job sends, since those are not checked later. Returns NULL, or the
+ * error. */
 static const char *check_permissions(struct call *call)
 {
     static const char *const names[] = {"recover", "member", "group", "prefix", "transfer"};

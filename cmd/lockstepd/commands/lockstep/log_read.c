@@ -13,7 +13,7 @@
 #define ATTEMPTS 3u
 
 struct log_wait {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     struct replica *replica;
     uint64_t index;
     size_t bytes;
@@ -50,7 +50,8 @@ static void read_cb(struct replica_log_read *read, enum replica_status status, c
         return;
     }
     if (status == REPLICA_OK) {
-        /* An archive may end before a drop, so it gets the entries as applied. They are the read's own copies. */
+        /* An archive may end before a later DROP, so it gets the entries as they were applied. Changing them is safe,
+         * since they are this read's own copies. */
         for (struct wal_entry *e = (struct wal_entry *)(uintptr_t)entries; e < entries + n; e++) {
             const uint32_t kept = e->type == WAL_COMMAND ? replica_records_kept(w->replica, e->index) : ALL_RECORDS;
             e->len = store_entry_cut((void *)(uintptr_t)e->data, e->len, kept);
@@ -63,7 +64,7 @@ static void read_cb(struct replica_log_read *read, enum replica_status status, c
     wait_end(&w->wait);
 }
 
-/* Starts reading the log. True: the reply is written already. */
+/* Starts reading the log. Returns true if it has replied instead. */
 static bool begin_or_reply(struct log_wait *w)
 {
     struct call call = wait_call(&w->wait);

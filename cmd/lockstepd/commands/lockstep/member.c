@@ -40,7 +40,8 @@ static bool is_successor(struct call *call, uint64_t id, const char *address)
            strcmp(status.last.address, address) == 0;
 }
 
-/* Two members at one address would take each other's links. On the leader, which alone knows all members. */
+/* True if no other member has this address; otherwise replies with an error. Two members at one address would take each
+ * other's links. Only the leader checks this, since it alone knows all members. */
 static bool is_free(struct call *call, const struct config_member *wanted)
 {
     struct replica_info info;
@@ -64,7 +65,7 @@ static bool is_free(struct call *call, const struct config_member *wanted)
     return true;
 }
 
-/* The region of node `id`: the argument after its address, or else its current region. */
+/* Sets the region of node `id` to the argument after its address, or else its current region. */
 static bool region_argument(struct call *call, uint64_t id, struct config_member *member)
 {
     const bool has_regions = group_name(call->session->owner->first_group)[0] != '\0';
@@ -111,7 +112,7 @@ static void take_port_of_spare(struct call *call, struct config_member *member)
     }
 }
 
-/* "HOST:PORT[:PEERPORT]" of node `id`, and its region, as the configuration stores them. */
+/* Parses the "HOST:PORT[:PEERPORT]" and region of node `id` into the form that the configuration stores. */
 static bool address_argument(struct call *call, unsigned at, uint64_t id, char address[REPLICA_ADDRESS_MAX + 1])
 {
     char text[200], line[220], error[CONFIG_ERROR_MAX];
@@ -155,7 +156,7 @@ static void list(struct call *call)
     }
 }
 
-/* A group whose only voter leaves would be lost. NULL: there is none, or the cluster has no regions. */
+/* Returns a group that would be lost with its only voter `id`, or NULL if there is none or there are no regions. */
 static struct group *group_of_only_voter(struct node *node, const struct replica_info *first, uint64_t id)
 {
     for (unsigned i = 0; i < node_groups(node) && group_name(node_first_group(node))[0] != '\0'; i++) {
@@ -168,7 +169,8 @@ static struct group *group_of_only_voter(struct node *node, const struct replica
     return NULL;
 }
 
-/* Refuses what the replica would refuse too, but with details that only this layer knows. True: answered. */
+/* Refuses what the replica would refuse too, but with details that only this layer knows. Returns true if it has
+ * replied. */
 static bool refused_early(struct call *call, enum replica_change_kind kind, uint64_t id)
 {
     struct node *node = call->session->owner->node;
@@ -238,7 +240,7 @@ static void replace(struct call *call)
     }
 }
 
-/* The other groups follow the members of the first, which alone admits and removes nodes. */
+/* Changes the members of the first group, which alone admits and removes nodes. The other groups follow it. */
 static void change(struct call *call, enum replica_change_kind kind, uint64_t id, const char *address)
 {
     const char *why = "";
@@ -251,7 +253,7 @@ static void change(struct call *call, enum replica_change_kind kind, uint64_t id
     reply_change(call, call->group, status, why);
 }
 
-/* The actions that change no member. False: it is none of them. */
+/* Runs the actions that change no member. Returns false if the call is not one of them. */
 static bool run_other(struct call *call)
 {
     uint64_t id;
@@ -329,8 +331,8 @@ void run_lockstep_upgrade(struct call *call)
     reply_change(call, call->group, status, why);
 }
 
-/* Anybody may ask, so a password is replaced by a hash that nothing matches, and a user's name is left out. The new
- * node finds both in its log. */
+/* Replies with the settings for a joining node. Anybody may ask, so a password is replaced by a hash that nothing
+ * matches, and a user's name is left out. The new node finds both in its log. */
 static void reply_settings(struct call *call, bool has_ports)
 {
     char text[LINES_BYTES] = "", value[LINES_VALUE_BYTES];

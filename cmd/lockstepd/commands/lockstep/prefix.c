@@ -21,7 +21,7 @@
 /* A prefix's keys are unavailable during its handover, which is abandoned unless two entries commit within this
  * time. */
 #define FREEZE_TIMEOUTS 5u
-/* The other group opens the prefix when its leader has seen that it was given away. */
+/* The longest wait for the receiving group to open the prefix, which it does once its leader sees the handover. */
 #define OPEN_MS_MAX 10000u
 /* A conversion may take long, so the command reports its progress after this time, and is sent again. */
 #define PROGRESS_MS 2000u
@@ -73,12 +73,12 @@ static void list(struct call *call)
 /* --- GIVE --------------------------------------------------------------------------------------------------------- */
 
 struct give_wait {
-    struct wait wait;                        /* first */
-    struct group *from;                      /* NULL: the prefix was given before */
-    struct group *to;                        /* NULL: all merge groups */
-    char rules[sizeof "+dr"];                /* of the merge prefix */
+    struct wait wait;                        /* must be first */
+    struct group *from;                      /* the giver; NULL if the prefix was already given */
+    struct group *to;                        /* the receiver; NULL for all merge groups */
+    char rules[sizeof "+dr"];                /* the rules of the merge prefix */
     char lacks[REGION_NAME_MAX + 1];         /* a missing merge group; if set, only check whether there are keys */
-    struct assignment *assignment;           /* NULL: it did not begin */
+    struct assignment *assignment;           /* NULL if the handover has not begun */
     char lost[STORE_PREFIX_GROUP_BYTES_MAX]; /* the prefix's owner, if the cluster lacks that group */
     size_t lost_len;
     bool may_convert;  /* migrate the keys if the prefix has any */
@@ -93,7 +93,7 @@ static struct iovec prefix_of(const struct give_wait *w)
     return (struct iovec){.iov_base = (void *)(uintptr_t)w->prefix, .iov_len = w->prefix_len};
 }
 
-/* A group that has yet to open the prefix; NULL: there is none. */
+/* Returns a group that has yet to open the prefix, or NULL if there is none. */
 static struct group *find_unopened(const struct give_wait *w)
 {
     struct store_prefix row;
@@ -117,7 +117,8 @@ static struct conversion_request request_of(const struct give_wait *w, struct io
         .prefix = prefix, .to = w->to != NULL ? group_name(w->to) : w->rules, .only_checks = w->lacks[0] != '\0'};
 }
 
-/* Starts the conversion, unless it is under way. True: answered. Once it has succeeded, `from` is NULL. */
+/* Starts the conversion, unless it is under way. Returns true if it has replied. Once the conversion has succeeded,
+ * `from` is NULL. */
 static bool follow_conversion(struct give_wait *w, struct call *call, bool late)
 {
     struct conversion *conversion = conversion_in(call->session->owner, w->from);
@@ -143,7 +144,7 @@ static bool follow_conversion(struct give_wait *w, struct call *call, bool late)
     return text[0] != '\0';
 }
 
-/* False: out of memory. */
+/* Returns false if out of memory. */
 static bool start(struct give_wait *w)
 {
     const struct store_prefix row = {.prefix = prefix_of(w), .group = {w->lost, w->lost_len}};
@@ -167,9 +168,9 @@ static void begin_cb(struct wait *wait)
     }
 }
 
-/* A group that seems to be missing may have been added a moment ago, and have keys. It was added before it got the
- * prefix. So this node takes the prefix back only when it knows all groups that there were when the command began.
- * True: answered. */
+/* Starts taking a prefix back from a group that the cluster lacks. Returns true if it has replied. The group may only
+ * seem to be missing: it may have been added a moment ago, and have keys. A group is added before it gets a prefix, so
+ * this first waits until the node knows all groups that existed when the command began. */
 static bool check_lost_group(struct give_wait *w, struct call *call, bool late)
 {
     struct group *first = node_first_group(call->session->owner->node);
@@ -241,7 +242,7 @@ static void release_cb(struct wait *wait)
     free(w);
 }
 
-/* Starts the handover, with the groups and rules in `what`. `lost`: the prefix's owner, if the cluster lacks it. */
+/* Starts the handover, with the groups and rules in `what`. `lost` is the prefix's owner, if the cluster lacks it. */
 static void give(struct call *call, const struct give_wait *what, struct iovec lost)
 {
     const struct iovec prefix = call->argv[3];
@@ -273,7 +274,7 @@ static bool lacks_group(struct call *call)
     return groups_lack(call, NULL);
 }
 
-/* Clients of a shard without the group could not reach its keys. */
+/* True if some shard may still lack this added group. Clients of that shard could not reach the group's keys. */
 static bool is_being_added(const struct sessions *owner, struct group *group)
 {
     const struct shards *shards = shards_of(owner->shards, group);
@@ -286,8 +287,9 @@ static bool is_being_added(const struct sessions *owner, struct group *group)
     return is_missing && !addition_is_first(owner->node, group_name(group));
 }
 
-/* Merge groups have no indexes, and a merge prefix is for good: the index could never be queried again. And a query
- * reads one group after the other, so it would miss keys that pass between two. */
+/* Finds a search index that overlaps the prefix, which forbids moving its keys. Merge groups have no indexes, and a
+ * merge prefix is permanent, so the index could never be queried again. Also, a query reads one group after the other,
+ * so it would miss keys that move between two. */
 static bool find_index_over(struct node *node, struct iovec prefix, struct store_index *index)
 {
     bool found = false;
@@ -298,7 +300,8 @@ static bool find_index_over(struct node *node, struct iovec prefix, struct store
     return found;
 }
 
-/* This node leads the group that has the prefix, or that has given it to a group which the cluster does not have. */
+/* Gives the prefix to `to`, or refuses. This node leads the group that has the prefix, or that has given it to a group
+ * which the cluster does not have. */
 static void give_or_refuse(struct call *call, struct group *from, struct group *to)
 {
     const struct iovec prefix = call->argv[3], none = {.iov_len = 0};
@@ -341,7 +344,7 @@ static void give_or_refuse(struct call *call, struct group *from, struct group *
     }
 }
 
-/* The first shard changes the prefixes. Its nodes know best which group has this one. */
+/* Refers the client to the first shard, which changes the prefixes and knows best which group has this one. */
 static void refer_to_first_shard(struct call *call, struct group *from)
 {
     const struct shard *first = shards_get(shards_of(call->session->owner->shards, from), 0);
@@ -381,7 +384,7 @@ static void run_give(struct call *call)
 
 /* --- MERGE -------------------------------------------------------------------------------------------------------- */
 
-/* The options after the prefix, in any order. False: answered. */
+/* Parses the options after the prefix, which may come in any order. Returns false after an error reply. */
 static bool read_rules(struct call *call, struct give_wait *what)
 {
     const char *kind = "", *regional = "";
@@ -401,7 +404,7 @@ static bool read_rules(struct call *call, struct give_wait *what)
 }
 
 /* Checks that each region can have its merge group. Records one that this node or a shard lacks, or that has ended.
- * False: answered. */
+ * Returns false after an error reply. */
 static bool check_regions(struct call *call, struct give_wait *what)
 {
     struct node *node = call->session->owner->node;
@@ -449,7 +452,7 @@ static bool have_capacity(struct node *node, struct group *from, struct iovec pr
     return have;
 }
 
-/* Makes a merge prefix of one that is not yet a merge prefix, nor part of one. */
+/* Turns a prefix into a merge prefix. It must not yet be one, nor be part of one. */
 static void merge_new(struct call *call, struct give_wait *what)
 {
     struct node *node = call->session->owner->node;

@@ -61,8 +61,8 @@ static bool successor_origin_fits(struct node *node, const uint8_t old[16], cons
     return !is_merge_uuid(node, new) || ending_origin_fits(node, name, new);
 }
 
-/* Refuses to close the group with this uuid if it has a leader. True: answered. A merge group whose region has no nodes
- * left may be closed: no client can write to it. */
+/* Refuses to close the group with this uuid if it has a leader. Returns true if it has replied. A merge group whose
+ * region has no nodes left may be closed: no client can write to it. */
 static bool is_alive(struct call *call, const uint8_t uuid[16])
 {
     struct node *node = call->session->owner->node;
@@ -124,7 +124,7 @@ static void run_close(struct call *call, const char *uuid)
     }
 }
 
-/* SOURCE new-uuid node */
+/* SOURCE new-uuid node: chooses the node from whose copy the new group begins. */
 static void run_source(struct call *call, const char *uuid)
 {
     char value[24];
@@ -172,8 +172,9 @@ static void record_addition(struct call *call, const struct addition *a)
     }
 }
 
-/* The groups of one name have the same hash seed in all shards, which is the first half of their uuids. So a new one
- * takes that of the cluster, unless it is a merge group. Returns NULL, or an error. */
+/* Adapts a new group's uuid to a sharded cluster. Groups of one name have the same hash seed in all shards, which is
+ * the first half of their uuids. So a new group takes the cluster's seed, unless it is a merge group. Returns NULL, or
+ * an error. */
 static const char *fit_to_shards(const struct sessions *owner, struct addition *a)
 {
     const uint8_t *shard = shards_uuid(owner->shards);
@@ -193,8 +194,8 @@ static const char *fit_to_shards(const struct sessions *owner, struct addition *
     return NULL;
 }
 
-/* ADD name new-uuid home node [lost-node]: a further group, which begins on that node. If it has begun on another node,
- * which is lost for good, keys may be lost with that one. */
+/* ADD name new-uuid home node [lost-node]: adds a group, which begins on `node`. If the group had begun on `lost-node`,
+ * which is lost for good, keys may have been lost with that node. */
 static void run_add(struct call *call)
 {
     struct node *node = call->session->owner->node;
@@ -236,7 +237,7 @@ static void run_add(struct call *call)
     }
 }
 
-/* MERGED name: has the group merged all of this node's copy of the merge group `name`? */
+/* MERGED name: replies whether the group has merged all of this node's copy of the merge group `name`. */
 static void run_merged(struct call *call)
 {
     struct group *from = groups_find(call, call->argv[3]);
@@ -260,7 +261,7 @@ static bool is_restarting(const struct sessions *owner)
     return owner->restarts || permit_restarts(&owner->services->control->permit);
 }
 
-/* True: this node may not begin a restart now, and the call is answered. */
+/* Replies with the reason, and returns true, if this node may not begin a restart now. */
 static bool defers_restart(struct call *call)
 {
     const struct sessions *owner = call->session->owner;
@@ -326,8 +327,8 @@ static bool has_vote(struct replica *replica, uint64_t id)
     return server != NULL && server->voter;
 }
 
-/* DEMOTE node: take the vote of a node that is to get a new copy. The node does not get it back for a moment: by then
- * it has stopped using its copy. OK also if it has no vote. */
+/* DEMOTE node: demotes a voter that is to get a new copy. It is not promoted again for a moment, by when it has stopped
+ * using its old copy. Also replies OK if the node is not a voter. */
 static void run_demote(struct call *call)
 {
     struct replica *replica = group_replica(call->group);
@@ -392,7 +393,7 @@ struct exec {
     char token[UUID_TEXT_BYTES]; /* "": the restart does not depend on a claim */
 };
 
-/* True: this node may not restart for `token` now, and the call is answered. */
+/* Replies with the reason, and returns true, if this node may not restart for `token` now. */
 static bool defers_exec(struct call *call, const char *token)
 {
     if (defers_restart(call)) {

@@ -115,7 +115,7 @@ static const char *alignment_of(struct node *node)
     return is_aligned ? "aligned" : "moving";
 }
 
-/* LIST: the text of this node's list of shards, its feature level, and the word of alignment_of. */
+/* LIST: the text of this node's list of shards, its feature level, and the result of alignment_of. */
 static void list(struct call *call)
 {
     const struct sessions *owner = call->session->owner;
@@ -133,7 +133,7 @@ static void list(struct call *call)
     free(text);
 }
 
-/* REPLACE lost-uuid row: is repeated until the list has the row. */
+/* REPLACE lost-uuid row: the caller repeats this command until the list of shards has the row. */
 static void replace(struct call *call)
 {
     const struct sessions *owner = call->session->owner;
@@ -242,7 +242,7 @@ static void count_poll(struct call *call, size_t begin)
     call->session->owner->errors.polls += !call->out->failed && arg_begins_with(reply, arg_of("-TRYAGAIN"));
 }
 
-/* `reply` NULL: the balancer has given none. */
+/* Passes the balancer's reply to the client. `reply` is NULL if the balancer has not answered. */
 static void answer(struct call *call, bool asks_status, struct reply_reader *reply)
 {
     const size_t begin = call->out->len;
@@ -261,9 +261,9 @@ static void answer(struct call *call, bool asks_status, struct reply_reader *rep
 
 /* Freed when both the wait and the call have ended. */
 struct shard_wait {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     bool is_called, is_released;
-    struct gate_request new_nodes; /* of ADD */
+    struct gate_request new_nodes; /* the nodes of the shard that ADD names */
 };
 
 static void answered_cb(void *ctx, struct reply_reader *reply)
@@ -317,7 +317,8 @@ static void admit_cb(struct wait *wait)
     }
 }
 
-/* A shard that is listed has been admitted. The balancer refuses malformed words, and a shard of another cluster. */
+/* Collects the nodes of an added shard that need admission. There are none if the shard is already listed, or if the
+ * balancer will refuse it for malformed arguments or for belonging to another cluster. */
 static void find_new_nodes(const struct call *call, struct gate_request *request)
 {
     const struct sessions *owner = call->session->owner;

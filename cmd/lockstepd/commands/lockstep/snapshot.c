@@ -11,7 +11,7 @@
 #include "consensus/snapshot/file/snapshot.h"
 
 struct take_wait {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     struct replica *replica;
     struct replica_snapshot_request request;
 };

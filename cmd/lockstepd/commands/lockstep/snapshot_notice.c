@@ -14,11 +14,12 @@
 #include "cmd/lockstepd/util/wall_clock.h"
 
 struct change_wait {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     uint64_t change;
 };
 
-/* False: the error was replied. A node that is cut off may have an old list, and can't pass a change on. */
+/* True if this node is in the first shard and is current. Otherwise replies with an error: a node that is cut off may
+ * have an old list, and can't forward a change. */
 static bool check_node(struct call *call)
 {
     const struct sessions *owner = call->session->owner;

@@ -9,7 +9,7 @@
 
 struct pin {
     uint64_t index, term;
-    uint64_t until_ms; /* scale of uv_now; 0: nothing is held */
+    uint64_t until_ms; /* on the clock of uv_now; 0 if nothing is pinned */
     const struct snapshot_dir *dir;
     bool is_cut;
     struct snapshot_use use;

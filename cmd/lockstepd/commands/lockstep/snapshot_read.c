@@ -13,11 +13,11 @@
 
 /* A READ under way. Lives until the client has its answer and the disk has done its part. */
 struct snapshot_read {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     struct env *env;
     struct env_disk_req req;
     struct env_file *file;
-    struct snapshot_use use; /* until the file is closed */
+    struct snapshot_use use; /* held until the file is closed */
     uint64_t offset;
     size_t len;
     void *buf;

@@ -37,7 +37,8 @@ static void write_leader(struct resp_buffer *out, const struct shard *shard)
     resp_write_integer(out, leader != NULL ? leader->port : 0);
 }
 
-/* Without a leader, the reply is this node's copy. A backup asks again when a leader has confirmed its snapshot. */
+/* Without a leader, this node replies from its own copy of the list of shards. A backup asks again when a leader has
+ * confirmed its snapshot. */
 void run_lockstep_snapshot_shards(struct call *call)
 {
     const struct shards *shards = shards_of(call->session->owner->shards, call->group);
@@ -63,7 +64,7 @@ void run_lockstep_snapshot_shards(struct call *call)
     }
 }
 
-/* NULL if this node can take a shard's snapshot right now, or else the reason. */
+/* Returns NULL if this node can take a shard's snapshot right now, or else the reason. */
 static const char *check_leader(struct group *group)
 {
     if (!replica_is_leader(group_replica(group))) {
@@ -109,11 +110,12 @@ void run_lockstep_snapshot_release(struct call *call)
     call_ok(call);
 }
 
-/* For restore points (docs/internals/BACKUPS.md): the last entry, the term, and a bit for each shard. With an argument,
- * holds writes for so many ms; 0 ends that. No snapshot follows, so it also works during one, and without shards. */
+/* MARK serves restore points (docs/internals/BACKUPS.md). It replies with the last entry, the term, and a bit for each
+ * shard. With an argument, it holds writes for that many ms; 0 releases them. No snapshot follows, so it also works
+ * during a snapshot, and without shards. */
 /* Once the entry is applied, nobody can ask for its digest any more. So MARK DIGEST begins to watch for it at once. */
 struct mark_wait {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     struct replica *replica;
     struct replica_digest_watch watch;
     uint64_t term, shards;
@@ -204,7 +206,7 @@ void run_lockstep_snapshot_mark(struct call *call)
 /* --- CUT ---------------------------------------------------------------------------------------------------------- */
 
 struct cut_wait {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     struct group *group;
     uint64_t index, term;
     /* Leadership is confirmed while the snapshot is taken. */
@@ -214,10 +216,10 @@ struct cut_wait {
     uint64_t file_bytes;
     /* In the snapshot: the slots that the shard owns, has given away in its move, and has ready. */
     struct slot_set slots[3];
-    /* The batch that it has prepared; or, of the first shard, those that it has committed last for the others. */
+    /* The batch that the shard has prepared. For the first shard, the batches that it last committed for the others. */
     struct store_batch_id batches[STORE_SHARDS_MAX];
     unsigned n_batches;
-    /* The one-shot batches that it has prepared, and those that it has committed last for the others. */
+    /* The one-shot batches that the shard has prepared, and those that it has committed last for the others. */
     struct store_batch_id held[STORE_BATCH_SOURCES], committed[STORE_BATCH_MARKS_MAX];
     unsigned n_held, n_committed;
     char text[SLOT_SET_TEXT_MAX];
@@ -244,7 +246,7 @@ static void cut_end_if_done(struct cut_wait *w)
         const size_t len = slot_set_format(&w->slots[i], w->text);
         resp_write_bulk(call.out, w->text, len);
     }
-    if (has_one_shots) { /* an older command line must fail, rather than ignore them */
+    if (has_one_shots) { /* an older command line must fail, rather than ignore these batches */
         resp_write_array(call.out, 3);
     }
     if (w->n_batches > 0 || has_one_shots) {

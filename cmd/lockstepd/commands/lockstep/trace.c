@@ -8,7 +8,8 @@
 #include "cmd/lockstepd/util/json.h"
 #include "cmd/lockstepd/util/wall_clock.h"
 
-/* Rounded so that they still add up. Only tiering has PHASE_SCRATCH, so it is left out if it took no time. */
+/* Writes the durations of the phases, rounded so that they still add up. PHASE_SCRATCH occurs only with tiering, so it
+ * is left out if it took no time. */
 static void write_phases(struct resp_buffer *out, const struct trace *trace)
 {
     uint64_t ns = 0;

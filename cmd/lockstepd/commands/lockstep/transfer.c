@@ -11,10 +11,10 @@
 #define DEADLINE_TIMEOUTS 5u
 
 struct transfer_wait {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     struct group *group;
-    uint64_t to;   /* the target node; 0 until the wait begins: any */
-    uint64_t term; /* in which this node led */
+    uint64_t to;   /* the target node; 0 means any, until the wait begins */
+    uint64_t term; /* the term in which this node led */
 };
 
 /* Replies that this node is not the leader, and names the one that is. */
@@ -45,7 +45,7 @@ static void refuse_target(struct call *call, struct group *group, uint64_t to)
     }
 }
 
-/* False: the transfer was refused, and the client has got the reason. */
+/* Starts the transfer. Returns false after an error reply if it is refused. */
 static bool transfer_begin(struct transfer_wait *w, struct call *call)
 {
     struct sessions *owner = call->session->owner;

@@ -5,7 +5,7 @@
 #include "store/merge.h"
 
 struct vector_wait {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     struct group *group;
 };
 

@@ -5,7 +5,7 @@
 #include "cmd/lockstepd/console/document.h"
 #include "cmd/lockstepd/session/session.h"
 
-/* Takes the text. */
+/* Replies with `text`, and takes ownership of it. */
 static void reply(struct call *call, struct resp_buffer *text)
 {
     if (text->failed) {

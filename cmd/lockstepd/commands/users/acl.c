@@ -165,7 +165,7 @@ void run_acl_cat(struct call *call)
     }
 }
 
-/* `name` is that of the command, as the client wrote it. */
+/* Replies with the reason for a refusal. `name` is the command's name as the client wrote it. */
 static void explain(struct call *call, const struct acl_user *user, const struct acl_decision *decision,
                     struct iovec name)
 {

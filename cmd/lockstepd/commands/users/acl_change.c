@@ -15,18 +15,18 @@
 #include "store/arg.h"
 #include "store/settings.h"
 
-/* This node may be partitioned right after the change. After this timeout, the client learns that the change was
- * made. */
+/* How long the reply waits for this node to apply the change. After that the client is told of success anyway, since
+ * this node may have been partitioned right after the change. */
 #define APPLIED_MS_MAX 1000u
-#define USER_ARGS 3u /* of STORE_USERS_COMMAND for each user */
+#define USER_ARGS 3u /* the arguments that STORE_USERS_COMMAND takes for each user */
 
 struct acl_change {
-    struct wait wait; /* first. Its arguments are the command for the store */
-    int n_removed;    /* -1: a user was set */
+    struct wait wait; /* must be first; its arguments are the command for the store */
+    int n_removed;    /* the number of users removed, or -1 for SETUSER */
     uint64_t done_ms; /* when the cluster answered; 0: not yet */
     bool closes;      /* the client's own user was removed */
     bool answered;
-    char error[256];               /* "": none */
+    char error[256];               /* empty if there is no error */
     struct copies_change *sharded; /* NULL: the cluster has one shard */
 };
 
@@ -58,7 +58,7 @@ static void begin_cb(struct wait *wait)
     wait_ask(wait, &(struct wait_request){.reader = read_reply, .argv = wait->argv, .argc = wait->argc});
 }
 
-/* `*error`: NULL if there is none. */
+/* True if the change has ended. Sets `*error` to its error, or to NULL if it has succeeded. */
 static bool has_ended(struct acl_change *change, const char **error)
 {
     const struct session *s = change->wait.session;
@@ -128,10 +128,10 @@ static void replicate(struct call *call, const struct iovec *argv, unsigned argc
         call_error(call, ERROR_LOADING);
         return;
     }
-    if (outside_defers_or_refuses(call)) { /* its first copy of the cluster's users would undo the change */
+    if (outside_defers_or_refuses(call)) { /* joining would overwrite the change */
         return;
     }
-    if (call->is_last_try) { /* it has waited for its shard's admission, and a session has only one wait */
+    if (call->is_last_try) { /* the session's only wait was used for the shard's admission */
         call_error(call, ERROR_TRYAGAIN);
         return;
     }
@@ -153,7 +153,7 @@ static void replicate(struct call *call, const struct iovec *argv, unsigned argc
 
 /* --- SETUSER ------------------------------------------------------------------------------------------------------ */
 
-/* A rule in parentheses may be spread over several arguments: joins them. Gives how many there are; 0: the closing one
+/* Joins the arguments over which a rule in parentheses is spread. Returns their number, or 0 if the closing parenthesis
  * is missing. */
 static unsigned join_parentheses(const struct iovec *argv, unsigned argc, struct resp_buffer *to)
 {
@@ -170,7 +170,7 @@ static unsigned join_parentheses(const struct iovec *argv, unsigned argc, struct
     return closed ? n : 0;
 }
 
-/* False: the error is given, and the user may be changed in part. */
+/* Returns false after an error reply. `user` may then be partly changed. */
 static bool apply_rules(struct call *call, struct acl_user *user, struct resp_buffer *joined)
 {
     const struct command_table *table = call->session->owner->commands;
@@ -199,7 +199,7 @@ static bool apply_rules(struct call *call, struct acl_user *user, struct resp_bu
     return error == NULL;
 }
 
-/* False: no user can have this name. */
+/* True if the name contains white space or a NUL, which no user's name may. */
 static bool has_blanks(struct iovec name)
 {
     const char *at = name.iov_base;
@@ -235,7 +235,7 @@ static bool check_name(struct call *call, struct iovec name)
     return true;
 }
 
-/* Every node must understand the stored rules. False: the error is given. */
+/* Checks that every node can understand the user's stored rules. Returns false after an error reply. */
 static bool check_level(struct call *call, const struct acl_user *user)
 {
     const struct sessions *owner = call->session->owner;

@@ -9,7 +9,8 @@
 #include "cmd/lockstepd/session/waiting/rerun.h"
 #include "store/request_ids.h"
 
-/* Without a leader this node can't know whether its replica is current, and decides by the users that it has. */
+/* How long a login waits for this node's replica to be known as current, which needs a leader. After that the node
+ * decides by the users that it has. */
 #define WAIT_MS_MAX 1000u
 
 static bool is_ready(struct sessions *owner, uint64_t since_us)
@@ -30,7 +31,7 @@ bool login_waits(struct call *call)
     return !replica_is_loading(replica) && replica_fresh_us(replica) < again.since_us && rerun_later(call, &again);
 }
 
-/* A leader with node sessions answers a read only if it has the same rules of the user. */
+/* A leader with node sessions answers a read only if it has the same rules for the user as this node. */
 static void leader_answered(struct wait *wait, struct reply_view *reply)
 {
     struct session *s = wait->session;
@@ -49,7 +50,7 @@ static void leader_answered(struct wait *wait, struct reply_view *reply)
 }
 
 struct login {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     struct exec_user user;
 };
 

@@ -52,7 +52,7 @@ static enum admin_outcome refuse_name(const struct admin_request *r)
 
 /* --- ADD ---------------------------------------------------------------------------------------------------------- */
 
-/* Copy a word of letters, digits and `others`. False: it is none, or too long. */
+/* Copies a word of letters, digits and `others`. Returns false if it is not such a word, or is too long. */
 static bool copy_arg(struct iovec word, const char *others, char *to, size_t capacity)
 {
     if (word.iov_len == 0 || word.iov_len >= capacity) {
@@ -104,7 +104,7 @@ static int compare_cb(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-/* Each name once, the first one after `separator`. Returns the end of the text. */
+/* Appends the sorted names without duplicates, after `separator` and joined by commas. Returns the end of the text. */
 static char *append_sorted(char *end, const char **names, unsigned n, char separator)
 {
     qsort((void *)names, n, sizeof *names, compare_cb);
@@ -144,7 +144,7 @@ static bool lacks_prefixes(struct group *group)
     return store_prefixes_digest(group_store(group)) == 0;
 }
 
-/* True: refused. */
+/* Refuses a new shard whose groups and regions differ, or while a group is unfinished. Returns true if it refuses. */
 static bool refuses_layout(const struct admin_request *r, struct iovec layout)
 {
     struct node *node = r->job->node;
@@ -205,7 +205,7 @@ static enum admin_outcome list(const struct admin_request *r, struct shard *shar
     return error != NULL ? refuse(r, "%s", error) : ADMIN_WAITS;
 }
 
-/* The index at which the arguments from SELF's reply begin. */
+/* Returns the index at which the arguments from SELF's reply begin. */
 static unsigned find_self(const struct iovec *argv, unsigned argc)
 {
     return argc > 4 && arg_is(argv[2], "together") ? 4 : 2;

@@ -1,7 +1,7 @@
 #include "cmd/lockstepd/control/balancer/alignment.h"
 
-/* After this many moves have failed for lack of memory, the other regions move back. If they can't either, both
- * alternate. */
+/* After this many moves have failed for lack of memory, the other regions move back. If they can't either, the two
+ * directions are tried in turn. */
 #define TRIES 2u
 
 static bool directories_differ(const struct shards *a, const struct shards *b)
@@ -32,20 +32,20 @@ struct regions {
     unsigned n;
 };
 
-/* Where one region has a slot. */
+/* The shard that owns a slot in one region. */
 struct claim {
     unsigned stuck, owner;
     uint64_t epoch;
 };
 
-/* The latest move wins, unless a region can't follow it. A new region has all slots in the first shard, which therefore
- * loses ties. */
+/* True if claim `a` wins over `b`. The latest move wins, unless a region can't follow it. A new region has all slots in
+ * the first shard, which therefore loses ties. */
 static bool beats(struct claim a, struct claim b)
 {
     return a.stuck != b.stuck ? a.stuck > b.stuck : a.epoch != b.epoch ? a.epoch > b.epoch : a.owner > b.owner;
 }
 
-/* A draining shard takes no slots, and the first one never drains. */
+/* Returns the shard that is to own the slot in all regions. Draining shards are skipped; the first never drains. */
 static unsigned choose_owner(const struct regions *regions, unsigned slot)
 {
     struct claim best = {0};
@@ -61,7 +61,7 @@ static unsigned choose_owner(const struct regions *regions, unsigned slot)
     return best.owner;
 }
 
-/* False: the regions agree. */
+/* Plans the moves that align the regions. Returns false if they already agree. */
 static bool make_plan(const struct regions *regions, struct plan *plan)
 {
     bool differ = false;

@@ -17,14 +17,14 @@
 
 #define SERVICE "shard.admin"
 #define REQUESTS_MAX 256u
-/* Limits of a poll round and of a request, in election timeouts. A call to a shard gives up after 10. */
+/* The timeouts of a poll round and of a request, in election timeouts. A call to a shard gives up after 10. */
 #define ROUND_TIMEOUTS 3u
 #define REQUEST_TIMEOUTS 8u
 /* Intervals between poll rounds */
 #define WORKING_MS 50u
 #define PAUSED_MS 500u
 #define LONG_MOVE_BYTES ((uint64_t)1 << 20)
-/* Ages of the cached status for the console */
+/* The console's cached status is refreshed after FRESH_MS, and is no longer used after RECENT_MS. */
 #define FRESH_MS 1000u
 #define RECENT_MS 15000u
 
@@ -50,7 +50,7 @@ struct balancer {
     struct shards *shards;
     struct group *group;
     bool is_stopped;
-    uint64_t term; /* in which this node runs the balancer; 0: it does not */
+    uint64_t term; /* the term in which this node runs the balancer; 0 if it does not run it */
     struct goal goal;
     uint64_t goal_revision;
     bool is_storing; /* a new goal is being stored, until the revision or the term changes */
@@ -60,7 +60,7 @@ struct balancer {
     struct balance_watch watch;
     struct request requests[REQUESTS_MAX]; /* the oldest first */
     unsigned n_requests;
-    struct reply_record recent; /* see balancer_recent_status */
+    struct reply_record recent; /* the cached status that balancer_recent_status returns */
     uint64_t recent_ms;
     bool is_asking;
     unsigned n_parts;
@@ -94,7 +94,7 @@ static bool is_round_open(const struct balancer *b)
     return is_open;
 }
 
-/* True: a round has ended now. */
+/* Returns true if this call has ended a poll round. */
 static bool end_round(struct balancer *b, bool is_late)
 {
     const bool was_open = is_round_open(b);
@@ -151,7 +151,7 @@ static void mark_draining(struct balancer *b)
 
 /* --- Requests ----------------------------------------------------------------------------------------------------- */
 
-/* `record` NULL: without a reply. */
+/* Ends the oldest request, and replies with `record` unless that is NULL. */
 static void end_request(struct balancer *b, const struct reply_record *record)
 {
     const struct request request = b->requests[0];
@@ -190,7 +190,7 @@ static enum admin_outcome try_request(struct balancer *b, const struct request *
     return outcome;
 }
 
-/* Serves the requests in arrival order. True: the next one waits for a poll round. */
+/* Serves the requests in arrival order. Returns true if the next one waits for a poll round. */
 static bool serve_requests(struct balancer *b)
 {
     enum admin_outcome outcome = ADMIN_REPLIED;
@@ -299,7 +299,7 @@ static bool follow_leadership(struct balancer *b)
         b->is_storing = false;
         b->watch = (struct balance_watch){0};
         reset_jobs(b);
-        (void)end_round(b, true); /* its reports may be of any age */
+        (void)end_round(b, true); /* the round's reports may be of any age */
     }
     return works;
 }

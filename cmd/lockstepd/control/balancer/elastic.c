@@ -2,7 +2,8 @@
 
 #define FULL_PERCENT 80u
 #define BUSY_PERCENT 70u
-/* A plan by load must take this much of some shard's load. A plan by memory may leave half as much to take. */
+/* A plan by load must relieve some shard of this share of its load. A plan by memory is ruled out if a plan by load
+ * would still relieve a shard of half this share afterwards. */
 #define RELIEF_PERCENT 20u
 
 static bool is_nearly_full(uint64_t memory, uint64_t maxmemory)
@@ -24,7 +25,8 @@ static bool has_slots(const uint8_t owner[KEY_SLOTS], unsigned shard)
     return memchr(owner, (int)shard, KEY_SLOTS) != NULL;
 }
 
-/* True if `to` gives some shard that has at least `least` under `from` this many percent less. */
+/* True if some shard has a load of at least `least` with the owners `from`, and `percent` % less with the owners
+ * `to`. */
 static bool relieves(const struct balance_input *input, const uint8_t *from, const uint8_t *to, uint64_t least,
                      unsigned percent)
 {

@@ -73,8 +73,8 @@ static bool has_open_attempt(const struct job *job)
     return false;
 }
 
-/* A shard without slots may be down if it is to be removed, or if it is not concerned. While the first shard counts its
- * keys, it reports all slots, but too few bytes. */
+/* True if a plan can be made now; otherwise `message` says why not. A shard without slots may be down if it is to be
+ * removed, or is not involved. While the first shard counts its keys, it reports all slots, but too few bytes. */
 static bool can_plan(const struct job *job, const struct goal *goal, char message[GOAL_MESSAGE_BYTES])
 {
     const bool is_settled =
@@ -217,7 +217,7 @@ static void check_attempt(struct job *job, unsigned source, uint64_t now_ms)
     }
 }
 
-/* The shards that can't begin a move now. */
+/* Returns the shards that can't begin a move now. */
 static uint64_t find_busy(const struct job *job, uint64_t now_ms)
 {
     uint64_t busy = 0;
@@ -230,7 +230,7 @@ static uint64_t find_busy(const struct job *job, uint64_t now_ms)
     return busy;
 }
 
-/* The next job whose moves `job` starts together with those of `at`. NULL: there is none. */
+/* Returns the next job whose moves `job` starts together with those of `at`, or NULL if there is none. */
 static struct job *next_joint_job(const struct job *job, const struct job *at)
 {
     struct job *next = at->next;
@@ -241,7 +241,8 @@ static struct job *next_joint_job(const struct job *job, const struct job *at)
     return next;
 }
 
-/* The shards in which this merge group has not merged the last move, or has other slots than job.pilot's group. */
+/* Returns the shards in which this merge group has not merged the last move, or has other slots than job.pilot's
+ * group. */
 static uint64_t find_unmerged(const struct job *job)
 {
     uint64_t unmerged = 0;

@@ -24,9 +24,9 @@
 struct planner {
     const struct balance_input *input;
     struct plan *plan;
-    uint64_t weight_min; /* so that empty slots are spread, too */
+    uint64_t weight_min; /* added to each slot's weight, so that empty slots are spread, too */
     uint64_t total, mean;
-    struct slot_set placed; /* their owners are final */
+    struct slot_set placed; /* the slots whose owners are final */
     uint64_t weight[STORE_SHARDS_MAX], placed_weight[STORE_SHARDS_MAX];
     /* The most bytes that a shard may hold during the plan. Outgoing slots count: the moves run in any order. */
     uint64_t peak_bytes[STORE_SHARDS_MAX];
@@ -124,7 +124,7 @@ static void weigh(struct planner *p, enum plan_measure measure)
     }
 }
 
-/* The shard with room for the slot that has the least `weight`; NO_SHARD: none has room. */
+/* Returns the shard with the least `weight` that has room for the slot, or NO_SHARD if none has room. */
 static unsigned lightest(const struct planner *p, const uint64_t weight[STORE_SHARDS_MAX], unsigned slot)
 {
     unsigned best = NO_SHARD;
@@ -139,7 +139,7 @@ static unsigned lightest(const struct planner *p, const uint64_t weight[STORE_SH
     return best;
 }
 
-/* False: there is no room for a slot that must move. */
+/* Chooses the owner of a heavy slot. Returns false if the slot must move and no shard has room. */
 static bool place_heavy(struct planner *p, unsigned slot)
 {
     const unsigned owner = p->plan->owner[slot], other = lightest(p, p->placed_weight, slot);
@@ -177,8 +177,9 @@ static bool place_all_heavy(struct planner *p)
     return true;
 }
 
-/* Moving idle slots would copy their data and relieve no shard. Slots are judged in blocks, so that scattered load does
- * not cut a shard into thousands of ranges. A block is idle if the mean load of its light slots is below weight_min. */
+/* Keeps idle slots where they are. Moving them would copy their data and relieve no shard. Slots are judged in blocks,
+ * so that scattered load does not cut a shard into thousands of ranges. A block is idle if the mean load of its light
+ * slots is below weight_min. */
 static void place_idle(struct planner *p)
 {
     for (unsigned first = 0; first < KEY_SLOTS; first += IDLE_BLOCK_SLOTS) {
@@ -195,7 +196,7 @@ static void place_idle(struct planner *p)
     }
 }
 
-/* The lowest weight up to which the shards that stay must be filled, so that they hold everything. */
+/* Returns the lowest weight up to which the shards that stay must be filled, so that they hold everything. */
 static uint64_t find_level(const struct planner *p)
 {
     uint64_t low = 0, high = p->total;
@@ -215,7 +216,8 @@ static uint64_t find_level(const struct planner *p)
     return low;
 }
 
-/* Where a run of slots for `to` begins, and its direction: next to a range of `to` if possible, else from the top. */
+/* Returns the slot at which a run for `to` begins, and sets `*step` to its direction. The run begins next to a range of
+ * `to` if possible, or else at the highest slot. */
 static unsigned find_edge(const struct planner *p, unsigned from, unsigned to, unsigned *step)
 {
     const uint8_t *owner = p->plan->owner;
@@ -254,7 +256,7 @@ static void give_run(struct planner *p, unsigned from, unsigned to, uint64_t lev
     }
 }
 
-/* Places the slots that rounding and full shards have left at draining shards. False: they don't fit. */
+/* Places the slots that rounding and full shards have left at draining shards. Returns false if they don't fit. */
 static bool place_remains(struct planner *p)
 {
     unsigned to = NO_SHARD;

@@ -5,7 +5,7 @@
 #define ROW_VALUE_MAX (((uint64_t)1 << 40) - 1)
 #define NUMBER_BYTES_MAX ((size_t)10)
 
-/* Unsigned LEB128. Returns the end. */
+/* Writes `number` as unsigned LEB128. Returns the end of the output. */
 static inline uint8_t *encode(uint8_t *to, uint64_t number)
 {
     for (; number >= 0x80; number >>= 7) {

@@ -25,7 +25,7 @@ struct node_load {
 struct samples {
     uint32_t counted[KEY_SLOTS]; /* shards_load at the last sample */
     float load[KEY_SLOTS];
-    uint64_t of_shard[KEY_SLOTS]; /* while a report is written */
+    uint64_t of_shard[KEY_SLOTS]; /* the whole shard's load, valid while a report is written */
 };
 
 struct reporter {
@@ -45,7 +45,7 @@ static uint64_t now_us(const struct reporter *r)
     return group_now_us(shards_group(r->shards));
 }
 
-/* The first slot from this one on that may have load. */
+/* Returns the first slot from `slot` on that may have load. */
 static unsigned skip_idle(const struct samples *samples, const uint32_t *counts, unsigned slot)
 {
     enum { STRIDE = 64 };
@@ -72,7 +72,7 @@ static void sample(struct samples *samples, const uint32_t *counts, struct repor
     }
 }
 
-/* Any voter may lead when the balancer asks. */
+/* Sends this node's load to all voters, since any of them may lead when the balancer asks. */
 static void send_load(const struct reporter *r, struct iovec frame)
 {
     struct replica_info info;
@@ -125,7 +125,7 @@ static void iteration_end_cb(void *ctx)
 static bool frame_cb(void *ctx, struct shard_peer from, const uint8_t *frame, size_t len)
 {
     struct reporter *r = ctx;
-    struct node_load *node_load = &r->node_load[0]; /* of that node, or else the oldest */
+    struct node_load *node_load = &r->node_load[0]; /* the sender's entry, or else the oldest one */
 
     if (!report_check_rows((struct report_reader){.rest = {(void *)(uintptr_t)(frame + 1), len - 1}})) {
         return false;

@@ -5,7 +5,7 @@
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/util/json.h"
 
-#define UNKNOWN UINT64_MAX /* is written as null */
+#define UNKNOWN UINT64_MAX /* written as null */
 
 static void open_object(struct resp_buffer *out)
 {
@@ -18,7 +18,7 @@ static void put_number(struct resp_buffer *out, const char *name, uint64_t numbe
     json_put_number(out, name, number > INT64_MAX ? UNKNOWN : number);
 }
 
-/* Takes the text. */
+/* Replies with the text in `out`, and takes ownership of it. */
 static void reply_with(struct resp_buffer *out, struct store_reply *reply)
 {
     static const char no_memory[] = "ERR out of memory";
@@ -81,12 +81,12 @@ enum total { TOTAL_BYTES, TOTAL_LOAD, TOTAL_KEYS, TOTAL_MEMORY, TOTAL_MAXMEMORY,
 struct summary {
     enum shard_state state;
     uint64_t totals[TOTALS];
-    /* Of a whole shard: those of its first group */
+    /* For a whole shard, these fields are those of its first group. */
     uint64_t leader, shared_version;
     struct slot_set slots;
 };
 
-/* `job` is that of the same group, or NULL. */
+/* Summarizes one group of a shard. `job` is the balancer's job for that group, or NULL. */
 static void summarize(const struct shards *shards, const struct job *job, unsigned number, struct summary *summary)
 {
     const struct shard *shard = shards_get(shards, number);
@@ -141,7 +141,7 @@ static void put_summary(struct resp_buffer *out, const struct summary *summary)
     put_number(out, "shared_version", summary->shared_version);
 }
 
-/* Without the balancer, `ranges` are hints. These are the slots that this node's copy of the group owns. */
+/* Writes the slots that this node's copy of the group owns, since without the balancer `ranges` are only hints. */
 static void put_local_ranges(struct resp_buffer *out, const struct store *store)
 {
     struct slot_set owned = {0};

@@ -6,7 +6,7 @@
 #include "cmd/lockstepd/util/wall_clock.h"
 
 #define AUTO_INTERVAL_MS 10000u
-/* In election timeouts, and never longer than with `auto` */
+/* The check interval and the wait of `elastic`, in election timeouts. Neither is ever longer than with `auto`. */
 #define ELASTIC_INTERVAL_TIMEOUTS 10u
 #define ELASTIC_WAIT_TIMEOUTS 100u
 #define MEASURING_MS ((uint64_t)REPORT_LOAD_SECONDS * 1000)
@@ -63,7 +63,7 @@ static bool has_fresh_moves(const struct job *job)
     return newest > 1 && newest + SETTLING_MS > time_ms;
 }
 
-/* False: a shard is down, or a move is under way. */
+/* Adds one group's imbalance to `findings`. Returns false if a shard is down, or a move is under way. */
 static bool examine(const struct job *job, bool weighs_load, struct elastic_findings *findings)
 {
     struct plan plans[GOAL_AIMS];

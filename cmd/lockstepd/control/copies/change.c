@@ -14,27 +14,27 @@
 #include "consensus/plant.h"
 
 #define RETRY_MS 50u
-/* For how long a change waits for the first shard's leader, and then for the other shards: the longer of these. */
+/* A change waits for the first shard's leader, and then for the other shards, each for the longer of these times. */
 #define TIMEOUT_MS_MIN 3000u
 #define TIMEOUT_ELECTIONS 10u
-#define USER_ARGS 3u /* of STORE_USERS_COMMAND: name, revision, rules */
+#define USER_ARGS 3u /* the arguments per user of STORE_USERS_COMMAND: name, revision, rules */
 
-/* In this order. An error ends the change in any stage. */
+/* The stages of a change, in order. An error ends the change in any stage. */
 enum stage { SEEKING_FIRST, EXECUTING, SPREADING, ENDED };
 
 struct copies_change {
     struct sessions *sessions;
     enum stage stage;
-    uint64_t deadline_ms, retry_ms; /* of the stage; scale of uv_now */
-    struct iovec *argv;             /* of COPIES_CHANGE */
+    uint64_t deadline_ms, retry_ms; /* of the current stage, on the clock of uv_now */
+    struct iovec *argv;             /* the arguments of the COPIES_CHANGE call */
     unsigned argc;
     uint64_t version;
-    uint8_t first_uuid[16]; /* of the first shard that was called */
+    uint8_t first_uuid[16]; /* the uuid that the first shard had when it was called */
     struct fanout calls;
-    unsigned n_groups; /* that need the change, from the first on */
+    unsigned n_groups; /* how many groups need the change, counted from the first */
     struct copies_outcome outcome;
     struct resp_buffer error, name;
-    uint64_t confirmed[CONFIG_GROUPS_MAX]; /* the shards in which this group has the change */
+    uint64_t confirmed[CONFIG_GROUPS_MAX]; /* for each group, the shards that have the change */
 };
 
 static uint64_t timeout_ms(const struct sessions *sessions)
@@ -127,7 +127,7 @@ static void seek_first(struct copies_change *c, bool is_late)
         }
     } else if (fanout_send(&c->calls, c->sessions->shards, fanout_bit(0), c->argv, c->argc) != 0) {
         memcpy(c->first_uuid, first->uuid, sizeof c->first_uuid);
-        enter(c, EXECUTING, 0); /* a call always ends */
+        enter(c, EXECUTING, 0); /* no deadline is needed, since a call always ends */
     } else {
         fail(c, ERROR_TRYAGAIN);
     }
@@ -149,7 +149,8 @@ static bool is_applied(const struct copies_change *c)
     return has_all;
 }
 
-/* Until this node has applied the change, its list of shards may lack one that was added before. */
+/* Asks the shards to confirm the change. This node must apply it, too. Until it has applied the change, its list of
+ * shards may lack one that was added before. */
 static void spread(struct copies_change *c, bool is_late)
 {
     const uint64_t now_ms = uv_now(c->sessions->loop);
@@ -203,7 +204,8 @@ const struct copies_outcome *copies_change_poll(struct copies_change *c)
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
 
-/* Replace the revisions of STORE_USERS_COMMAND by the rules that they stand for. False: a user has changed since. */
+/* Replace the revisions of STORE_USERS_COMMAND by the rules that they stand for. Returns false if a user has changed
+ * since. */
 static bool put_old_rules(const struct store *store, struct iovec *argv, unsigned argc)
 {
     struct store_setting known;

@@ -14,7 +14,7 @@
 
 #define PULL_MS 1000u      /* interval of requests for a newer state */
 #define RETRY_MS 50u       /* the same interval while a change waits */
-#define AWAIT_MS_MAX 3000u /* then the caller asks again, if it still waits */
+#define AWAIT_MS_MAX 3000u /* after this time, a caller that still waits asks again */
 #define AWAITERS_MAX 4096u
 
 /*   IDLE --- due ---> PULLING --- a newer state ---> COMPARING <---> COMMITTING
@@ -32,7 +32,7 @@ struct awaiter {
 
 struct copies {
     struct sessions *sessions; /* NULL: the node has stopped */
-    struct shards *shards;     /* of the group that has the copy */
+    struct shards *shards;     /* the shards of the group that has the copy */
     struct shards_module module;
     struct shard_service get, await;
     struct copies_service change;
@@ -42,7 +42,7 @@ struct copies {
     /* On a secondary shard's leader */
     enum stage stage;
     struct copies_state *wanted; /* while COMPARING and COMMITTING */
-    uint64_t pull_ms;            /* when the next pull is due; scale of uv_now */
+    uint64_t pull_ms;            /* when the next pull is due; on the clock of uv_now */
     unsigned other;              /* the secondary shard that was asked last */
     bool skips_first;            /* the next pull skips the first shard, which did not reply */
     uint64_t failed;             /* the version whose failure was logged last */
@@ -89,8 +89,9 @@ static bool leads(const struct copies *c)
 
 /* --- Giving the state --------------------------------------------------------------------------------------------- */
 
-/* A revision names one state, whichever node shows it. So a deposed leader only gives an old version. The version stays
- * while the state does, so that writes to keys cause no copies. */
+/* Returns the version of the first shard's shared state, which is a revision. A revision identifies the same state on
+ * every node, so a deposed leader at worst returns an old version. The version stays the same while the state does, so
+ * that writes to keys cause no copying. */
 static uint64_t version_of_first(struct copies *c, uint64_t need)
 {
     const struct copies_mark mark = copies_state_mark(store_of(c));
@@ -156,7 +157,7 @@ static bool is_led(const struct copies *c, unsigned number)
     return shard != NULL && shard->is_led;
 }
 
-/* The first shard if it answers, or else each of the others in turn. */
+/* Returns the shard to pull from: the first shard if it answers, or else each of the others in turn. */
 static unsigned choose_source(struct copies *c)
 {
     if (is_led(c, 0) && !c->skips_first && (is_further(c) || !is_first_group(c))) {
@@ -209,8 +210,8 @@ static void committed_cb(void *ctx, const struct reply_element *reply)
     }
 }
 
-/* One command at a time, each found by a new comparison with the store. So it does not matter how far an earlier leader
- * has come. */
+/* Compares the wanted state with the store, and submits one command for the next difference. Each command comes from a
+ * new comparison, so it does not matter how far an earlier leader got. */
 static void compare(struct copies *c)
 {
     struct copies_command command;

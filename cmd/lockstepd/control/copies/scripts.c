@@ -18,7 +18,7 @@
 
 #define SHA_BYTES 40u
 #define LIST_WAIT_US 3000000u
-#define SPREAD_MAX 16u /* scripts that one SCRIPT EXISTS loads */
+#define SPREAD_MAX 16u /* the most scripts that one SCRIPT EXISTS loads */
 
 static bool is_for_all_caches(const struct session *s, const struct iovec *argv, unsigned argc)
 {
@@ -28,14 +28,15 @@ static bool is_for_all_caches(const struct session *s, const struct iovec *argv,
            arg_is_one_of(argv[1], words, sizeof words / sizeof words[0]);
 }
 
-/* A non-cluster client does not know in which shard a script runs. */
+/* True for SCRIPT KILL or FUNCTION KILL from a plain client, which does not know in which shard a script runs. */
 static bool kills_everywhere(const struct session *s, const struct iovec *argv, unsigned argc)
 {
     return argc == 2 && !s->is_routed && (arg_is(argv[0], "script") || arg_is(argv[0], "function")) &&
            arg_is(argv[1], "kill");
 }
 
-/* The user may have changed while the command waited for earlier ones. True: the wait has ended. */
+/* Checks the permissions again, since the user may have changed while the command waited for earlier ones. Returns true
+ * if it has failed the wait. */
 static bool is_forbidden_now(struct wait *wait)
 {
     const char *error = permissions_check_deferred(wait->session, wait->argv, wait->argc);
@@ -49,7 +50,7 @@ static bool is_forbidden_now(struct wait *wait)
 /* --- FUNCTION ----------------------------------------------------------------------------------------------------- */
 
 struct function_change {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     struct copies_change *change;
 };
 
@@ -109,15 +110,15 @@ enum { SOMEWHERE_PRESENT = 1, SOMEWHERE_ABSENT = 2 };
 
 /* One command, sent to the leaders of all groups of all shards. */
 struct script_round {
-    struct wait wait; /* first */
+    struct wait wait; /* must be first */
     struct fanout calls;
     bool is_sent, has_spread;
     uint64_t begun_us;
     unsigned n_replies;
     uint64_t missing;         /* a bit for each shard in which a group has not executed the command */
-    struct resp_buffer error; /* of a shard that has refused the command for good */
-    char sha[SHA_BYTES];      /* of SCRIPT LOAD */
-    uint8_t found[];          /* of SCRIPT EXISTS: SOMEWHERE_ bits */
+    struct resp_buffer error; /* the error of a shard that has refused the command for good */
+    char sha[SHA_BYTES];      /* the reply to SCRIPT LOAD */
+    uint8_t found[];          /* for SCRIPT EXISTS, the SOMEWHERE_ bits of each script */
 };
 
 static void take_reply(struct script_round *round, const struct reply_element *first, struct reply_reader *rest)
@@ -160,7 +161,7 @@ static void script_begin_cb(struct wait *wait)
     (void)is_forbidden_now(wait);
 }
 
-/* A flush must reach all shards, and this node may not know of the newest one yet. */
+/* True while a flush waits for a current list of shards: it must reach all, and this node may not know the newest. */
 static bool awaits_list(struct script_round *round)
 {
     const struct sessions *owner = round->wait.session->owner;
@@ -177,7 +178,7 @@ static bool awaits_list(struct script_round *round)
     return false;
 }
 
-/* The effect of LOAD and KILL depends on whether a tenant has sent them, so the call names it to leaders that
+/* The effect of LOAD and KILL depends on whether a tenant has sent them, so the call names the tenant to leaders that
  * understand that. */
 static void call_all(struct script_round *round, const struct iovec *argv, unsigned argc)
 {
@@ -195,7 +196,7 @@ static void call_all(struct script_round *round, const struct iovec *argv, unsig
 }
 
 /* EVAL caches a script only where it runs, but SCRIPT EXISTS promises it for any key, at any node. So it loads such
- * scripts everywhere, if this node has their text. True: the shards must be asked again after these calls. */
+ * scripts everywhere, if this node has their text. Returns true if the shards must be asked again after these calls. */
 static bool spread_scripts(struct script_round *round)
 {
     const struct wait *wait = &round->wait;
@@ -308,7 +309,7 @@ static struct wait *script_round_new(struct session *s, const struct client_requ
 
 /* --- Both --------------------------------------------------------------------------------------------------------- */
 
-/* NULL, or the error for a command that is wrapped in IDMP or CHECK. */
+/* Returns the error for a command that is wrapped in IDMP or CHECK, or NULL if it is allowed. */
 static const char *guard_refusal(const struct session *s, const struct client_request *r)
 {
     const struct iovec *argv = r->argv;

@@ -12,9 +12,9 @@
 #include "store/libraries.h"
 #include "store/recovery.h"
 
-#define USER_ARGS 3u /* of STORE_USERS_COMMAND: name, revision, rules */
+#define USER_ARGS 3u /* the arguments per user of STORE_USERS_COMMAND: name, revision, rules */
 
-/* A command that the executor has. */
+/* A command that has been submitted to the executor. */
 struct execution {
     struct list link;
     struct shard_answer *answer; /* NULL: the node has stopped */
@@ -89,8 +89,8 @@ static void executed_cb(void *ctx, const struct reply_element *reply)
     execution_free(e);
 }
 
-/* Each shard has its own revisions, so the caller has sent the old rules in their place. False: a user has neither
- * these nor the new ones. */
+/* Replaces each user's old rules in the arguments by this shard's revision of the user. The caller sends rules since
+ * each shard has its own revisions. Returns false if a user has neither the old nor the new rules. */
 static bool put_revisions(struct execution *e)
 {
     struct store_setting known;
@@ -115,7 +115,7 @@ static bool is_change(const struct iovec *argv, unsigned argc)
            store_command_arity_ok(store_command_find(argv[0].iov_base, argv[0].iov_len), argc);
 }
 
-/* NULL, or why the call is not executed. */
+/* Returns why the call is refused, or NULL if it may be executed. */
 static const char *refusal(const struct shards *shards, const struct iovec *argv, unsigned argc)
 {
     struct store_setting user;

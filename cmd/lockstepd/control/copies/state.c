@@ -14,18 +14,18 @@
 #include "store/command.h"
 #include "store/libraries.h"
 
-/* A command takes no further user above this size: half of the smallest max-entry-size. */
+/* No more users are added to a command above this size, which is half of the smallest max-entry-size. */
 #define COMMAND_BYTES (32u * 1024)
 #define PREFIX_BYTES (sizeof STORE_USER_PREFIX - 1)
 #define ITEM_ELEMENTS 3u
 
-/* Part of the format. */
+/* These values are part of the encoded format. */
 enum kind { KIND_USER = 1, KIND_NUMBER, KIND_TEXT, KIND_LIBRARY };
 
 struct copies_item {
     enum kind kind;
     struct iovec name, value; /* the name of a user has no prefix */
-    uint64_t revision;        /* only of an item in a store */
+    uint64_t revision;        /* set only for an item that was read from a store */
 };
 
 /* --- A store's items ---------------------------------------------------------------------------------------------- */
@@ -42,11 +42,11 @@ static bool is_shard_row(struct iovec name)
            memcmp(name.iov_base, SHARD_ROW_SETTING_PREFIX, len) == 0;
 }
 
-/* False: each shard has a setting of this name for itself. */
+/* Converts a setting to an item. Returns false if the setting is not shared, but kept by each shard for itself. */
 static bool item_of(const struct store_setting *setting, struct copies_item *item)
 {
     if (is_shard_row(setting->name)) {
-        return false; /* the search for an option is slow, and each shard's pull would do it for each shard's row */
+        return false; /* skips the slow option lookup, which every pull would do for every shard's row */
     }
     *item = (struct copies_item){.name = setting->name, .value = setting->value, .revision = setting->revision};
     if (arg_begins_with(setting->name, arg_of(STORE_USER_PREFIX))) {
@@ -153,7 +153,7 @@ static bool take(struct reply_reader *reader, enum reply_kind kind, struct reply
     return element->kind == kind;
 }
 
-/* An item that no store could show afterwards would be submitted for ever, so it is refused here. */
+/* Parses one item. Refuses an item that no store could hold, since it would be submitted again forever. */
 static bool read_item(struct reply_reader *reader, struct copies_item *item)
 {
     struct reply_element kind, name, value;
@@ -244,7 +244,7 @@ static bool has_capacity(const struct copies_command *command)
     return command->argc / 3 < COPIES_ITEMS_PER_COMMAND && command->bytes < COMMAND_BYTES;
 }
 
-/* The text of a number for the item that is added next. */
+/* Formats a number for the item that is added to `command` next. */
 static struct iovec number_of(struct copies_command *command, uint64_t number)
 {
     char *text = command->numbers[command->argc / 3];
@@ -262,7 +262,7 @@ static void add(struct copies_command *command, struct iovec name, struct iovec 
     command->bytes += name.iov_len + middle.iov_len + value.iov_len;
 }
 
-/* Removals come first, since they free capacity for new users. */
+/* Builds the next command that changes users, if any differ. Removals come first, since they free capacity. */
 static bool next_users(const struct copies_state *state, const struct store *store, struct copies_command *command)
 {
     struct store_setting known;
@@ -284,7 +284,8 @@ static bool next_users(const struct copies_state *state, const struct store *sto
     return command->argc > 1;
 }
 
-/* Options are never removed. One that only a newer version knows is stored, too. */
+/* Builds the next command that changes options, if any differ. Options are never removed. An option that only a newer
+ * version knows is stored, too. */
 static bool next_options(const struct copies_state *state, const struct store *store, struct copies_command *command)
 {
     struct store_setting known;

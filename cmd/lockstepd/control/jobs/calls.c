@@ -23,7 +23,7 @@ static_assert(sizeof(struct wire_head) == 32, "the head has no padding");
 
 struct route {
     struct shard_peer peer;
-    struct group *group; /* whose link it is; NULL: one between shards */
+    struct group *group; /* the group that the link belongs to; NULL for a link between shards */
 };
 
 /* A command that this node runs. */
@@ -115,7 +115,7 @@ static void wake_cb(struct conn_carrier *carrier)
     timeout_set(c->timeouts, &c->timeout, uv_now(c->loop));
 }
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 static struct session *open_session(struct job_calls *c, const struct route *route, const struct wire_head *head)
 {
     struct served *s = malloc(sizeof *s);
@@ -153,7 +153,7 @@ static bool is_for_jobs(const struct iovec *argv)
            (arg_is(argv[1], "member") && (arg_is(argv[2], "add") || arg_is(argv[2], "remove")));
 }
 
-/* False: the request is malformed. */
+/* Runs a request from another node. Returns false if the request is malformed. */
 static bool serve(struct job_calls *c, const struct route *route, const struct wire_head *head, struct iovec words)
 {
     struct iovec argv[1 + PLAN_ARGS_MAX] = {arg_of("LOCKSTEP"), arg_of(""), arg_of("")};

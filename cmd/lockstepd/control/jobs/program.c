@@ -66,7 +66,7 @@ static int spawn(int output, char *extra, pid_t *pid)
     return error;
 }
 
-/* False: the child has not ended in time, and was killed. */
+/* Waits for the child to exit. Returns false if it has timed out and was killed. */
 static bool await_exit(pid_t pid, int *status)
 {
     for (unsigned ms = 0; ms < PROGRAM_CHECK_MS; ms += POLL_MS) {
@@ -82,7 +82,7 @@ static bool await_exit(pid_t pid, int *status)
 
 static void note_outcome(pid_t pid, int output)
 {
-    int status = 0; /* it stays so if this process has inherited that SIGCHLD is ignored */
+    int status = 0; /* stays 0 if this process has inherited an ignored SIGCHLD */
     const bool has_ended = await_exit(pid, &status);
 
     for (ssize_t i = pread(output, check.output, sizeof check.output - 1, 0); i-- > 0;) {
@@ -133,7 +133,8 @@ static const char *oldest_version(void)
     return LOCKSTEP_VERSION;
 }
 
-/* --check-config does not read the data, so it does not notice that the program is too old for it. */
+/* Checks the configuration with the program, and then the program's version. --check-config does not read the data, so
+ * it does not notice that the program is too old for it. */
 static void *check_cb(void *unused)
 {
     static char flag[] = "--version";
@@ -180,7 +181,7 @@ void program_exec(void)
     (void)execvp(uses_installed ? arguments[0] : "/proc/self/exe", arguments);
 }
 
-/* The count is passed on in the environment, with the time of its first fault. */
+/* The number of faults, and the time of the first one, are passed to the new process in the environment. */
 void program_exec_after_fault(struct log *log)
 {
     const char *earlier = getenv(FAULTS_VARIABLE);

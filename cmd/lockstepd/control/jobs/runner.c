@@ -36,7 +36,7 @@ struct job_round {
     struct job job; /* as it is recorded, or is about to be */
     unsigned group, shard;
     uint64_t term;
-    /* The calls of this stage: to each node, or the one action */
+    /* The calls of this stage: one to each node, or the single action. */
     uint64_t first_number, until_ms;
     uint32_t unanswered; /* a bit for each call */
     char reply[ANSWER_TEXT_BYTES];
@@ -59,7 +59,7 @@ static void wake_at(struct job_round *r, uint64_t at_ms)
     timeout_set(r->runner->calls.timeouts, &r->timeout, at_ms);
 }
 
-/* The round after `r`, or the first one if `r` is NULL. NULL: there is none. */
+/* Returns the round after `r`, or the first one if `r` is NULL. Returns NULL after the last. */
 static struct job_round *next_round(const struct job_runner *j, const struct job_round *r)
 {
     struct list *link = r != NULL ? r->link.next : j->rounds.next;
@@ -128,7 +128,7 @@ static void poll_send(struct job_round *r)
     call_nodes(r, r->nodes, r->view.n, &status);
 }
 
-/* The first shard from this number on; 0: there is none. */
+/* Returns the lowest-numbered shard from `number` on, or 0 if there is none. */
 static unsigned shard_from(const struct job_runner *j, uint64_t number)
 {
     while (number < STORE_SHARDS_MAX && shards_get(node_shards(j->calls.node), (unsigned)number) == NULL) {
@@ -157,7 +157,8 @@ static void poll_begin(struct job_round *r)
     poll_send(r);
 }
 
-/* The first group's leader knows the members best. False: its members differ from those polled, and are polled now. */
+/* Ends a poll. If the first group's leader, which knows the members best, reports other members than were polled, this
+ * polls those and returns false. */
 static bool poll_end(struct job_round *r)
 {
     struct job_runner *j = r->runner;
@@ -214,7 +215,7 @@ static struct plan_input input_of(struct job_round *r)
     return input;
 }
 
-/* True if the planner has chosen its action on grounds that another job has outdated. */
+/* True if the planner has chosen its action from facts that another job has since changed. */
 static bool conflicts(struct job_round *r)
 {
     const struct plan_input now = input_of(r);
@@ -260,7 +261,7 @@ static bool is_recorded(const struct job_round *r)
            strcmp(at.job->token, r->job.token) == 0;
 }
 
-/* False: the stage waits. */
+/* Advances the round by one stage. Returns false if the current stage has to wait. */
 static bool step(struct job_round *r)
 {
     struct job_runner *j = r->runner;

@@ -10,7 +10,7 @@
 #include "store/settings.h"
 
 #define NAME_BYTES 16u
-/* A change that was refused, as on a full disk, is never applied. */
+/* The longest wait for a proposed change. One that was refused, as on a full disk, is never applied. */
 #define WRITE_US_MAX 10000000u
 
 static_assert(JOB_RECORD_BYTES <= STORE_SETTING_VALUE_MAX, "a record is one setting");
@@ -20,7 +20,8 @@ static void name_of(unsigned slot, char name[NAME_BYTES])
     (void)snprintf(name, NAME_BYTES, "job-%u", slot);
 }
 
-/* A restore or a recovery gives the group another uuid. Its old jobs keep only their ids. False: out of memory. */
+/* Reads one slot's job from the store. Returns false if out of memory. A restore or a recovery gives the group another
+ * uuid, and its old jobs then keep only their ids. */
 static bool read_slot(struct group_jobs *records, struct group *group, unsigned slot)
 {
     char name[NAME_BYTES], uuid[UUID_TEXT_BYTES];
@@ -121,7 +122,7 @@ bool job_table_may_write(struct job_table *t, unsigned g)
            group_now_us(group) >= records->writing_until_us;
 }
 
-/* The job's own slot, a free one, or that of the oldest finished job. JOB_SLOTS: there is none. */
+/* Returns the job's own slot, a free one, or that of the oldest finished job, or JOB_SLOTS if there is none. */
 static unsigned slot_for(const struct job_table *t, const struct group_jobs *records, const struct job *job)
 {
     unsigned chosen = JOB_SLOTS;

@@ -28,7 +28,7 @@ static void cancelled_cb(const struct move_call *call, const struct reply_elemen
     inquiry->is_calling = false;
 }
 
-/* The store refuses this if the move was opened meanwhile. */
+/* Cancels the incoming move. The store refuses that if the move was opened meanwhile. */
 static void cancel(struct move_inquiry *inquiry, uint64_t source, uint64_t epoch)
 {
     struct move_args args;

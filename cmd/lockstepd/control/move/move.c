@@ -34,15 +34,15 @@ struct mover {
     struct move_stats stats;
     struct move_sender sender;
     struct move_inquiry inquiry;
-    uint64_t term;               /* in which the sender has begun */
-    struct shard_answer *answer; /* to shard.move, while `begin` is on its way */
-    bool is_calling;             /* `begin`, `abort`, `open`, `cancel` or `finish` is on its way */
+    uint64_t term;               /* the term in which the sender began */
+    struct shard_answer *answer; /* the pending answer to shard.move, while `begin` is in flight */
+    bool is_calling;             /* `begin`, `abort`, `open`, `cancel` or `finish` is in flight */
     bool rests;                  /* a call has failed: back off until the next tick or change */
     bool is_stopped;
     uint64_t noted_epoch, noted_us; /* the move whose outcome was logged last, and when */
     uint64_t confirmed_epoch;       /* the target knows the outcome of that move */
     struct store_leftovers leftovers;
-    unsigned drops; /* in flight */
+    unsigned drops; /* the number of drops in flight */
     uint64_t drop_due_us;
 };
 
@@ -90,7 +90,7 @@ static void call_own(struct mover *mover, const char *verb)
 
 /* --- Beginning ---------------------------------------------------------------------------------------------------- */
 
-/* `reply` NULL: the caller gets none. */
+/* Ends a call with `reply`, or without a reply if that is NULL. */
 static void answer_with(struct shard_answer *answer, const struct reply_element *reply)
 {
     struct store_reply *out = shard_answer_reply(answer);
@@ -109,7 +109,7 @@ static void begun_cb(const struct move_call *call, const struct reply_element *r
 
     replied_cb(call, reply);
     if (mover->answer == NULL) {
-        return; /* the node stops */
+        return; /* the node is stopping */
     }
     answer_with(mover->answer, reply);
     mover->answer = NULL;
@@ -269,7 +269,7 @@ static bool is_sending(const struct mover *mover)
            (move_of(mover)->stage == STORE_MOVE_SENDING || move_of(mover)->stage == STORE_MOVE_FROZEN);
 }
 
-/* A target that is lost for good must not keep the source from its next move. */
+/* True if an aborted move may end without telling the target. A lost target must not block the source's next move. */
 static bool may_forget(const struct mover *mover, const struct store_move *move)
 {
     const struct shard *target = shards_get(mover->shards, move->target);

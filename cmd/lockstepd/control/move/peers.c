@@ -18,8 +18,7 @@ struct move_peers move_peers_check(struct shards *shards)
                                                ? STORE_PEER_UNAWARE
                                                : store_peer_move(group_store(peer), store_move(group_store(own)));
         if (stage == STORE_PEER_GONE) {
-            return (struct move_peers){.may_freeze =
-                                           true}; /* this group merges nothing from it until it has followed */
+            return (struct move_peers){.may_freeze = true}; /* `own` merges nothing from `peer` until it has followed */
         }
         peers.missed = stage == STORE_PEER_UNAWARE || !group_is_current(peer) ? peer : peers.missed;
         peers.may_freeze = peers.may_freeze && stage == STORE_PEER_WALKED && peers.missed == NULL;

@@ -12,8 +12,9 @@
 #include "store/merge_slots.h"
 #include "store/prepared.h"
 
-/* Clients of the target wait while a batch is applied, and their writes for all batches in flight. So more is in flight
- * only while there are more changes to catch up with. A batch is work_limits.move_bytes here. */
+/* The bounds on the batches in flight, each of work_limits.move_bytes. The target's clients wait while a batch is
+ * applied, and their writes wait for all batches in flight. So more than the minimum is in flight only while there are
+ * more changes to catch up with. */
 #define IN_FLIGHT_BATCHES_MIN 4u
 #define IN_FLIGHT_BATCHES_MAX 32u
 /* Above this backlog `shard-move-rate` does not hold: the limit must never be why writers are slowed. */
@@ -62,7 +63,7 @@ static void hold_writers(struct move_sender *sender, bool holds)
     }
 }
 
-/* `left` is the number of bytes that the target has not applied yet. */
+/* Slows the writers to the moving slots. `left` is the number of bytes that the target has not applied yet. */
 static void throttle_writers(struct move_sender *sender, uint64_t left)
 {
     struct move_throttle *t = &sender->throttle;
@@ -224,7 +225,7 @@ static void call_target(struct move_sender *sender, const struct move_args *args
     move_call_shard(sender->shards, move_of(sender)->target, args, &call);
 }
 
-/* A step at the target has two replies: it also compares the clocks. */
+/* Runs a step at the target, and also compares the clocks, so the step waits for two replies. */
 static void step_at_target(struct move_sender *sender, enum move_step step, const struct move_args *args)
 {
     struct move_args time;
@@ -367,7 +368,7 @@ static bool may_send(const struct move_sender *sender)
            (sender->window.bytes < progress.backlog_bytes && batches < IN_FLIGHT_BATCHES_MAX);
 }
 
-/* One step of the migration. True: all keys and changes so far have been sent. */
+/* Runs one step of the migration. Returns true if all keys and changes so far have been sent. */
 static bool send_some(struct move_sender *sender, struct store_migration_progress *progress)
 {
     struct executor *executor = group_executor(group_of(sender));
@@ -394,7 +395,7 @@ static bool send_some(struct move_sender *sender, struct store_migration_progres
     return is_all && sender->step != MOVE_FAILED;
 }
 
-/* What the target can apply during a short pause. Its speed is not known before it has applied a batch. */
+/* Returns the bytes that the target can apply in a short pause. Its speed is unknown until it has applied a batch. */
 static uint64_t freeze_bytes_max(const struct move_sender *sender)
 {
     const bool is_quick = sender->window.applied > 0 && sender->batch_us < timeout_us(sender) / 4;
@@ -402,7 +403,8 @@ static uint64_t freeze_bytes_max(const struct move_sender *sender)
     return (is_quick ? FREEZE_BATCHES_MAX : 1) * work_limits()->move_bytes;
 }
 
-/* True: so little is left that the slots may be frozen. */
+/* Sends keys and changes, and throttles writers if it lags. Returns true once so little is left that the slots may be
+ * frozen. */
 static bool walk(struct move_sender *sender)
 {
     const uint64_t now_us = group_now_us(group_of(sender));

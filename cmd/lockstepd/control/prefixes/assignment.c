@@ -30,10 +30,10 @@ struct assignment {
     size_t prefix_len;
     char to[STORE_PREFIX_GROUP_BYTES_MAX + 1];
     char lost[STORE_PREFIX_GROUP_BYTES_MAX + 1];   /* the group that the cluster does not have */
-    char target[STORE_PREFIX_GROUP_BYTES_MAX + 1]; /* of a conversion; "": it is none */
+    char target[STORE_PREFIX_GROUP_BYTES_MAX + 1]; /* the target of a conversion; empty if there is none */
     char until[24];                                /* when the freeze expires */
-    char revision[24];                             /* of the freeze */
-    char floor[24], token[24];                     /* of the secondary shards; "": there are none */
+    char revision[24];                             /* the revision of the freeze */
+    char floor[24], token[24];                     /* the secondary shards' highest revision and token, or empty */
     char error[ASSIGNMENT_ERROR_MAX];
     bool released;
 };

@@ -55,7 +55,7 @@ static struct group *giver_of(const struct conversion *c)
     return shards_group(c->shards);
 }
 
-/* NULL: the node has no such group. */
+/* Returns the group that receives the keys for `to`, or NULL if the node has no such group. */
 static struct group *target_of(const struct conversion *c, const char *to)
 {
     struct node *node = shards_node(c->shards);
@@ -94,7 +94,7 @@ static void enter(struct conversion *c, enum conversion_phase phase)
     executor_schedule(group_executor(giver_of(c)));
 }
 
-/* After the commit point, only the clean-up can fail. */
+/* Ends the attempt with `error`. After the commit point only the clean-up can fail, so the order still succeeds. */
 static void fail(struct conversion *c, struct iovec error)
 {
     if (c->phase != PHASE_IDLE) {
@@ -219,7 +219,7 @@ static bool is_receiver(struct group *group, const struct store_marker *marker)
            (marker->receiver.iov_len > 0 && arg_equal(marker->receiver, arg_of(group_name(group))));
 }
 
-/* The highest attempt in this prefix's markers, in receivers or in givers. 0: there is none. */
+/* Returns the highest attempt in this prefix's markers, in receivers or in givers, or 0 if there is none. */
 static uint64_t highest_attempt(struct node *node, struct iovec prefix, bool of_receivers)
 {
     struct store_marker marker;
@@ -293,7 +293,8 @@ static void begin(struct conversion *c, struct iovec prefix, struct iovec to, en
     enter(c, phase);
 }
 
-/* A giver that was restored or recovered may lack a marker that receivers have. */
+/* True if no giver has a marker for the prefix, and this group must clean up those of the receivers. That happens when
+ * a giver was restored or recovered. */
 static bool is_own_orphan(const struct conversion *c, struct iovec prefix)
 {
     struct node *node = shards_node(c->shards);

@@ -55,10 +55,10 @@ static unsigned first_args(const struct opening *p, struct iovec *argv, char nam
     return argc > 2 ? argc : all_keys_args(argv);
 }
 
-/* This node has one group, and leads it. If others were added while the node was away, the prefixes stay as they are:
- * they say which keys those groups own. A group without prefixes gets its first one, since nodes with all groups wait
- * for it. Only a cluster with regions has groups that were added. The dataset may also come from a backup of such a
- * cluster. */
+/* Builds the command for a node that has only one group, and leads it. If others were added while the node was away,
+ * the prefixes stay as they are: they say which keys those groups own. A group without prefixes gets its first one,
+ * since nodes with all groups wait for it. Only a cluster with regions has groups that were added. The dataset may also
+ * come from a backup of such a cluster. */
 static unsigned only_group_args(const struct opening *p, struct iovec *argv, char names[GROUPS_MAX][32])
 {
     struct group *group = node_group(p->node, 0);
@@ -84,8 +84,8 @@ static unsigned only_group_args(const struct opening *p, struct iovec *argv, cha
     return 4;
 }
 
-/* Copies some of a prefix's idempotency records before the prefix is opened. True: none are left to copy. `gift` is
- * unique for each handover of each group. */
+/* Copies some of a prefix's idempotency records before the prefix is opened. Returns true if none are left to copy.
+ * `gift` is unique for each handover of each group. */
 static bool has_idmp_records(struct opening *p, const struct store_prefix_opening *opening, struct iovec prefix,
                              uint64_t gift)
 {
@@ -123,7 +123,8 @@ static unsigned open_args(struct opening *p, unsigned giver, struct iovec *argv,
     return argc > 0 && has_idmp_records(p, &opening, argv[2], gift) ? argc : 0;
 }
 
-/* A dropped replica still has its prefixes, but neither keys nor idempotency records. A disputed one may be wrong. */
+/* True if the replica can be trusted. A dropped one still has its prefixes, but neither keys nor idempotency records,
+ * and a disputed one may be wrong. */
 static bool is_readable(struct group *group)
 {
     return !replica_reads_refused(group_replica(group));
@@ -141,7 +142,7 @@ static bool has_open_prefix(const struct store *store)
 }
 
 /* An added group needs the cluster's options and functions before `argv` opens its first prefix. So this may replace
- * `argv` by a command that copies a library. Returns the argc to propose; 0: wait. */
+ * `argv` by a command that copies a library. Returns the argc to propose, or 0 to wait. */
 static unsigned prepare_args(const struct opening *p, struct iovec *argv, unsigned argc)
 {
     struct group *group = node_group(p->node, p->group);
@@ -152,7 +153,7 @@ static unsigned prepare_args(const struct opening *p, struct iovec *argv, unsign
         return argc;
     }
     if (!cluster_options_are_in(node_first_group(p->node), group)) {
-        return 0; /* cluster_options_copy is about to bring them */
+        return 0; /* cluster_options_copy is about to copy the options */
     }
     for (unsigned cursor = 0; store_library_next(group_store(node_first_group(p->node)), &cursor, &library);) {
         if (!store_library_find(store, library.name, &known) || !arg_equal(known.text, library.text)) {
@@ -190,7 +191,7 @@ static void advance_opening(struct opening *p)
     if (node_groups(p->node) == 1) {
         argc = only_group_args(p, argv, names);
     } else if (node_is_in_further_shard(p->node)) {
-        return; /* it follows the first shard (control/prefixes/prefix_copy.h) */
+        return; /* this shard follows the first shard (control/prefixes/prefix_copy.h) */
     } else if (store_prefixes_digest(store) == 0 && store_keys(store) == 0 && !store_is_sharded(store)) {
         argc = first_args(p, argv, names);
     } else if (store_prefixes_digest(store) == 0 && p->group == 0 &&

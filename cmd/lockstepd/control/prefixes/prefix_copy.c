@@ -12,7 +12,8 @@
 #include "consensus/plant.h"
 #include "store/prefixes.h"
 
-/* The arguments of `lockstep.prefix follow` come after it. Replies the numbers of enum result_field, or an error. */
+/* This service takes the arguments of `lockstep.prefix follow`. It replies with the numbers of enum result_field, or an
+ * error. */
 #define SERVICE "shard.prefixes"
 #define ARGS_MAX (5u + 2 * STORE_PREFIXES_MAX)
 
@@ -22,7 +23,7 @@ enum result_field { RESULT_SLOTS, RESULT_REVISION, RESULT_TOKEN, RESULTS };
 struct secondary {
     bool rests;              /* a call has failed: back off until the next tick */
     bool has_confirmed;      /* the last call has succeeded, and `results` is its reply */
-    uint64_t digest;         /* of the table that was sent in the last call */
+    uint64_t digest;         /* the digest of the table that the last call sent */
     uint64_t term, its_term; /* the terms of both shards at that call */
     uint64_t its_leader;     /* the receiver of that call: a recovered group may repeat a term */
     uint64_t results[RESULTS];
@@ -35,7 +36,7 @@ struct prefix_copy {
     struct fanout calls;
     struct secondary followers[STORE_SHARDS_MAX];
     bool is_due, is_stopped;
-    /* Of prefix_copy_await */
+    /* The state of prefix_copy_await. */
     prefix_copy_cb *done; /* NULL: nobody waits */
     void *ctx;
     uint64_t freeze;
@@ -76,7 +77,7 @@ static void followed_cb(void *ctx, const struct reply_element *outcome)
     struct prefix_copy *copy = ctx;
 
     if (copy->answer == NULL) {
-        return; /* the node stops */
+        return; /* the node is stopping */
     }
     const struct store *store = group_store(group_of(copy));
     struct store_reply *reply = shard_answer_reply(copy->answer);
@@ -152,8 +153,8 @@ bool prefix_copy_lacks_shard(const struct shards *shards, char error[PREFIX_COPY
     return false;
 }
 
-/* A shard's slots don't change while the prefix is frozen in it. So no slot is counted twice, and the list of shards
- * need not be complete. */
+/* Ends the wait once the shards that have confirmed the freeze cover all slots. A shard's slots don't change while the
+ * prefix is frozen in it. So no slot is counted twice, and the list of shards need not be complete. */
 static void check_wait(struct prefix_copy *copy)
 {
     const struct store *store = group_store(group_of(copy));
@@ -236,7 +237,8 @@ static void send_table(struct prefix_copy *copy, const struct shard *shard)
     (void)fanout_send(&copy->calls, copy->shards, fanout_bit(shard->number), argv, argc);
 }
 
-/* A shard that had no leader may have been replaced, or recovered without the end of its log. */
+/* Sends the table to each shard that may lack it. That includes a shard that had no leader: it may have been replaced,
+ * or recovered without the end of its log. */
 static void send_tables(struct prefix_copy *copy)
 {
     const uint64_t busy = fanout_busy(&copy->calls, copy->shards);
@@ -283,7 +285,8 @@ static void reopened_cb(void *ctx, const struct reply_element *reply)
     (void)ctx, (void)reply; /* the next tick checks again */
 }
 
-/* A secondary shard that was restored on its own has no first shard to follow any more. */
+/* Reopens a prefix that is frozen without a timeout, in a secondary shard that was restored on its own and so has no
+ * first shard to follow any more. */
 static void reopen_held(struct prefix_copy *copy)
 {
     char revision[STORE_PREFIX_NUMBER_BYTES];

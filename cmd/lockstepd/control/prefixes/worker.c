@@ -26,7 +26,7 @@
 struct party {
     struct exec_session session;
     bool has_session;
-    uint64_t revision;   /* after this worker's last command */
+    uint64_t revision;   /* the group's revision after this worker's last command */
     uint64_t last_write; /* what the other merge groups have to merge in this phase */
 };
 
@@ -36,13 +36,13 @@ struct worker {
     struct shard_service service, batch_service;
     struct party parties[CONFIG_GROUPS_MAX]; /* by the numbers of the node's groups */
     struct conversion_job job;
-    uint64_t term, layout; /* when the attempt began */
+    uint64_t term, layout; /* the term, and the value of layout_of, when the attempt began */
     enum conversion_phase phase;
     bool has_begun, is_done; /* both refer to the phase */
     unsigned visited;        /* the number of the node's groups that the phase has visited */
     struct store_pass *pass;
-    unsigned pending;               /* commands and batches of this attempt */
-    uint64_t asked_ms, answered_ms; /* see compare_clocks */
+    unsigned pending;               /* this attempt's commands and batches in flight */
+    uint64_t asked_ms, answered_ms; /* times by which compare_clocks compares the clocks */
     uint64_t keys, merged_stamps, progress_us;
     struct shard_answer *answer; /* the coordinator's call */
     char error[STORE_CONVERSION_ERROR_MAX];
@@ -50,7 +50,7 @@ struct worker {
 
 /* A command to a group, or a batch to a worker. It may outlive its attempt. */
 struct worker_call {
-    struct exec_request request; /* first */
+    struct exec_request request; /* must be first */
     struct reply_record reply;
     struct worker *worker;
     uint64_t attempt;
@@ -68,7 +68,7 @@ static struct group *giver_of(const struct worker *w)
     return shards_group(w->shards);
 }
 
-/* NULL: group `i` is no receiver, or a merge group that has ended. */
+/* Returns group `i` if it is a receiver, or NULL if it is not one or is a merge group that has ended. */
 static struct group *receiver_at(const struct worker *w, unsigned i)
 {
     struct group *group = node_group(node_of(w), i);
@@ -158,7 +158,7 @@ static void request_end_cb(struct exec_request *request)
     errand_ended_cb(e, has_reply ? &reader : NULL);
 }
 
-/* Sends COMMAND WORD PREFIX ATTEMPT LAST. Takes `e`, which may be NULL. */
+/* Sends COMMAND WORD PREFIX ATTEMPT LAST. Takes ownership of `e`, which may be NULL. */
 static void submit(struct worker_call *e, struct group *group, const char *command, struct iovec word,
                    struct iovec last)
 {
@@ -270,7 +270,7 @@ static bool owns(const struct store *store, unsigned slot)
     return !store_is_sharded(store) || store_slot_state(store, slot) == STORE_SLOT_OPEN;
 }
 
-/* The slots of the giver, and those that all receivers own. */
+/* Counts the slots that the giver owns, and those that all receivers own. */
 static void count_slots(const struct worker *w, uint64_t results[WORKER_RESULTS])
 {
     for (unsigned slot = 0, end; slot < KEY_SLOTS; slot = end) {
@@ -287,7 +287,7 @@ static void count_slots(const struct worker *w, uint64_t results[WORKER_RESULTS]
     }
 }
 
-/* A digest of the slots of the giver and all receivers. 0: some slots are moving. */
+/* Returns a digest of the slots of the giver and all receivers, or 0 if some slots are moving. */
 static uint64_t layout_of(const struct worker *w)
 {
     uint64_t layout = 0;
@@ -314,7 +314,7 @@ static void end_pass(struct worker *w)
     w->pass = NULL;
 }
 
-/* Begins the pass, or sends its next batch. True: it has nothing to send, and nothing is on its way. */
+/* Begins the pass, or sends its next batch. Returns true if nothing is left to send or in flight. */
 static bool run_pass(struct worker *w, enum store_pass_kind kind, struct group *group)
 {
     struct env *env = group_env(group);
@@ -465,7 +465,7 @@ static bool await_receivers(struct worker *w)
     return w->phase == PHASE_COPIED || w->job.target[0] == '\0' || compare_clocks(w);
 }
 
-/* A transaction that was prepared before the freeze may still commit. */
+/* Sends the last changes after the freeze. Waits for a transaction prepared before it, which may still commit. */
 static bool drain(struct worker *w)
 {
     struct group *giver = giver_of(w);
@@ -478,7 +478,8 @@ static bool drain(struct worker *w)
     return run_pass(w, STORE_PASS_COPY, giver) && w->has_begun;
 }
 
-/* Until a receiver has opened the prefix, its marker hides the keys, and fences the sweeps of deposed leaders. */
+/* Removes the markers once the receivers have opened the prefix. Until then, a marker hides the keys, and fences the
+ * sweeps of deposed leaders. */
 static bool unmark(struct worker *w)
 {
     struct group *owner = node_group_of_key(node_of(w), job_prefix(&w->job));

@@ -25,7 +25,7 @@ static struct store_merge_origin entry_of(const struct store_merge_info *info, u
 
 /* --- Retiring origins --------------------------------------------------------------------------------------------- */
 
-/* `own` is any merge group. */
+/* Builds the uuid of the merge group with this origin. `own` is any merge group, and supplies the shared bytes. */
 static void uuid_of(struct group *own, uint32_t origin, uint8_t uuid[16])
 {
     memcpy(uuid, group_uuid(own), MERGE_UUID_SHARED);
@@ -46,7 +46,7 @@ static bool is_closed(struct node *node, struct group *own, uint32_t origin)
     return found;
 }
 
-/* An origin that any copy knows, whose group is closed, and that `own` has not retired; 0: there is none. */
+/* Returns an origin that some copy knows, whose group is closed, and that `own` has not retired, or 0 if none is. */
 static uint32_t next_to_retire(struct node *node, struct group *own)
 {
     struct store_merge_info known, other;
@@ -88,7 +88,8 @@ static void block_if_no_nodes(struct node *node, struct group *group)
     executor_await_origin(group_executor(group), merge_group_has_region(node, group) ? origin : other);
 }
 
-/* The record of a removed group's end names the recipient of its shares, so no interruption can separate the two. */
+/* Proposes the recipients of retired origins' shares. The record of a removed group's end names the recipient of its
+ * shares, so no interruption can separate the two. */
 static void propose_recipients(struct node *node, struct group *copy)
 {
     struct store_merge_info info;

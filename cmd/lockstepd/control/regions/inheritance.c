@@ -23,7 +23,8 @@ static void write_line(FILE *order, const char *kind, const char *group, struct 
     (void)fprintf(order, "\n");
 }
 
-/* The owner of an open row's keys: the group's name, or the rules of a merge prefix. Valid until the next call. */
+/* Returns the owner of an open row's keys: the group's name, or the rules of a merge prefix. Valid until the next
+ * call. */
 static const char *holder_of(struct group *group, const struct store_prefix *row)
 {
     static char word[STORE_PREFIX_GROUP_BYTES_MAX + 1];
@@ -35,7 +36,7 @@ static const char *holder_of(struct group *group, const struct store_prefix *row
     return word;
 }
 
-/* The surviving group that owns the keys of a row of group `k`. If there is none, the name of group `i`. */
+/* Returns the name of the surviving group that owns the keys of a row of group `k`, or else that of group `i`. */
 static const char *owner_of(struct node *node, unsigned i, unsigned k, const struct store_prefix *row)
 {
     for (unsigned g = 0; g < node_groups(node); g++) {
@@ -76,7 +77,7 @@ void inheritance_write(FILE *order, struct node *node, unsigned i)
     }
 }
 
-/* Has any group given a shorter prefix to the group of this name? */
+/* True if some group has given the group `name` a shorter prefix that covers `prefix`. */
 static bool is_part_of_gift(struct node *node, const char *name, struct iovec prefix)
 {
     struct store_prefix row;
@@ -108,7 +109,7 @@ void inheritance_write_parts(FILE *order, struct node *node, const char *name)
             }
         }
     }
-    if (found) { /* a group with any row needs this one, too */
+    if (found) { /* a group that has any row also needs the row of the empty prefix */
         write_line(order, "away", group_name(node_group(node, 0)), rest);
     }
 }

@@ -24,7 +24,7 @@ static void write_file(struct naming *naming, struct node *node)
     }
 }
 
-/* A change that is refused is made again with the next tick. */
+/* Puts the members into the region. A change that is refused is retried at the next tick. */
 static void place_members(struct replica *replica, const char *region)
 {
     char address[REPLICA_ADDRESS_MAX + 1 + REGION_NAME_MAX + 1];

@@ -54,10 +54,10 @@ static bool knows_prefixes(struct node *node, unsigned i)
     return true;
 }
 
-/* The name of a group that was added, and of which this node has no copy; NULL: there is none. A lost group may have
- * given a prefix to it. So both groups would have the prefix if this node began the new one now. If the first group is
- * lost, nobody can get a copy before it has been replaced. Merge groups don't count: they all have the same prefixes.
- */
+/* Returns the name of an added group of which this node has no copy, or NULL if there is none. A lost group may have
+ * given a prefix to that group, so both groups would have the prefix if this node began the new one now. If the first
+ * group is lost, nobody can get a copy before it has been replaced. Merge groups don't count: they all have the same
+ * prefixes. */
 static const char *find_missing(struct node *node, struct addition *missing)
 {
     if (group_is_retired(node_first_group(node))) {
@@ -78,10 +78,10 @@ static const char *find_missing(struct node *node, struct addition *missing)
     return NULL;
 }
 
-/* Why this node, whose copy was chosen, can't begin the new group yet. */
+/* Returns why this node, whose copy was chosen, can't begin the new group yet. */
 static const char *why_source_waits(struct node *node, const struct successor *s)
 {
-    static char text[160]; /* until the next call */
+    static char text[160]; /* valid until the next call */
     struct addition missing;
     const char *name = find_missing(node, &missing);
 
@@ -95,7 +95,7 @@ static const char *why_source_waits(struct node *node, const struct successor *s
                         : "the other groups have to know of it first";
 }
 
-/* The first group whose copy can be replaced now; node_groups(): none. */
+/* Returns the first group whose copy can be replaced now, or node_groups() if there is none. */
 static unsigned next_group(struct node *node, struct successor *s, const char **waits)
 {
     const unsigned n = node_groups(node);
@@ -126,7 +126,7 @@ struct order {
     size_t len;
 };
 
-/* False: out of memory. */
+/* Returns false if out of memory. */
 static bool order_open(struct order *o)
 {
     *o = (struct order){.text = NULL};
@@ -144,7 +144,7 @@ static void order_begin(struct order *o, const char *name, const struct successo
                   is_source ? "yes" : "no", copy);
 }
 
-/* False: errno says why. */
+/* Writes the order to disk. Returns false on failure, with errno set. */
 static bool order_store(struct order *o, struct node *node)
 {
     const bool ok = fclose(o->file) == 0 && small_file_write(node_config(node)->dir, order_name, o->text);
@@ -152,7 +152,7 @@ static bool order_store(struct order *o, struct node *node)
     return ok;
 }
 
-/* The members of the first group, as a configuration entry. */
+/* Writes the members of the first group, as a configuration entry. */
 static void write_members(FILE *file, struct node *node)
 {
     struct configuration_server servers[REPLICA_SERVERS_MAX];
@@ -172,7 +172,7 @@ static void write_members(FILE *file, struct node *node)
     const size_t len = configuration_bytes(servers, info.n_servers, &settings);
     unsigned char *bytes = malloc(len + 1);
     if (bytes == NULL) {
-        return; /* the start will say that the members are missing */
+        return; /* the next start will report that the members are missing */
     }
     configuration_encode(servers, info.n_servers, &settings, bytes);
     (void)fprintf(file, "members %zu ", len);
@@ -243,8 +243,8 @@ static bool is_added_jointly(const struct addition *a, const struct addition *mi
     return is;
 }
 
-/* Groups for which is_added_jointly holds should all arrive with one restart. So a node joins none of them while
- * another one is about to run. */
+/* True if it is too early to join. Groups for which is_added_jointly holds should all arrive with one restart. So a
+ * node joins none of them while another one is about to run. */
 static bool is_early(struct node *node, const struct addition *missing, unsigned n)
 {
     bool is = false;
@@ -326,7 +326,8 @@ static bool has_votes(struct node *node)
     return false;
 }
 
-/* A region's nodes restart one at a time, and only while another one is up, so that its clients always have a node. */
+/* True if this node may restart now. A region's nodes restart one at a time, and only while another one is up, so that
+ * its clients always have a node. */
 static bool is_restart_slot(struct node *node)
 {
     struct group *first = node_first_group(node);
@@ -385,7 +386,7 @@ bool renewal_needs_nobody(struct node *node)
 struct renewal {
     struct node_dir *dir;
     struct log *log;
-    uint64_t id; /* of this node */
+    uint64_t id; /* this node's id */
     FILE *order; /* the rest of the file, up to "end" */
     char name[CONFIG_REGION_MAX + 1], home[CONFIG_REGION_MAX + 1];
     uint8_t uuid[16];
@@ -428,7 +429,8 @@ static bool read_head(struct renewal *r)
     return r->group < GROUPS_MAX && node_dir_name(r->dir, 0)[0] != '\0'; /* else the file `groups` is still missing */
 }
 
-/* The new group begins with this node as its only voter. The leader brings the voters into line with the new home. */
+/* Writes the new group, which begins with this node as its only voter. The leader brings the voters into line with the
+ * new home. */
 static bool write_group(const struct renewal *r, struct dataset *content, char *error)
 {
     struct configuration_server servers[REPLICA_SERVERS_MAX];
@@ -460,7 +462,7 @@ static bool write_group(const struct renewal *r, struct dataset *content, char *
     return ok;
 }
 
-/* The dataset of a group that was added: no keys, and the members that the order names. */
+/* Builds the dataset of an added group: no keys, and the members that the order names. */
 static bool begin_empty(const struct renewal *r, struct dataset *content, char *error)
 {
     size_t len = 0;
@@ -470,7 +472,7 @@ static bool begin_empty(const struct renewal *r, struct dataset *content, char *
         return false;
     }
     unsigned char *bytes = malloc(len + 1);
-    content->configuration = bytes; /* freed with the content */
+    content->configuration = bytes; /* freed with `content` */
     for (size_t i = 0; bytes != NULL && i < len; i++) {
         unsigned byte;
         if (fscanf(r->order, "%2x", &byte) != 1) {
@@ -536,7 +538,8 @@ static bool convert(struct renewal *r)
     return ok;
 }
 
-/* A node that once joined the cluster has the cluster's timeouts in its first group's folder (join.h). */
+/* Copies the file in which a node that has joined keeps the cluster's timeouts, in its first group's folder
+ * (join.h). */
 static bool copy_joined(const struct renewal *r)
 {
     static const char name[] = "joined";
@@ -545,7 +548,7 @@ static bool copy_joined(const struct renewal *r)
     return r->group > 0 || !small_file_read(r->from, name, text, sizeof text) || small_file_write(r->to, name, text);
 }
 
-/* Other nodes refuse older copies as soon as they have met this one (links/known_nodes.h). */
+/* Writes the new copy's state. Other nodes refuse older copies once they have met this one (links/known_nodes.h). */
 static bool write_state(const struct renewal *r)
 {
     const struct file_env_config config = {.dir = r->to, .mode = FILE_ENV_WRITE};
@@ -603,7 +606,7 @@ static bool is_done(const struct renewal *r)
            memcmp(uuid, r->uuid, sizeof uuid) == 0 && copy == r->copy;
 }
 
-/* Go to the order after the one at `start`, however much of that was read. False: there is none. */
+/* Go to the order after the one at `start`, however much of that was read. Returns false if there is none. */
 static bool find_next(FILE *file, long start)
 {
     char *line = NULL;

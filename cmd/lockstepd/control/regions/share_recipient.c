@@ -16,8 +16,8 @@ static struct iovec format_origin(char word[ARG_BYTES], const char *before, uint
     return arg_of(word);
 }
 
-/* What a merge group has taken over comes first: the first group may have been restored or recovered from an older
- * state, which lacks the setting. */
+/* A recipient that a merge group has recorded takes precedence over the first group's setting: that group may have been
+ * restored or recovered from an older state, which lacks the setting. */
 bool share_recipient_find(struct node *node, uint32_t origin, uint32_t *heir)
 {
     struct store_merge_info info;

@@ -18,7 +18,7 @@ static_assert(BATCH_COMMAND_BYTES >= STORE_GROWTH_PLAIN_MORE, "the bytes of a ba
 /* While keys are being evicted, scripts may add 1/EVICTED_LATER_PART of the limit, even if it was just lowered a
  * lot. */
 #define EVICTED_LATER_PART 100u
-/* Worst cases may reserve 1/LOOSE_PART of the free memory together. A write whose worst case is more is measured. */
+/* Worst-case reservations may total 1/LOOSE_PART of the free memory. A write whose worst case is larger is measured. */
 #define LOOSE_PART 4u
 /* A script that has begun to write may exceed even the smallest limit by this much. */
 #define HEADROOM_MIN ((uint64_t)1024 * 1024)
@@ -43,7 +43,7 @@ static uint64_t expected_size(const struct executor *ex)
     return saturating_sub(store_charged_memory(ex->config.store) + in_flight(ex), ex->writes.admission.evicting_bytes);
 }
 
-/* What the applied data leaves of one of the limits in executor_capacity. */
+/* Returns how much of `limit`, one of those in executor_capacity, the applied data leaves free. */
 static uint64_t resident_free(const struct executor *ex, uint64_t limit)
 {
     const bool is_tiered = ex->writes.admission.capacity.is_tiered;
@@ -114,8 +114,8 @@ void admission_evicts(struct executor *ex, struct exec_batch *batch, uint64_t by
     ex->writes.admission.evicting_bytes += bytes;
 }
 
-/* In a merge group, even a plain command adds more than its bytes: its cells (store/growth.h). With indexes, it adds
- * postings. */
+/* True if every write needs a memory check. In a merge group, even a plain command adds more than its bytes, namely its
+ * cells (store/growth.h). With indexes, it adds postings. */
 static bool counts_all_writes(const struct executor *ex)
 {
     return (ex->origin != 0 || store_has_indexes(ex->config.store)) && ex->writes.admission.limit_bytes != 0;
@@ -140,7 +140,7 @@ void admission_update(struct executor *ex)
 /* --- Single writes ------------------------------------------------------------------------------------------------ */
 
 /* Idempotency records can't be evicted before they expire, so they may use 1/IDMP_RECORDS_PART of the limit. Beyond
- * that, a database may have as much as stays free of a second such part. */
+ * that, a database may add records while its own take less than what all records leave free of two such parts. */
 #define IDMP_RECORDS_PART 4u
 
 static bool idmp_records_are_full(const struct executor *ex)
@@ -214,7 +214,7 @@ static const struct {
     {"ledger.import", RESERVE_ABORT},
 };
 
-/* The coordinator can't see the keys of other shards, so any of those may be a ledger. */
+/* True if the key is a ledger, or is in another shard, whose keys the coordinator can't see. */
 static bool may_be_ledger(const struct store *store, unsigned database, struct iovec key)
 {
     return store_has_ledger(store, database, key) ||
@@ -261,8 +261,9 @@ static bool is_for_reserve(const struct executor *ex, const struct store_request
     return has_reserve_command;
 }
 
-/* The reserve begins above all that other writes can take, or above the data if the limit was lowered below that.
- * Idempotency records can't be evicted, so requests with long-lived ones get only half of the reserve. */
+/* True if `bound` bytes fit into the reserve. The reserve begins above all that other writes can take, or above the
+ * data if the limit was lowered below that. Idempotency records can't be evicted, so requests with long-lived ones get
+ * only half of the reserve. */
 static bool reserve_fits(struct executor *ex, uint64_t bound, bool has_idmp_record)
 {
     struct admission *a = &ex->writes.admission;
@@ -317,7 +318,8 @@ static bool is_of_node(const struct store_request *in)
     return in->command != NULL && (in->command->flags & COMMAND_INTERNAL) != 0;
 }
 
-/* Evict keys for a write that may add `bound` bytes, `above` of them over the limit. ERROR_NONE: it may be logged. */
+/* Evict keys for a write that may add `bound` bytes, `above` of them over the limit. Returns ERROR_NONE if the write
+ * may be logged. */
 static enum error_code evict_for_write(struct executor *ex, const struct store_request *in, uint64_t bound,
                                        uint64_t above)
 {
@@ -340,7 +342,7 @@ static enum error_code evict_for_write(struct executor *ex, const struct store_r
 }
 
 /* Keys are evicted for a script's growth only after it has run. If eviction lags, memory for the script's arguments is
- * freed first, as for other writes. False: the script has to wait for that. */
+ * freed first, as for other writes. Returns false if the script has to wait for that. */
 static bool evict_for_script(struct executor *ex, const struct store_request *in)
 {
     const uint64_t bytes = store_request_bytes(in);
@@ -355,8 +357,8 @@ static bool is_batch_of_move(const struct store_request *in)
     return in->command != NULL && in->command->id == COMMAND_ID_ARRIVE;
 }
 
-/* A large write is copied to the batch, the log and each link. The node has spare memory for one such write, so a write
- * waits for buffers only while others are in flight. */
+/* True if the write must wait for buffer memory. A large write is copied to the batch, the log and each link. The node
+ * has spare memory for one such write, so a write waits for buffers only while others are in flight. */
 static bool awaits_buffers(const struct executor *ex, const struct store_request *in)
 {
     const uint64_t copied = ex->writes.queue_bytes + ex->writes.admission.proposed_bytes;
@@ -365,7 +367,7 @@ static bool awaits_buffers(const struct executor *ex, const struct store_request
     return bytes >= ACCOUNT_LARGE_BYTES && 2 * copied >= bytes && !account_grants(ex->config.account, 0, 2 * bytes);
 }
 
-/* What a write may add above the limit without evictions ahead of it, since they follow soon. */
+/* Returns what a write may add above the limit without evictions ahead of it, since they follow soon. */
 static uint64_t evicted_later(const struct executor *ex)
 {
     return eviction_finds_keys(ex) ? ex->writes.admission.limit_bytes / EVICTED_LATER_PART : 0;
@@ -384,7 +386,7 @@ static bool fits_worst_case(const struct executor *ex, const struct store_reques
             database_limits_admit(ex, in, g->bytes + g->loose_bytes, in_flight(ex)));
 }
 
-/* Admits the write by its size, or to be measured. `needs` is needs_memory. */
+/* Admits the write by its size, or to be measured. `needs` is the result of needs_memory. */
 static enum error_code admit(struct executor *ex, const struct store_request *in, bool needs, struct admitted *admitted)
 {
     const struct store_growth g = growth_of(ex, in);

@@ -46,7 +46,8 @@ unsigned database_limits_full(const struct executor *ex)
     return full;
 }
 
-/* Removes IDMP and CHECK from a command. Returns the database to which a client adds by it, or STORE_DATABASES. */
+/* Removes IDMP and CHECK from a command. Returns the database to which the command adds a client's data, or
+ * STORE_DATABASES if there is none. */
 static unsigned unwrap(struct store_request *one)
 {
     one->command = one->command != NULL ? store_command_guarded(one->command, &one->argv, &one->argc) : NULL;

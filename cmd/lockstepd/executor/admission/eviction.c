@@ -176,7 +176,8 @@ void eviction_keep_headroom(struct executor *ex)
 
     if (missing == 0) {
         ex->eviction.is_exhausted = false;
-    } else if (store_prepared_of(ex->config.store, 0) == NULL || admission_lags(ex)) { /* it may lock all victims */
+    } else if (store_prepared_of(ex->config.store, 0) == NULL || admission_lags(ex)) {
+        /* A prepared batch may lock all victims, so evict during one only if eviction lags. */
         (void)free_memory(ex, STORE_ALL_DATABASES, missing, hurries ? CATCH_UP_FACTOR : 1);
     }
 }

@@ -22,7 +22,7 @@ static uint64_t leftover_bytes(const struct exec_session *s)
     return s->budget_bytes > 0 ? s->budget_bytes + DETACHED_BYTES : 0;
 }
 
-/* `bytes` may be negative, modulo 2^64. */
+/* Adds `bytes` to the budgets of the session and its user. `bytes` may be negative, modulo 2^64. */
 static inline void add(struct exec_session *s, uint64_t bytes)
 {
     struct shares *shares = &s->executor->scheduler.shares;
