@@ -155,16 +155,18 @@ def a_small_follower_outlives_writes_over_all_its_cold_values():
 
 @test
 def a_tiered_node_that_is_full_of_pinned_values_still_removes_data():
+    """A value can't be spilled under a name of more than 1 KiB."""
     with tiered(1, limits=LIMITS) as cluster, cluster.nodes[0].client() as client:
         token = client.call("LOCK", "job", "PX", 600000)
         client.call("RPUSH", "queue", 1, 2)
         for at in range(0, 24000, 500):
             client.pipeline([("HSET", n, "data", value(0, 3500), "token", "t") for n in range(at, at + 500)])
-        replies = [transaction(client, [("HEXPIRE", n, 3600, "FIELDS", 1, "token") for n in range(at, at + 4000)])
-                   for at in range(0, 24000, 4000)]
-        expect(not is_oom(replies[2]) and is_oom(replies[-1]), "the refusals are %s", list(map(is_oom, replies)))
+        client.call("HEXPIRE", 23998, 3600, "FIELDS", 1, "token")
+        replies = [transaction(client, [("RENAME", n, "%01025d" % n) for n in range(at, at + 500)])
+                   for at in range(0, 23500, 500)]
+        expect(not any(map(is_oom, replies[:12])) and is_oom(replies[-1]), "the refusals are %s", list(map(is_oom, replies)))
         removals = [("LPOP", "queue"), ("DELEX", "job", "IFEQ", token), ("HDEL", 23999, "data"),
-                    ("HPERSIST", 1, "FIELDS", 1, "token"), ("EVAL", "return redis.call('LPOP', 'queue')", 0)]
+                    ("HPERSIST", 23998, "FIELDS", 1, "token"), ("EVAL", "return redis.call('LPOP', 'queue')", 0)]
         expect_equal(client.pipeline(removals), [b"1", 1, 1, [1], b"2"], "the replies")
 
 
