@@ -210,7 +210,7 @@ struct store_command {
     uint16_t level;        /* the feature level that introduced the command; 0 if all levels have it */
     int16_t arity;         /* as in Redis: negative means "at least"; counts the name, and that of a subcommand */
     uint8_t name_len;      /* the length of `name`; set only in the store's own rows */
-    uint8_t options_level; /* below this level, its arity was exact; 0: the arity never changed */
+    uint8_t options_level; /* the feature level that added its optional arguments, or 0 */
     uint32_t flags, traits;
     enum command_id id;
     uint32_t categories; /* in addition to those implied by the flags: see store_command_categories */

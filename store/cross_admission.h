@@ -1,6 +1,6 @@
-/* The host's rules for memory beyond store_speculation.memory_left, for requests across shards (store/cross.h). The
- * host applies them to other requests before the speculation, but the coordinator can't do that for other shards. Loop
- * thread only. */
+/* Callbacks for the memory checks that store_speculation.memory_left does not cover: the reserve above the limit, and
+ * the share of idempotency records. The host checks a request within one shard before the speculation. For a request
+ * across shards (store/cross.h), each shard must check its own memory, so the store calls these. Loop thread only. */
 #ifndef LOCKSTEP_STORE_CROSS_ADMISSION_H
 #define LOCKSTEP_STORE_CROSS_ADMISSION_H
 

@@ -43,8 +43,9 @@ static void append_run(struct replica *r, const struct replica_peer *peer, const
     args->term = m->term;
     args->prev_log_index = run->prev_index;
     args->prev_log_term = run->prev_term;
-    /* libraft sets its commit index to the lower of leader_commit and the last entry of the message, even if that
-     * takes it back, as with entries that are sent again. So a message may only commit the entries that it brings. */
+    /* If leader_commit is above its commit index, libraft sets that index to the lower of leader_commit and the
+     * message's last entry. For entries that are sent again, that can lower the index. Capping leader_commit at the
+     * last entry prevents it. */
     args->leader_commit = m->append.commit < last ? m->append.commit : last;
     args->entries = core->entries;
     args->n_entries = run->n;

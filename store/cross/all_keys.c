@@ -160,7 +160,8 @@ static void merge_scan(const struct cross_call *call, struct tickets t)
 
 /* --- The others --------------------------------------------------------------------------------------------------- */
 
-/* For RANDOMKEY: picks a shard's ticket, weighted by the shard's size. The tickets after `t` have these sizes. */
+/* Picks one shard's reply to RANDOMKEY, weighted by the shard's number of keys, and returns its ticket (exchange.h).
+ * `t` covers the RANDOMKEY replies; the DBSIZE replies follow in the same order. */
 static size_t choose_key(struct store_scripts *s, struct tickets t)
 {
     size_t chosen = t.first;

@@ -32,7 +32,8 @@ struct store_recovery_plan {
     /* For a coordinator that resumes. By shard: the batch that it has prepared last, the one that it has applied last,
      * and the one that the coordinator has committed for it. */
     struct store_batch_id prepared[STORE_SHARDS_MAX], applied[STORE_SHARDS_MAX], committed[STORE_SHARDS_MAX];
-    /* One-shot batches: the prepared ones that the resuming shard holds or coordinates, and all that are committed. */
+    /* Of the one-shot batches (docs/internals/TRANSACTIONS.md), `held` lists the prepared ones that the resuming shard
+     * holds or coordinates, and `marked` those that any shard has reported as committed. */
     bool has_one_shots;
     struct store_batch_mark held[STORE_BATCH_MARKS_MAX];
     struct store_batch_id marked[STORE_SHARDS_MAX * STORE_BATCH_MARKS_MAX];

@@ -21,7 +21,7 @@
 #define PLACES_MAX (UINT64_C(1) << 26)
 /* With spills_all, a store with at most this many keys spills after each command. */
 #define SPILL_ALL_KEYS_MAX 256u
-/* A load measures its real memory each time it has added this many keys. */
+/* While a snapshot loads, the store's overhead is measured again each time this many keys have been added. */
 #define MEASURE_KEYS 64u
 
 void *tier_io_buffer(size_t len)

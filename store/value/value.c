@@ -206,8 +206,8 @@ static bool indexed_seek(const struct value_type *type, const struct large *larg
     return found;
 }
 
-/* Puts the cursor on the first element of the same mark, or where that belongs. Returns how many there are, up to
- * VALUE_INDEX_ALIKE_MAX. */
+/* Counts the index elements with the same mark (tree.h) as x->element, up to VALUE_INDEX_ALIKE_MAX. Puts x->cursor on
+ * the first of them, or where it would be inserted. */
 static unsigned indexed_alike(const struct value_type *type, const struct large *large, struct indexed *x)
 {
     const struct tree_order *order = &type->index_order;

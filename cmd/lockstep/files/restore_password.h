@@ -1,5 +1,5 @@
-/* Checks whether a restored or recovered cluster asks its clients for a password. Backups of older releases lack one
- * that stood only in the nodes' configuration, and a further group has no users at all. So the operator is told. */
+/* Warns the operator if a restored or recovered cluster has no password. That can happen by accident: backups of older
+ * releases omit a password that was set only in the nodes' configuration, and only the first group stores users. */
 #ifndef LOCKSTEP_LOCKSTEP_FILES_RESTORE_PASSWORD_H
 #define LOCKSTEP_LOCKSTEP_FILES_RESTORE_PASSWORD_H
 

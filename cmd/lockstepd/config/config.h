@@ -197,13 +197,14 @@ struct config {
     bool unshared[CONFIG_OPTIONS_MAX];
     /* By option number: true if config_inherit has set the option. That value holds until the option is given. */
     bool inherited[CONFIG_OPTIONS_MAX];
-    struct config_difference difference;   /* set by node/inherited/inherited.c */
-    bool rewritten[CONFIG_OPTIONS_MAX];    /* by option number: it was given at the last CONFIG REWRITE */
-    bool included[CONFIG_OPTIONS_MAX];     /* private: by option number: an included file has the option */
-    bool flagged[CONFIG_OPTIONS_MAX];      /* private: by option number: a flag gave the option */
-    bool given[CONFIG_OPTIONS_MAX];        /* private: by option number: the file or a flag gave the option */
-    const char *flaws[CONFIG_OPTIONS_MAX]; /* by option number: saved_text_secret_flaw of a password */
-    char ignored_flags[512];               /* flags of Redis that have no effect here, each after a space */
+    struct config_difference difference; /* set by node/inherited/inherited.c */
+    bool rewritten[CONFIG_OPTIONS_MAX];  /* by option number: it was given at the last CONFIG REWRITE */
+    bool included[CONFIG_OPTIONS_MAX];   /* private: by option number: an included file has the option */
+    bool flagged[CONFIG_OPTIONS_MAX];    /* private: by option number: a flag gave the option */
+    bool given[CONFIG_OPTIONS_MAX];      /* private: by option number: the file or a flag gave the option */
+    /* By option number, the description of a probably unintended character in a password, or NULL. */
+    const char *flaws[CONFIG_OPTIONS_MAX];
+    char ignored_flags[512]; /* flags of Redis that have no effect here, each after a space */
 };
 
 /* Who answers linearizable reads from memory. */

@@ -193,8 +193,10 @@ struct exec_write {
 
 /* What a request keeps from one attempt to the next. It starts zeroed. */
 struct exec_history {
-    uint64_t parked_until_us;  /* until when it may be parked for prefixes or users; 0: it never was */
-    uint64_t expires_us;       /* with IDMP: not executed after this, as an earlier try may be forgotten. 0: none */
+    uint64_t parked_until_us; /* until when it may be parked for prefixes or users; 0: it never was */
+    /* An IDMP request is not executed after this time, since the record of an earlier attempt may have expired. It is 0
+     * if there is no such limit. */
+    uint64_t expires_us;
     uint64_t overdue_ms;       /* a read waits for the holds that are due by this cluster time; 0: it has met none */
     uint64_t since;            /* a query's argument `since` for store_search_prepare */
     uint64_t needed_bytes;     /* what a measured write would have added when it last lacked memory */

@@ -110,7 +110,8 @@ void certificates_reload(struct certificates *s)
     if (s == NULL) {
         return;
     }
-    /* The peer port's TLS keys need all the files, so the client port's can't fail to load after them. */
+    /* Load the peer port's keys first. They use every file that the client port's keys use, so a bad file is found
+     * before either port has changed. */
     if ((s->nodes != NULL && !tls_keys_load(s->nodes, error)) || !tls_keys_load(s->clients, error)) {
         log_printf(s->config->log, LOG_LEVEL_ERROR,
                    "the new certificate can't be used, and the old one stays in use: %s", error);

@@ -23,9 +23,10 @@ struct texts {
     /* The owner sets these before the first change. It allocates the arrays, and zeroes new items. */
     const struct search_field *fields;
     const struct analyzer *analyzer;
-    uint64_t seed;     /* secret */
-    uint8_t **blocks;  /* by id: the document's block, or NULL if it has no tokens */
-    uint32_t *lengths; /* by id: the words without stop words, each counted with the whole weight of its field */
+    uint64_t seed;    /* secret */
+    uint8_t **blocks; /* by id: the document's block, or NULL if it has no tokens */
+    /* The documents' lengths, by id. Each word but a stop word adds its field's weight, rounded down but at least 1. */
+    uint32_t *lengths;
     /* public, read only. The sums leave deleted documents out */
     struct dictionary dictionary;
     uint64_t n_words, length;

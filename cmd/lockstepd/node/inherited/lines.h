@@ -36,7 +36,7 @@ const struct config_option *lines_next_option(const struct config_option *option
 void lines_setting_name(const struct config_option *option, char name[STORE_SETTING_NAME_MAX]);
 /* Gets the cluster's value of the option, or "" if the cluster has none or the default. */
 void lines_stored_value(const struct store *store, const struct config_option *option, char value[LINES_VALUE_BYTES]);
-/* Adds the flag LINES_MEMBERS, without the member of this id. */
+/* Adds the line LINES_MEMBERS, which lists the host and client port of every member but `except`. */
 void lines_add_members(char text[LINES_BYTES], const struct replica_info *info, uint64_t except);
 
 #endif
