@@ -59,7 +59,8 @@ bool ledger_client_error_is(const struct ledger_client *client, const char *code
 
 bool ledger_client_is_unknown_command(const struct ledger_client *client)
 {
-    return ledger_client_error_is(client, "ERR") && strstr(client->error, "unknown command") != NULL;
+    return ledger_client_error_is(client, "ERR") && (strstr(client->error, "unknown command") != NULL ||
+                                                     strstr(client->error, "may not support this command yet") != NULL);
 }
 
 /* Keeps only the first error of a transaction, since the later ones follow from it. */
