@@ -108,6 +108,11 @@ void replica_election_guard(struct replica *r, uint64_t until_us)
     r->election.no_vote_until_us = until_us;
 }
 
+uint64_t replica_election_guard_us(const struct replica *r)
+{
+    return r->election.no_vote_until_us;
+}
+
 void replica_election_deposed(struct replica *r, uint64_t until_us)
 {
     struct replica_election *e = &r->election;

@@ -62,6 +62,8 @@ void replica_election_leader_contact(struct replica *r);
 void replica_election_frame_arriving(struct replica *r);
 /* Drop vote requests until `until_us`, since an earlier run of this node may have promised not to vote. */
 void replica_election_guard(struct replica *r, uint64_t until_us);
+/* Returns the time until which this node drops vote requests. */
+uint64_t replica_election_guard_us(const struct replica *r);
 /* This node led, and gave grants that end at `until_us`. It counted itself in its lease, so until then it must neither
  * help to elect anybody, nor campaign. */
 void replica_election_deposed(struct replica *r, uint64_t until_us);

@@ -13,6 +13,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/number.h"
 #include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
@@ -122,6 +123,13 @@ static void try_another(struct replica *r, uint64_t now)
     }
 }
 
+/* Returns when the last grant has ended, and this node may vote for its successor. A node that was the only voter leads
+ * right after its start, while it still ignores vote requests. */
+static uint64_t promises_end_us(const struct replica *r)
+{
+    return max_u64(lease_grants_end(&r->leases.lease), replica_election_guard_us(r));
+}
+
 void replica_transfer_advance(struct replica *r)
 {
     const uint64_t now = replica_now_us(r);
@@ -136,7 +144,7 @@ void replica_transfer_advance(struct replica *r)
         lease_grants_stop(&r->leases.lease, false);
         return;
     }
-    if (lease_grants_end(&r->leases.lease) > now && !PLANT(PLANT_TRANSFER_EARLY)) {
+    if (promises_end_us(r) > now && !PLANT(PLANT_TRANSFER_EARLY)) {
         return;
     }
     r->transfer.ready = true;
@@ -155,8 +163,8 @@ uint64_t replica_transfer_next_us(const struct replica *r)
     if (r->transfer.deadline_us == 0) {
         return UINT64_MAX;
     }
-    const uint64_t grants_end = lease_grants_end(&r->leases.lease);
-    return grants_end > replica_now_us(r) ? grants_end : r->transfer.deadline_us;
+    const uint64_t end_us = promises_end_us(r);
+    return end_us > replica_now_us(r) ? end_us : r->transfer.deadline_us;
 }
 
 void replica_transfer_lead_ends(struct replica *r)

@@ -392,6 +392,21 @@ static void member_sole(struct sim_cluster *cluster)
     }
 }
 
+static void member_early_transfer(struct sim_cluster *cluster)
+{
+    unsigned next = 1;
+
+    (void)step_leader(cluster);
+    sim_node_crash(&cluster->nodes[0]);
+    sim_node_start(&cluster->nodes[0]);
+    expect_change(cluster, REPLICA_ADD_LEARNER, next);
+    expect_change(cluster, REPLICA_PROMOTE, next);
+    const uint64_t term = step_info(cluster, 0).term;
+    sim_node_transfer(&cluster->nodes[0], next + 1);
+    sim_cluster_expect(cluster, step_leads, &next, 3 * cluster->election_timeout_us, "liveness", "the new node leads");
+    step_require(cluster, step_info(cluster, next).term == term + 1, "it wins its first election");
+}
+
 static void member_one(struct sim_cluster *cluster)
 {
     for (unsigned node = 1; node < 3 && !cluster->world->violated; node++) {
@@ -465,6 +480,8 @@ const struct sim_scenario sim_scenarios_members[] = {
      member_sole},
     {"member-unheard", "a new node gets a log that begins with a configuration without the leader", 1, 2,
      member_unheard},
+    {"member-early-transfer", "the only voter restarts, adds a second one, and hands over at once", 1, 1,
+     member_early_transfer},
     {"member-one", "a cluster grows from one node to three, and shrinks to one", 1, 2, member_one},
     {0},
 };
