@@ -30,6 +30,8 @@
 
 /* This many keys may have been read but not yet linked into the table. */
 #define AHEAD 16u
+/* With tiering, a key with a larger value is linked at once. */
+#define AHEAD_VALUE_BYTES_MAX ((uint64_t)64 * 1024)
 /* The most keys for which the table is presized if the stream's length is unknown. */
 #define KEYS_UNPROVEN UINT64_C(1000000)
 /* The largest unit of the stream (header, record or trailer) that is parsed as a whole. */
@@ -341,6 +343,18 @@ static bool key_link(struct store_loader *loader, const struct ahead *ahead)
     return true;
 }
 
+static bool ahead_drain(struct store_loader *loader)
+{
+    while (loader->n_ahead > 0) {
+        struct ahead *slot = &loader->ahead[(loader->n_keys - loader->n_ahead) % AHEAD];
+        loader->n_ahead--;
+        if (!key_link(loader, slot)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Queue a complete block for insertion into the table. `digest` is its digest_key. */
 static bool key_add(struct store_loader *loader, struct key *key, const struct snapshot_record *record, uint64_t digest)
 {
@@ -370,21 +384,11 @@ static bool key_add(struct store_loader *loader, struct key *key, const struct s
     loader->n_keys++;
     if (loader->n_ahead < AHEAD) {
         loader->n_ahead++;
-        return true;
+    } else if (!key_link(loader, &before)) {
+        return false;
     }
-    return key_link(loader, &before);
-}
-
-static bool ahead_drain(struct store_loader *loader)
-{
-    while (loader->n_ahead > 0) {
-        struct ahead *slot = &loader->ahead[(loader->n_keys - loader->n_ahead) % AHEAD];
-        loader->n_ahead--;
-        if (!key_link(loader, slot)) {
-            return false;
-        }
-    }
-    return true;
+    /* A value can be spilled only once it is in the table, and a queue of large ones might not fit into memory. */
+    return store->local.tier == NULL || key_value_bytes(key) <= AHEAD_VALUE_BYTES_MAX || ahead_drain(loader);
 }
 
 static bool small_check(struct store_loader *loader, const struct key *key)

@@ -219,6 +219,9 @@ void tier_key_loaded(struct store *store, const struct key *key, uint64_t logica
 void tier_load_ended(struct store *store)
 {
     tier_batch_write(store->local.tier, true);
+    if (store->local.tier->config.is_blocking) { /* a tool has no loop that would do this before it reads the values */
+        (void)memory_give_back(store->memory, SIZE_MAX / 2);
+    }
 }
 
 void tier_keys_discarded(struct store *store, bool are_in_snapshot)

@@ -362,3 +362,15 @@ def fields_of_more_indexed_cold_hashes_than_fit_expire_at_once():
             client.call("HPEXPIREAT", name, at_ms, "FIELDS", 1, "f1")
         wait_for(lambda: client.call("HLEN", names[-1]) == 100, what="the fields to expire", interval=0.2)
         expect_equal(client.call("FT.SEARCH", "index", "@tag:{t}", "LIMIT", 0, 0), [600], "the matches")
+
+
+@test
+def a_small_node_restarts_from_a_snapshot_of_the_longest_strings():
+    with tiered(1, limits=LIMITS) as cluster:
+        node = cluster.nodes[0]
+        for n in range(14):
+            node.call("SET", n, value(n, 15 * MIB))
+        node.call("LOCKSTEP", "SNAPSHOT", "TAKE")
+        node.restart()
+        cluster.wait_serving()
+        expect(node.call("GET", 3) == value(3, 15 * MIB), "a value has changed")
