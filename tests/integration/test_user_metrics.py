@@ -91,7 +91,8 @@ def only_the_heaviest_users_have_series():
 
 @test
 def status_names_a_user_that_keeps_others_waiting():
-    long_script = "for i = 1, 3e6 do end return redis.call('INCR', KEYS[1])"
+    """Only a wait of 10 ms counts. The script takes about 40 ms on the fastest processors."""
+    long_script = "for i = 1, 2e7 do end return redis.call('INCR', KEYS[1])"
     with HealthCluster(3, flags=["--election-timeout-ms", "1000"]) as cluster:
         node = cluster.followers()[0]
 
