@@ -123,11 +123,11 @@ static void try_another(struct replica *r, uint64_t now)
     }
 }
 
-/* Returns when the last grant has ended, and this node may vote for its successor. A node that was the only voter leads
+/* Returns when the last grant has ended. Of two voters, the successor also needs this node's vote. A node may lead
  * right after its start, while it still ignores vote requests. */
 static uint64_t promises_end_us(const struct replica *r)
 {
-    return max_u64(lease_grants_end(&r->leases.lease), replica_election_guard_us(r));
+    return max_u64(lease_grants_end(&r->leases.lease), r->members.n_voters == 2 ? replica_election_guard_us(r) : 0);
 }
 
 void replica_transfer_advance(struct replica *r)
@@ -164,7 +164,7 @@ uint64_t replica_transfer_next_us(const struct replica *r)
         return UINT64_MAX;
     }
     const uint64_t end_us = promises_end_us(r);
-    return end_us > replica_now_us(r) ? end_us : r->transfer.deadline_us;
+    return end_us > replica_now_us(r) ? min_u64(end_us, r->transfer.deadline_us) : r->transfer.deadline_us;
 }
 
 void replica_transfer_lead_ends(struct replica *r)
