@@ -125,6 +125,7 @@ uint64_t store_fixed_memory(const struct store *store);
 
 struct store_tier_stats {
     uint64_t cold_keys, cold_bytes; /* values on the device */
+    uint64_t longest_bytes;         /* the longest value that was ever spilled */
     uint64_t disk_bytes;            /* segments in use, with their garbage */
     /* Counters of this process */
     uint64_t uses, cold_uses;            /* values that commands have looked up, and those of them that were cold */

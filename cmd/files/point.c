@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "cmd/files/artifact.h"
 #include "cmd/files/entries.h"
+#include "cmd/files/spill.h"
 #include "consensus/members/configuration.h"
 #include "consensus/replica.h"
 
@@ -347,6 +348,8 @@ bool point_load(const char *path, const struct point *point, struct dataset *dat
     default:
         ok = FAIL_WITH(s, "%s is neither a backup, nor an archive, nor a data directory", path);
     }
+    const char *shortage = ok && dataset->store != NULL ? spill_check_loaded(dataset->store) : NULL;
+    ok = ok && (shortage == NULL || FAIL_WITH(s, "%s", shortage));
     free(s);
     return ok;
 }

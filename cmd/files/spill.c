@@ -253,3 +253,17 @@ const char *spill_check(struct store *store)
     }
     return spill.error != 0 && spill.left_bytes < margin_bytes() ? describe(STORE_TIER_UNWRITABLE, spill.error) : NULL;
 }
+
+/* A snapshot reads the next value through buffers, while the store still keeps the last one. */
+const char *spill_check_loaded(const struct store *store)
+{
+    struct store_tier_stats stats;
+
+    store_tier_stats(store, &stats);
+    measure();
+    return stats.longest_bytes > BUFFER_BYTES_MIN &&
+                   spill.left_bytes < 3 * stats.longest_bytes + 2 * BUFFER_BYTES_MIN + MARGIN_BYTES_MIN
+               ? "there is too little memory for the longest values. Give this process more memory: see the host's, "
+                 "the limit of its container, and ulimit -v"
+               : NULL;
+}

@@ -15,5 +15,8 @@ void spill_attach(struct store *store);
 /* Adapts the store's limits to the memory that is left. Call it between changes; it is cheap. Returns NULL, or a static
  * message if neither memory nor the file has room for more. */
 const char *spill_check(struct store *store);
+/* Call it after a load. Returns NULL, or a static message if the memory that is left can't read the longest spilled
+ * value back. A tool then fails before it has written anything. */
+const char *spill_check_loaded(const struct store *store);
 
 #endif

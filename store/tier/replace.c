@@ -1,5 +1,6 @@
 #include "store/tier/replace.h"
 
+#include "base/number.h"
 #include "store/tier/state.h"
 #include "store/value/flat.h"
 
@@ -52,8 +53,11 @@ void tier_replace_by_stub(struct store *store, uint64_t hash, struct key *key, c
     const struct iovec stub = {bytes, stub_encode(bytes, key, extents, n)};
     struct large *large = key_large(key);
     const unsigned type = large != NULL ? key_type_exact(key) : key_block_type(key);
+    struct tier *tier = store->local.tier;
 
-    tier_count_stub(store->local.tier, replace(store, hash, key, type | KEY_COLD, stub), 1);
+    key = replace(store, hash, key, type | KEY_COLD, stub);
+    tier_count_stub(tier, key, 1);
+    tier->stats.longest_bytes = max_u64(tier->stats.longest_bytes, stub_of(key).len);
     if (large != NULL) {
         tier_drop_tree(store, large);
     }

@@ -297,5 +297,6 @@ void tier_stats_reset(struct store *store)
 {
     struct store_tier_stats *stats = &store->local.tier->stats;
 
-    *stats = (struct store_tier_stats){.cold_keys = stats->cold_keys, .cold_bytes = stats->cold_bytes};
+    *stats = (struct store_tier_stats){
+        .cold_keys = stats->cold_keys, .cold_bytes = stats->cold_bytes, .longest_bytes = stats->longest_bytes};
 }
