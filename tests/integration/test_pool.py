@@ -142,13 +142,16 @@ def a_cluster_without_a_pool_takes_its_hosts():
 
 @test
 def dev_shows_a_pool_and_finds_it_again():
+    def members():
+        hosts = json.loads(run("host", "list", "--json", "--addr", dev.address()))["hosts"]
+        return {host["name"]: host["members"] for host in hosts}
+
     with Dev("--hosts", 3, "--nodes", 1) as dev:
         for before in None, b"v":
             dev.start_ready()
             with Client(dev.ports[0]) as client:
                 expect_equal(client.call("SET", "k", "v", "GET"), before, "the key")
-            hosts = json.loads(run("host", "list", "--json", "--addr", dev.address()))["hosts"]
-            expect_equal({host["name"]: host["members"] for host in hosts}, {"host-1": 1, "host-2": 1, "host-3": 1}, "hosts")
+            wait_for(lambda: members() == {"host-1": 1, "host-2": 1, "host-3": 1}, what="all members to record their hosts")
             run("status", "--addr", dev.address())
             dev.process.signal(signal.SIGINT)
             expect_equal(dev.process.wait(), 0, "the exit status")
