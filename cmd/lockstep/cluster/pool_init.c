@@ -20,6 +20,7 @@
 #define POLL_MS 200u
 /* This is longer than the cluster waits for a new shard. */
 #define SHARD_WAIT_S 150u
+#define MEMBERS_WAIT_MS 10000u
 #define WHY_BYTES 700u
 
 struct pool_nodes {
@@ -289,6 +290,30 @@ static bool is_in_use(const struct pool_init *init, const json_t *status)
     return is;
 }
 
+static bool are_members_up(struct shard_asker *asker)
+{
+    json_t *reply = shard_ask(asker, (const char *[]){"HOSTS"}, 1);
+    const json_t *hosts = json_object_get(reply, "hosts");
+    bool are = json_array_size(json_object_get(reply, "silent")) == 0;
+
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        are = are && object_number(json_array_get(hosts, i), "down") == 0;
+    }
+    json_decref(reply);
+    return are;
+}
+
+/* A shard serves as soon as a majority has started. Waits for its other members too, or `lockstep status` would warn of
+ * them. If one stays down, that warning is right. */
+static void await_members(const struct pool_init *init)
+{
+    struct shard_asker asker = {.seeds = init->members, .wait_s = 1};
+
+    for (const uint64_t end_ms = now_ms() + MEMBERS_WAIT_MS; !are_members_up(&asker) && now_ms() < end_ms;) {
+        pause_ms(POLL_MS);
+    }
+}
+
 static int take_shards(struct pool_init *init, bool existed)
 {
     struct shard_asker asker = {.seeds = init->members, .wait_s = SHARD_WAIT_S};
@@ -307,9 +332,11 @@ static int take_shards(struct pool_init *init, bool existed)
         }
     }
     json_decref(status);
-    return code != EXIT_OK || init->n_shards == 1
-               ? code
-               : shard_submit_goal(&asker, (const char *[]){"REBALANCE"}, 1, false, NULL);
+    if (code == EXIT_OK && init->n_shards > 1) {
+        code = shard_submit_goal(&asker, (const char *[]){"REBALANCE"}, 1, false, NULL);
+        await_members(init);
+    }
+    return code;
 }
 
 int pool_init_run(struct pool_init *init)
