@@ -83,6 +83,7 @@ def a_rehearsal_finds_intact_files_with_other_data():
     """The base backup is of an earlier cluster with the same uuid, and ends with the same index."""
     def back_up(place, value):
         wait_histories(cluster)
+        wait_for(lambda: cluster.leader().status()["revision"] >= 3, what="the nodes' own writes of their options")
         while cluster.leader().status()["last"] < 100:
             cluster.leader().call("SET", "k", value)
         place.once("--new")
