@@ -307,7 +307,7 @@ static bool are_members_up(struct shard_asker *asker)
  * them. If one stays down, that warning is right. */
 static void await_members(const struct pool_init *init)
 {
-    struct shard_asker asker = {.seeds = init->members, .wait_s = 1};
+    struct shard_asker asker = {.seeds = init->members, .wait_s = 1, .timeout_ms = init->timeout_ms};
 
     for (const uint64_t end_ms = now_ms() + MEMBERS_WAIT_MS; !are_members_up(&asker) && now_ms() < end_ms;) {
         pause_ms(POLL_MS);
@@ -334,6 +334,8 @@ static int take_shards(struct pool_init *init, bool existed)
     json_decref(status);
     if (code == EXIT_OK && init->n_shards > 1) {
         code = shard_submit_goal(&asker, (const char *[]){"REBALANCE"}, 1, false, NULL);
+    }
+    if (code == EXIT_OK && init->n_shards > 1) {
         await_members(init);
     }
     return code;
