@@ -123,11 +123,17 @@ static void try_another(struct replica *r, uint64_t now)
     }
 }
 
-/* Returns when the last grant has ended. Of two voters, the successor also needs this node's vote. A node may lead
- * right after its start, while it still ignores vote requests. */
+/* Returns when the last grant has ended. If the other connected voters are no majority, the successor also needs this
+ * node's vote. A node may lead right after its start, while it still ignores vote requests. */
 static uint64_t promises_end_us(const struct replica *r)
 {
-    return max_u64(lease_grants_end(&r->leases.lease), r->members.n_voters == 2 ? replica_election_guard_us(r) : 0);
+    unsigned others = 0;
+
+    for (unsigned i = 0; i < r->peers.n; i++) {
+        others += r->peers.list[i].voter && r->peers.list[i].connected;
+    }
+    const bool needs_vote = others <= r->members.n_voters / 2;
+    return max_u64(lease_grants_end(&r->leases.lease), needs_vote ? replica_election_guard_us(r) : 0);
 }
 
 void replica_transfer_advance(struct replica *r)

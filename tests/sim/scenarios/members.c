@@ -407,6 +407,20 @@ static void member_early_transfer(struct sim_cluster *cluster)
     step_require(cluster, step_info(cluster, next).term == term + 1, "it wins its first election");
 }
 
+static void member_early_transfer_of_three(struct sim_cluster *cluster)
+{
+    unsigned first = step_leader(cluster), restarted = (first + 1) % 3;
+
+    sim_node_crash(&cluster->nodes[(first + 2) % 3]);
+    sim_node_stop(&cluster->nodes[restarted]);
+    sim_node_start(&cluster->nodes[restarted]);
+    expect_leads(cluster, restarted);
+    const uint64_t term = step_info(cluster, restarted).term;
+    sim_node_transfer(&cluster->nodes[restarted], first + 1);
+    sim_cluster_expect(cluster, step_leads, &first, 3 * cluster->election_timeout_us, "liveness", "the other leads");
+    step_require(cluster, step_info(cluster, first).term == term + 1, "it wins its first election");
+}
+
 static void member_one(struct sim_cluster *cluster)
 {
     for (unsigned node = 1; node < 3 && !cluster->world->violated; node++) {
@@ -482,6 +496,8 @@ const struct sim_scenario sim_scenarios_members[] = {
      member_unheard},
     {"member-early-transfer", "the only voter restarts, adds a second one, and hands over at once", 1, 1,
      member_early_transfer},
+    {"member-early-transfer-three", "a voter is down, and a node that has just restarted leads and hands over", 3, 0,
+     member_early_transfer_of_three},
     {"member-one", "a cluster grows from one node to three, and shrinks to one", 1, 2, member_one},
     {0},
 };
