@@ -294,7 +294,7 @@ static bool are_members_up(struct shard_asker *asker)
 {
     json_t *reply = shard_ask(asker, (const char *[]){"HOSTS"}, 1);
     const json_t *hosts = json_object_get(reply, "hosts");
-    bool are = json_array_size(json_object_get(reply, "silent")) == 0;
+    bool are = reply != NULL && json_array_size(json_object_get(reply, "silent")) == 0;
 
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         are = are && object_number(json_array_get(hosts, i), "down") == 0;
