@@ -279,7 +279,9 @@ START_TEST(a_half_broken_node_is_named)
     }
     facts.nodes[1].health = (struct health_status){HEALTH_LAGGING, {.write_us = 4000000}};
     ck_assert_uint_eq(expect("slow-disk", WARNING_NORMAL)->node, 2);
-    facts.nodes[1].health.health = HEALTH_UNREACHABLE;
+    facts.nodes[1].health = (struct health_status){.health = HEALTH_UNREACHABLE};
+    expect_calm(); /* it has just started */
+    readings[1][NODE_METRIC_UPTIME] = STATE_DOWN_S;
     ck_assert_uint_eq(expect("broken-link", WARNING_NORMAL)->node, 2);
     facts.nodes[1].health.health = HEALTH_HUNG_DISK;
     ck_assert_uint_eq(expect("hung-disk", WARNING_CRITICAL)->node, 2);

@@ -75,6 +75,14 @@ static void warn_of_link(struct finder *f, const struct state_node *a, const str
 }
 
 /* Warns of a node that sends but receives nothing. A node that sends nothing has another warning. */
+/* Health is classified once a second, so a node that has just started still counts as unreachable when its first
+ * metrics arrive. */
+static bool has_one_way_links(const struct state_node *node)
+{
+    return node->health.health == HEALTH_UNREACHABLE && node->has_metrics && node->unreported_s < 2 &&
+           node->readings[NODE_METRIC_UPTIME] >= STATE_DOWN_S;
+}
+
 static void warn_of_one_way_links(struct finder *f, const struct state_node *node)
 {
     struct warning *w = add(f, WARNING_NORMAL, "broken-link", node->id);
@@ -142,7 +150,7 @@ void finder_check_health(struct finder *f, const struct state_node *node)
         /* the data disk is not to blame */
     } else if (own->health == HEALTH_HUNG_DISK) {
         warn_of_hung_disk(f, node);
-    } else if (own->health == HEALTH_UNREACHABLE && node->has_metrics && node->unreported_s < 2) {
+    } else if (has_one_way_links(node)) {
         warn_of_one_way_links(f, node);
     } else if (health_is_slow(own->health)) {
         warn_of_slowness(f, node, own->health);
