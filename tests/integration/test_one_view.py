@@ -104,9 +104,9 @@ def upgrade_changes_no_shard_until_all_are_ready(cluster):
 
 
 @contextlib.contextmanager
-def fake_shards(blue, state="up", warnings=()):
+def fake_shards(blue, state="up", warnings=(), of_first=()):
     """A healthy first shard, and one with nodes of these fields (None: down). Gives --addr of the first."""
-    listed, own = {}, {"LOCKSTEP WARNINGS": bulk(json.dumps(warnings))}
+    listed, own = ({"LOCKSTEP WARNINGS": bulk(json.dumps(each))} for each in (of_first, warnings))
     with fake_cluster(*((listed, {"shard": "first", **fields}) for fields in (LEADER, {}, {}))) as first, \
             fake_cluster(*(None if fields is None else (own, {"shard": "blue", **fields}) for fields in blue)) as second:
         rows = [{"name": name, "state": how, "ranges": "0-16383" if name == "first" else "",
@@ -135,6 +135,18 @@ def status_judges_the_other_shard():
     with fake_shards(({**LEADER, "spares": [{"address": "h:1"}]}, {}, {}), warnings=[of_old_node]) as addr:
         shown = run("status", *addr)
         expect("critical in shard blue: The disk" in shown and "spare of shard blue: h:1" in shown, "status: %s", shown)
+
+
+@test
+def status_prefers_a_shards_own_warnings_to_its_last_report():
+    """The first shard repeats a warning from the start of blue, and has no link to one of its nodes."""
+    of_first = [{"severity": "critical", "code": "refused", "shard": "blue", "node": 1},
+                {"severity": "warning", "code": "node-down", "shard": "blue", "node": 2}]
+    for blue, codes in (((LEADER, {}, {}), ["node-down"]), (({}, None, None), ["refused", "node-down"]),
+                        ((None, None, None), ["refused", "node-down"])):
+        with fake_shards(blue, of_first=of_first) as addr:
+            report = run_json("status", *addr, code=0 if LEADER in blue else 3)
+            expect_equal([warning["code"] for warning in report["warnings"]], codes, "the warnings")
 
 
 @test

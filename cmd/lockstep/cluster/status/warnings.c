@@ -108,6 +108,19 @@ static bool is_listed(const json_t *warnings, size_t n, const json_t *warning)
     return false;
 }
 
+/* True if the shard `about` has answered itself, and so outdates what another shard says of it. Other shards repeat its
+ * last report, which may be seconds old. Only they can tell that they don't reach it or one of its nodes. */
+static bool is_outdated(const struct inquiry *inquiry, const struct cluster_status_shard *about, const json_t *warning)
+{
+    if (about == NULL || inquiry->replies[about - inquiry->cluster_status->shards] == NULL) {
+        return false;
+    }
+    if (about->view.leader == NULL) { /* the node that has answered may be cut off */
+        return object_is(warning, "code", "shard-unknown");
+    }
+    return !object_is(warning, "code", "shard-down") && !object_is(warning, "code", "node-down");
+}
+
 /* Adds what each shard says of itself, or else what it says of others and the list lacks. */
 static void merge(const struct inquiry *inquiry, bool own, json_t *all)
 {
@@ -117,11 +130,8 @@ static void merge(const struct inquiry *inquiry, bool own, json_t *all)
             json_t *warning = json_array_get(inquiry->replies[s], i);
             const struct cluster_status_shard *about =
                 cluster_status_find(inquiry->cluster_status, object_text(warning, "shard"));
-            const bool is_answered = about != NULL &&
-                                     inquiry->replies[about - inquiry->cluster_status->shards] != NULL &&
-                                     object_is(warning, "code", "shard-unknown");
-            if (own == (about == &inquiry->cluster_status->shards[s]) && !is_answered &&
-                !is_listed(all, before, warning)) {
+            if (own == (about == &inquiry->cluster_status->shards[s]) &&
+                (own || !is_outdated(inquiry, about, warning)) && !is_listed(all, before, warning)) {
                 (void)json_array_append(all, warning);
             }
         }
