@@ -47,6 +47,17 @@ def a_pool_founds_shards_only_on_command_and_only_once():
 
 
 @test
+def init_returns_when_the_new_members_are_up():
+    with Pool(3, 2) as pool:
+        printed = pool.run("init", "--shards", 2)
+        expect_equal(pool.counts("down"), {}, "members that are down")
+        codes = {warning["code"] for warning in json.loads(pool.run("status", "--json"))["warnings"]}
+        expect_equal(codes & {"refused", "broken-link"}, set(), "warnings from the start of the second shard")
+        expect_equal(sorted(re.findall(r"[\d.]+:\d+", printed.partition("in cluster mode")[2])),
+                     [f"{pool.address(host)}:{pool.ports[0] + 2000}" for host in (1, 2, 3)], "the addresses for clients")
+
+
+@test
 def an_interrupted_init_of_a_pool_goes_on():
     for word in "this node of the pool founds", "founding the shard shard-2":
         with Pool(3, 3) as pool:

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cmd/lockstep/client/query.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/pool_init.h"
 #include "cmd/lockstep/cluster/view/leader.h"
@@ -159,6 +160,28 @@ static int await_leaders(struct init *init)
     return EXIT_OK;
 }
 
+/* Prints the nodes of the first range in CLUSTER SLOTS, from which a client learns all others. With `standalone yes`,
+ * the nodes refuse that command, and nothing is printed. */
+static void print_cluster_addresses(const struct init *init)
+{
+    char error[CONNECTION_ERROR_MAX], text[ADDRESS_TEXT_MAX];
+    json_t *slots = query_run(&init->seeds.at[0], init->timeout_ms, "CLUSTER SLOTS", error);
+    const json_t *range = json_array_get(slots, 0);
+
+    for (size_t i = 2; i < json_array_size(range); i++) { /* the nodes follow the first and the last slot */
+        struct address address;
+        const char *host = "";
+        int port = 0;
+        (void)json_unpack(json_array_get(range, i), "[si]", &host, &port);
+        (void)snprintf(address.host, sizeof address.host, "%s", host);
+        address.port = (unsigned)port;
+        address_format(text, &address);
+        printf("%s%s%s", i == 2 ? "For failover, give clients in cluster mode these addresses:\n  " : ",", text,
+               i + 1 == json_array_size(range) ? "\n" : "");
+    }
+    json_decref(slots);
+}
+
 static void report_founded(const struct init *init)
 {
     const struct node_status *status = &init->founded;
@@ -170,6 +193,7 @@ static void report_founded(const struct init *init)
     } else if (init->n_shards > 0) {
         printf("Founded with %u shard%s.\n", init->n_shards, init->n_shards == 1 ? "" : "s");
         directory_print_url();
+        print_cluster_addresses(init);
     } else {
         printf("Founded with %u node%s, history %s. Node %" PRIu64 " leads.\n", init->plan.n_founders,
                init->plan.n_founders == 1 ? "" : "s", history, status->leader);
