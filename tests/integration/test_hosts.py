@@ -123,6 +123,8 @@ def host_add_changes_nothing_if_one_host_fails_its_check():
         for obstacle, removal, message in (
                 ("redis-server --port 17380 --daemonize yes >/dev/null; until redis-cli -p 17380 PING; do sleep 0.05; done",
                  "redis-cli -p 17380 SHUTDOWN NOSAVE", "port 17380 is taken"),
+                ("redis-server --port 9380 --daemonize yes >/dev/null; until redis-cli -p 9380 PING; do sleep 0.05; done",
+                 "redis-cli -p 9380 SHUTDOWN NOSAVE", "port 9380 is taken"),
                 (stand_in % ("echo Linux riscv64", "uname"), "rm /usr/local/bin/uname", "it is Linux riscv64"),
                 (stand_in % ("", "lockstepd"), "rm /usr/local/bin/lockstepd", "/usr/local/bin/lockstepd exists"),
                 ("install -D /dev/null /var/lib/lockstep/identity", "rm -r /var/lib/lockstep", "has a node"),
@@ -186,6 +188,8 @@ def guide_install_with_three_commands():
         expect_failure(operator, "LOCKSTEP_PASSWORD=wrong lockstep cli GET greeting", "refused")
         expect_failure(operator, "LOCKSTEP_TLS=no lockstep cli GET greeting")
         expect_equal(succeed(operator, "lockstep cli -h 10.0.0.2 GET greeting"), '"hello"\n', "a listed host, by name")
+        expect_equal(succeed(operator, "lockstep cli -h 10.0.0.2 -p 9380 PING"), "PONG\n", "its port for cluster mode")
+        expect_failure(operator, "lockstep cli -p 9379 PING", "127.0.0.1:9379", "add -h HOST")
         expect_failure(operator, "lockstep host drain 10.0.0.9", "no host 10.0.0.9")
         expect_failure(operator, "lockstep host drain 10.0.0.3 --wait 1", "not empty yet")
         expect("draining" in succeed(operator, "lockstep host list"), "the mark")

@@ -461,6 +461,17 @@ static bool take_variable(void *ctx, char *text)
     return true;
 }
 
+/* As in redis-cli, -p without -h names a port of this machine. An operator of hosts may have meant one of those. */
+static void advise_host(const struct address *address)
+{
+    char hosts[ADDRESS_TEXT_MAX];
+
+    if (strcmp(address->host, "127.0.0.1") == 0 && directory_addresses(hosts, sizeof hosts, false) &&
+        hosts[0] != '\0') {
+        fprintf(stderr, "-p alone means this machine. For a host in %s, add -h HOST\n", directory_path("", "").text);
+    }
+}
+
 int command_cli(int argc, char **argv)
 {
     struct cli cli = {.address = {.host = "127.0.0.1", .port = ADDRESS_PORT_DEFAULT}, .proto = 3};
@@ -512,6 +523,9 @@ int command_cli(int argc, char **argv)
         result = cli_stdin(&cli);
     } else {
         result = cli_interactive(&cli);
+    }
+    if (result == EXIT_FAILED && port != 0 && host == NULL && url == NULL) {
+        advise_host(&cli.address);
     }
     connection_close(cli.connection);
     return result;

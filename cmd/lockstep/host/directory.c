@@ -16,6 +16,7 @@
 #include "cmd/lockstep/client/connection.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/host/bundle.h"
+#include "cmd/lockstep/host/host.h"
 #include "cmd/topology/report/object.h"
 
 /* Peer ports accept only certificates that name a node. Those of the hosts have the numbers after the operator's. */
@@ -273,7 +274,8 @@ static bool is_listed(const json_t *cluster, const struct address *address)
     const int at = directory_find(cluster, address->host);
     const json_t *host = at >= 0 ? json_array_get(json_object_get(cluster, "hosts"), (size_t)at) : NULL;
     struct seeds joined = {.n = 0};
-    bool is = address->port - object_number(host, "port") < object_number(host, "nodes");
+    const uint64_t offset = address->port - object_number(host, "port"), nodes = object_number(host, "nodes");
+    bool is = offset < nodes || offset - HOST_REDIRECT_OFFSET < nodes;
 
     (void)add_seeds(object_text(cluster, "join"), &joined);
     for (unsigned i = 0; i < joined.n; i++) {

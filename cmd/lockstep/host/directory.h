@@ -42,8 +42,8 @@ bool directory_is_shadowed(void);
 /* Writes the default of --addr, which is "" if no hosts are listed. With `only_one`, it is the first seed that accepts
  * a connection. */
 bool directory_addresses(char *text, size_t size, bool only_one);
-/* If all `addresses` (HOST:PORT[,...]) are nodes of the listed hosts, sets those variables of connection.h that the
- * user has not set. So no other server ever gets the password. */
+/* If all `addresses` (HOST:PORT[,...]) are client ports of the listed hosts, sets those variables of connection.h
+ * that the user has not set. So no other server ever gets the password. */
 void directory_log_in(const char *addresses);
 /* Prints how clients connect, if directory_log_in has supplied the password. */
 void directory_print_url(void);

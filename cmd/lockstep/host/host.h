@@ -7,8 +7,9 @@
 #include "cmd/lockstep/options.h"
 
 #define HOST_NODES_MAX 256u
-/* A node also listens on its client port plus these. remote.sh checks that all three are free. */
+/* A node also listens on its client port plus these. remote.sh checks that all four are free. */
 #define HOST_CONSOLE_OFFSET 1000u
+#define HOST_REDIRECT_OFFSET 2000u
 #define HOST_PEER_OFFSET 10000u
 
 /* An option that was not given is zero or NULL. */

@@ -95,7 +95,7 @@ check_identity() {
 
 check_ports() {
     for k in $(seq "$nodes"); do
-        for each in $((port + k - 1)) $((port + k + 999)) $((port + k + 9999)); do
+        for each in $((port + k - 1)) $((port + k + 999)) $((port + k + 1999)) $((port + k + 9999)); do
             ! is_listening $each || is_running "$k" || fail "port $each is taken: free it, or choose others with --port"
         done
     done
