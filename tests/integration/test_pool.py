@@ -58,6 +58,17 @@ def init_returns_when_the_new_members_are_up():
 
 
 @test
+def shard_add_names_the_settings_that_a_shard_from_the_pool_lacks():
+    pool = Pool(3, 2)
+    pool.regions = {1: "eu", 2: "eu", 3: "us"}
+    with pool:
+        pool.run("init", "--shards", 1)
+        pool.run("group", "set", "us", "reads", "everywhere")
+        added = pool.run("shard", "add", "blue", "--yes")
+        expect("lockstep group set us reads everywhere" in added, "nothing says that a setting differs: %s", added)
+
+
+@test
 def an_interrupted_init_of_a_pool_goes_on():
     for word in "this node of the pool founds", "founding the shard shard-2":
         with Pool(3, 3) as pool:

@@ -291,6 +291,20 @@ static bool lacks_pool(struct shard_asker *asker)
     return answer_of(asker->error).kind == ANSWER_NO_POOL;
 }
 
+static int add_from_pool(struct shard_options *o)
+{
+    const int code = add_shard(o, NULL, NULL);
+    json_t *status = code == EXIT_OK ? shard_ask_status(&o->asker) : NULL;
+    struct seeds added = {.n = 0};
+
+    shard_add_seeds(shard_find(status, o->operands[0]), &added);
+    json_decref(status);
+    if (added.n > 0) {
+        advise_groups(&o->asker.seeds, &added);
+    }
+    return code;
+}
+
 static int run_add(struct shard_options *o)
 {
     struct shard_asker newcomer = {.seeds.n = 1, .wait_s = o->asker.wait_s};
@@ -300,7 +314,7 @@ static int run_add(struct shard_options *o)
         return EXIT_USAGE;
     }
     if (o->n_operands == 1) {
-        return add_shard(o, NULL, NULL);
+        return add_from_pool(o);
     }
     if (!option_address("HOST:PORT", o->operands[1], &newcomer.seeds.at[0])) {
         return EXIT_USAGE;
