@@ -1,5 +1,5 @@
 /* What `lockstep dump --keys` prints of keys. */
-#include "cmd/lockstep/files/dump_keys.h"
+#include "cmd/lockstep/files/inspect/dump_keys.h"
 
 #include "tests/unit/store_probe.h"
 #include "tests/unit/suite.h"

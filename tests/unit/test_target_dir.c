@@ -1,6 +1,6 @@
 /* Writing a node's data directory beside old files: whichever step fails or is interrupted, also while an earlier run
  * is undone, no node starts on half of the files, and none of the old ones is lost. */
-#include "cmd/lockstep/files/target_dir.h"
+#include "cmd/lockstep/files/restore/target_dir.h"
 
 #include <check.h>
 #include <errno.h>

@@ -2,7 +2,7 @@
 
 #include "cmd/lockstep/autobackup/stream.h"
 #include "cmd/lockstep/clock.h"
-#include "cmd/lockstep/files/fetch.h"
+#include "cmd/lockstep/files/backup/fetch.h"
 
 #define TAIL_WAIT_MS 600000u
 #define POLL_MS 20u

@@ -7,8 +7,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "cmd/lockstep/files/data_end.h"
-#include "cmd/lockstep/files/restore_point.h"
+#include "cmd/lockstep/files/restore/data_end.h"
+#include "cmd/lockstep/files/restore/restore_point.h"
 #include "cmd/topology/report/object.h"
 
 #define NODES_TEXT_MAX (STORE_SHARDS_MAX * 64u)

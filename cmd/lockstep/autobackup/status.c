@@ -5,7 +5,7 @@
 #include "cmd/files/point.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/command.h"
-#include "cmd/lockstep/files/restore_point.h"
+#include "cmd/lockstep/files/restore/restore_point.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/repository/audit.h"
 #include "cmd/topology/report/object.h"

@@ -11,7 +11,7 @@
 #include "cmd/files/staged_file.h"
 #include "cmd/lockstep/client/reply.h"
 #include "cmd/lockstep/command.h"
-#include "cmd/lockstep/files/group_data.h"
+#include "cmd/lockstep/files/sources/group_data.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/progress.h"
 #include "cmd/lockstep/storage/keys.h"

@@ -5,7 +5,7 @@
 #include "cmd/files/point.h"
 #include "cmd/files/shard_text.h"
 #include "cmd/lockstep/cluster/view/node_status.h"
-#include "cmd/lockstep/files/new_cluster.h"
+#include "cmd/lockstep/files/restore/new_cluster.h"
 #include "store/slots.h"
 
 /* The beginning of a row of the list of shards. */

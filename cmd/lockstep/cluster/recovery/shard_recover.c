@@ -12,7 +12,7 @@
 #include "cmd/lockstep/cluster/recovery/shard_copy.h"
 #include "cmd/lockstep/cluster/recovery/shard_origins.h"
 #include "cmd/lockstep/command.h"
-#include "cmd/lockstep/files/restore_merge.h"
+#include "cmd/lockstep/files/restore/restore_merge.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/question.h"
 #include "consensus/members/feature_level.h"

@@ -3,7 +3,7 @@
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_RECOVERY_SHARD_RECOVER_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_RECOVERY_SHARD_RECOVER_H
 
-#include "cmd/lockstep/files/target_dir.h"
+#include "cmd/lockstep/files/restore/target_dir.h"
 #include "cmd/lockstep/options.h"
 
 struct shard_recover_options {

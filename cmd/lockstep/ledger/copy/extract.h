@@ -3,7 +3,7 @@
 #ifndef LOCKSTEP_LOCKSTEP_LEDGER_COPY_EXTRACT_H
 #define LOCKSTEP_LOCKSTEP_LEDGER_COPY_EXTRACT_H
 
-#include "cmd/lockstep/files/group_data.h"
+#include "cmd/lockstep/files/sources/group_data.h"
 #include "cmd/lockstep/ledger/ledger_client.h"
 
 /* Asks the cluster which group has the key. The name is "" without regions. */
