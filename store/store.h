@@ -15,6 +15,7 @@
 #define STORE_KEY_BYTES_MAX (512u * 1024 * 1024 - 1)
 #define STORE_VALUE_BYTES_MAX (512u * 1024 * 1024)
 #define STORE_DATABASES 16u
+#define STORE_ARGUMENTS_KEPT 4096u /* between requests, an array of arguments keeps at most this capacity */
 
 struct key;
 struct store;
@@ -114,6 +115,13 @@ struct store_request_reader {
 /* Decodes a record into `reader->request`. Returns false if memory is exhausted. */
 bool store_request_read(struct store_request_reader *reader, const void *record) __attribute__((warn_unused_result));
 void store_request_reader_fini(struct store_request_reader *reader);
+/* Frees what a large request has left in a reader that lives on. Call it once `request` is no longer needed. */
+static inline void store_request_reader_trim(struct store_request_reader *reader)
+{
+    if (reader->iov_capacity + reader->watches_capacity > STORE_ARGUMENTS_KEPT) {
+        store_request_reader_fini(reader);
+    }
+}
 
 /* --- Entries: what goes into the log ------------------------------------------------------------------------------ */
 

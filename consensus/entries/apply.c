@@ -272,6 +272,9 @@ void replica_apply_advance(struct replica *r)
             return;
         }
     }
+    if (r->apply.n_entries == 0 && !r->apply.busy) {
+        wal_read_trim(&r->apply.read);
+    }
     trim(r);
 }
 

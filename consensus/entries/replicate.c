@@ -169,7 +169,7 @@ static void read_failed(struct replica *r, struct replica_peer *peer, enum wal_s
     }
 }
 
-static void read_cb(struct wal_read *read, enum wal_status status, const struct wal_entry *entries, unsigned n)
+static void send_read(struct wal_read *read, enum wal_status status, const struct wal_entry *entries, unsigned n)
 {
     struct replica_peer *peer = read->data;
     struct replica *r = peer->replica;
@@ -203,6 +203,12 @@ static void read_cb(struct wal_read *read, enum wal_status status, const struct 
         }
     }
     pump(r, peer);
+}
+
+static void read_cb(struct wal_read *read, enum wal_status status, const struct wal_entry *entries, unsigned n)
+{
+    send_read(read, status, entries, n);
+    wal_read_trim(read);
 }
 
 /* Start reading entries that are no longer in memory, up to `last` at most. */

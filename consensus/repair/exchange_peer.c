@@ -71,6 +71,7 @@ static void read_cb(struct wal_read *read, enum wal_status status, const struct 
         replica_heal_entry(r, read->first);
     } else if (!r->dead && status == WAL_OK) {
         send_entries(peer, entries, n);
+        wal_read_trim(read);
     }
 }
 

@@ -34,7 +34,7 @@ struct wal_read_op {
     struct env_disk_req req;
 };
 
-/* A larger buffer than this is not kept for the next read. */
+/* wal_read_trim frees a buffer that is larger than this. */
 #define BUF_KEEP_BYTES (1u << 20)
 
 static void op_free(struct wal_read_op *op)
@@ -223,7 +223,7 @@ static bool op_plan(struct wal_read_op *op, uint64_t first, uint64_t last, size_
 
 static bool op_buf_reserve(struct wal_read_op *op, size_t len)
 {
-    if (len <= op->buf_cap && (op->buf_cap <= BUF_KEEP_BYTES || len > BUF_KEEP_BYTES)) {
+    if (len <= op->buf_cap) {
         return true;
     }
     uint8_t *buf = aligned_alloc(ENV_BLOCK, len);
@@ -286,6 +286,16 @@ enum wal_status wal_read_start(struct wal *wal, struct wal_read *read, uint64_t 
         wal_segment_submit_open(wal, op->places[0].generation, &op->req, op->name);
     }
     return WAL_OK;
+}
+
+void wal_read_trim(struct wal_read *read)
+{
+    struct wal_read_op *op = read->impl;
+    if (op != NULL && op->buf_cap > BUF_KEEP_BYTES && !op->in_flight) {
+        free(op->buf);
+        op->buf = NULL;
+        op->buf_cap = 0;
+    }
 }
 
 void wal_read_fini(struct wal *wal, struct wal_read *read)

@@ -143,15 +143,17 @@ struct wal_read {
     /* public */
     void *data;
     uint64_t first; /* set by wal_read_start */
-    /* On WAL_OK entries[0..n) are valid until the next wal_read_start or wal_read_fini of this struct. There may be
-     * fewer than asked for, since a read covers one segment: ask again. Entries that were replaced meanwhile, or are
-     * not durable, are left out, so n may be 0. On WAL_CORRUPT the first entry is damaged, or its file is gone. */
+    /* On WAL_OK entries[0..n) are valid until this struct is started again, trimmed or freed. There may be fewer than
+     * asked for, since a read covers one segment: ask again. Entries that were replaced meanwhile, or are not durable,
+     * are left out, so n may be 0. On WAL_CORRUPT the first entry is damaged, or its file is gone. */
     void (*cb)(struct wal_read *read, enum wal_status status, const struct wal_entry *entries, unsigned n);
     /* private */
     void *impl;
 };
 enum wal_status wal_read_start(struct wal *wal, struct wal_read *read, uint64_t first, uint64_t last, size_t bytes_max,
                                unsigned entries_max) __attribute__((warn_unused_result));
+/* Call when the entries of the last read are no longer needed. Frees their buffer, if it is large. */
+void wal_read_trim(struct wal_read *read);
 /* Free the buffers of a read. If it is in flight, its callback won't be called. */
 void wal_read_fini(struct wal *wal, struct wal_read *read);
 /* Read one entry, synchronously, for the start. Gives malloc'd *data. */

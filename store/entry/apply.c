@@ -24,9 +24,6 @@
 #include "store/reply_discard.h"
 #include "store/slots/table.h"
 
-/* An argument vector with more elements than this is not kept between entries. */
-#define ARGV_KEPT 4096u
-
 static void argv_reserve(struct store *store, unsigned n)
 {
     if (n <= store->local.argv_capacity) {
@@ -111,13 +108,6 @@ static const struct store_request *read_request(struct store *store, const uint8
     return &store->local.requests.request;
 }
 
-static void request_end(struct store *store)
-{
-    if (store->local.requests.iov_capacity > ARGV_KEPT) {
-        store_request_reader_fini(&store->local.requests);
-    }
-}
-
 /* True if the transaction begins with IDMP, CHECK or the conditions of EXEC. */
 static bool is_guarded(const uint8_t *at)
 {
@@ -130,14 +120,14 @@ static void apply_guarded(struct store *store, const uint8_t *at, unsigned level
                           const struct store_apply_hooks *hooks)
 {
     guarded_run(store, read_request(store, at), level, reply, hooks);
-    request_end(store);
+    store_request_reader_trim(&store->local.requests);
 }
 
 /* Returns true if a CRDT store refuses the transaction, which it always does as a whole. */
 __attribute__((noinline)) static bool is_refused(struct store *store, const uint8_t *at, struct store_reply *reply)
 {
     const char *error = store_merge_refusal(store, read_request(store, at));
-    request_end(store);
+    store_request_reader_trim(&store->local.requests);
     if (error != NULL && reply != NULL) {
         reply->ops->error(reply, error, strlen(error));
     }
@@ -299,7 +289,7 @@ __attribute__((noinline)) static bool group_owns_record(struct store *store, con
 {
     struct iovec key;
     const bool here = store_is_here(store, read_request(store, at), row, &key);
-    request_end(store);
+    store_request_reader_trim(&store->local.requests);
     return here;
 }
 
@@ -307,7 +297,7 @@ __attribute__((noinline)) static bool group_owns_record(struct store *store, con
 __attribute__((noinline)) static bool record_is_open(struct store *store, const uint8_t *at)
 {
     const bool is_open = slots_allow(store, read_request(store, at));
-    request_end(store);
+    store_request_reader_trim(&store->local.requests);
     return is_open;
 }
 
@@ -316,7 +306,7 @@ __attribute__((noinline)) static void expire_overdue_parts(struct store *store, 
 {
     if (level >= LEVEL_OVERDUE && record_checksum(at, level) == 0) {
         overdue_expire(store, read_request(store, at));
-        request_end(store);
+        store_request_reader_trim(&store->local.requests);
         mutation_notify_done(store);
     }
 }
@@ -414,7 +404,7 @@ static void apply_whole(struct store *store, const void *data, size_t len, const
     if (store->merge != NULL) {
         merge_entry_end(store);
     }
-    if (store->local.argv_capacity > ARGV_KEPT) {
+    if (store->local.argv_capacity > STORE_ARGUMENTS_KEPT) {
         free(store->local.argv);
         store->local.argv = NULL;
         store->local.argv_capacity = 0;

@@ -9,12 +9,13 @@ import os
 import random
 import re
 import statistics
+import subprocess
 import threading
 from collections.abc import Iterator
 from typing import Any
 
 import privileges
-from cluster import Client, Cluster, Node, RespError, lockstepd_path, sanitizer, wait_for
+from cluster import HOST, Client, Cluster, Node, RespError, lockstep_path, lockstepd_path, sanitizer, wait_for
 from harness import Skip, cluster_test, expect, expect_equal, expect_error, expect_same_content, test
 from merge import Merged
 from shards import ShardedCluster, sharded_test
@@ -27,9 +28,10 @@ REQUESTS = 2  # of each client
 TIMEOUT_S = 300
 VALUE_BYTES = 16 * MIB - 4096  # nearly max-entry-size
 SEED = int(os.environ.get("LOCKSTEP_TEST_SEED", "1"))
-IN_CGROUP = f"""exec unshare --mount sh -ec '
+CGROUP = """exec unshare --mount sh -ec '
     mount -t tmpfs none /sys; mkdir -p /sys/fs/cgroup; ln -s . /sys/fs/cgroup/memory
-    echo {LIMIT} >/sys/fs/cgroup/memory.max; exec "$@"' sh"""
+    echo {} >/sys/fs/cgroup/memory.max; exec "$@"' sh"""
+IN_CGROUP = CGROUP.format(LIMIT)
 UNDER_ULIMIT = f"ulimit -d {LIMIT // 1024}; exec"
 CALM = ["--election-timeout-ms", "5000"]
 HUGE_JSON = ("JSON.GET", "document", "INDENT", " " * 8000, "$")
@@ -232,6 +234,62 @@ def errors_for_lack_of_memory_say_what_was_executed() -> None:
             expect_within_limit(node)
         expect(int(cluster.leader().info("memory")["mem_account_refusals"]) > 0, "INFO counts no refusal")
         expect_same_content(cluster)
+
+
+def account(node: Node, field: str) -> int:
+    return int(node.info("memory")["mem_account_" + field])
+
+
+@test
+def writes_that_wait_do_not_raise_the_limit() -> None:
+    """Writes that can't be committed take all that the account grants, and hardly anything of their connections."""
+    need_real_sizes()
+    privileges.require(privileges.PRIVATE_MOUNT)
+    flags = [*CALM, "--maxmemory", "176mb"]
+    with limited(Cluster(3, flags=flags), CGROUP.format(256 * MIB)) as cluster, contextlib.ExitStack() as stack:
+        leader = cluster.leader()
+        subprocess.run([lockstep_path(), "group", "set", "election-timeout", "60000", "--addr", f"{HOST}:{leader.port}"],
+                       check=True, capture_output=True)  # so long it leads without followers
+        with leader.client(TIMEOUT_S) as client:
+            for i in range(86):
+                client.call("SET", f"filler:{i}", b"x" * (2 * MIB - 4096))
+        for node in cluster.followers():
+            node.pause()
+            stack.callback(node.resume)
+        request = Client.encode("DEL", b"k" * 3 * MIB)
+        for _ in range(16):
+            stack.enter_context(leader.client()).socket.sendall(request)
+        wait_for(lambda: account(leader, "clients") < MIB, what="the requests to be read")
+        uptime = int(leader.info("server")["uptime_in_seconds"])
+        wait_for(lambda: int(leader.info("server")["uptime_in_seconds"]) > uptime + 1, what="the next measurements")
+        expect(account(leader, "requests") + account(leader, "log") > 16 * MIB, "the writes don't wait")
+        expect_equal(account(leader, "limit") // MIB, 224, "the limit in MiB")
+
+
+@test
+def large_requests_leave_no_buffers_behind() -> None:
+    """Under ulimit, a node gives freed buffers back at once."""
+    need_real_sizes()
+    keys = [b"key"] * 1000000
+    with limited(Cluster(3, flags=CALM), UNDER_ULIMIT) as cluster:
+        def ask_all(commands: list[Command]) -> None:
+            for node in cluster.nodes:
+                with node.client(TIMEOUT_S) as client:
+                    expect_equal(client.pipeline(commands), [0] * len(commands), "replies")
+
+        ask_all([("DEL", "key"), ("EXISTS", "key")])
+        before = [account(node, "other") for node in cluster.nodes]
+        late = cluster.followers()[0]
+        late.stop()
+        for _ in range(2):  # the leader must read these from its log, and so must the follower after a restart
+            cluster.leader().call("DEL", b"k" * VALUE_BYTES)
+        late.start()
+        expect_same_content(cluster)
+        late.restart()
+        ask_all([("DEL", *keys), ("EXISTS", *keys)])
+        for node, other in zip(cluster.nodes, before):
+            wait_for(lambda node=node, other=other: account(node, "other") < other + 14 * MIB,
+                     what=f"{node} to free its buffers")
 
 
 @test

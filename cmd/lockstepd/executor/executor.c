@@ -71,6 +71,11 @@ void executor_iteration_end(struct executor *ex)
     } while (has_requests_to_route(ex));
     proxies_flush(ex);
     eviction_report_uses(ex);
+    if (!work_is_paused(&ex->work)) {
+        store_request_reader_trim(&ex->reader);
+        store_request_reader_trim(&ex->route.reader);
+        store_request_reader_trim(&ex->proxies.reader);
+    }
 }
 
 void executor_flush(struct executor *ex)

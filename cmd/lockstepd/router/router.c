@@ -199,6 +199,7 @@ static void tick_cb(void *ctx)
     const uint64_t used = router_shards_of(router, NULL);
     struct shard_peer peer;
 
+    store_request_reader_trim(&router->reader);
     tunnels_tick(router->tunnels);
     if (router->is_leaving) {
         iteration_end_cb(ctx); /* shards may be off by now */

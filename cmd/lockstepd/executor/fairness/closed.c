@@ -8,16 +8,17 @@ void closed_fini(struct closed *closed)
 {
     assert(closed->holds.n == 0);
     buckets_fini(&closed->holds.by_key);
-    store_request_reader_fini(&closed->reader);
 }
 
 void closed_hold(const struct exec_request *write)
 {
     struct closed *closed = &write->session->executor->closed;
+    struct store_request_reader reader = {0};
 
-    if (store_request_read(&closed->reader, write->record->bytes)) {
-        key_holds_add(&closed->holds, &write->session->holder, &closed->reader.request);
+    if (store_request_read(&reader, write->record->bytes)) {
+        key_holds_add(&closed->holds, &write->session->holder, &reader.request);
     }
+    store_request_reader_fini(&reader);
 }
 
 void closed_release(struct exec_session *s)

@@ -10,7 +10,6 @@
 
 struct closed {
     struct key_holds holds;
-    struct store_request_reader reader; /* scratch */
 };
 
 void closed_fini(struct closed *closed);

@@ -14,8 +14,8 @@
 
 #define REFRESH_MS 1000u
 #define CREDIT_TOLERANCE_PART 64u
-/* While clients hold less than 1/IDLE_CLIENTS_PART of the memory, the node counts as having no large work. */
-#define IDLE_CLIENTS_PART 64u
+/* A node has no large work while its work takes less than 1/IDLE_PART of the memory. */
+#define IDLE_PART 64u
 
 /* Work out how much data this node can hold per group. */
 static void find_own_bound(struct node_memory *m)
@@ -69,10 +69,28 @@ static uint64_t client_bytes(const struct node_memory *m)
     return stats.memory;
 }
 
-static void tick_account(struct node_memory *m)
+/* The memory of the work that has not ended, wherever it waits: at its client, in an executor, or in the log. */
+static uint64_t work_bytes(const struct node_memory *m)
+{
+    uint64_t bytes = client_bytes(m);
+
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        struct executor_stats executor;
+        struct replica_info replica;
+
+        executor_stats(group_executor(node_group(m->node, i)), &executor);
+        replica_info(group_replica(node_group(m->node, i)), &replica);
+        bytes += executor.request_bytes + executor.reply_bytes + replica.inflight_bytes +
+                 saturating_sub(replica.tail_bytes, node_config(m->node)->log_tail_bytes);
+    }
+    return bytes;
+}
+
+/* Idle memory raises the account's limit. If work counted as idle, each large request would make room for the next. */
+static void tick_account(struct node_memory *m, uint64_t work)
 {
     account_tick(&m->account, memory_budget_account(&m->budget, m->held_bytes, m->idle_bytes), m->held_bytes);
-    if (m->account.claimed_bytes == 0 && client_bytes(m) < m->budget.bytes / IDLE_CLIENTS_PART) {
+    if (m->account.claimed_bytes == 0 && work < m->budget.bytes / IDLE_PART) {
         m->idle_bytes = saturating_sub(m->account.used_bytes, m->held_bytes);
         m->stack_bytes = machine_memory_untouched(&m->budget);
         for (unsigned i = 0; i < m->budget.n_groups; i++) {
@@ -88,7 +106,7 @@ void node_memory_init(struct node_memory *m, struct node *node, unsigned n_group
     *m = (struct node_memory){.node = node, .is_shared = true, .least.bound.id = c->id};
     capacity_measure(&m->budget, c, n_groups);
     m->account = (struct account){.measure = measure_cb, .trim = trim_cb, .ctx = m};
-    tick_account(m);
+    tick_account(m, 0);
     c->account = &m->account;
     find_own_bound(m);
     tiering_init(&m->tiering, c, &m->budget, m->members.own.bytes * n_groups);
@@ -433,7 +451,7 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
         replica_set_backlog_memory(group_replica(node_group(m->node, i)),
                                    memory_budget_backlog(&m->budget, m->held_bytes));
     }
-    tick_account(m);
+    tick_account(m, work_bytes(m));
     node_memory_enforce(m);
     note_claims(m);
 }

@@ -629,6 +629,7 @@ bool remotes_accept(void *ctx, struct tunnel *tunnel)
 /* Rechecks the ending sessions: a command may have begun to block, which produces no output that would wake them. */
 void remotes_tick(struct remotes *all)
 {
+    store_request_reader_trim(&all->reader);
     for (struct list *l = all->ending.next; l != &all->ending; l = l->next) {
         tunnel_wake(LIST_OWNER(l, struct remote, link)->tunnel);
     }
