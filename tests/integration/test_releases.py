@@ -416,7 +416,7 @@ def releases_mirrors_restore_small_files() -> None:
         node = cluster.nodes[0]
         with cleaned_up(cluster):
             shutil.move(folder / "data", node.dir)
-            files = [path for path in Path(node.dir).rglob("*") if stored_repairs.mirror_of(path).exists()]
+            files = stored_repairs.mirrored_files(PROGRAMS, Path(node.dir))
             expect(len(files) >= len(stored_repairs.MIRRORED), "%s has only the mirrors of %s", folder, files)
             for path in files:
                 path.write_bytes(b"damaged")

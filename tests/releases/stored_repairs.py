@@ -24,11 +24,18 @@ from stored_features import JOB_PORTS, known_commands
 from stored_histories import single_node
 
 MIRRORED = ("users", "repositories", "restored", "group-1/joined", "group-1/history")
+FIRST_READER = {"inherited": (0, 7, 0)}  # the versions that brought further files with mirrors; older ones ignore them
 FLOOR = slice(120, 136)  # in the file `state`
 
 
 def mirror_of(path: Path) -> Path:
     return path.with_name("mirror-" + path.name)
+
+
+def mirrored_files(programs: str, data: Path) -> list[Path]:
+    """The files with a mirror that the server of `programs` knows."""
+    version = tuple(map(int, run(programs, "lockstepd", "--version").stdout.split()[1].split(".")))
+    return [path for path in data.rglob("*") if mirror_of(path).exists() and FIRST_READER.get(path.name, ()) <= version]
 
 
 def rehearsal_ms(programs: str, repository: Path) -> int:
