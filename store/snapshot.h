@@ -30,6 +30,10 @@ enum store_snapshot_state {
     STORE_SNAPSHOT_BROKEN    /* the emitted keys don't match the digest: a memory fault or a bug here */
 };
 
+/* Tells the store that its values may be in the formats of this feature level, on which the version of its snapshots
+ * depends. store_apply and the loader do so themselves. Call it if keys were copied from a store of a higher level. */
+void store_snapshot_note_level(struct store *store, unsigned level);
+
 /* Starts a snapshot of the state after the last applied entry. Costs microseconds, and a copy of the parts of an
  * unfinished entry (store/parts.h). A store has one snapshot at a time, which must end before the store is freed.
  * Returns NULL if memory is exhausted.

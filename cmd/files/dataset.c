@@ -431,6 +431,7 @@ bool dataset_write(struct dataset *dataset, struct env *env, const struct snapsh
     own.revision = store_revision(dataset->store);
     own.cluster_time_ms = store_time_ms(dataset->store);
     own.digest_formula = STORE_DIGEST_FORMULA;
+    store_snapshot_note_level(dataset->store, meta->feature_level); /* a restore copies keys into new stores */
     struct store_snapshot *cut = store_snapshot_begin(dataset->store, STORE_SNAPSHOT_SIDE_BYTES);
     dataset->error[0] = '\0';
     if (cut == NULL || snapshot_writer_open(env, NULL, &own, &events, &w.writer) != SNAPSHOT_OK) {

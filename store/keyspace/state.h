@@ -151,6 +151,7 @@ struct store {
     struct parts parts;
     uint64_t time_ms;
     uint64_t revision;
+    unsigned format_level;                            /* see store_snapshot_note_level */
     uint64_t n_collections;                           /* keys that are not strings, in all databases */
     uint64_t n_chunked;                               /* strings with KEY_CHUNKED, in all databases */
     struct compressed_sums compressed;                /* compressed strings, in all databases */

@@ -17,9 +17,10 @@
 #define SNAPSHOT_MAGIC "LSTPKEYS"
 #define SNAPSHOT_VERSION 8u
 /* A dataset is written in the oldest version that can hold it, so that older programs can load it. Each older version
- * lacks more: version 7 one-shot batches, 6 all transactions across shards, 5 slots and cells, 4 request ids and parts,
- * 3 chunked strings, 2 prefixes, and 1 settings and removals. Version 1 begins with the magic below, like the files
- * that hold such streams, and has no number for the digest's formula, which is 1. */
+ * lacks more: version 7 one-shot batches, the terms of ledgers and the records of tenants, 6 all transactions across
+ * shards, 5 slots and cells, 4 request ids and parts, 3 chunked strings, 2 prefixes, and 1 settings and removals.
+ * Version 1 begins with the magic below, like the files that hold such streams, and has no number for the digest's
+ * formula, which is 1. */
 #define SNAPSHOT_MAGIC_1 "LSTPSNAP"
 #define SNAPSHOT_HEADER_BYTES 72u
 #define SNAPSHOT_RECORD_HEADER_BYTES 16u

@@ -10,6 +10,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "base/levels.h"
 #include "store/entry/allocate.h"
 #include "store/guards/idmp_record.h"
 #include "store/keyspace/digest/digest.h"
@@ -849,6 +850,7 @@ enum store_status store_loader_finish(struct store_loader *loader)
     }
     store->revision = loader->header.revision;
     store->time_ms = loader->header.time_ms;
+    store_snapshot_note_level(store, loader->header.version >= 8 ? LEVEL_TERMS : 0);
     return STORE_OK;
 }
 
@@ -861,40 +863,4 @@ uint64_t store_loader_keys(const struct store_loader *loader, uint64_t *keys_tot
 {
     *keys_total = loader->header.n_keys;
     return loader->n_keys;
-}
-
-void store_displace(struct store *store, struct store *loading)
-{
-    assert(!store->running.applying);
-    keyspace_drop(store, loading->memory);
-    merge_replace(store, NULL);
-}
-
-void store_replace(struct store *store, struct store *loaded)
-{
-    assert(!store->running.applying);
-    keyspace_replace(store, loaded);
-    settings_replace(&store->settings, &loaded->settings);
-    prefixes_replace(&store->prefixes, &loaded->prefixes);
-    slots_attach(store, loaded->slots);
-    loaded->slots = NULL;
-    merge_replace(store, loaded);
-    search_replace(store, loaded);
-    script_texts_replace(&store->scripts, &loaded->scripts);
-    if (store->tokens.n_fills == 0 || !STORE_PLANT(STORE_PLANT_INSTALL_KEEPS_FILLS)) {
-        tokens_replace(&store->tokens, &loaded->tokens);
-    }
-    store->stamps = loaded->stamps;
-    parts_fini(&store->parts);
-    store->parts = loaded->parts;
-    loaded->parts = (struct parts){.data = NULL};
-    store->revision = loaded->revision;
-    store->time_ms = loaded->time_ms;
-    store->n_collections = loaded->n_collections;
-    store->n_chunked = loaded->n_chunked;
-    store->compressed = loaded->compressed;
-    store->n_protected = loaded->n_protected;
-    memcpy(store->protected, loaded->protected, sizeof store->protected);
-    mutation_replaced(store);
-    store_free(loaded);
 }

@@ -10,6 +10,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "base/levels.h"
 #include "store/keyspace/digest/digest.h"
 #include "store/plant.h"
 #include "store/snapshot/format.h"
@@ -136,9 +137,38 @@ static bool tables_copy(struct store_snapshot *snapshot, const struct store *sto
     return true;
 }
 
-/* Returns the oldest format that can hold the dataset, so that older nodes can load it during a rolling upgrade. */
+void store_snapshot_note_level(struct store *store, unsigned level)
+{
+    store->format_level = level > store->format_level ? level : store->format_level;
+}
+
+/* True if a script or an idempotency record is charged to a tenant (store/tenants.h). */
+static bool has_records_of_tenants(const struct store *store)
+{
+    struct script_text script;
+    bool has = false;
+    for (unsigned scope = 0; scope < IDMP_SCOPE_ALL; scope++) {
+        has = has || store->idmp_bytes[scope] > 0;
+    }
+    for (unsigned i = 0; !has && script_texts_at(&store->scripts, i, &script); i++) {
+        has = script.owner != 0;
+    }
+    return has;
+}
+
+/* Only a walk through all ledgers could tell whether one has terms, so any ledger counts from LEVEL_TERMS on. */
+static bool may_have_terms(const struct store *store)
+{
+    return store->format_level >= LEVEL_TERMS && store->local.ledger_marks != NULL;
+}
+
+/* Returns the oldest format that can hold the dataset, so that older nodes can load it during a rolling upgrade. The
+ * version must not be lower: an older program that meets an unknown record or element calls the file damaged. */
 static uint32_t version_of(const struct store *store)
 {
+    if (may_have_terms(store) || has_records_of_tenants(store)) {
+        return 8;
+    }
     if (store->slots != NULL && store->slots->prepared.digest != 0) {
         return prepared_has_one_shots(&store->slots->prepared) ? 8 : 7;
     }

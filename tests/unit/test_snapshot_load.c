@@ -287,7 +287,7 @@ static const struct {
                    {sample_with_older_groups, "snapshot-groups-v3.hex"},
                    {sample_with_producers, "snapshot-producers-v3.hex"},
                    {sample_with_chain, "snapshot-chain-v3.hex"},
-                   {sample_with_terms, "snapshot-terms-v3.hex"}};
+                   {sample_with_terms, "snapshot-terms-v8.hex"}};
 
 START_TEST(collections_have_the_bytes_of_the_golden_file)
 {
@@ -302,6 +302,53 @@ START_TEST(collections_have_the_bytes_of_the_golden_file)
     store_free(store);
     bytes_fini(&want);
     bytes_fini(&got);
+}
+END_TEST
+
+static uint32_t version_of(struct store *store)
+{
+    struct bytes stream = snapshot_all(store);
+    const uint32_t version = entry_load32(stream.data + 8);
+    bytes_fini(&stream);
+    return version;
+}
+
+/* A program of level 11 knows version 7, and would call these records damaged. */
+START_TEST(formats_of_level_12_have_version_8)
+{
+    static const char *const lines[][2] = {{"LEDGER.OPEN books ann", "LEDGER.OPEN books ann META a"},
+                                           {"lockstep.script load return", "lockstep.script load do;end 12345678"},
+                                           {"IDMP p 1 INCR a", "IDMP p 2 INCR a"}};
+    struct store *store = probe_store(PROBE_SEED), *other = probe_store(PROBE_SEED);
+    entry_level = LEVEL_TERMS - 1;
+    tell(store, lines[_i][0]);
+    ck_assert_uint_lt(version_of(store), 8);
+    entry_level = STORE_LEVEL_MAX;
+    tell(store, "lockstep.settings absent has-tenants number 1");
+    tell(store, lines[_i][1]);
+    ck_assert_uint_eq(version_of(store), 8);
+
+    struct bytes stream = snapshot_all(store);
+    store_replace(other, load_ok(&stream, PROBE_SEED));
+    ck_assert_uint_eq(version_of(other), 8);
+    bytes_fini(&stream);
+    store_free(other);
+    store_free(store);
+}
+END_TEST
+
+/* A restore copies ledgers into new stores by entries of a lower level. */
+START_TEST(a_noted_level_raises_the_version_only_with_ledgers)
+{
+    struct store *store = probe_store(PROBE_SEED);
+    entry_level = LEVEL_TERMS - 1;
+    store_snapshot_note_level(store, LEVEL_TERMS);
+    tell(store, "RPUSH list a");
+    ck_assert_uint_eq(version_of(store), 3);
+    tell(store, "LEDGER.OPEN books ann");
+    ck_assert_uint_eq(version_of(store), 8);
+    entry_level = STORE_LEVEL_MAX;
+    store_free(store);
 }
 END_TEST
 
@@ -783,6 +830,8 @@ int main(void)
     tcase_add_test(tests, a_snapshot_has_the_settings_of_its_instant);
     tcase_add_loop_test(tests, collections_have_the_bytes_of_the_golden_file, 0,
                         (int)(sizeof collections / sizeof collections[0]));
+    tcase_add_loop_test(tests, formats_of_level_12_have_version_8, 0, 3);
+    tcase_add_test(tests, a_noted_level_raises_the_version_only_with_ledgers);
     tcase_add_test(tests, tokens_have_the_bytes_of_the_golden_file);
     tcase_add_test(tests, prefixes_have_the_bytes_of_the_golden_file);
     tcase_add_test(tests, a_snapshot_has_the_prefixes_of_its_instant);
