@@ -74,7 +74,6 @@ static void warn_of_link(struct finder *f, const struct state_node *a, const str
     step(w, "Check routes and firewalls between the two hosts, in both directions.", a->host, "ping -c 10 %s", b->host);
 }
 
-/* Warns of a node that sends but receives nothing. A node that sends nothing has another warning. */
 /* Health is classified once a second, so a node that has just started still counts as unreachable when its first
  * metrics arrive. */
 static bool has_one_way_links(const struct state_node *node)
@@ -83,6 +82,7 @@ static bool has_one_way_links(const struct state_node *node)
            node->readings[NODE_METRIC_UPTIME] >= STATE_DOWN_S;
 }
 
+/* Warns of a node that sends but receives nothing. A node that sends nothing has another warning. */
 static void warn_of_one_way_links(struct finder *f, const struct state_node *node)
 {
     struct warning *w = add(f, WARNING_NORMAL, "broken-link", node->id);
