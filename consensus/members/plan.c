@@ -1,3 +1,11 @@
+/* To bring the voters into line, the leader takes the first of these steps that is possible:
+ *
+ * 1. Take the vote from a surplus voter that does not answer, if another node can take its place. It may only be
+ *    restarting.
+ * 2. Give a vote to a node that should have one and has caught up, in the region with the fewest voters. Wait for a
+ *    node that lacks only a few entries.
+ * 3. Take the vote from another surplus voter, if enough voters remain.
+ * 4. Transfer leadership to a voter at home. */
 #include "consensus/members/plan.h"
 
 #include <assert.h>

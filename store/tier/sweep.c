@@ -1,3 +1,8 @@
+/* The marks of use are a lossy table of one byte for each 512 bytes of memory. They are separate from those of
+ * eviction, which cost 8 to 16 bytes for every key, cold or not.
+ *
+ * To collect a sparse segment, the walk reads its values, and adds them to its batches. Disk space counts as short
+ * while 70 % of the file are in use, and the last 15 % are for collection alone. */
 #include "store/tier/sweep.h"
 
 #include "store/keyspace/keys.h"

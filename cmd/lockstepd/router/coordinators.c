@@ -1,5 +1,15 @@
 /* Chooses the shard that coordinates a request (docs/internals/TRANSACTIONS.md). Every choice is correct, so these
- * rules only avoid conflicts and guesses. */
+ * rules only avoid conflicts and guesses.
+ *
+ * The coordinator is, in this order, the shard of
+ *
+ * 1. the connection's requests in flight, which keeps their order;
+ * 2. the first key, with IDMP: the idempotency record is there, and its reply needs no guess;
+ * 3. the lowest slot that this node's requests have used twice lately: requests with one hot key then share batches,
+ *    and never lock it;
+ * 4. the lowest shard of a pipeline, or for a wide request that of the connection's last four requests: batches of
+ *    hundreds of slots would conflict with all others;
+ * 5. the request's lowest shard: two shards then have one coordinator, not two. */
 #include "base/levels.h"
 #include "cmd/lockstepd/router/internal.h"
 

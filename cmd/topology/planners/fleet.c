@@ -1,3 +1,13 @@
+/* The planner takes the first kind of step that is possible:
+ *
+ * 1. Cancel a replacement whose new node is dead, or replace a dead member.
+ * 2. Replace a member of a draining host.
+ * 3. Move a member away from others of its shard, on its host or in its zone.
+ * 4. While no member is down, move one from the host that uses the largest share of its nodes.
+ *
+ * Steps 3 and 4 lower the crowding, or keep it and lower the differences between hosts, so they end. They need a
+ * shard with all members up. Among the new nodes that its rules allow, the planner prefers, in this order: a zone
+ * with fewer members of the shard, memory for the shard's limit, and an emptier host. */
 #include "cmd/topology/planners/fleet.h"
 
 #include <assert.h>

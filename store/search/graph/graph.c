@@ -1,3 +1,7 @@
+/* A graph gets a successor when two thirds of its vectors are deleted, or a quarter waits to be replaced. It serves
+ * queries until the successor has all its current vectors. Replacing a vector in place costs ten insertions or more,
+ * as hnswlib links the node's old neighbours again. Without that repair, searches miss a vector once most of its
+ * neighbours are replaced. */
 #include "store/search/graph/graph.h"
 
 /* A definition may give any parameters. These limits bound the time of one insertion, for which a search may wait. */

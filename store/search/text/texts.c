@@ -1,3 +1,7 @@
+/* While a document changes, all its words have numbers. Afterwards, those that no other document has are inlined
+ * again (dictionary.h), and the document's tokens spell them (token.h). If a second document gets such a word, the
+ * first keeps its spelled token until it is written or verified. Deleting a document removes its spelled words at
+ * once. A document of more than 8,192 tokens spells none, since each change looks all spelled words up again. */
 #include "store/search/text/texts.h"
 
 #include <assert.h>
