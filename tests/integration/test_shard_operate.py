@@ -103,7 +103,8 @@ def shards_are_added_balanced_and_removed_from_the_command_line(cluster):
                       ["CHECK", "START", 0], ["REMOVE"] + ["b"] * 100):
             expect_error(client, "ERR", "LOCKSTEP", "SHARD", *words)
 
-    shard(second.nodes[0], 0, "remove", "b", "c", saying="Shard c is retired")
+    said = shard(second.nodes[0], 0, "remove", "b", "c")
+    expect(said.endswith("Shard c is retired: stop its nodes, and delete their data.\n"), "without a pool: %s", said)
     wait_for(lambda: "shard" not in node.status(), what="the cluster to be unsharded")
     expect_equal(node.call("EXISTS", *["k%d" % i for i in range(1500)]), 1500, "the keys in the only shard")
 

@@ -368,10 +368,17 @@ static int run_remove(struct shard_options *o)
 
     memcpy(words + 1, o->operands, o->n_operands * sizeof *words);
     json_t *before = shard_ask_current(&o->asker), *after = NULL;
+    bool is_of_pool = false;
+    for (unsigned i = 0; i < o->n_operands && before != NULL && !o->detach && !is_of_pool; i++) {
+        is_of_pool = shard_may_be_of_pool(shard_find(before, o->operands[i]));
+    }
     int code = before != NULL ? shard_submit_goal(&o->asker, words, 1 + o->n_operands, o->detach, &after)
                               : shard_fail(&o->asker);
     for (unsigned i = 0; i < o->n_operands && after != NULL; i++) {
         code = shard_report_retired(o->operands[i], before, after, o->asker.wait_s) == EXIT_OK ? code : EXIT_FAILED;
+    }
+    if (after != NULL && code == EXIT_OK && is_of_pool) {
+        printf("Nodes of a pool need nothing: they return to it.\n");
     }
     json_decref(before);
     json_decref(after);

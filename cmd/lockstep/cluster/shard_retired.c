@@ -6,6 +6,7 @@
 #include "cmd/lockstep/command.h"
 
 #define TIMEOUT_MS 3000u
+#define POOL_TIMEOUT_MS 1000u
 #define WAIT_S_MIN 2u /* the nodes hear of the retirement after the first shard has committed it */
 #define WAIT_S_MAX 10u
 
@@ -51,6 +52,24 @@ static enum retired_state ask_shard(const json_t *shard, uint32_t wait_s)
     }
 }
 
+bool shard_may_be_of_pool(const json_t *shard)
+{
+    struct seeds nodes = {.n = 0};
+    struct node_status status;
+    char error[CONNECTION_ERROR_MAX];
+    unsigned at;
+    bool is_of_pool = false;
+
+    shard_add_seeds(shard, &nodes);
+    if (!node_status_first(&nodes, POOL_TIMEOUT_MS, &status, &at, error)) {
+        return true;
+    }
+    for (unsigned i = 0; i < status.n_members; i++) {
+        is_of_pool = is_of_pool || status.members[i].place.pool_nodes != 0;
+    }
+    return is_of_pool;
+}
+
 int shard_report_retired(const char *name, const json_t *before, const json_t *after, uint32_t wait_s)
 {
     if (shard_find(after, name) != NULL) { /* the balancer has finished another client's request */
@@ -61,9 +80,7 @@ int shard_report_retired(const char *name, const json_t *before, const json_t *a
                                                 : wait_s > WAIT_S_MAX ? WAIT_S_MAX
                                                                       : wait_s)) {
     case EMPTY:
-        printf("Shard %s is retired: stop its nodes, and delete their data.\n"
-               "Nodes of a pool need nothing: they return to it.\n",
-               name);
+        printf("Shard %s is retired: stop its nodes, and delete their data.\n", name);
         return EXIT_OK;
     case IN_USE:
         fprintf(stderr,
