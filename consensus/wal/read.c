@@ -34,7 +34,7 @@ struct wal_read_op {
     struct env_disk_req req;
 };
 
-/* wal_read_trim frees a buffer that is larger than this. */
+/* A larger buffer than this is kept only from one large read to the next. */
 #define BUF_KEEP_BYTES (1u << 20)
 
 static void op_free(struct wal_read_op *op)
@@ -223,7 +223,7 @@ static bool op_plan(struct wal_read_op *op, uint64_t first, uint64_t last, size_
 
 static bool op_buf_reserve(struct wal_read_op *op, size_t len)
 {
-    if (len <= op->buf_cap) {
+    if (len <= op->buf_cap && (op->buf_cap <= BUF_KEEP_BYTES || len > BUF_KEEP_BYTES)) {
         return true;
     }
     uint8_t *buf = aligned_alloc(ENV_BLOCK, len);

@@ -77,7 +77,7 @@ void interpreter_run(struct store_scripts *s, const struct script_run *run);
 /* True if the script compiles. Otherwise the error has been replied. */
 bool interpreter_compiles(struct store_scripts *s, const struct script_run *run);
 void interpreter_close(struct store_scripts *s);
-/* Closes the Lua state if it uses too much memory. Call only after a command: a function needs its loaded libraries. */
+/* Frees garbage, or the whole state if that is too large. Call only after a command: a function needs its libraries. */
 void interpreter_tidy(struct store_scripts *s);
 /* Calls `main` in Lua's protected mode. Any error, also one of the interpreter itself, becomes the reply. */
 void interpreter_call(struct store_scripts *s, lua_CFunction main, void *ctx, struct reply_record *reply);

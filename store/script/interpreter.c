@@ -8,8 +8,10 @@
 
 /* The most compiled scripts that are cached. Above this, all are dropped. */
 #define COMPILED_MAX 1000u
-/* A Lua state that uses more memory than this after a script is recreated. */
+/* The most memory that a Lua state keeps between scripts, unless the host allows less. */
 #define KEPT_BYTES (SCRIPT_MEMORY_MAX / 4)
+/* Lua's own collector keeps the state at about twice its live data. This much more is garbage of a large script. */
+#define GARBAGE_BYTES ((size_t)2 * 1024 * 1024)
 
 static const char memory_error[] = "ERR the script uses too much memory: not executed";
 
@@ -126,6 +128,7 @@ void interpreter_close(struct store_scripts *s)
         lua_close(lua);
     }
     s->n_compiled = 0;
+    s->live_bytes = 0;
     s->functions_digest = 0;
 }
 
@@ -331,9 +334,32 @@ void interpreter_call(struct store_scripts *s, lua_CFunction main, void *ctx, st
     }
 }
 
+static int collect_main(lua_State *lua)
+{
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, REGISTRY_GLOBALS);
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, REGISTRY_KEYS);
+    lua_pushnil(lua);
+    lua_rawset(lua, -3);
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, REGISTRY_ARGV);
+    lua_pushnil(lua);
+    lua_rawset(lua, -3);
+    return lua_gc(lua, LUA_GCCOLLECT, 0);
+}
+
+/* Lua collects only while it allocates, so the garbage of a large script would stay until many others have run. Live
+ * data may take half of what is kept, so that collections stay rare. */
 void interpreter_tidy(struct store_scripts *s)
 {
-    if (s->lua_bytes > KEPT_BYTES || s->n_compiled > COMPILED_MAX) {
+    const size_t allowed = s->speculation.kept_bytes,
+                 kept = allowed != 0 && allowed < KEPT_BYTES ? allowed : KEPT_BYTES;
+
+    if (s->lua != NULL && (s->lua_bytes > 2 * s->live_bytes + GARBAGE_BYTES || s->lua_bytes > kept)) {
+        interpreter_enter(s, s->lua);
+        (void)lua_cpcall(s->lua, collect_main, NULL);
+        lua_settop(s->lua, 0);
+        s->live_bytes = s->lua_bytes;
+    }
+    if (s->live_bytes > kept / 2 || s->n_compiled > COMPILED_MAX) {
         interpreter_close(s);
     }
 }

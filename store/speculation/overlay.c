@@ -28,7 +28,7 @@
 #include "store/value/value.h"
 
 /* An overlay with more data than this returns its memory to the system at once. */
-#define DATASET_BYTES_KEPT ((uint64_t)16 * 1024 * 1024)
+#define DATASET_BYTES_KEPT ((uint64_t)4 * 1024 * 1024)
 /* Strings of at least this length are copied in page by page. */
 #define PAGED_BYTES ((size_t)32 * 1024)
 #define PAGE_BYTES ((size_t)4096)

@@ -287,9 +287,21 @@ def large_requests_leave_no_buffers_behind() -> None:
         expect_same_content(cluster)
         late.restart()
         ask_all([("DEL", *keys), ("EXISTS", *keys)])
+        ask_all([("EVAL", "local t = {ARGV[1] .. 1} return 0", 0, b"v" * VALUE_BYTES)])
         for node, other in zip(cluster.nodes, before):
             wait_for(lambda node=node, other=other: account(node, "other") < other + 14 * MIB,
                      what=f"{node} to free its buffers")
+
+
+@test
+def compiled_scripts_take_little_of_a_small_node() -> None:
+    need_real_sizes()
+    with limited(Cluster(1, flags=CALM), "ulimit -d 262144; exec") as cluster, cluster.nodes[0].client(TIMEOUT_S) as client:
+        client.call("EVAL", "return 0", 0)
+        before = account(cluster.nodes[0], "other")
+        for i in range(150):  # a short text, which takes much more once it is compiled
+            expect_equal(client.call("EVAL", "local t = {" + "function() end, " * 1500 + "} return %d" % i, 0), i, "reply")
+        expect(account(cluster.nodes[0], "other") < before + 30 * MIB, "the node keeps all that it has compiled")
 
 
 @test

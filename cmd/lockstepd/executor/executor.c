@@ -355,8 +355,9 @@ void executor_set_batch_bytes(struct executor *ex, uint32_t bytes)
 void executor_stats(const struct executor *ex, struct executor_stats *stats)
 {
     *stats = ex->stats;
-    stats->request_bytes = ex->writes.queue_bytes + ex->queues.parked_bytes + ex->queues.remote_bytes;
-    stats->reply_bytes = proxies_reply_bytes(ex) + ex->in_doubt.bytes;
+    stats->request_bytes = ex->writes.queue_bytes + ex->queues.record_bytes;
+    stats->reply_bytes = proxies_reply_bytes(ex);
+    stats->outcome_bytes = ex->in_doubt.bytes;
 }
 
 void executor_stats_reset(struct executor *ex)

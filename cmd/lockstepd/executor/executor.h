@@ -90,8 +90,9 @@ struct executor_stats {
      * batches, and round trips to participants. */
     uint64_t cross_batches, cross_requests, cross_aborts, cross_round_trips;
     uint64_t cross_script_us; /* run time of long cross-shard scripts, during which other writes wait */
-    uint64_t request_bytes;   /* gauge: requests that wait for the log, are parked, or were forwarded */
-    uint64_t reply_bytes;     /* gauge: replies that are queued or kept for other nodes */
+    uint64_t request_bytes;   /* gauge: requests that wait, for the log or for anything else */
+    uint64_t reply_bytes;     /* gauge: replies that are queued for other nodes */
+    uint64_t outcome_bytes;   /* gauge: replies that are kept in case a tunnel is lost */
 };
 
 /* The executor tracks at most this many users. It forgets those that have not written for the longest time. */

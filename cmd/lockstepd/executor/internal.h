@@ -215,9 +215,14 @@ bool exec_is_permitted(struct exec_request *request, const struct store_request 
 /* Free the request's copy of its command, if it has one. */
 static inline void exec_drop_record(struct exec_request *request)
 {
-    if (request->record != NULL && request->record->len <= EXEC_SMALL_RECORD_BYTES) {
-        block_pool_put(&request->session->executor->small_records, request->record);
-    } else if (request->record != NULL) {
+    if (request->record == NULL) {
+        return;
+    }
+    struct executor *ex = request->session->executor;
+    ex->queues.record_bytes -= request->record->len;
+    if (request->record->len <= EXEC_SMALL_RECORD_BYTES) {
+        block_pool_put(&ex->small_records, request->record);
+    } else {
         free(request->record);
     }
     request->record = NULL;

@@ -98,7 +98,6 @@ static inline void count(const struct exec_request *request, uint64_t sign)
             scheduler_leave(s);
         }
         s->parked += sign;
-        s->executor->queues.parked_bytes += sign * request->record->len;
     } else if (request->state == EXEC_REMOTE) {
         s->executor->queues.remote_bytes += sign * request->record->len;
         if (request->record->len > BUDGET_SMALL_BYTES) {

@@ -35,7 +35,7 @@ struct queues {
     struct list due;             /* sessions with replies to deliver or requests to route */
     struct list waiting;         /* sessions whose first request is parked, except for a turn or a closed connection */
     uint64_t wake_us;            /* the earliest deadline of a parked request; UINT64_MAX: none */
-    uint64_t parked_bytes;       /* size of the records of parked requests */
+    uint64_t record_bytes;       /* size of the records of all requests */
     uint64_t remote_bytes;       /* size of the records of forwarded requests */
     uint64_t large_remote_bytes; /* the part of `remote_bytes` in records above BUDGET_SMALL_BYTES */
     uint64_t outstanding;        /* requests in all queues */

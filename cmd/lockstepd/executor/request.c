@@ -58,6 +58,7 @@ bool exec_new_record(struct exec_request *request, size_t len)
                           : store_record_copy(NULL, len);
     if (request->record != NULL) {
         request->record->len = (uint32_t)len;
+        request->session->executor->queues.record_bytes += len;
         budget_charge(request, len);
     }
     return request->record != NULL;

@@ -125,7 +125,7 @@ void info_account_write(struct resp_buffer *out, struct sample *s, const struct 
     for (; g < s->groups + s->n_groups; g++) {
         log += g->replica.tail_bytes + g->replica.inflight_bytes;
         requests += g->executor.request_bytes;
-        replies += g->executor.reply_bytes;
+        replies += g->executor.reply_bytes + g->executor.outcome_bytes;
     }
     const uint64_t used = a->measure(a->ctx);
     const uint64_t named =

@@ -38,6 +38,12 @@ void account_tick(struct account *account, uint64_t limit_bytes, uint64_t data_b
 /* Returns the free bytes at the last measurement, less what was granted since. */
 uint64_t account_free(const struct account *account);
 
+/* Returns the most that one cache may keep while the node has no work. */
+static inline size_t account_cache_bytes(const struct account *account)
+{
+    return account != NULL ? account->limit_bytes / 16 : SIZE_MAX;
+}
+
 /* True if a holder of `held` bytes may allocate `more` now. Use it for work that waits if the answer is no. */
 bool account_grants(struct account *account, uint64_t held, uint64_t more);
 /* Like account_grants, for work that fails if the answer is no. That counts as a refusal. */

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "consensus/plant.h"
 
@@ -205,7 +206,7 @@ static void keep(const struct in_doubt_entry *e, uint64_t number, struct iovec r
     if (len > 0) {
         memcpy(o->data + o->last + OUTCOME_HEAD_BYTES, reply.iov_base, len);
     }
-    forget_down_to(all, IN_DOUBT_BYTES_MAX);
+    forget_down_to(all, min_u64(IN_DOUBT_BYTES_MAX, account_cache_bytes(e->executor->config.account)));
 }
 
 /* --- Entries ------------------------------------------------------------------------------------------------------ */

@@ -12,7 +12,8 @@
 #include "store/reply_record.h"
 #include "store/request_ids.h"
 
-/* This limits all outcomes of a group. Above it, those of the tunnel that has been idle longest are dropped. */
+/* This limits all outcomes of a group, and so does account_cache_bytes. Above that, those of the tunnel that has been
+ * idle longest are dropped. */
 #define IN_DOUBT_BYTES_MAX ((size_t)32 * 1024 * 1024)
 /* Replies up to this size are kept. For a longer reply, only the fact that the write was executed is kept. */
 #define IN_DOUBT_REPLY_BYTES_MAX ((size_t)8 * 1024 * 1024)
