@@ -140,7 +140,7 @@ static const struct config_option options[] = {
     {"pipeline-order", CONFIG_ORDER, FIELD(pipeline_order), 0, 0, "connection", CONFIG_CLUSTER,
      "With several shards, which commands of a pipeline take effect in order. connection: all, so a pipeline waits at "
      "each change of shard. slot: only those of the same hash slot, which is much faster. batch: all, and a pipeline "
-     "that often changes shard becomes one transaction, which needs the first shard."},
+     "that often changes shard becomes one transaction across shards."},
     {"cross-shard-script-timeout-ms", CONFIG_NUMBER32, FIELD(cross_script_ms_max), 1, 10000, "10000", CONFIG_CLUSTER,
      "A script that uses keys of several shards stops their writes while it runs. After this many milliseconds it ends "
      "with an error, and changes nothing."},
