@@ -8,7 +8,7 @@
 
 /* The most compiled scripts that are cached. Above this, all are dropped. */
 #define COMPILED_MAX 1000u
-/* The most memory that a Lua state keeps between scripts, unless the host allows less. */
+/* A Lua state that uses more memory than this after a script is recreated. */
 #define KEPT_BYTES (SCRIPT_MEMORY_MAX / 4)
 /* Lua's own collector keeps the state at about twice its live data. This much more is garbage of a large script. */
 #define GARBAGE_BYTES ((size_t)2 * 1024 * 1024)
@@ -334,8 +334,20 @@ void interpreter_call(struct store_scripts *s, lua_CFunction main, void *ctx, st
     }
 }
 
-static int collect_main(lua_State *lua)
+/* A cycle only halves Lua's buffer for concatenations, and its table of strings. So it is repeated while it gains. */
+static void collect(struct store_scripts *s)
 {
+    do {
+        s->live_bytes = s->lua_bytes;
+        (void)lua_gc(s->lua, LUA_GCCOLLECT, 0);
+    } while (s->lua_bytes + GARBAGE_BYTES / 2 < s->live_bytes);
+    s->live_bytes = s->lua_bytes;
+}
+
+static int tidy_main(lua_State *lua)
+{
+    struct store_scripts *s = interpreter_engine(lua);
+
     lua_rawgeti(lua, LUA_REGISTRYINDEX, REGISTRY_GLOBALS);
     lua_rawgeti(lua, LUA_REGISTRYINDEX, REGISTRY_KEYS);
     lua_pushnil(lua);
@@ -343,23 +355,26 @@ static int collect_main(lua_State *lua)
     lua_rawgeti(lua, LUA_REGISTRYINDEX, REGISTRY_ARGV);
     lua_pushnil(lua);
     lua_rawset(lua, -3);
-    return lua_gc(lua, LUA_GCCOLLECT, 0);
+    collect(s);
+    /* The state may double before the next collection. Libraries stay, since the next call would load them again. */
+    if (s->n_compiled > 1 && s->speculation.cache_bytes != 0 && s->live_bytes > s->speculation.cache_bytes / 2) {
+        lua_newtable(lua);
+        lua_rawseti(lua, LUA_REGISTRYINDEX, REGISTRY_COMPILED);
+        s->n_compiled = 0;
+        collect(s);
+    }
+    return 0;
 }
 
-/* Lua collects only while it allocates, so the garbage of a large script would stay until many others have run. Live
- * data may take half of what is kept, so that collections stay rare. */
+/* Lua collects only while it allocates, so the garbage of a large script would stay until many others have run. */
 void interpreter_tidy(struct store_scripts *s)
 {
-    const size_t allowed = s->speculation.kept_bytes,
-                 kept = allowed != 0 && allowed < KEPT_BYTES ? allowed : KEPT_BYTES;
-
-    if (s->lua != NULL && (s->lua_bytes > 2 * s->live_bytes + GARBAGE_BYTES || s->lua_bytes > kept)) {
+    if (s->lua != NULL && s->lua_bytes > 2 * s->live_bytes + GARBAGE_BYTES) {
         interpreter_enter(s, s->lua);
-        (void)lua_cpcall(s->lua, collect_main, NULL);
+        (void)lua_cpcall(s->lua, tidy_main, NULL);
         lua_settop(s->lua, 0);
-        s->live_bytes = s->lua_bytes;
     }
-    if (s->live_bytes > kept / 2 || s->n_compiled > COMPILED_MAX) {
+    if (s->lua_bytes > KEPT_BYTES || s->n_compiled > COMPILED_MAX) {
         interpreter_close(s);
     }
 }

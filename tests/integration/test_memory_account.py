@@ -283,9 +283,10 @@ def large_requests_leave_no_buffers_behind() -> None:
         late.stop()
         for _ in range(2):  # the leader must read these from its log, and so must the follower after a restart
             cluster.leader().call("DEL", b"k" * VALUE_BYTES)
-        late.start()
+        cluster.start()
         expect_same_content(cluster)
-        late.restart()
+        late.stop()
+        cluster.start()
         ask_all([("DEL", *keys), ("EXISTS", *keys)])
         ask_all([("EVAL", "local t = {ARGV[1] .. 1} return 0", 0, b"v" * VALUE_BYTES)])
         for node, other in zip(cluster.nodes, before):
@@ -302,6 +303,24 @@ def compiled_scripts_take_little_of_a_small_node() -> None:
         for i in range(150):  # a short text, which takes much more once it is compiled
             expect_equal(client.call("EVAL", "local t = {" + "function() end, " * 1500 + "} return %d" % i, 0), i, "reply")
         expect(account(cluster.nodes[0], "other") < before + 30 * MIB, "the node keeps all that it has compiled")
+
+
+@test
+def a_small_node_keeps_its_libraries() -> None:
+    """A library that is loaded again loses its variables. This one holds more than compiled scripts may take."""
+    library = """#!lua name=counter
+        local count, names = 0, {}
+        redis.register_function('count', function()
+            for i = #names + 1, 100000 do names[i] = 'entry-of-a-table-' .. i end
+            count = count + 1
+            return count
+        end)"""
+    need_real_sizes()
+    with limited(Cluster(1, flags=CALM), "ulimit -d 262144; exec") as cluster, cluster.nodes[0].client(TIMEOUT_S) as client:
+        client.call("FUNCTION", "LOAD", library)
+        for count in range(1, 4):
+            expect_equal(client.call("FCALL", "count", 0), count, "calls so far")
+            client.call("EVAL", "local s = string.rep('x', 2^22) return #(s .. s .. s .. %d)" % count, 0)
 
 
 @test

@@ -191,6 +191,12 @@ bool replica_is_loading(const struct replica *replica)
     return false;
 }
 /* Nodes 1, 2 and 3; one of them votes. */
+void executor_stats(const struct executor *executor, struct executor_stats *stats)
+{
+    (void)executor;
+    *stats = (struct executor_stats){0};
+}
+
 void replica_info(struct replica *replica, struct replica_info *info)
 {
     *info = (struct replica_info){.n_servers = 3};

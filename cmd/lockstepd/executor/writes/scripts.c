@@ -430,7 +430,7 @@ void scripts_begin_speculation(struct executor *ex, const struct exec_batch *bat
                                       .claimed = takes_part(ex, s->batch) ? claims_granted(ex) : NULL,
                                       .level = s->speculation.level,
                                       .is_early = s->speculation.is_early,
-                                      .kept_bytes = account_cache_bytes(ex->config.account),
+                                      .cache_bytes = account_cache_bytes(ex->config.account),
                                       .not_here = is_sharded ? ERROR_SLOT_MOVING : ERROR_GIVING,
                                       .other_group = is_sharded ? ERROR_CROSS_SLOTS : ERROR_CROSSSLOT,
                                       .all_groups = is_sharded ? ERROR_ALL_SHARDS_ALONE : ERROR_ALL_GROUPS,
