@@ -255,10 +255,11 @@ def aggregations(holder, asked, n):
 
 @test
 def a_read_passes_queued_aggregations():
-    with Cluster(1) as cluster, aggregations(cluster.leader(), cluster.leader(), 40) as clients:
+    """Together they must take much longer than the SET's sync, for which the GET waits."""
+    with Cluster(1) as cluster, aggregations(cluster.leader(), cluster.leader(), 300) as clients:
         expect_equal([clients[-1].read() for _ in range(3)], ["OK", b"1", 0], "the replies")
         earlier = sum(map(int, re.findall(rb"cmdstat_ft.aggregate:calls=(\d+)", clients[-1].read())))
-        expect(earlier < 40, "GET has waited for %d aggregations", earlier)
+        expect(earlier < 300, "GET has waited for %d aggregations", earlier)
 
 
 @sharded_test((1, 1))
