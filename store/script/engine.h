@@ -116,6 +116,8 @@ int functions_register(lua_State *lua);
 
 /* Returns the texts of all libraries, as the running request sees them. */
 const struct script_texts *libraries_texts(const struct store_scripts *s);
+/* True if the Lua state has libraries, and all of them were deleted since. */
+bool libraries_are_gone(const struct store_scripts *s);
 /* Loads the libraries that have changed since the last call. On failure, replies with an error and returns false. */
 bool libraries_load(struct store_scripts *s, struct reply_record *reply);
 

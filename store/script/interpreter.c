@@ -12,6 +12,8 @@
 #define KEPT_BYTES (SCRIPT_MEMORY_MAX / 4)
 /* Lua's own collector keeps the state at about twice its live data. This much more is garbage of a large script. */
 #define GARBAGE_BYTES ((size_t)2 * 1024 * 1024)
+/* Even the smallest node keeps this much of compiled scripts. */
+#define COMPILED_BYTES_MIN ((size_t)8 * 1024 * 1024)
 
 static const char memory_error[] = "ERR the script uses too much memory: not executed";
 
@@ -357,7 +359,7 @@ static int tidy_main(lua_State *lua)
     lua_rawset(lua, -3);
     collect(s);
     /* The state may double before the next collection. Libraries stay, since the next call would load them again. */
-    if (s->n_compiled > 1 && s->speculation.cache_bytes != 0 && s->live_bytes > s->speculation.cache_bytes / 2) {
+    if (s->n_compiled > 1 && s->live_bytes > COMPILED_BYTES_MIN && s->live_bytes > s->speculation.cache_bytes / 2) {
         lua_newtable(lua);
         lua_rawseti(lua, LUA_REGISTRYINDEX, REGISTRY_COMPILED);
         s->n_compiled = 0;
@@ -374,7 +376,7 @@ void interpreter_tidy(struct store_scripts *s)
         (void)lua_cpcall(s->lua, tidy_main, NULL);
         lua_settop(s->lua, 0);
     }
-    if (s->lua_bytes > KEPT_BYTES || s->n_compiled > COMPILED_MAX) {
+    if (s->lua_bytes > KEPT_BYTES || s->n_compiled > COMPILED_MAX || libraries_are_gone(s)) {
         interpreter_close(s);
     }
 }

@@ -263,6 +263,11 @@ static int load_main(lua_State *lua)
     return 0;
 }
 
+bool libraries_are_gone(const struct store_scripts *s)
+{
+    return s->functions_digest > 1 && libraries_texts(s)->library_digests == 0;
+}
+
 bool libraries_load(struct store_scripts *s, struct reply_record *reply)
 {
     const uint64_t digest = libraries_texts(s)->library_digests + 1;
@@ -270,6 +275,7 @@ bool libraries_load(struct store_scripts *s, struct reply_record *reply)
     if (s->lua != NULL && s->functions_digest == digest) {
         return true;
     }
+    s->live_bytes = 0; /* a library that is replaced becomes garbage */
     interpreter_call(s, load_main, reply, reply);
     if (s->ended != NULL || reply->len != begin) {
         s->functions_digest = 0;

@@ -306,7 +306,7 @@ def compiled_scripts_take_little_of_a_small_node() -> None:
 
 
 @test
-def a_small_node_keeps_its_libraries() -> None:
+def a_small_node_keeps_its_libraries_until_they_are_deleted() -> None:
     """A library that is loaded again loses its variables. This one holds more than compiled scripts may take."""
     library = """#!lua name=counter
         local count, names = 0, {}
@@ -321,6 +321,8 @@ def a_small_node_keeps_its_libraries() -> None:
         for count in range(1, 4):
             expect_equal(client.call("FCALL", "count", 0), count, "calls so far")
             client.call("EVAL", "local s = string.rep('x', 2^22) return #(s .. s .. s .. %d)" % count, 0)
+        client.call("FUNCTION", "FLUSH")
+        expect(client.call("EVAL", "return collectgarbage('count')", 0) < 1024, "Lua still holds the library's KiB")
 
 
 @test
