@@ -33,6 +33,8 @@ enum store_snapshot_state {
 /* Tells the store that its values may be in the formats of this feature level, on which the version of its snapshots
  * depends. store_apply and the loader do so themselves. Call it if keys were copied from a store of a higher level. */
 void store_snapshot_note_level(struct store *store, unsigned level);
+/* False if `level` is below 12, and the dataset may have ledgers or records of tenants in the formats of level 12. */
+bool store_fits_level(const struct store *store, unsigned level);
 
 /* Starts a snapshot of the state after the last applied entry. Costs microseconds, and a copy of the parts of an
  * unfinished entry (store/parts.h). A store has one snapshot at a time, which must end before the store is freed.

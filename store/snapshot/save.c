@@ -162,11 +162,16 @@ static bool may_have_terms(const struct store *store)
     return store->format_level >= LEVEL_TERMS && store->local.ledger_marks != NULL;
 }
 
+bool store_fits_level(const struct store *store, unsigned level)
+{
+    return level >= LEVEL_TERMS || !(may_have_terms(store) || has_records_of_tenants(store));
+}
+
 /* Returns the oldest format that can hold the dataset, so that older nodes can load it during a rolling upgrade. The
  * version must not be lower: an older program that meets an unknown record or element calls the file damaged. */
 static uint32_t version_of(const struct store *store)
 {
-    if (may_have_terms(store) || has_records_of_tenants(store)) {
+    if (!store_fits_level(store, LEVEL_TERMS - 1)) {
         return 8;
     }
     if (store->slots != NULL && store->slots->prepared.digest != 0) {

@@ -14,6 +14,7 @@ from test_cli import lockstep
 from test_fake_cluster import LEADER, fake_cluster
 from test_hostile_server import bulk
 from test_shard_tools import address
+from test_tenants_isolated import OLDER
 from test_upgrade import NEW_LEVEL, NEXT, OLD_LEVEL
 
 PATIENT = ("--timeout-ms", 30000)
@@ -101,6 +102,33 @@ def upgrade_changes_no_shard_until_all_are_ready(cluster):
     expect(warns(), "no warning of the unfinished upgrade")
     expect_equal(run_json("upgrade", *addr)["groups"][1], {"shard": "s1", "group": "", "was": OLD_LEVEL}, "the rest")
     wait_for(lambda: not warns(), what="the end of the warning")
+
+
+@test
+def ledgers_do_not_move_to_a_shard_that_is_not_upgraded():
+    """An older version may still start there, and would take the ledger for damage."""
+    if not os.path.exists(OLDER):
+        raise Skip("no %s" % OLDER)
+    with ShardedCluster((1,), starts=False) as cluster:
+        behind, today = cluster.first, cluster.first.binary
+        behind.binary = OLDER
+        cluster.start()
+        behind.binary = today
+        behind.nodes[0].restart()
+        behind.wait_serving()
+        ahead = cluster.add_shard()
+        cluster.move("0-8191", ahead)
+        cluster.move("0-99", behind)
+        ledger = cluster.key_in(ahead)
+        ahead.nodes[0].call("LEDGER.OPEN", ledger, "bank", "NOFLOOR")
+        cluster.move("100-8191", behind, wait=False)
+        wait_for(lambda: "lower feature level" in ahead.nodes[0].log_text() or cluster.status()["state"] == "idle",
+                 what="the move to end")
+        expect("run `lockstep upgrade`" in ahead.nodes[0].log_text(), "the move was not aborted")
+        run("upgrade", "--addr", address(behind), *PATIENT)
+        wait_for(lambda: cluster.status()["state"] == "idle", what="the balancer to end its work")
+        cluster.move("100-8191", behind)
+        expect_equal(behind.nodes[0].call("EXISTS", ledger), 1, "ledgers")
 
 
 @contextlib.contextmanager

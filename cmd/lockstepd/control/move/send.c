@@ -11,6 +11,7 @@
 #include "consensus/plant.h"
 #include "store/merge_slots.h"
 #include "store/prepared.h"
+#include "store/snapshot.h"
 
 /* The bounds on the batches in flight, each of work_limits.move_bytes. The target's clients wait while a batch is
  * applied, and their writes wait for all batches in flight. So more than the minimum is in flight only while there are
@@ -34,6 +35,8 @@
 #define SLOW_HELD_US_MIN 10000u
 /* Batches are sent again for so many election timeouts, while the target has no leader. */
 #define RESEND_TIMEOUTS_MAX 10u
+/* A move waits so many election timeouts for its target to reach the feature level that the data needs. */
+#define UPGRADE_TIMEOUTS_MAX 10u
 /* The largest clock skew for a move: a target whose clock is ahead expires locks early. */
 #define CLOCKS_APART_MS_MAX 100u
 /* While a merge group waits for the other regions: the interval of checks, and how long one may be missing. */
@@ -472,6 +475,25 @@ static bool walk_with_peers(struct move_sender *sender)
 
 /* --- The steps ---------------------------------------------------------------------------------------------------- */
 
+/* True while the target's feature level is below that of this shard's data. It may then run a version that can't read
+ * the data. An upgrade raises one shard after the other, so the move waits a moment before it fails. */
+static bool awaits_upgrade(struct move_sender *sender)
+{
+    const struct shard *target = shards_get(sender->shards, move_of(sender)->target);
+
+    if (target == NULL || store_fits_level(group_store(group_of(sender)), target->level)) {
+        return false;
+    }
+    const uint64_t now_us = group_now_us(group_of(sender));
+    sender->upgrade_us = sender->upgrade_us != 0 ? sender->upgrade_us : now_us;
+    hold_writers(sender, false);
+    if (now_us - sender->upgrade_us > UPGRADE_TIMEOUTS_MAX * timeout_us(sender)) {
+        fail(sender, arg_of("the target has a lower feature level: run `lockstep upgrade` first"));
+    }
+    executor_schedule_at(group_executor(group_of(sender)), now_us + PEERS_CHECK_US);
+    return true;
+}
+
 void move_sender_begin(struct move_sender *sender)
 {
     assert(sender->step == MOVE_IDLE);
@@ -494,7 +516,7 @@ void move_sender_advance(struct move_sender *sender)
         resend(sender);
         return;
     }
-    if (sender->replies_due > 0 || executor_uses_store(group_executor(group_of(sender)))) {
+    if (sender->replies_due > 0 || executor_uses_store(group_executor(group_of(sender))) || awaits_upgrade(sender)) {
         return;
     }
     if (sender->step == MOVE_EXPECTING) {

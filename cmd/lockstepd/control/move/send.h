@@ -47,6 +47,7 @@ struct move_sender {
     unsigned replies_due; /* the replies that must arrive before the next step */
     uint64_t walked_us;
     uint64_t peers_us;   /* when all regions were last seen to take part (peers.h) */
+    uint64_t upgrade_us; /* since when the target's feature level is too low; 0: it never was */
     uint64_t batch_us;   /* the round trip of the last batch */
     uint64_t slowest_us; /* the longest round trip of any call to the target */
     struct move_throttle {
