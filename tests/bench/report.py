@@ -26,7 +26,7 @@ GET, SET, KILL = "GET", "SET", "the leader is killed (`kill -9`)"  # what the RE
 PEERS = ("valkey", "redis")
 BUSY_MAX = 0.15
 LOAD_PARTS = ("loads", "sizes", "threads", "tail")
-OLDEST_SHOWN = (0, 6)  # raise it when a release has been measured
+OLDEST_SHOWN = (0, 7)  # raise it when a release has been measured
 
 CPU_BESIDE = {"GET, pipelined": "valkey", GET: "floor", "SET, pipelined": "valkey", SET: "valkey",
               "SET, one connection": "valkey"}  # load -> the other system
@@ -501,6 +501,8 @@ def headline(data: Data) -> str:
     def rate(runs: Runs, other: str) -> str:
         return cell([median(ratios(runs, "lockstep", other, "rate"))], True) if other in runs else ""
 
+    if not {"loads", "failover", "memory"} <= data.keys():
+        return ""
     others = {peer: "one " + name_of(data, peer) for peer in PEERS}
     others |= {"valkey-replicated": "Valkey with two replicas", "etcd": name_of(data, "etcd") + ", three nodes"}
     rows = [[title, figure(runs, "lockstep", "rate") + "/s", *(rate(runs, other) for other in others)]

@@ -76,6 +76,11 @@ class Labels(unittest.TestCase):
     def test_a_table_of_two_runs_names_both_versions_of_a_peer(self):
         self.assertIn("Valkey 11.1 or 12.2", published("memory", NEW)["headline"])
 
+    def test_the_headline_is_left_out_until_all_its_parts_are_measured(self):
+        data = json.loads(report.RESULTS.read_text(encoding="utf-8"))
+        self.assertIn("writes pause", report.headline(report.only(data, ("loads", "memory", "failover"))))
+        self.assertEqual(report.headline(report.only(data, ("loads", "memory"))), "")
+
     def test_the_connector_is_labelled_with_its_own_version(self):
         self.assertIn("lockstep-sync 3.3.0", published("sync", NEW | {"lockstep-sync": "3.3.0"})["sync"])
 
