@@ -26,7 +26,7 @@ extern const struct sim_scenario sim_scenarios_crashes[], sim_scenarios_links[],
 
 extern const struct sim_scenario sim_scenarios_hung_disks[], sim_scenarios_tiering[], sim_scenarios_lasting[];
 extern const struct sim_scenario_options sim_scenario_options_timeouts[], sim_scenario_options_expiry[],
-    sim_scenario_options_tiering[];
+    sim_scenario_options_tiering[], sim_scenario_options_moves[];
 
 static const struct sim_scenario *const tables[] = {
     sim_scenarios_crashes,        sim_scenarios_links,          sim_scenarios_leases,
@@ -68,7 +68,7 @@ const struct sim_scenario *sim_scenario_at(unsigned i)
 void sim_scenario_set_options(const struct sim_scenario *scenario, struct sim_cluster *cluster)
 {
     static const struct sim_scenario_options *const all[] = {sim_scenario_options_timeouts, sim_scenario_options_expiry,
-                                                             sim_scenario_options_tiering};
+                                                             sim_scenario_options_tiering, sim_scenario_options_moves};
 
     if (strstr(scenario->name, SIM_INTERACTIVE) != NULL) {
         sim_knobs.server.one_shot_bytes = 1;

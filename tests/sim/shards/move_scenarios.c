@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "cmd/lockstepd/control/move/move.h"
 #include "cmd/lockstepd/control/services.h"
 #include "cmd/lockstepd/session/sessions.h"
@@ -326,6 +327,43 @@ static void shards_target_full(struct sim_cluster *first)
     shard_step_expect(s, TARGET, "STRLEN {m}large39", "20000");
 }
 
+static void with_older_target(struct sim_cluster *cluster)
+{
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        cluster->nodes[i].config.replica.feature_level_max = cluster->options.shard == TARGET ? LEVEL_TERMS - 1 : 0;
+    }
+}
+
+static bool raises_level(struct sharded *s, void *unused)
+{
+    (void)unused;
+    return sim_node_upgrade(shard_step_leader(s, TARGET)->groups[0].node, LEVEL_TERMS) == REPLICA_OK;
+}
+
+/* The first ledger is opened when the move has begun. The target's version could not read it. */
+static void shards_target_older(struct sim_cluster *first)
+{
+    struct sharded *s = begin_with_key(first);
+
+    shard_step_fill(s, 100);
+    (void)shard_step_begin_move(s, SOURCE);
+    (void)sharded_until(s, has_batches, NULL, "the target gets a batch");
+    shard_step_expect(s, SOURCE, "LEDGER.OPEN {m}books bank NOFLOOR", "1");
+    shard_step_settle(s, SOURCE);
+    const char *why = mover_stats(shard_step_leader(s, SOURCE)->sessions->services->control->movers[0])->aborted_why;
+    shard_step_require(s, strstr(why, "lower feature level") != NULL, "the source says that the target is behind");
+    for (unsigned i = 0; i < s->n_nodes; i++) {
+        struct process *process = &s->processes[TARGET * s->n_nodes + i];
+
+        process->groups[0].node->config.replica.feature_level_max = 0;
+        shard_step_crash(s, process);
+    }
+    (void)sharded_until(s, raises_level, NULL, "the target raises its level");
+    shard_step_settle(s, SOURCE);
+    move_and_read(s, "a");
+    shard_step_expect(s, TARGET, "EXISTS {m}books", "1");
+}
+
 static void limit_rate(struct sharded *s, uint64_t rate)
 {
     char line[64];
@@ -447,10 +485,16 @@ const struct sim_scenario sim_scenarios_shard_moves[] = {
     {"shards-leftovers", "a move is expected while keys of an aborted one are left", 3, 3, shards_leftovers},
     {"shards-late-change", "keys change after the walk has passed them", 3, 3, shards_late_change},
     {"shards-target-full", "the target runs out of memory between two batches", 3, 3, shards_target_full},
+    {"shards-target-older", "a ledger moves only after its target is upgraded", 3, 3, shards_target_older},
     {"shards-rate", "a move keeps to shard-move-rate, which changes meanwhile", 3, 3, shards_rate},
     {"shards-clock-behind", "the clock of the target is 70 ms behind", 3, 3, shards_clock_behind},
     {"shards-clock-ahead", "the clock of the target is 200 ms ahead, and no slot moves", 3, 3, shards_clock_ahead},
     {"shards-clock-wrong", "a node of the source is down, and another's clock is a day behind", 3, 3,
      shards_clock_wrong},
+    {0},
+};
+
+const struct sim_scenario_options sim_scenario_options_moves[] = {
+    {"shards-target-older", with_older_target},
     {0},
 };
