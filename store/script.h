@@ -113,7 +113,9 @@ struct store_speculation {
     uint64_t memory_left, memory_max;
     /* Bytes that requests may add to store_resident_memory: permanently, and while a command runs. 0 means no limit. */
     uint64_t resident_max, peak_max;
-    size_t cache_bytes; /* compiled scripts are dropped to keep the interpreter below this, or below 16 MiB */
+    /* Compiled scripts are dropped to keep the interpreter below this, and libraries are loaded anew above four times
+     * as much. Both limits are at least 16 MiB. */
+    size_t cache_bytes;
     bool is_tiered;
     unsigned full_databases; /* bit mask: commands that add to them are refused, as for `memory_left` */
     /* Error texts, in this order, for: commands that would exceed the memory limit; requests whose keys are being or

@@ -4,12 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "store/script/engine.h"
 
 /* The most compiled scripts that are cached. Above this, all are dropped. */
 #define COMPILED_MAX 1000u
-/* A Lua state that uses more memory than this after a script is recreated. */
-#define KEPT_BYTES (SCRIPT_MEMORY_MAX / 4)
+/* The most that a Lua state may keep from one script to the next, on a node of any size. */
+#define KEPT_BYTES_MAX (SCRIPT_MEMORY_MAX / 4)
 /* Lua's own collector keeps the state at about twice its live data. This much more is garbage of a large script. */
 #define GARBAGE_BYTES ((size_t)2 * 1024 * 1024)
 /* Even the smallest node keeps this much of compiled scripts. */
@@ -368,15 +369,24 @@ static int tidy_main(lua_State *lua)
     return 0;
 }
 
+/* Returns the most that the state may keep. The variables of libraries grow in steps that no other limit refuses. */
+static size_t kept_bytes(const struct store_scripts *s)
+{
+    return max_u64(4 * min_u64(s->speculation.cache_bytes, KEPT_BYTES_MAX / 4), 2 * COMPILED_BYTES_MIN);
+}
+
 /* Lua collects only while it allocates, so the garbage of a large script would stay until many others have run. */
 void interpreter_tidy(struct store_scripts *s)
 {
-    if (s->lua != NULL && s->lua_bytes > 2 * s->live_bytes + GARBAGE_BYTES) {
+    bool is_too_large = false;
+
+    if (s->lua != NULL && s->lua_bytes > min_u64(2 * s->live_bytes, kept_bytes(s)) + GARBAGE_BYTES) {
         interpreter_enter(s, s->lua);
         (void)lua_cpcall(s->lua, tidy_main, NULL);
         lua_settop(s->lua, 0);
+        is_too_large = s->lua_bytes > kept_bytes(s);
     }
-    if (s->lua_bytes > KEPT_BYTES || s->n_compiled > COMPILED_MAX || libraries_are_gone(s)) {
+    if (is_too_large || s->n_compiled > COMPILED_MAX || libraries_are_gone(s)) {
         interpreter_close(s);
     }
 }

@@ -275,7 +275,6 @@ bool libraries_load(struct store_scripts *s, struct reply_record *reply)
     if (s->lua != NULL && s->functions_digest == digest) {
         return true;
     }
-    s->live_bytes = 0; /* a library that is replaced becomes garbage */
     interpreter_call(s, load_main, reply, reply);
     if (s->ended != NULL || reply->len != begin) {
         s->functions_digest = 0;

@@ -326,6 +326,28 @@ def a_small_node_keeps_its_libraries_until_they_are_deleted() -> None:
 
 
 @test
+def the_variables_of_a_library_leave_room_for_the_data() -> None:
+    """Each call adds too little to ask for memory."""
+    library = """#!lua name=chain
+        local chain
+        local function grow() for i = 1, 1000 do chain = {chain} end return 1 end
+        redis.register_function{function_name = 'grow', callback = grow, flags = {'allow-oom'}}"""
+    need_real_sizes()
+    with limited(Cluster(1, flags=CALM), "ulimit -d 131072; exec") as cluster, cluster.nodes[0].client(TIMEOUT_S) as client:
+        client.call("FUNCTION", "LOAD", library)
+        for _ in range(740):
+            expect_equal(client.call("FCALL", "grow", 0), 1, "reply")
+        try:
+            for batch in range(3000):
+                client.call("MSET", *(word for i in range(50) for word in ("%d.%d" % (batch, i), "v" * 1000)))
+        except RespError as error:
+            expect(str(error).startswith("OOM"), "the node answers %s" % error)
+        expect(20000 < client.call("DBSIZE") < 150000, "the node did not fill up to its usual limit")
+        for _ in range(740):
+            expect_equal(client.call("FCALL", "grow", 0), 1, "reply of a full node")
+
+
+@test
 def a_huge_string_is_not_held_twice_while_it_grows() -> None:
     need_real_sizes()
     with Cluster(1) as cluster, cluster.nodes[0].client() as client:
