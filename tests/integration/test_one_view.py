@@ -131,6 +131,34 @@ def ledgers_do_not_move_to_a_shard_that_is_not_upgraded():
         expect_equal(behind.nodes[0].call("EXISTS", ledger), 1, "ledgers")
 
 
+@test
+def ledgers_are_not_given_to_a_group_that_is_not_upgraded():
+    if not os.path.exists(OLDER):
+        raise Skip("no %s" % OLDER)
+    for n_shards in (1, 2):
+        with ShardedCluster((1,), starts=False, regions=["eu"]) as cluster:
+            first, today = cluster.first, cluster.first.binary
+            first.binary = OLDER
+            first.start()
+            run("group", "add", "orders", "eu", "--addr", address(first), *PATIENT)
+            first.binary = today
+            first.nodes[0].restart()
+            first.wait_serving()
+            if n_shards == 2:
+                cluster.add_shard()
+            node = first.nodes[0]
+            node.call("LOCKSTEP", "UPGRADE", 12, "GROUP", "eu")
+            wait_for(lambda node=node: node.status()["feature_level"] == 12, what="the upgrade of one group")
+            node.call("LEDGER.OPEN", "o:books", "bank", "NOFLOOR")
+            give = ("prefix", "give", "o:", "orders", "--with-keys", "--addr", address(first))
+            refused = lockstep(*give, "--wait", 2)
+            expect(refused.returncode != 0 and "run `lockstep upgrade`" in refused.stderr, "not refused: %s" % refused)
+            expect_equal(node.call("EXISTS", "o:books"), 1, "ledgers after the refusal")
+            run("upgrade", "--addr", address(first), *PATIENT)
+            run(*give)
+            expect_equal(node.call("EXISTS", "o:books"), 1, "ledgers")
+
+
 @contextlib.contextmanager
 def fake_shards(blue, state="up", warnings=(), of_first=()):
     """A healthy first shard, and one with nodes of these fields (None: down). Gives --addr of the first."""

@@ -11,6 +11,7 @@
 #include "cmd/lockstepd/node/shards/calls.h"
 #include "consensus/plant.h"
 #include "store/prepared.h"
+#include "store/snapshot.h"
 
 /* BATCH_SERVICE ATTEMPT GROUP RULES BATCH: from the worker that has the keys to the one whose shard gets them. */
 #define BATCH_SERVICE "shard.stage"
@@ -211,6 +212,17 @@ static bool is_for_cb(void *ctx, struct iovec key)
     return owner == d->shard;
 }
 
+/* False if a group at this feature level may run a version that can't read the giver's data. The attempt then fails. */
+static bool can_read_at(struct worker *w, unsigned level)
+{
+    const bool fits = store_fits_level(group_store(giver_of(w)), level);
+
+    if (!fits) {
+        fail(w, arg_of(ERROR_CONVERSION_LEVEL));
+    }
+    return fits;
+}
+
 /* Sends a batch to a receiver, split by that group's own assignment of slots to shards. */
 static void send_to(struct worker *w, struct group *receiver, struct iovec word, struct iovec batch)
 {
@@ -218,17 +230,20 @@ static void send_to(struct worker *w, struct group *receiver, struct iovec word,
     char attempt[STORE_PREFIX_NUMBER_BYTES];
 
     if (!shards_are_on(d.receiver)) {
-        submit(errand_new(w, NULL), receiver, STORE_STAGE_COMMAND, word, batch);
+        const bool fits = can_read_at(w, replica_feature_level(group_replica(receiver)));
+        submit(fits ? errand_new(w, NULL) : NULL, receiver, STORE_STAGE_COMMAND, word, batch);
         return;
     }
     (void)snprintf(attempt, sizeof attempt, "%" PRIu64, w->job.attempt);
     for (; d.shard < STORE_SHARDS_MAX; d.shard++) {
-        if (d.shard > 0 && shards_get(d.receiver, d.shard) == NULL) {
+        const struct shard *shard = shards_get(d.receiver, d.shard);
+        if (d.shard > 0 && shard == NULL) {
             continue;
         }
         const struct iovec part = store_pass_select(w->pass, is_for_cb, &d);
         const struct iovec argv[] = {arg_of(BATCH_SERVICE), arg_of(attempt), arg_of(group_name(receiver)), word, part};
-        struct worker_call *e = part.iov_len > 0 ? errand_new(w, NULL) : NULL;
+        const bool sends = part.iov_len > 0 && can_read_at(w, shard != NULL ? shard->level : 0);
+        struct worker_call *e = sends ? errand_new(w, NULL) : NULL;
         if (e != NULL && !shard_call(w->shards, d.shard, argv, 5, errand_ended_cb, e)) {
             errand_ended_cb(e, NULL);
         }
