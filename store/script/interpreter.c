@@ -13,7 +13,7 @@
 #define KEPT_BYTES_MAX (SCRIPT_MEMORY_MAX / 4)
 /* Lua's own collector keeps the state at about twice its live data. This much more is garbage of a large script. */
 #define GARBAGE_BYTES ((size_t)2 * 1024 * 1024)
-/* Even the smallest node keeps this much of compiled scripts. */
+/* Compiled scripts may take a quarter of store_speculation.kept_max, but at least this much if that allows it. */
 #define COMPILED_BYTES_MIN ((size_t)8 * 1024 * 1024)
 
 static const char memory_error[] = "ERR the script uses too much memory: not executed";
@@ -121,6 +121,25 @@ static void hook(lua_State *lua, lua_Debug *debug)
 
 /* --- The state ---------------------------------------------------------------------------------------------------- */
 
+/* Updates this state's part of the sum over the node's engines. */
+static void count_kept(struct store_scripts *s)
+{
+    if (s->host.kept_bytes != NULL) {
+        *s->host.kept_bytes += s->lua_bytes - s->counted_bytes;
+        s->counted_bytes = s->lua_bytes;
+    }
+}
+
+/* Returns the most that the state may keep between commands. The variables of libraries grow in steps that no other
+ * limit refuses. */
+static size_t kept_max(const struct store_scripts *s)
+{
+    const size_t all = s->speculation.kept_max != 0 ? s->speculation.kept_max : SIZE_MAX;
+    const size_t others = s->host.kept_bytes != NULL ? *s->host.kept_bytes - s->counted_bytes : 0;
+
+    return min_u64(saturating_sub(all, others), KEPT_BYTES_MAX);
+}
+
 void interpreter_close(struct store_scripts *s)
 {
     lua_State *lua = s->lua;
@@ -133,6 +152,7 @@ void interpreter_close(struct store_scripts *s)
     s->n_compiled = 0;
     s->live_bytes = 0;
     s->functions_digest = 0;
+    count_kept(s);
 }
 
 static int open_main(lua_State *lua)
@@ -360,7 +380,8 @@ static int tidy_main(lua_State *lua)
     lua_rawset(lua, -3);
     collect(s);
     /* The state may double before the next collection. Libraries stay, since the next call would load them again. */
-    if (s->n_compiled > 1 && s->live_bytes > COMPILED_BYTES_MIN && s->live_bytes > s->speculation.cache_bytes / 2) {
+    const size_t most = min_u64(max_u64(s->speculation.kept_max / 4, COMPILED_BYTES_MIN), kept_max(s));
+    if (s->n_compiled > 1 && s->live_bytes > most) {
         lua_newtable(lua);
         lua_rawseti(lua, LUA_REGISTRYINDEX, REGISTRY_COMPILED);
         s->n_compiled = 0;
@@ -369,26 +390,21 @@ static int tidy_main(lua_State *lua)
     return 0;
 }
 
-/* Returns the most that the state may keep. The variables of libraries grow in steps that no other limit refuses. */
-static size_t kept_bytes(const struct store_scripts *s)
-{
-    return max_u64(4 * min_u64(s->speculation.cache_bytes, KEPT_BYTES_MAX / 4), 2 * COMPILED_BYTES_MIN);
-}
-
 /* Lua collects only while it allocates, so the garbage of a large script would stay until many others have run. */
 void interpreter_tidy(struct store_scripts *s)
 {
     bool is_too_large = false;
 
-    if (s->lua != NULL && s->lua_bytes > min_u64(2 * s->live_bytes, kept_bytes(s)) + GARBAGE_BYTES) {
+    if (s->lua != NULL && s->lua_bytes > min_u64(2 * s->live_bytes, kept_max(s)) + GARBAGE_BYTES) {
         interpreter_enter(s, s->lua);
         (void)lua_cpcall(s->lua, tidy_main, NULL);
         lua_settop(s->lua, 0);
-        is_too_large = s->lua_bytes > kept_bytes(s);
+        is_too_large = s->lua_bytes > kept_max(s);
     }
     if (is_too_large || s->n_compiled > COMPILED_MAX || libraries_are_gone(s)) {
         interpreter_close(s);
     }
+    count_kept(s);
 }
 
 void interpreter_run(struct store_scripts *s, const struct script_run *run)

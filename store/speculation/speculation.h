@@ -82,6 +82,7 @@ struct store_scripts {
     /* The interpreter. */
     struct lua_State *lua;     /* the Lua state; if NULL, the next script creates it */
     size_t live_bytes;         /* `lua_bytes` after the last full collection */
+    size_t counted_bytes;      /* this state's part of store_script_host.kept_bytes */
     size_t lua_bytes, work;    /* bytes in use; bytes allocated and freed since the host was last polled */
     size_t longest;            /* an upper bound on the bytes of any Lua string */
     struct lua_State *current; /* the coroutine that runs */

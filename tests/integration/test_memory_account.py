@@ -19,6 +19,7 @@ from cluster import HOST, Client, Cluster, Node, RespError, lockstep_path, locks
 from harness import Skip, cluster_test, expect, expect_equal, expect_error, expect_same_content, test
 from merge import Merged
 from shards import ShardedCluster, sharded_test
+from test_backup import addr, run
 from test_memory import MIB, peak_bytes
 from test_snapshots import take
 
@@ -325,16 +326,35 @@ def a_small_node_keeps_its_libraries_until_they_are_deleted() -> None:
         expect(client.call("EVAL", "return collectgarbage('count')", 0) < 1024, "Lua still holds the library's KiB")
 
 
+# Each call adds 80 KB, which is too little to ask for memory.
+GROWING_LIBRARY = """#!lua name=chain
+    local chain
+    local function grow() for i = 1, 1000 do chain = {chain} end return 1 end
+    redis.register_function{function_name = 'grow', callback = grow, flags = {'allow-oom'}}"""
+
+
+@test
+def the_interpreters_of_all_groups_share_one_limit() -> None:
+    need_real_sizes()
+    with limited(Cluster(1, regions=["eu"]), "ulimit -d 262144; exec") as cluster:
+        node = cluster.nodes[0]
+        for group in "abc":
+            run("group", "add", group, "eu", "--addr", addr(cluster))
+            run("prefix", "give", group + ":", group, "--addr", addr(cluster))
+        node.call("FUNCTION", "LOAD", GROWING_LIBRARY)
+        with node.client(TIMEOUT_S) as client:
+            for group in "abcd":
+                for _ in range(600):
+                    expect_equal(client.call("FCALL", "grow", 1, group + ":key"), 1, "reply")
+            kept = sum(client.call("EVAL", "return collectgarbage('count')", 1, group + ":key") for group in "abcd")
+        expect(kept * 1024 < 40 * MIB, "the interpreters keep %d KiB" % kept)
+
+
 @test
 def the_variables_of_a_library_leave_room_for_the_data() -> None:
-    """Each call adds too little to ask for memory."""
-    library = """#!lua name=chain
-        local chain
-        local function grow() for i = 1, 1000 do chain = {chain} end return 1 end
-        redis.register_function{function_name = 'grow', callback = grow, flags = {'allow-oom'}}"""
     need_real_sizes()
     with limited(Cluster(1, flags=CALM), "ulimit -d 131072; exec") as cluster, cluster.nodes[0].client(TIMEOUT_S) as client:
-        client.call("FUNCTION", "LOAD", library)
+        client.call("FUNCTION", "LOAD", GROWING_LIBRARY)
         for _ in range(740):
             expect_equal(client.call("FCALL", "grow", 0), 1, "reply")
         try:

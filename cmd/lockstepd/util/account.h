@@ -22,11 +22,13 @@ struct account {
     uint64_t (*measure)(void *ctx); /* bytes that the process uses now */
     void (*trim)(void *ctx);        /* gives the allocator's free memory back to the system */
     void *ctx;
+    size_t script_bytes; /* what the interpreters of all groups keep between commands */
     /* public, read only */
     uint64_t limit_bytes;
     uint64_t used_bytes;    /* the process's memory, as last measured */
     uint64_t data_bytes;    /* the part that is not buffers, as of the last tick */
     uint64_t claimed_bytes; /* the sum of all claims */
+    uint64_t script_max;    /* the limit of `script_bytes` */
     uint64_t refusals;
     /* private */
     uint64_t granted_bytes; /* granted since the last measurement */
