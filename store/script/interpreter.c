@@ -11,6 +11,8 @@
 #define COMPILED_MAX 1000u
 /* The most that a Lua state may keep from one script to the next, on a node of any size. */
 #define KEPT_BYTES_MAX (SCRIPT_MEMORY_MAX / 4)
+/* The least that a Lua state may keep, whatever those of other groups hold. */
+#define KEPT_BYTES_MIN ((size_t)1024 * 1024)
 /* Lua's own collector keeps the state at about twice its live data. This much more is garbage of a large script. */
 #define GARBAGE_BYTES ((size_t)2 * 1024 * 1024)
 /* Compiled scripts may take a quarter of store_speculation.kept_max, but at least this much if that allows it. */
@@ -137,7 +139,7 @@ static size_t kept_max(const struct store_scripts *s)
     const size_t all = s->speculation.kept_max != 0 ? s->speculation.kept_max : SIZE_MAX;
     const size_t others = s->host.kept_bytes != NULL ? *s->host.kept_bytes - s->counted_bytes : 0;
 
-    return min_u64(saturating_sub(all, others), KEPT_BYTES_MAX);
+    return min_u64(max_u64(saturating_sub(all, others), KEPT_BYTES_MIN), KEPT_BYTES_MAX);
 }
 
 void interpreter_close(struct store_scripts *s)
