@@ -19,7 +19,9 @@ from cluster import HOST, Client, Cluster, Node, RespError, lockstep_path, locks
 from harness import Skip, cluster_test, expect, expect_equal, expect_error, expect_same_content, test
 from merge import Merged
 from shards import ShardedCluster, sharded_test
-from test_backup import addr, run
+from test_backup import addr
+from test_backup import run as run_tool
+from test_cli import lockstep
 from test_memory import MIB, peak_bytes
 from test_snapshots import take
 
@@ -339,8 +341,8 @@ def the_interpreters_of_all_groups_share_one_limit() -> None:
     with limited(Cluster(1, regions=["eu"]), "ulimit -d 262144; exec") as cluster:
         node = cluster.nodes[0]
         for group in "abc":
-            run("group", "add", group, "eu", "--addr", addr(cluster))
-            run("prefix", "give", group + ":", group, "--addr", addr(cluster))
+            run_tool("group", "add", group, "eu", "--addr", addr(cluster))
+            run_tool("prefix", "give", group + ":", group, "--addr", addr(cluster))
         node.call("FUNCTION", "LOAD", GROWING_LIBRARY)
         with node.client(TIMEOUT_S) as client:
             for group in "abcd":
@@ -348,6 +350,23 @@ def the_interpreters_of_all_groups_share_one_limit() -> None:
                     expect_equal(client.call("FCALL", "grow", 1, group + ":key"), 1, "reply")
             kept = sum(client.call("EVAL", "return collectgarbage('count')", 1, group + ":key") for group in "abcd")
         expect(kept * 1024 < 40 * MIB, "the interpreters keep %d KiB" % kept)
+
+
+@test
+def a_small_library_keeps_its_variables_beside_a_group_that_holds_all() -> None:
+    counter = """#!lua name=counter
+        local count = 0
+        redis.register_function('count', function() count = count + 1 return count end)"""
+    need_real_sizes()
+    with limited(Cluster(1, flags=CALM, regions=["eu"]), "ulimit -d 262144; exec") as cluster:
+        run_tool("group", "add", "a", "eu", "--addr", addr(cluster))
+        run_tool("prefix", "give", "a:", "a", "--addr", addr(cluster))
+        with cluster.nodes[0].client(TIMEOUT_S) as client:
+            for library in (GROWING_LIBRARY, counter):
+                client.call("FUNCTION", "LOAD", library)
+            for count in range(1, 501):
+                client.call("FCALL", "grow", 1, "key")
+                expect_equal(client.call("FCALL", "count", 1, "a:key", "x" * (3 * MIB * (count > 300))), count, "calls so far")
 
 
 @test
@@ -478,6 +497,16 @@ def merge_groups_stay_within_a_small_address_space() -> None:
         expect(len(stored) >= 4, "only the values %r were stored", stored)
         with cluster.nodes[1].client() as client:
             wait_for(lambda: client.call("EXISTS", *("m:k%d" % n for n in stored)) == len(stored), what="the merge")
+
+
+@test
+def a_group_is_refused_if_it_would_leave_no_room() -> None:
+    need_real_sizes()
+    with limited(Cluster(1, regions=["eu"]), "ulimit -d 98304; exec") as cluster:
+        outcomes = [lockstep("group", "add", group, "eu", "--addr", addr(cluster)) for group in "abcd"]
+        expect_equal((outcomes[0].returncode, outcomes[-1].returncode), (0, 1), "exit codes for the first and last group")
+        expect("raise it on all nodes" in outcomes[-1].stderr, outcomes[-1].stderr)
+        expect_equal(cluster.nodes[0].call("SET", "key", "value"), "OK", "reply")
 
 
 @test

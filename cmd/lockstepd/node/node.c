@@ -744,6 +744,11 @@ bool node_send_optional(struct node *node, const struct group *group, uint64_t p
     return node_links_send_optional(groups_links(node->groups, node_number_of(node, group)), peer, frame);
 }
 
+bool node_fits_group(const struct node *node)
+{
+    return node_memory_fits_group(&node->memory);
+}
+
 struct merging *node_merging(struct node *node)
 {
     return node->merging;

@@ -203,13 +203,19 @@ static uint64_t merge_limit(const struct node_memory *m, const struct usage *u, 
     return memory_budget_alike(data, node_groups(m->node), u->n_merging, taken);
 }
 
-/* True if a resource limit leaves no room for data. No eviction could make room then, so the node only refuses
- * writes. An operator who has set maxmemory above what is safe has overruled that. */
-static bool lacks_address_space(const struct node_memory *m)
+/* True if the operator has set maxmemory above what is safe. That overrules what a resource limit leaves for data. */
+static bool is_overruled(const struct node_memory *m)
 {
     const struct config *c = node_config(m->node);
 
-    return m->lacks_space && (c->maxmemory <= c->maxmemory_safe || m->least.bound.tier_bytes != 0);
+    return c->maxmemory > c->maxmemory_safe && m->least.bound.tier_bytes == 0;
+}
+
+/* True if a resource limit leaves no room for data. No eviction could make room then, so the node only refuses
+ * writes. */
+static bool lacks_address_space(const struct node_memory *m)
+{
+    return m->lacks_space && !is_overruled(m);
 }
 
 static enum store_policy policy_of(const struct node_memory *m)
@@ -220,10 +226,9 @@ static enum store_policy policy_of(const struct node_memory *m)
 /* The data of all groups for which stacks, and holes that compaction has not freed, leave enough address space. */
 static uint64_t mappable_data(const struct node_memory *m, const struct usage *u)
 {
-    const struct config *c = node_config(m->node);
     uint64_t waste = 0;
 
-    if (!m->budget.counts_mappings || (c->maxmemory > c->maxmemory_safe && m->least.bound.tier_bytes == 0)) {
+    if (!m->budget.counts_mappings || is_overruled(m)) {
         return UINT64_MAX;
     }
     if (m->lacks_space) {
@@ -420,7 +425,8 @@ static void note_claims(struct node_memory *m)
 
 void node_memory_start(struct node_memory *m)
 {
-    const uint64_t needed = machine_memory_untouched(&m->budget) + memory_budget_least_mapped(&m->budget);
+    m->start_stack_bytes = machine_memory_untouched(&m->budget);
+    const uint64_t needed = m->start_stack_bytes + memory_budget_least_mapped(&m->budget);
 
     m->lacks_space = m->budget.counts_mappings && m->budget.bytes < needed;
     if (lacks_address_space(m)) {
@@ -429,6 +435,15 @@ void node_memory_start(struct node_memory *m)
                  "%llu MB",
                  m->budget.from, m->budget.n_groups, (unsigned long long)(2 * needed + m->budget.rlimit_used) >> 20);
     }
+}
+
+bool node_memory_fits_group(const struct node_memory *m)
+{
+    struct memory_budget more = m->budget;
+
+    more.n_groups++;
+    return !more.counts_mappings || is_overruled(m) ||
+           more.bytes >= m->start_stack_bytes + memory_budget_least_mapped(&more);
 }
 
 void node_memory_tick(struct node_memory *m, uint64_t now_ms)

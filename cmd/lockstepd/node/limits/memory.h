@@ -46,6 +46,7 @@ struct node_memory {
     uint64_t refresh_ms;             /* when the budget is read again */
     struct member_least least;       /* the voter that can hold the least data */
     uint64_t told_limit, told_least; /* the values that were logged last */
+    uint64_t start_stack_bytes;      /* `stack_bytes` before the groups were opened */
     bool lacks_space; /* a resource limit leaves no room for data beside the stacks (node_memory_start) */
 };
 
@@ -53,6 +54,8 @@ void node_memory_init(struct node_memory *memory, struct node *node, unsigned n_
 /* Call it when the pool's threads run, before the groups are opened. Decides, for the life of the process, whether a
  * resource limit leaves room for data beside the stacks. */
 void node_memory_start(struct node_memory *memory);
+/* False if a resource limit would leave no room for data, were the node to start with one more group. */
+bool node_memory_fits_group(const struct node_memory *memory);
 /* Call it when the members' memory bounds have changed. The limit for data must fit the voters of all groups. */
 void node_memory_follow(struct node_memory *memory);
 /* Call it every 100 ms or so: measures the real memory of the groups. `now_ms` is any clock that only goes forward. */
