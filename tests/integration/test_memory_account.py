@@ -510,6 +510,15 @@ def a_group_is_refused_if_it_would_leave_no_room() -> None:
 
 
 @test
+def no_merge_group_is_added_unless_all_leave_room() -> None:
+    need_real_sizes()
+    with limited(Cluster(3, regions=["eu", "us", "ap"]), "ulimit -d 131072; exec") as cluster:
+        outcome = lockstep("prefix", "merge", "m:", "--yes", "--addr", addr(cluster))
+        expect(outcome.returncode == 1 and "raise it on all nodes" in outcome.stderr, outcome.stderr)
+        expect(not any("eu+" in node.log_text() for node in cluster.nodes), "a merge group was added")
+
+
+@test
 def a_cache_keeps_its_keys_under_a_ulimit_that_leaves_no_room() -> None:
     need_real_sizes()
     with Cluster(1, flags=["--maxmemory-policy", "allkeys-lru"]) as cluster:

@@ -77,6 +77,12 @@ const char *node_region(const struct node *node)
     (void)node;
     return "";
 }
+bool node_fits_groups(const struct node *node, unsigned n_groups)
+{
+    (void)node;
+    (void)n_groups;
+    return true;
+}
 unsigned node_groups(const struct node *node)
 {
     (void)node;

@@ -107,6 +107,7 @@ void successor_follow(struct group *group, uint8_t uuid[16], char home[CONFIG_RE
     }
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 FAKE(unsigned node_groups(const struct node *node), 1)
+FAKE(bool node_fits_groups(const struct node *node, unsigned n_groups), n_groups <= 2)
 FAKE(struct group *node_group(struct node *node, unsigned i), NULL)
 FAKE(struct group *node_first_group(struct node *node), NULL)
 FAKE(struct config *node_config(struct node *node), NULL)
@@ -165,6 +166,13 @@ START_TEST(a_group_is_replaced_once_its_node_is_lost_and_given_up)
 }
 END_TEST
 
+START_TEST(a_recorded_group_takes_its_room_before_the_node_has_it)
+{
+    ck_assert(addition_leaves_room(NULL, "orders"));
+    ck_assert(!addition_leaves_room(NULL, "stock"));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("additions");
@@ -172,6 +180,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_group_with_keys_stays_whenever_its_node_falls_silent, 1, QUESTIONS_MAX);
     tcase_add_loop_test(tcase, a_group_that_may_run_elsewhere_stays_whenever_its_node_falls_silent, 1, QUESTIONS_MAX);
     tcase_add_test(tcase, a_group_is_replaced_once_its_node_is_lost_and_given_up);
+    tcase_add_test(tcase, a_recorded_group_takes_its_room_before_the_node_has_it);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }

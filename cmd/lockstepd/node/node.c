@@ -744,9 +744,9 @@ bool node_send_optional(struct node *node, const struct group *group, uint64_t p
     return node_links_send_optional(groups_links(node->groups, node_number_of(node, group)), peer, frame);
 }
 
-bool node_fits_group(const struct node *node)
+bool node_fits_groups(const struct node *node, unsigned n_groups)
 {
-    return node_memory_fits_group(&node->memory);
+    return node_memory_fits_groups(&node->memory, n_groups);
 }
 
 struct merging *node_merging(struct node *node)

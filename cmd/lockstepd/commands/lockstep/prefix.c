@@ -437,8 +437,13 @@ static bool check_regions(struct call *call, struct give_wait *what)
         call_error(call,
                    "ERR a cluster has at most %u groups, and with a merge group for each region this one would have %u",
                    CONFIG_GROUPS_MAX, n_groups);
+        return false;
     }
-    return n_groups <= CONFIG_GROUPS_MAX;
+    if (n_groups > node_groups(node) && !node_fits_groups(node, n_groups)) {
+        call_error(call, ERROR_GROUPS_ULIMIT);
+        return false;
+    }
+    return true;
 }
 
 static bool have_capacity(struct node *node, struct group *from, struct iovec prefix)

@@ -230,8 +230,8 @@ static void run_add(struct call *call)
         call_error(call, "ERR a cluster has at most %u groups", CONFIG_GROUPS_MAX);
     } else if (!replica_is_leader(group_replica(node_first_group(node)))) {
         reply_change(call, node_first_group(node), REPLICA_NOT_LEADER, "");
-    } else if (node_group_named(node, arg_of(a.name)) == NULL && !node_fits_group(node)) {
-        call_error(call, "ERR with another group, ulimit -d or -v would leave no room for data: raise it on all nodes");
+    } else if (!addition_leaves_room(node, a.name)) {
+        call_error(call, ERROR_GROUPS_ULIMIT);
     } else if (addition_is_first(node, a.name)) {
         call_error(call, "ERR the cluster began with the group %s, which can't be added again", a.name);
     } else {

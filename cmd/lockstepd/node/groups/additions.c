@@ -382,6 +382,16 @@ bool addition_fits(struct node *node, const char *name)
     return find_named(&all, name) != NULL || all.n < all.room;
 }
 
+bool addition_leaves_room(struct node *node, const char *name)
+{
+    struct additions all;
+
+    read_all(node, &all);
+    const unsigned n_original = CONFIG_GROUPS_MAX - all.room;
+    return find_named(&all, name) != NULL || node_group_named(node, arg_of(name)) != NULL ||
+           node_fits_groups(node, n_original + all.n + 1);
+}
+
 /* True if the replica knows no members, since it has received nothing from the group's leader yet. */
 static bool is_empty(struct group *group)
 {

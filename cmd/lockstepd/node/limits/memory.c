@@ -437,11 +437,11 @@ void node_memory_start(struct node_memory *m)
     }
 }
 
-bool node_memory_fits_group(const struct node_memory *m)
+bool node_memory_fits_groups(const struct node_memory *m, unsigned n_groups)
 {
     struct memory_budget more = m->budget;
 
-    more.n_groups++;
+    more.n_groups = n_groups;
     return !more.counts_mappings || is_overruled(m) ||
            more.bytes >= m->start_stack_bytes + memory_budget_least_mapped(&more);
 }
