@@ -301,11 +301,9 @@ def large_requests_leave_no_buffers_behind() -> None:
 def compiled_scripts_take_little_of_a_small_node() -> None:
     need_real_sizes()
     with limited(Cluster(1, flags=CALM), "ulimit -d 262144; exec") as cluster, cluster.nodes[0].client(TIMEOUT_S) as client:
-        client.call("EVAL", "return 0", 0)
-        before = account(cluster.nodes[0], "other")
-        for i in range(150):  # a short text, which takes much more once it is compiled
-            expect_equal(client.call("EVAL", "local t = {" + "function() end, " * 1500 + "} return %d" % i, 0), i, "reply")
-        expect(account(cluster.nodes[0], "other") < before + 30 * MIB, "the node keeps all that it has compiled")
+        text = "local t = {" + "function() end, " * 1500 + "} return collectgarbage('count') -- %d"  # 290 KiB once compiled
+        most_kib = max(client.call("EVAL", text % i, 0) for i in range(150))
+        expect(most_kib * 1024 <= 18 * MIB, "Lua kept %d KiB" % most_kib)
 
 
 @test
@@ -366,7 +364,8 @@ def a_small_library_keeps_its_variables_beside_a_group_that_holds_all() -> None:
                 client.call("FUNCTION", "LOAD", library)
             for count in range(1, 501):
                 client.call("FCALL", "grow", 1, "key")
-                expect_equal(client.call("FCALL", "count", 1, "a:key", "x" * (3 * MIB * (count > 300))), count, "calls so far")
+                garbage = "x" * (3 * MIB if count > 300 else 0)
+                expect_equal(client.call("FCALL", "count", 1, "a:key", garbage), count, "calls so far")
 
 
 @test
@@ -516,6 +515,22 @@ def no_merge_group_is_added_unless_all_leave_room() -> None:
         outcome = lockstep("prefix", "merge", "m:", "--yes", "--addr", addr(cluster))
         expect(outcome.returncode == 1 and "raise it on all nodes" in outcome.stderr, outcome.stderr)
         expect(not any("eu+" in node.log_text() for node in cluster.nodes), "a merge group was added")
+
+
+@test
+def merge_groups_leave_room_for_a_group_that_has_not_begun() -> None:
+    need_real_sizes()
+    with limited(Cluster(4, regions=["eu", "eu", "eu", "us"]), "ulimit -d 115000; exec") as cluster:
+        cluster.nodes[2].stop()
+        cluster.wait_leader()
+        lockstep("group", "add", "a", "eu", "--wait", 1, "--addr", addr(cluster))
+        with cluster.leader().client() as client:
+            wait_for(lambda: "group a yet" in str(client.pipeline([("LOCKSTEP", "STATUS", "GROUP", "a")])),
+                     what="the record of the group")
+        run_tool("job", "cancel", 1, "--force", "--addr", addr(cluster))
+        cluster.nodes[2].start()
+        outcome = lockstep("prefix", "merge", "m:", "--yes", "--addr", addr(cluster))
+        expect(outcome.returncode == 1 and "raise it on all nodes" in outcome.stderr, outcome.stderr)
 
 
 @test

@@ -168,8 +168,8 @@ END_TEST
 
 START_TEST(a_recorded_group_takes_its_room_before_the_node_has_it)
 {
-    ck_assert(addition_leaves_room(NULL, "orders"));
-    ck_assert(!addition_leaves_room(NULL, "stock"));
+    ck_assert(addition_fits_ulimit(NULL, "orders"));
+    ck_assert(!addition_fits_ulimit(NULL, "stock"));
 }
 END_TEST
 

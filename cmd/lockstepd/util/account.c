@@ -37,8 +37,8 @@ void account_tick(struct account *a, uint64_t limit_bytes, uint64_t data_bytes)
     a->is_trimmed = false;
     /* The interpreters take 1.5 times what they count, and as much must stay free. They get at most an eighth of the
      * limit, since data that comes later does not make them shrink. */
-    const uint64_t room = account_free(a) + a->script_bytes / 2 * 3;
-    a->script_max = max_u64(min_u64(room / 3, limit_bytes / 8), 1);
+    const uint64_t available = account_free(a) + a->script_bytes / 2 * 3;
+    a->script_max = max_u64(min_u64(available / 3, limit_bytes / 8), 1);
 }
 
 bool account_grants(struct account *a, uint64_t held, uint64_t more)

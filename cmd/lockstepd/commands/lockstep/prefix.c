@@ -403,6 +403,18 @@ static bool read_rules(struct call *call, struct give_wait *what)
     return true;
 }
 
+/* Returns the number of groups, other than merge groups, that are recorded but have not begun on this node. */
+static unsigned count_coming(struct node *node)
+{
+    struct addition missing[CONFIG_GROUPS_MAX];
+    unsigned n = 0;
+
+    for (unsigned i = additions_missing(node, missing); i > 0; i--) {
+        n += !store_is_merge_group(missing[i - 1].name);
+    }
+    return n;
+}
+
 /* Checks that each region can have its merge group. Records one that this node or a shard lacks, or that has ended.
  * Returns false after an error reply. */
 static bool check_regions(struct call *call, struct give_wait *what)
@@ -439,7 +451,7 @@ static bool check_regions(struct call *call, struct give_wait *what)
                    CONFIG_GROUPS_MAX, n_groups);
         return false;
     }
-    if (n_groups > node_groups(node) && !node_fits_groups(node, n_groups)) {
+    if (n_groups > node_groups(node) && !node_fits_groups(node, n_groups + count_coming(node))) {
         call_error(call, ERROR_GROUPS_ULIMIT);
         return false;
     }

@@ -230,7 +230,7 @@ static void run_add(struct call *call)
         call_error(call, "ERR a cluster has at most %u groups", CONFIG_GROUPS_MAX);
     } else if (!replica_is_leader(group_replica(node_first_group(node)))) {
         reply_change(call, node_first_group(node), REPLICA_NOT_LEADER, "");
-    } else if (!addition_leaves_room(node, a.name)) {
+    } else if (!addition_fits_ulimit(node, a.name)) {
         call_error(call, ERROR_GROUPS_ULIMIT);
     } else if (addition_is_first(node, a.name)) {
         call_error(call, "ERR the cluster began with the group %s, which can't be added again", a.name);

@@ -382,7 +382,7 @@ bool addition_fits(struct node *node, const char *name)
     return find_named(&all, name) != NULL || all.n < all.room;
 }
 
-bool addition_leaves_room(struct node *node, const char *name)
+bool addition_fits_ulimit(struct node *node, const char *name)
 {
     struct additions all;
 

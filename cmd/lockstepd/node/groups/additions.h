@@ -58,7 +58,7 @@ bool addition_is_first(struct node *node, const char *name);
 /* True if a group of this name is recorded already, or the cluster is below its limit of groups. */
 bool addition_fits(struct node *node, const char *name);
 /* True if a group of this name exists or is recorded already, or node_fits_groups allows one more than those. */
-bool addition_leaves_room(struct node *node, const char *name);
+bool addition_fits_ulimit(struct node *node, const char *name);
 /* True if this node's replica of an added group is empty, and waits for the node on which the group began. */
 bool addition_is_awaited(struct node *node, unsigned group);
 /* True if this is an empty replica of a leaderless group, and the first group is lost, too. The group can then only

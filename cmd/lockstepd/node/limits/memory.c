@@ -16,6 +16,8 @@
 #define CREDIT_TOLERANCE_PART 64u
 /* A node has no large work while its work takes less than 1/IDLE_PART of the memory. */
 #define IDLE_PART 64u
+/* The stacks at the start differ by less than this from one start or node to another. */
+#define START_VARIES_BYTES ((uint64_t)1024 * 1024)
 
 /* Work out how much data this node can hold per group. */
 static void find_own_bound(struct node_memory *m)
@@ -443,7 +445,7 @@ bool node_memory_fits_groups(const struct node_memory *m, unsigned n_groups)
 
     more.n_groups = n_groups;
     return !more.counts_mappings || is_overruled(m) ||
-           more.bytes >= m->start_stack_bytes + memory_budget_least_mapped(&more);
+           more.bytes >= m->start_stack_bytes + START_VARIES_BYTES + memory_budget_least_mapped(&more);
 }
 
 void node_memory_tick(struct node_memory *m, uint64_t now_ms)
