@@ -554,10 +554,16 @@ def a_cache_keeps_its_keys_under_a_ulimit_that_leaves_no_room() -> None:
             expect_equal(client.call("DBSIZE"), 2000, "the keys")
 
 
+def has_room_under(kb: int) -> bool:
+    with limited(Cluster(1), f"ulimit -d {kb}; exec") as cluster:
+        return "leaves no room" not in cluster.nodes[0].log_text()
+
+
 @test
 def a_cache_under_the_lowest_ulimit_with_room_goes_on_evicting() -> None:
     need_real_sizes()
-    with limited(Cluster(1, flags=["--maxmemory-policy", "allkeys-lru"]), "ulimit -d 73000; exec") as cluster:
+    kb = 8000 + next(kb for kb in range(65000, 120000, 4000) if has_room_under(kb))  # newer libuv has larger stacks
+    with limited(Cluster(1, flags=["--maxmemory-policy", "allkeys-lru"]), f"ulimit -d {kb}; exec") as cluster:
         node = cluster.nodes[0]
         for second in 1, 2, 1:  # the node measures its stacks again while it is idle
             with node.client() as client:
