@@ -15,7 +15,7 @@
 #define KEPT_BYTES_MIN ((size_t)1024 * 1024)
 /* Lua's own collector keeps the state at about twice its live data. This much more is garbage of a large script. */
 #define GARBAGE_BYTES ((size_t)2 * 1024 * 1024)
-/* Compiled scripts may take a quarter of store_speculation.kept_max, but at least this much if that allows it. */
+/* Compiled scripts are dropped above a quarter of store_speculation.kept_max, or above this if it is more. */
 #define COMPILED_BYTES_MIN ((size_t)8 * 1024 * 1024)
 
 static const char memory_error[] = "ERR the script uses too much memory: not executed";

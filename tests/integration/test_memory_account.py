@@ -302,8 +302,11 @@ def compiled_scripts_take_little_of_a_small_node() -> None:
     need_real_sizes()
     with limited(Cluster(1, flags=CALM), "ulimit -d 262144; exec") as cluster, cluster.nodes[0].client(TIMEOUT_S) as client:
         text = "local t = {" + "function() end, " * 1500 + "} return collectgarbage('count') -- %d"  # 290 KiB once compiled
+        client.call("EVAL", "return 0", 0)
+        before = account(cluster.nodes[0], "other")
         most_kib = max(client.call("EVAL", text % i, 0) for i in range(150))
         expect(most_kib * 1024 <= 18 * MIB, "Lua kept %d KiB" % most_kib)
+        expect(account(cluster.nodes[0], "other") < before + 36 * MIB, "the process grew by more than twice Lua's most")
 
 
 @test

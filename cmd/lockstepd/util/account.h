@@ -6,7 +6,7 @@
  * There is one rule. A holder may grow while at least as much stays free as it then holds. That leaves memory for one
  * copy of its result, and for smaller holders. Holders below ACCOUNT_LARGE_BYTES are never refused.
  *
- * Knows nothing of the holders. A NULL account grants everything. Loop thread only. */
+ * Only the Lua interpreters have a sum of their own here. A NULL account grants everything. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_UTIL_ACCOUNT_H
 #define LOCKSTEP_LOCKSTEPD_UTIL_ACCOUNT_H
 
