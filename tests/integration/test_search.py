@@ -234,7 +234,8 @@ def writes_leave_room_for_an_index_after_a_restart():
 
 @contextlib.contextmanager
 def aggregations(holder, asked, n):
-    """Clients of `asked`: n have sent a large aggregation, and then one SET, GET and INFO. The node gets all at once."""
+    """Clients of `asked`: n have sent a large aggregation, and then one SET, GET and INFO. The node gets all at once.
+    The aggregations differ, since equal ones would share their work."""
     with holder.client() as client:
         client.call("FT.CREATE", "i", "SCHEMA", "t", "TAG")
         client.write_all([("HMSET", f"{{a}}{i}", "t", i) for i in range(DOCUMENTS)])
@@ -242,14 +243,14 @@ def aggregations(holder, asked, n):
         clients = [stack.enter_context(asked.client()) for _ in range(n + 1)]
         for client in clients:
             client.call("PING")
-        asked.process.signal(signal.SIGSTOP)
-        for client in clients[:n]:
-            client.send("FT.AGGREGATE", "i", "*", "GROUPBY", 1, "@t", "LIMIT", 0, 1)
+        asked.process.pause()
+        for i, client in enumerate(clients[:n]):
+            client.send("FT.AGGREGATE", "i", f"-@t:{{none{i}}}", "GROUPBY", 1, "@t", "LIMIT", 0, 1)
         clients[n].send("SET", "k", 1)
         clients[n].send("GET", "k")
         clients[n].send("WAIT", 0, 0)  # or INFO would run first
         clients[n].send("INFO", "commandstats")
-        asked.process.signal(signal.SIGCONT)
+        asked.process.resume()
         yield clients
 
 
@@ -260,6 +261,7 @@ def a_read_passes_queued_aggregations():
         expect_equal([clients[-1].read() for _ in range(3)], ["OK", b"1", 0], "the replies")
         earlier = sum(map(int, re.findall(rb"cmdstat_ft.aggregate:calls=(\d+)", clients[-1].read())))
         expect(earlier < 300, "GET has waited for %d aggregations", earlier)
+        return f"{earlier} before it"
 
 
 @sharded_test((1, 1))
