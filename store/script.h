@@ -18,6 +18,7 @@
  * 0 if all have the flag no-writes, else 1. */
 #define SCRIPT_WRITES_COMMAND "lockstep.writes"
 
+struct store_interpreters;
 struct store_scripts;
 
 /* The request whose scripts are running. */
@@ -58,8 +59,8 @@ struct store_script_host {
     const char *(*ask)(void *ctx);
     /* Called before `bytes` are allocated at once. Returns as `ask`, and does not switch stacks. Optional. */
     const char *(*reserve)(void *ctx, size_t bytes);
-    /* What the interpreters of all engines of the node keep between commands, which they add up here. Optional. */
-    size_t *kept_bytes;
+    /* The interpreters with which this engine's shares a limit. Borrowed; optional. */
+    struct store_interpreters *interpreters;
     const struct store_script_node *node; /* borrowed; optional */
     /* Makes the ACL check for a command that the script calls. Returns NULL, or the text of the error. Optional. */
     const char *(*check_user)(void *ctx, const struct store_queued *call);
@@ -115,8 +116,6 @@ struct store_speculation {
     uint64_t memory_left, memory_max;
     /* Bytes that requests may add to store_resident_memory: permanently, and while a command runs. 0 means no limit. */
     uint64_t resident_max, peak_max;
-    /* The limit of store_script_host.kept_bytes. Compiled scripts are dropped first, then libraries. 0: no limit. */
-    size_t kept_max;
     bool is_tiered;
     unsigned full_databases; /* bit mask: commands that add to them are refused, as for `memory_left` */
     /* Error texts, in this order, for: commands that would exceed the memory limit; requests whose keys are being or

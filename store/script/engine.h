@@ -3,6 +3,7 @@
  *   eval         the commands of clients: EVAL, EVALSHA, SCRIPT
  *   shebang      the first line of a script, with its flags
  *   interpreter  the life of the Lua state, its limits, and how a script is run
+ *   heap         the memory of the Lua state
  *   functions    FCALL and FUNCTION
  *   libraries    the functions that are loaded
  *   sandbox      what scripts see: libraries that can't be changed, and no way out
@@ -76,6 +77,8 @@ struct script_run {
 void interpreter_run(struct store_scripts *s, const struct script_run *run);
 /* True if the script compiles. Otherwise the error has been replied. */
 bool interpreter_compiles(struct store_scripts *s, const struct script_run *run);
+void interpreter_init(struct store_scripts *s);
+void interpreter_fini(struct store_scripts *s);
 void interpreter_close(struct store_scripts *s);
 /* Frees garbage, or the whole state if that is too large. Call only after a command: a function needs its libraries. */
 void interpreter_tidy(struct store_scripts *s);

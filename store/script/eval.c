@@ -323,6 +323,7 @@ void eval_command(struct store_scripts *s, const struct store_command *command, 
         return;
     }
     const size_t begin = reply->len;
+    s->is_in_command = true;
     s->database = words->database;
     s->refusal = NULL;
     s->read_only = (command->flags & (COMMAND_READ | COMMAND_INTERNAL)) == COMMAND_READ;
@@ -342,4 +343,5 @@ void eval_command(struct store_scripts *s, const struct store_command *command, 
         s->ended = s->refusal;
     }
     interpreter_tidy(s);
+    s->is_in_command = false;
 }

@@ -1,21 +1,22 @@
 /* The Lua state. It lives from one script to the next, and keeps what it has compiled. It is recreated after a script
  * was aborted, and when it uses too much memory. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/number.h"
+#include "store/interpreters.h"
 #include "store/script/engine.h"
 
 /* The most compiled scripts that are cached. Above this, all are dropped. */
 #define COMPILED_MAX 1000u
-/* The most that a Lua state may keep from one script to the next, on a node of any size. */
-#define KEPT_BYTES_MAX (SCRIPT_MEMORY_MAX / 4)
+/* The most that a Lua state may keep from one script to the next, on a node of any size. This and the next sizes are of
+ * its heap, in which 64 MiB of the smallest objects fit. */
+#define KEPT_BYTES_MAX ((size_t)96 * 1024 * 1024)
 /* The least that a Lua state may keep, whatever those of other groups hold. */
-#define KEPT_BYTES_MIN ((size_t)1024 * 1024)
+#define KEPT_BYTES_MIN ((size_t)2 * 1024 * 1024)
 /* Lua's own collector keeps the state at about twice its live data. This much more is garbage of a large script. */
 #define GARBAGE_BYTES ((size_t)2 * 1024 * 1024)
-/* Compiled scripts are dropped above a quarter of store_speculation.kept_max, or above this if it is more. */
+/* Compiled scripts are dropped above a sixteenth of store_interpreters.bytes_max, or above this if it is more. */
 #define COMPILED_BYTES_MIN ((size_t)8 * 1024 * 1024)
 
 static const char memory_error[] = "ERR the script uses too much memory: not executed";
@@ -76,7 +77,9 @@ static void *allocate(void *ctx, void *block, size_t old_bytes, size_t bytes)
     }
     if (bytes == 0) {
         s->lua_bytes -= old_bytes;
-        free(block);
+        if (block != NULL) {
+            script_heap_release(&s->heap, block);
+        }
         return NULL;
     }
     const char *refusal = bytes > old_bytes ? reserve(s, bytes - old_bytes) : NULL;
@@ -84,7 +87,7 @@ static void *allocate(void *ctx, void *block, size_t old_bytes, size_t bytes)
         end_script(s, refusal);
         return NULL;
     }
-    void *made = realloc(block, bytes);
+    void *made = block != NULL ? script_heap_resize(&s->heap, block, bytes) : script_heap_alloc(&s->heap, bytes);
     if (bytes > SCRIPT_SHORT_BYTES && bytes > s->longest) {
         s->longest = bytes;
         if (s->current != NULL) {
@@ -123,23 +126,18 @@ static void hook(lua_State *lua, lua_Debug *debug)
 
 /* --- The state ---------------------------------------------------------------------------------------------------- */
 
-/* Updates this state's part of the sum over the node's engines. */
-static void count_kept(struct store_scripts *s)
+static size_t shared_max(const struct store_scripts *s)
 {
-    if (s->host.kept_bytes != NULL) {
-        *s->host.kept_bytes += s->lua_bytes - s->counted_bytes;
-        s->counted_bytes = s->lua_bytes;
-    }
+    return s->host.interpreters != NULL ? s->host.interpreters->bytes_max : SIZE_MAX;
 }
 
 /* Returns the most that the state may keep between commands. The variables of libraries grow in steps that no other
  * limit refuses. */
 static size_t kept_max(const struct store_scripts *s)
 {
-    const size_t all = s->speculation.kept_max != 0 ? s->speculation.kept_max : SIZE_MAX;
-    const size_t others = s->host.kept_bytes != NULL ? *s->host.kept_bytes - s->counted_bytes : 0;
+    const size_t others = s->host.interpreters != NULL ? store_interpreters_idle_bytes(s->host.interpreters) : 0;
 
-    return min_u64(max_u64(saturating_sub(all, others), KEPT_BYTES_MIN), KEPT_BYTES_MAX);
+    return min_u64(max_u64(saturating_sub(shared_max(s), others), KEPT_BYTES_MIN), KEPT_BYTES_MAX);
 }
 
 void interpreter_close(struct store_scripts *s)
@@ -154,7 +152,66 @@ void interpreter_close(struct store_scripts *s)
     s->n_compiled = 0;
     s->live_bytes = 0;
     s->functions_digest = 0;
-    count_kept(s);
+    script_heap_trim(&s->heap);
+}
+
+static void close_at_once(struct store_scripts *s)
+{
+    s->closing = true;
+    interpreter_close(s);
+    s->closing = false;
+}
+
+void interpreter_init(struct store_scripts *s)
+{
+    struct store_interpreters *all = s->host.interpreters;
+
+    if (all != NULL) {
+        s->heap.total_bytes = &all->bytes;
+        s->next = all->first;
+        all->first = s;
+    }
+}
+
+void interpreter_fini(struct store_scripts *s)
+{
+    close_at_once(s);
+    if (s->host.interpreters != NULL) {
+        struct store_scripts **link = &s->host.interpreters->first;
+        while (*link != s) {
+            link = &(*link)->next;
+        }
+        *link = s->next;
+    }
+}
+
+static size_t idle_bytes(const struct store_scripts *s)
+{
+    return s->lua != NULL && !s->is_in_command ? s->heap.bytes : 0;
+}
+
+size_t store_interpreters_idle_bytes(const struct store_interpreters *all)
+{
+    size_t bytes = 0;
+
+    for (const struct store_scripts *s = all->first; s != NULL; s = s->next) {
+        bytes += idle_bytes(s);
+    }
+    return bytes;
+}
+
+bool store_interpreters_close_one(struct store_interpreters *all)
+{
+    struct store_scripts *largest = all->first;
+
+    for (struct store_scripts *s = all->first; s != NULL; s = s->next) {
+        largest = idle_bytes(s) > idle_bytes(largest) ? s : largest;
+    }
+    if (largest == NULL || idle_bytes(largest) <= KEPT_BYTES_MIN + GARBAGE_BYTES) {
+        return false;
+    }
+    close_at_once(largest);
+    return true;
 }
 
 static int open_main(lua_State *lua)
@@ -362,11 +419,14 @@ void interpreter_call(struct store_scripts *s, lua_CFunction main, void *ctx, st
 /* A cycle only halves Lua's buffer for concatenations, and its table of strings. So it is repeated while it gains. */
 static void collect(struct store_scripts *s)
 {
+    size_t before;
+
     do {
-        s->live_bytes = s->lua_bytes;
+        before = s->lua_bytes;
         (void)lua_gc(s->lua, LUA_GCCOLLECT, 0);
-    } while (s->lua_bytes + GARBAGE_BYTES / 2 < s->live_bytes);
-    s->live_bytes = s->lua_bytes;
+    } while (s->lua_bytes + GARBAGE_BYTES / 2 < before);
+    script_heap_trim(&s->heap);
+    s->live_bytes = s->heap.bytes;
 }
 
 static int tidy_main(lua_State *lua)
@@ -382,7 +442,7 @@ static int tidy_main(lua_State *lua)
     lua_rawset(lua, -3);
     collect(s);
     /* The state may double before the next collection. Libraries stay, since the next call would load them again. */
-    const size_t most = min_u64(max_u64(s->speculation.kept_max / 4, COMPILED_BYTES_MIN), kept_max(s));
+    const size_t most = min_u64(max_u64(shared_max(s) / 16, COMPILED_BYTES_MIN), kept_max(s));
     if (s->n_compiled > 1 && s->live_bytes > most) {
         lua_newtable(lua);
         lua_rawseti(lua, LUA_REGISTRYINDEX, REGISTRY_COMPILED);
@@ -397,16 +457,16 @@ void interpreter_tidy(struct store_scripts *s)
 {
     bool is_too_large = false;
 
-    if (s->lua != NULL && s->lua_bytes > min_u64(2 * s->live_bytes, kept_max(s)) + GARBAGE_BYTES) {
+    if (s->heap.bytes > GARBAGE_BYTES && s->lua != NULL &&
+        s->heap.bytes > min_u64(2 * s->live_bytes, kept_max(s)) + GARBAGE_BYTES) {
         interpreter_enter(s, s->lua);
         (void)lua_cpcall(s->lua, tidy_main, NULL);
         lua_settop(s->lua, 0);
-        is_too_large = s->lua_bytes > kept_max(s);
+        is_too_large = s->heap.bytes > kept_max(s);
     }
     if (is_too_large || s->n_compiled > COMPILED_MAX || libraries_are_gone(s)) {
         interpreter_close(s);
     }
-    count_kept(s);
 }
 
 void interpreter_run(struct store_scripts *s, const struct script_run *run)

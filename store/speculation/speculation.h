@@ -15,6 +15,7 @@
 #include "store/script.h"
 #include "store/speculation/last_uses.h"
 #include "store/speculation/overlay.h"
+#include "store/script/heap.h"
 #include "store/script/texts.h"
 
 /* A cache entry: the SHA-1 of a script's text, found by a cheaper hash. */
@@ -80,13 +81,15 @@ struct store_scripts {
     struct last_uses last_uses;             /* the last uses of the measured request's keys */
     bool has_run;                           /* the measured request has passed its guards */
     /* The interpreter. */
-    struct lua_State *lua;     /* the Lua state; if NULL, the next script creates it */
-    size_t live_bytes;         /* `lua_bytes` after the last full collection */
-    size_t counted_bytes;      /* this state's part of store_script_host.kept_bytes */
-    size_t lua_bytes, work;    /* bytes in use; bytes allocated and freed since the host was last polled */
-    size_t longest;            /* an upper bound on the bytes of any Lua string */
-    struct lua_State *current; /* the coroutine that runs */
-    bool closing;              /* the engine is being freed, so the host is not polled */
+    struct lua_State *lua; /* the Lua state; if NULL, the next script creates it */
+    struct script_heap heap;
+    struct store_scripts *next; /* the next engine of host.interpreters */
+    size_t live_bytes;          /* `heap.bytes` after the last full collection */
+    size_t lua_bytes, work;     /* bytes in use; bytes allocated and freed since the host was last polled */
+    size_t longest;             /* an upper bound on the bytes of any Lua string */
+    struct lua_State *current;  /* the coroutine that runs */
+    bool is_in_command;         /* a command uses the state, and may be paused */
+    bool closing;               /* the state is being closed from outside, so the host is not polled */
     unsigned n_compiled;
     uint64_t n_calls, n_compared;
     uint64_t functions_digest; /* the digest of the loaded libraries, or 0 if none were loaded */

@@ -8,6 +8,7 @@ import json
 import os
 import random
 import re
+import select
 import statistics
 import subprocess
 import threading
@@ -243,6 +244,17 @@ def account(node: Node, field: str) -> int:
     return int(node.info("memory")["mem_account_" + field])
 
 
+def fill_up(node: Node) -> int:
+    """Returns the number of keys at the first -OOM."""
+    with node.client(TIMEOUT_S) as client:
+        for batch in range(10000):
+            reply, = client.pipeline([("MSET", *(word for i in range(50) for word in ("%d.%d" % (batch, i), "v" * 1000)))])
+            if reply != "OK":
+                expect(str(reply).startswith("OOM"), "the node answers %s" % reply)
+                break
+        return client.call("DBSIZE")
+
+
 @test
 def writes_that_wait_do_not_raise_the_limit() -> None:
     """Writes that can't be committed take all that the account grants, and hardly anything of their connections."""
@@ -378,14 +390,69 @@ def the_variables_of_a_library_leave_room_for_the_data() -> None:
         client.call("FUNCTION", "LOAD", GROWING_LIBRARY)
         for _ in range(740):
             expect_equal(client.call("FCALL", "grow", 0), 1, "reply")
-        try:
-            for batch in range(3000):
-                client.call("MSET", *(word for i in range(50) for word in ("%d.%d" % (batch, i), "v" * 1000)))
-        except RespError as error:
-            expect(str(error).startswith("OOM"), "the node answers %s" % error)
-        expect(20000 < client.call("DBSIZE") < 150000, "the node did not fill up to its usual limit")
+        expect(20000 < fill_up(cluster.nodes[0]) < 150000, "the node did not fill up to its usual limit")
         for _ in range(740):
             expect_equal(client.call("FCALL", "grow", 0), 1, "reply of a full node")
+
+
+def large_library(n_entries: int) -> str:
+    """Each entry takes about 150 bytes, and each call leaves 160 KB of garbage."""
+    return """#!lua name=large
+        local count, entries = 0, {}
+        local function call()
+            for i = #entries + 1, %d do entries[i] = {i, 'e' .. i} end
+            for i = 1, 2000 do local garbage = {i} end
+            count = count + 1
+            return count
+        end
+        redis.register_function{function_name = 'count', callback = call, flags = {'no-writes'}}""" % n_entries
+
+
+@test
+def a_large_library_borrows_the_memory_that_the_data_does_not_use() -> None:
+    need_real_sizes()
+    with limited(Cluster(1, flags=CALM), "ulimit -d 200000; exec") as cluster, cluster.nodes[0].client(TIMEOUT_S) as client:
+        node = cluster.nodes[0]
+        usual = fill_up(node)
+        client.call("FLUSHALL", "SYNC")
+        wait_for(lambda: account(node, "used") < 50 * MIB, what="the memory of the data to be free")
+        client.call("FUNCTION", "LOAD", large_library(300000))
+        for count in range(1, 401):
+            expect_equal(client.call("FCALL", "count", 0), count, "calls so far")
+        kib = client.call("EVAL", "collectgarbage() return collectgarbage('count')", 0)
+        expect(kib * 1024 > 40 * MIB, "the library has only %d KiB", kib)
+        expect(fill_up(node) > usual * 0.95, "the node holds less data than before")
+        expect(client.call("EVAL", "return collectgarbage('count')", 0) < 1024, "Lua still holds the library")
+
+
+@test
+def a_large_request_gets_the_memory_that_a_library_has_borrowed() -> None:
+    need_real_sizes()
+    with limited(Cluster(1, flags=CALM), "ulimit -d 262144; exec") as cluster, cluster.nodes[0].client(TIMEOUT_S) as client:
+        client.call("FUNCTION", "LOAD", large_library(400000))
+        expect_equal([client.call("FCALL", "count", 0) for _ in range(2)], [1, 2], "calls so far")
+        expect_equal(client.call("SETRANGE", "huge", 64 * MIB, "x"), 64 * MIB + 1, "the length")
+
+
+@test
+def scripts_leave_no_address_space_behind() -> None:
+    """Clients that connect while a script runs leave blocks in the C library's heap, which then can't shrink."""
+    need_real_sizes()
+    script = "local chain for i = 1, ARGV[1] do chain = {chain} end for i = 1, 1e7 do end return 1"
+    with limited(Cluster(2, flags=CALM), "ulimit -d 262144; exec") as cluster, contextlib.ExitStack() as stack:
+        first = cluster.leader()
+        second, = (node for node in cluster.nodes if node is not first)
+        with first.client(TIMEOUT_S) as client:
+            for n_tables in range(700000, 2500000, 250000):
+                client.send("EVAL", script, 0, n_tables)
+                while not select.select([client.socket], [], [], 0.02)[0]:
+                    stack.enter_context(first.client()).call("PING")
+                reply = client.read()
+                expect(reply == 1 or "out of memory" in str(reply), "the script answers %s", reply)
+        run_tool("transfer", second.id, "--addr", addr(cluster))
+        n_keys = fill_up(second)
+        expect(n_keys > 50000, "the cluster holds only %d keys", n_keys)
+        expect_equal(first.call("DBSIZE"), n_keys, "the keys at the former leader")
 
 
 @test

@@ -7,11 +7,14 @@
 /* Measuring memory takes some microseconds, so it is repeated only after this many bytes, or this much time. */
 #define UNMEASURED_BYTES_MAX ((uint64_t)4 * 1024 * 1024)
 #define CLAIM_INTERVAL_US 1000u
+/* A full node has this part of the limit to spare for the interpreters. */
+#define UNLENT_PART 8u
 
 static void measure(struct account *a)
 {
     a->used_bytes = a->measure(a->ctx);
     a->granted_bytes = 0;
+    a->interpreters.bytes_max = saturating_sub(a->limit_bytes + a->interpreters.bytes, a->used_bytes) / 2;
 }
 
 static void trim(struct account *a)
@@ -35,10 +38,38 @@ void account_tick(struct account *a, uint64_t limit_bytes, uint64_t data_bytes)
         trim(a); /* data grows without reserving, and can't reuse the allocator's free memory */
     }
     a->is_trimmed = false;
-    /* The interpreters take 1.5 times what they count, and as much must stay free. They get at most an eighth of the
-     * limit, since data that comes later does not make them shrink. */
-    const uint64_t available = account_free(a) + a->script_bytes / 2 * 3;
-    a->script_max = max_u64(min_u64(available / 3, limit_bytes / 8), 1);
+}
+
+static bool has_lent(const struct account *a)
+{
+    const uint64_t unlent = a->limit_bytes / UNLENT_PART;
+
+    return a->interpreters.bytes > unlent && store_interpreters_idle_bytes(&a->interpreters) > unlent;
+}
+
+/* Returns true if `needed` bytes are free, or can be made free. */
+static bool make_free(struct account *a, uint64_t needed)
+{
+    if (needed > account_free(a) && !a->is_trimmed) {
+        trim(a);
+    }
+    while (needed > account_free(a)) {
+        if (!has_lent(a) || needed > account_free(a) + store_interpreters_idle_bytes(&a->interpreters) ||
+            !store_interpreters_close_one(&a->interpreters)) {
+            return false;
+        }
+        trim(a);
+    }
+    return true;
+}
+
+/* An interpreter collects its garbage only a little above its limit. So less than it holds needs to be free here. */
+void account_reclaim(struct account *a)
+{
+    if (has_lent(a)) {
+        measure(a);
+        (void)make_free(a, store_interpreters_idle_bytes(&a->interpreters) / 3 * 2);
+    }
 }
 
 bool account_grants(struct account *a, uint64_t held, uint64_t more)
@@ -51,10 +82,7 @@ bool account_grants(struct account *a, uint64_t held, uint64_t more)
     if (a->granted_bytes + more > UNMEASURED_BYTES_MAX || needed > account_free(a)) {
         measure(a);
     }
-    if (needed > account_free(a) && !a->is_trimmed) {
-        trim(a);
-    }
-    if (needed > account_free(a)) {
+    if (!make_free(a, needed)) {
         return false;
     }
     a->granted_bytes += more;

@@ -6,13 +6,18 @@
  * There is one rule. A holder may grow while at least as much stays free as it then holds. That leaves memory for one
  * copy of its result, and for smaller holders. Holders below ACCOUNT_LARGE_BYTES are never refused.
  *
- * Only the Lua interpreters have a sum of their own here. A NULL account grants everything. Loop thread only. */
+ * What the Lua interpreters keep between commands is one holder. Above an eighth of the limit it is only lent: it is
+ * taken back when the data grows, or when another holder needs it.
+ *
+ * A NULL account grants everything. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_UTIL_ACCOUNT_H
 #define LOCKSTEP_LOCKSTEPD_UTIL_ACCOUNT_H
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+
+#include "store/interpreters.h"
 
 #define ACCOUNT_LARGE_BYTES ((uint64_t)256 * 1024)
 
@@ -22,13 +27,12 @@ struct account {
     uint64_t (*measure)(void *ctx); /* bytes that the process uses now */
     void (*trim)(void *ctx);        /* gives the allocator's free memory back to the system */
     void *ctx;
-    size_t script_bytes; /* what the interpreters of all groups keep between commands */
+    struct store_interpreters interpreters; /* those of all groups. The account sets their limit */
     /* public, read only */
     uint64_t limit_bytes;
     uint64_t used_bytes;    /* the process's memory, as last measured */
     uint64_t data_bytes;    /* the part that is not buffers, as of the last tick */
     uint64_t claimed_bytes; /* the sum of all claims */
-    uint64_t script_max;    /* the limit of `script_bytes` */
     uint64_t refusals;
     /* private */
     uint64_t granted_bytes; /* granted since the last measurement */
@@ -37,6 +41,8 @@ struct account {
 
 /* Call it at the start, and every 100 ms or so. `data_bytes` is the part of the process that is not buffers. */
 void account_tick(struct account *account, uint64_t limit_bytes, uint64_t data_bytes);
+/* Takes back lent memory if little is free. Call it in each loop iteration, since data grows without reserving. */
+void account_reclaim(struct account *account);
 /* Returns the free bytes at the last measurement, less what was granted since. */
 uint64_t account_free(const struct account *account);
 

@@ -430,7 +430,6 @@ void scripts_begin_speculation(struct executor *ex, const struct exec_batch *bat
                                       .claimed = takes_part(ex, s->batch) ? claims_granted(ex) : NULL,
                                       .level = s->speculation.level,
                                       .is_early = s->speculation.is_early,
-                                      .kept_max = ex->config.account != NULL ? ex->config.account->script_max : 0,
                                       .not_here = is_sharded ? ERROR_SLOT_MOVING : ERROR_GIVING,
                                       .other_group = is_sharded ? ERROR_CROSS_SLOTS : ERROR_CROSSSLOT,
                                       .all_groups = is_sharded ? ERROR_ALL_SHARDS_ALONE : ERROR_ALL_GROUPS,
@@ -714,7 +713,7 @@ bool scripts_init(struct executor *ex)
     struct account *account = ex->config.account;
     const struct store_script_host host = {.ask = ask_cb,
                                            .reserve = reserve_cb,
-                                           .kept_bytes = account != NULL ? &account->script_bytes : NULL,
+                                           .interpreters = account != NULL ? &account->interpreters : NULL,
                                            .node = ex->config.script_node,
                                            .calls = calls_cb,
                                            .called = called_cb,

@@ -378,6 +378,7 @@ static bool credit_is_stale(struct node_memory *m)
 
 void node_memory_iteration_end(struct node_memory *m)
 {
+    account_reclaim(&m->account);
     if (m->is_shared != replica_feature_level_may_be(group_replica(node_first_group(m->node)), LEVEL_SHARED_MEMORY)) {
         m->is_shared = !m->is_shared;
         renew_bounds(m);

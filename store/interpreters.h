@@ -1,0 +1,25 @@
+/* The Lua interpreters of one process, which share a limit for what they keep between commands. Each belongs to an
+ * engine (script.h). Loop thread only. */
+#ifndef LOCKSTEP_STORE_INTERPRETERS_H
+#define LOCKSTEP_STORE_INTERPRETERS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+/* Starts as zeros. It must not move while it has engines. */
+struct store_interpreters {
+    /* public */
+    size_t bytes_max; /* above this, an interpreter drops its compiled scripts after a command, and then its libraries */
+    /* public, read only */
+    size_t bytes; /* held from the system, also by running scripts */
+    /* private */
+    struct store_scripts *first;
+};
+
+/* Returns the part of `bytes` that is held by interpreters in which no command runs. */
+size_t store_interpreters_idle_bytes(const struct store_interpreters *all);
+/* Closes the largest idle interpreter. Returns false if all are small. It does not switch stacks, and may be called
+ * while a script runs. */
+bool store_interpreters_close_one(struct store_interpreters *all);
+
+#endif
