@@ -9,7 +9,7 @@
 /* Starts as zeros. It must not move while it has engines. */
 struct store_interpreters {
     /* public */
-    size_t bytes_max; /* above this, an interpreter drops its compiled scripts after a command, and then its libraries */
+    size_t bytes_max; /* above this, an interpreter drops its compiled scripts, and then its libraries */
     /* public, read only */
     size_t bytes; /* held from the system, also by running scripts */
     /* private */

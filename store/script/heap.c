@@ -26,8 +26,8 @@
 #define TRIES 4u
 
 struct script_block {
-    uint32_t bytes; /* with the head; a multiple of 8 */
-    uint32_t before : 30; /* the size of the preceding block; 0 for the first of a segment */
+    uint32_t bytes;                     /* with the head; a multiple of 8 */
+    uint32_t before : 30;               /* the size of the preceding block; 0 for the first of a segment */
     uint32_t is_free : 1, is_alone : 1; /* `is_alone`: it comes from malloc */
     /* The contents begin here. A free block has these links instead. */
     struct script_block *next, **link;

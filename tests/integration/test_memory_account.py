@@ -13,6 +13,7 @@ import statistics
 import subprocess
 import threading
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import privileges
@@ -574,8 +575,28 @@ def a_group_is_refused_if_it_would_leave_no_room() -> None:
     with limited(Cluster(1, regions=["eu"]), "ulimit -d 98304; exec") as cluster:
         outcomes = [lockstep("group", "add", group, "eu", "--addr", addr(cluster)) for group in "abcd"]
         expect_equal((outcomes[0].returncode, outcomes[-1].returncode), (0, 1), "exit codes for the first and last group")
-        expect("raise it on all nodes" in outcomes[-1].stderr, outcomes[-1].stderr)
+        expect("no room for data" in outcomes[-1].stderr, outcomes[-1].stderr)
         expect_equal(cluster.nodes[0].call("SET", "key", "value"), "OK", "reply")
+
+
+@test
+def a_group_is_refused_if_it_would_leave_a_follower_no_room() -> None:
+    need_real_sizes()
+    with limited(Cluster(3, regions=["eu"]), 'case " $* " in *"/node-3 "*) ulimit -d 110000;; esac; exec') as cluster:
+        first, _, small = cluster.nodes
+        wait_for(lambda: any(b"most-groups-of-node-3" in path.read_bytes() for path in Path(first.files).glob("wal-*")),
+                 what="node 3 to store its bound")
+        if cluster.leader() is small:
+            run_tool("transfer", first.id, "--addr", addr(cluster))
+        outcomes = [lockstep("group", "add", group, "eu", "--addr", addr(cluster)) for group in "abcd"]
+        expect_equal((outcomes[0].returncode, outcomes[-1].returncode), (0, 1), "exit codes for the first and last group")
+        expect("leave node 3 no room" in outcomes[-1].stderr, outcomes[-1].stderr)
+        small.stop()
+        expect_equal(lockstep("group", "add", "d", "eu", "--addr", addr(cluster)).stderr, outcomes[-1].stderr, "the error")
+        expect("leaves no room" not in small.log_text(), "node 3 had no room for data")
+        limited(cluster, "exec")
+        small.start()
+        wait_for(lambda: lockstep("group", "add", "d", "eu", "--addr", addr(cluster)).returncode == 0, what="the advice to work")
 
 
 @test
@@ -583,7 +604,7 @@ def no_merge_group_is_added_unless_all_leave_room() -> None:
     need_real_sizes()
     with limited(Cluster(3, regions=["eu", "us", "ap"]), "ulimit -d 131072; exec") as cluster:
         outcome = lockstep("prefix", "merge", "m:", "--yes", "--addr", addr(cluster))
-        expect(outcome.returncode == 1 and "raise it on all nodes" in outcome.stderr, outcome.stderr)
+        expect(outcome.returncode == 1 and "no room for data" in outcome.stderr, outcome.stderr)
         expect(not any("eu+" in node.log_text() for node in cluster.nodes), "a merge group was added")
 
 
@@ -600,7 +621,7 @@ def merge_groups_leave_room_for_a_group_that_has_not_begun() -> None:
         run_tool("job", "cancel", 1, "--force", "--addr", addr(cluster))
         cluster.nodes[2].start()
         outcome = lockstep("prefix", "merge", "m:", "--yes", "--addr", addr(cluster))
-        expect(outcome.returncode == 1 and "raise it on all nodes" in outcome.stderr, outcome.stderr)
+        expect(outcome.returncode == 1 and "no room for data" in outcome.stderr, outcome.stderr)
 
 
 @test

@@ -77,11 +77,11 @@ const char *node_region(const struct node *node)
     (void)node;
     return "";
 }
-bool node_fits_groups(const struct node *node, unsigned n_groups)
+uint64_t node_too_small_for(struct node *node, unsigned n_groups)
 {
     (void)node;
     (void)n_groups;
-    return true;
+    return 0;
 }
 unsigned node_groups(const struct node *node)
 {

@@ -107,7 +107,6 @@ void successor_follow(struct group *group, uint8_t uuid[16], char home[CONFIG_RE
     }
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 FAKE(unsigned node_groups(const struct node *node), 1)
-FAKE(bool node_fits_groups(const struct node *node, unsigned n_groups), n_groups <= 2)
 FAKE(struct group *node_group(struct node *node, unsigned i), NULL)
 FAKE(struct group *node_first_group(struct node *node), NULL)
 FAKE(struct config *node_config(struct node *node), NULL)
@@ -168,8 +167,9 @@ END_TEST
 
 START_TEST(a_recorded_group_takes_its_room_before_the_node_has_it)
 {
-    ck_assert(addition_fits_ulimit(NULL, "orders"));
-    ck_assert(!addition_fits_ulimit(NULL, "stock"));
+    ck_assert(!addition_is_new(NULL, "orders"));
+    ck_assert(addition_is_new(NULL, "stock"));
+    ck_assert_uint_eq(additions_count_groups(NULL), 2);
 }
 END_TEST
 

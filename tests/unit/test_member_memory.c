@@ -70,6 +70,15 @@ void store_search_set_peak(struct store *store, uint64_t bytes, bool is_tiered)
 {
     (void)store, (void)bytes, (void)is_tiered;
 }
+size_t store_interpreters_idle_bytes(const struct store_interpreters *all)
+{
+    return all->bytes;
+}
+bool store_interpreters_close_one(struct store_interpreters *all)
+{
+    (void)all;
+    return false;
+}
 uint64_t store_mapped_holes(const struct store *store)
 {
     (void)store;

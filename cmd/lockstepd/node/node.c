@@ -744,9 +744,9 @@ bool node_send_optional(struct node *node, const struct group *group, uint64_t p
     return node_links_send_optional(groups_links(node->groups, node_number_of(node, group)), peer, frame);
 }
 
-bool node_fits_groups(const struct node *node, unsigned n_groups)
+uint64_t node_too_small_for(struct node *node, unsigned n_groups)
 {
-    return node_memory_fits_groups(&node->memory, n_groups);
+    return member_memory_too_small(&node->memory.members, node_first_group(node), n_groups);
 }
 
 struct merging *node_merging(struct node *node)

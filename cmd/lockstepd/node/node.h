@@ -69,8 +69,8 @@ void node_announce_restart(struct node *node);
 void node_stop(struct node *node);
 void node_free(struct node *node);
 
-/* False if a resource limit would leave this node no room for data with so many groups. */
-bool node_fits_groups(const struct node *node, unsigned n_groups);
+/* Returns a member whose ulimit would leave no room for data with so many groups, or 0. */
+uint64_t node_too_small_for(struct node *node, unsigned n_groups);
 /* These return the number of groups, and group `i`. Group 0 is the first group. Groups stay until the node stops. */
 unsigned node_groups(const struct node *node);
 struct group *node_group(struct node *node, unsigned i);

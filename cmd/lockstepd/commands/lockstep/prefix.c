@@ -403,16 +403,21 @@ static bool read_rules(struct call *call, struct give_wait *what)
     return true;
 }
 
-/* Returns the number of groups, other than merge groups, that are recorded but have not begun on this node. */
-static unsigned count_coming(struct node *node)
+/* Checks that the cluster can have `n_new` merge groups more. Returns false after an error reply. */
+static bool check_count(struct call *call, unsigned n_new)
 {
-    struct addition missing[CONFIG_GROUPS_MAX];
-    unsigned n = 0;
+    struct node *node = call->session->owner->node;
+    const unsigned n_groups = additions_count_groups(node) + n_new;
+    const uint64_t small = node_too_small_for(node, n_groups);
 
-    for (unsigned i = additions_missing(node, missing); i > 0; i--) {
-        n += !store_is_merge_group(missing[i - 1].name);
+    if (n_groups > CONFIG_GROUPS_MAX) {
+        call_error(call,
+                   "ERR a cluster has at most %u groups, and with a merge group for each region this one would have %u",
+                   CONFIG_GROUPS_MAX, n_groups);
+    } else if (small != 0) {
+        call_error(call, ERROR_GROUPS_ULIMIT, (unsigned long long)small);
     }
-    return n;
+    return n_groups <= CONFIG_GROUPS_MAX && small == 0;
 }
 
 /* Checks that each region can have its merge group. Records one that this node or a shard lacks, or that has ended.
@@ -421,7 +426,7 @@ static bool check_regions(struct call *call, struct give_wait *what)
 {
     struct node *node = call->session->owner->node;
     struct replica_info info;
-    unsigned n_groups = node_groups(node);
+    unsigned n_new = 0;
 
     replica_info(group_replica(node_first_group(node)), &info);
     for (unsigned i = 0; i < info.n_servers; i++) {
@@ -442,20 +447,10 @@ static bool check_regions(struct call *call, struct give_wait *what)
         struct group *group = node_group_named(node, arg_of(name));
         if (first == i && (group == NULL || group_is_retired(group) || is_being_added(call->session->owner, group))) {
             memcpy(what->lacks, name, sizeof name);
-            n_groups += group == NULL;
+            n_new += addition_is_new(node, name);
         }
     }
-    if (n_groups > CONFIG_GROUPS_MAX) {
-        call_error(call,
-                   "ERR a cluster has at most %u groups, and with a merge group for each region this one would have %u",
-                   CONFIG_GROUPS_MAX, n_groups);
-        return false;
-    }
-    if (n_groups > node_groups(node) && !node_fits_groups(node, n_groups + count_coming(node))) {
-        call_error(call, ERROR_GROUPS_ULIMIT);
-        return false;
-    }
-    return true;
+    return n_new == 0 || check_count(call, n_new);
 }
 
 static bool have_capacity(struct node *node, struct group *from, struct iovec prefix)

@@ -382,14 +382,17 @@ bool addition_fits(struct node *node, const char *name)
     return find_named(&all, name) != NULL || all.n < all.room;
 }
 
-bool addition_fits_ulimit(struct node *node, const char *name)
+bool addition_is_new(struct node *node, const char *name)
+{
+    return find_group(node, name) == NULL && !find_known(node, name, &(struct addition){0});
+}
+
+unsigned additions_count_groups(struct node *node)
 {
     struct additions all;
 
     read_all(node, &all);
-    const unsigned n_original = CONFIG_GROUPS_MAX - all.room;
-    return find_named(&all, name) != NULL || node_group_named(node, arg_of(name)) != NULL ||
-           node_fits_groups(node, n_original + all.n + 1);
+    return CONFIG_GROUPS_MAX - all.room + all.n;
 }
 
 /* True if the replica knows no members, since it has received nothing from the group's leader yet. */

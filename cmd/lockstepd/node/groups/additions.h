@@ -57,8 +57,10 @@ void addition_avoid_used_origin(struct node *node, struct addition *addition);
 bool addition_is_first(struct node *node, const char *name);
 /* True if a group of this name is recorded already, or the cluster is below its limit of groups. */
 bool addition_fits(struct node *node, const char *name);
-/* True if a group of this name exists or is recorded already, or node_fits_groups allows one more than those. */
-bool addition_fits_ulimit(struct node *node, const char *name);
+/* True if no group of this name exists on this node, or is recorded. */
+bool addition_is_new(struct node *node, const char *name);
+/* Returns the number of the cluster's groups, with those that are recorded but have not begun on this node. */
+unsigned additions_count_groups(struct node *node);
 /* True if this node's replica of an added group is empty, and waits for the node on which the group began. */
 bool addition_is_awaited(struct node *node, unsigned group);
 /* True if this is an empty replica of a leaderless group, and the first group is lost, too. The group can then only

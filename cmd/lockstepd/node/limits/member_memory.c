@@ -22,6 +22,7 @@
 #define SMALL_NODE_SPARE_BYTES ((uint64_t)64 << 20)
 
 static const char memory_prefix[] = "data-bound-of-node-", tier_prefix[] = "tier-bound-of-node-";
+static const char groups_prefix[] = "most-groups-of-node-";
 
 void member_memory_init(struct member_memory *m, uint64_t id, uint64_t bytes)
 {
@@ -112,6 +113,21 @@ void member_memory_least(const struct member_memory *m, struct group *first, str
     }
 }
 
+uint64_t member_memory_too_small(const struct member_memory *m, struct group *first, unsigned n_groups)
+{
+    struct replica_info info;
+
+    replica_info(group_replica(first), &info);
+    for (unsigned i = 0; i < info.n_servers; i++) {
+        const uint64_t id = info.servers[i].id;
+        const uint64_t most = id == m->own.id ? m->groups_max : stored(first, groups_prefix, id);
+        if (most != 0 && most < n_groups) {
+            return id;
+        }
+    }
+    return 0;
+}
+
 /* Stores a bound in the settings. Returns false if the cluster knows the bound already. */
 static bool store_bound(const struct member_memory *m, struct group *group, const char *prefix, uint64_t bytes)
 {
@@ -136,5 +152,6 @@ void member_memory_tick(struct member_memory *m, struct group *group, uint64_t n
     }
     const bool stores_tier = store_bound(m, group, tier_prefix, m->stored_tier_bytes);
     const bool stores_memory = store_bound(m, group, memory_prefix, m->own.bytes);
-    m->next_ms = now_ms + (stores_tier ? RETRY_TIER_MS : stores_memory ? RETRY_MS : 0);
+    const bool stores_groups = store_bound(m, group, groups_prefix, m->groups_max);
+    m->next_ms = now_ms + (stores_tier ? RETRY_TIER_MS : stores_memory || stores_groups ? RETRY_MS : 0);
 }

@@ -41,6 +41,7 @@ struct member_memory {
     /* public */
     struct member_bound own;
     uint64_t stored_tier_bytes; /* what the others are told in place of own.tier_bytes */
+    unsigned groups_max; /* the most groups for which its ulimit leaves room for data; 0: there is no such limit */
     /* private */
     uint64_t next_ms; /* the bound is not stored again before this time */
 };
@@ -51,6 +52,8 @@ void member_memory_init(struct member_memory *m, uint64_t id, uint64_t bytes);
  * as MEMBER_LEAST_NONE. */
 void member_memory_least(const struct member_memory *m, struct group *first, struct group *voting,
                          const struct member_data *data, struct member_least *least);
+/* Returns a member, voter or learner, whose ulimit would leave no room for data with so many groups, or 0. */
+uint64_t member_memory_too_small(const struct member_memory *m, struct group *first, unsigned n_groups);
 /* Call it every 100 ms or so: stores this node's bound if the cluster has another one. `now_ms` is any clock that only
  * goes forward. */
 void member_memory_tick(struct member_memory *m, struct group *group, uint64_t now_ms);

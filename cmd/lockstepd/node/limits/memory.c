@@ -440,13 +440,18 @@ void node_memory_start(struct node_memory *m)
     }
 }
 
-bool node_memory_fits_groups(const struct node_memory *m, unsigned n_groups)
+/* Returns member_memory.groups_max, as it would be if the node started with that many groups. */
+static unsigned find_groups_max(const struct node_memory *m)
 {
     struct memory_budget more = m->budget;
 
-    more.n_groups = n_groups;
-    return !more.counts_mappings || is_overruled(m) ||
-           more.bytes >= m->start_stack_bytes + START_VARIES_BYTES + memory_budget_least_mapped(&more);
+    for (more.n_groups = 2; more.counts_mappings && !is_overruled(m) && more.n_groups <= CONFIG_GROUPS_MAX;
+         more.n_groups++) {
+        if (more.bytes < m->start_stack_bytes + START_VARIES_BYTES + memory_budget_least_mapped(&more)) {
+            return more.n_groups - 1;
+        }
+    }
+    return 0;
 }
 
 void node_memory_tick(struct node_memory *m, uint64_t now_ms)
@@ -462,6 +467,7 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
     tiering_tick(&m->tiering, m->node, m->members.own.bytes * m->budget.n_groups, used_bytes);
     m->members.own.tier_bytes = m->tiering.own_capacity_bytes;
     m->members.stored_tier_bytes = m->tiering.capacity_bytes;
+    m->members.groups_max = find_groups_max(m);
     member_memory_tick(&m->members, node_first_group(m->node), now_ms);
     node_memory_follow(m);
     for (unsigned i = 0; i < node_groups(m->node); i++) {

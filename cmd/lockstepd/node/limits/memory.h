@@ -54,8 +54,6 @@ void node_memory_init(struct node_memory *memory, struct node *node, unsigned n_
 /* Call it when the pool's threads run, before the groups are opened. Decides, for the life of the process, whether a
  * resource limit leaves room for data beside the stacks. */
 void node_memory_start(struct node_memory *memory);
-/* False if a resource limit would leave no room for data, were the node to start with so many groups. */
-bool node_memory_fits_groups(const struct node_memory *memory, unsigned n_groups);
 /* Call it when the members' memory bounds have changed. The limit for data must fit the voters of all groups. */
 void node_memory_follow(struct node_memory *memory);
 /* Call it every 100 ms or so: measures the real memory of the groups. `now_ms` is any clock that only goes forward. */
