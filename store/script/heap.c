@@ -11,6 +11,7 @@
 #include "base/number.h"
 
 #define SEGMENT_BYTES ((size_t)256 * 1024)
+#define SHARED_BYTES_MAX ((size_t)2 * 1024 * 1024) /* the largest segment for more than one block */
 #define SEGMENT_GRAIN ((size_t)16 * 1024)
 /* Larger blocks come from malloc, which maps each by itself under a ulimit, and can grow it without a copy.
  * AddressSanitizer sees only what comes from malloc. */
@@ -125,10 +126,12 @@ void script_heap_trim(struct script_heap *h)
     }
 }
 
-/* Maps a segment that blocks of `bytes` fill well. Returns its one free block, or NULL. */
+/* Maps a segment that blocks of `bytes` fill well. If it has several, it can also serve a string that grows, which
+ * saves page faults. Returns its one free block, or NULL. */
 static struct script_block *add_segment(struct script_heap *h, size_t bytes)
 {
-    const size_t blocks = max_u64((SEGMENT_BYTES - HEAD_BYTES) / bytes, 1) * bytes;
+    const size_t aim = max_u64(min_u64(4 * bytes, SHARED_BYTES_MAX), SEGMENT_BYTES - HEAD_BYTES);
+    const size_t blocks = max_u64(aim / bytes, 1) * bytes;
     const size_t length = (blocks + HEAD_BYTES + SEGMENT_GRAIN - 1) / SEGMENT_GRAIN * SEGMENT_GRAIN;
 
     script_heap_trim(h); /* the empty segments are too small */

@@ -16,6 +16,8 @@
 #define KEPT_BYTES_MIN ((size_t)2 * 1024 * 1024)
 /* Lua's own collector keeps the state at about twice its live data. This much more is garbage of a large script. */
 #define GARBAGE_BYTES ((size_t)2 * 1024 * 1024)
+/* If the node has plenty of memory, up to this much more stays, since scripts with large strings would map it again. */
+#define SPARE_BYTES_MAX ((size_t)16 * 1024 * 1024)
 /* Compiled scripts are dropped above a sixteenth of store_interpreters.bytes_max, or above this if it is more. */
 #define COMPILED_BYTES_MIN ((size_t)8 * 1024 * 1024)
 
@@ -455,10 +457,11 @@ static int tidy_main(lua_State *lua)
 /* Lua collects only while it allocates, so the garbage of a large script would stay until many others have run. */
 void interpreter_tidy(struct store_scripts *s)
 {
+    const size_t spare = min_u64(shared_max(s) / 16, SPARE_BYTES_MAX);
     bool is_too_large = false;
 
     if (s->heap.bytes > GARBAGE_BYTES && s->lua != NULL &&
-        s->heap.bytes > min_u64(2 * s->live_bytes, kept_max(s)) + GARBAGE_BYTES) {
+        s->heap.bytes > min_u64(2 * s->live_bytes + spare, kept_max(s)) + GARBAGE_BYTES) {
         interpreter_enter(s, s->lua);
         (void)lua_cpcall(s->lua, tidy_main, NULL);
         lua_settop(s->lua, 0);

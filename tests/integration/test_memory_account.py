@@ -363,7 +363,8 @@ def the_interpreters_of_all_groups_share_one_limit() -> None:
                 for _ in range(600):
                     expect_equal(client.call("FCALL", "grow", 1, group + ":key"), 1, "reply")
             kept = sum(client.call("EVAL", "return collectgarbage('count')", 1, group + ":key") for group in "abcd")
-        expect(kept * 1024 < 40 * MIB, "the interpreters keep %d KiB" % kept)
+        expect(kept * 1024 < account(node, "limit") // 2, "the interpreters keep %d KiB" % kept)
+        expect(fill_up(node) > 20000, "the node did not fill up to its usual limit")
 
 
 @test
