@@ -597,7 +597,7 @@ def a_group_is_refused_if_it_would_leave_a_follower_no_room() -> None:
         expect("leaves no room" not in small.log_text(), "node 3 had no room for data")
         limited(cluster, "exec")
         small.start()
-        wait_for(lambda: lockstep("group", "add", "d", "eu", "--addr", addr(cluster)).returncode == 0, what="the advice to work")
+        wait_for(lambda: lockstep("group", "add", "d", "eu", "--addr", addr(cluster)).returncode == 0, what="the new bound")
 
 
 @test
