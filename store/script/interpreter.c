@@ -9,11 +9,10 @@
 
 /* The most compiled scripts that are cached. Above this, all are dropped. */
 #define COMPILED_MAX 1000u
-/* The most that a Lua state may keep from one script to the next, on a node of any size. This and the next sizes are of
- * its heap, in which 64 MiB of the smallest objects fit. */
-#define KEPT_BYTES_MAX ((size_t)96 * 1024 * 1024)
-/* The least that a Lua state may keep, whatever those of other groups hold. */
-#define KEPT_BYTES_MIN ((size_t)2 * 1024 * 1024)
+/* The most live data that a Lua state may keep from one script to the next, on a node of any size. */
+#define LIVE_BYTES_MAX (SCRIPT_MEMORY_MAX / 4)
+/* The least that the heap of a Lua state may keep, whatever those of other groups hold. */
+#define KEPT_BYTES_MIN ((size_t)1024 * 1024)
 /* Lua's own collector keeps the state at about twice its live data. This much more is garbage of a large script. */
 #define GARBAGE_BYTES ((size_t)2 * 1024 * 1024)
 /* If the node has plenty of memory, up to this much more stays, since scripts with large strings would map it again. */
@@ -133,13 +132,20 @@ static size_t shared_max(const struct store_scripts *s)
     return s->host.interpreters != NULL ? s->host.interpreters->bytes_max : SIZE_MAX;
 }
 
-/* Returns the most that the state may keep between commands. The variables of libraries grow in steps that no other
+/* Returns the most that the heap may keep between commands. The variables of libraries grow in steps that no other
  * limit refuses. */
 static size_t kept_max(const struct store_scripts *s)
 {
     const size_t others = s->host.interpreters != NULL ? store_interpreters_idle_bytes(s->host.interpreters) : 0;
 
-    return min_u64(max_u64(saturating_sub(shared_max(s), others), KEPT_BYTES_MIN), KEPT_BYTES_MAX);
+    return max_u64(saturating_sub(shared_max(s), others), KEPT_BYTES_MIN);
+}
+
+/* True if `bytes` is so far above `limit` that a collection is due. A state at its limit would otherwise be collected
+ * after each command. */
+static bool is_well_above(size_t bytes, size_t limit)
+{
+    return saturating_sub(bytes, limit) > limit / 8;
 }
 
 void interpreter_close(struct store_scripts *s)
@@ -209,7 +215,7 @@ bool store_interpreters_close_one(struct store_interpreters *all)
     for (struct store_scripts *s = all->first; s != NULL; s = s->next) {
         largest = idle_bytes(s) > idle_bytes(largest) ? s : largest;
     }
-    if (largest == NULL || idle_bytes(largest) <= KEPT_BYTES_MIN + GARBAGE_BYTES) {
+    if (largest == NULL || !is_well_above(idle_bytes(largest), KEPT_BYTES_MIN)) {
         return false;
     }
     close_at_once(largest);
@@ -445,7 +451,7 @@ static int tidy_main(lua_State *lua)
     collect(s);
     /* The state may double before the next collection. Libraries stay, since the next call would load them again. */
     const size_t most = min_u64(max_u64(shared_max(s) / 16, COMPILED_BYTES_MIN), kept_max(s));
-    if (s->n_compiled > 1 && s->live_bytes > most) {
+    if (s->n_compiled > 1 && (s->live_bytes > most || s->lua_bytes > LIVE_BYTES_MAX)) {
         lua_newtable(lua);
         lua_rawseti(lua, LUA_REGISTRYINDEX, REGISTRY_COMPILED);
         s->n_compiled = 0;
@@ -455,17 +461,23 @@ static int tidy_main(lua_State *lua)
 }
 
 /* Lua collects only while it allocates, so the garbage of a large script would stay until many others have run. */
-void interpreter_tidy(struct store_scripts *s)
+static bool is_collection_due(const struct store_scripts *s)
 {
     const size_t spare = min_u64(shared_max(s) / 16, SPARE_BYTES_MAX);
+
+    return s->heap.bytes > 2 * s->live_bytes + spare + GARBAGE_BYTES || is_well_above(s->heap.bytes, kept_max(s)) ||
+           is_well_above(s->lua_bytes, LIVE_BYTES_MAX);
+}
+
+void interpreter_tidy(struct store_scripts *s)
+{
     bool is_too_large = false;
 
-    if (s->heap.bytes > GARBAGE_BYTES && s->lua != NULL &&
-        s->heap.bytes > min_u64(2 * s->live_bytes + spare, kept_max(s)) + GARBAGE_BYTES) {
+    if (s->heap.bytes > KEPT_BYTES_MIN && s->lua != NULL && is_collection_due(s)) {
         interpreter_enter(s, s->lua);
         (void)lua_cpcall(s->lua, tidy_main, NULL);
         lua_settop(s->lua, 0);
-        is_too_large = s->heap.bytes > kept_max(s);
+        is_too_large = s->heap.bytes > kept_max(s) || s->lua_bytes > LIVE_BYTES_MAX;
     }
     if (is_too_large || s->n_compiled > COMPILED_MAX || libraries_are_gone(s)) {
         interpreter_close(s);

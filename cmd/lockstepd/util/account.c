@@ -7,8 +7,8 @@
 /* Measuring memory takes some microseconds, so it is repeated only after this many bytes, or this much time. */
 #define UNMEASURED_BYTES_MAX ((uint64_t)4 * 1024 * 1024)
 #define CLAIM_INTERVAL_US 1000u
-/* A full node has this part of the limit to spare for the interpreters. */
-#define UNLENT_PART 8u
+/* While the interpreters hold more than this part of the limit, the data could outgrow the rest within a tick. */
+#define WATCHED_PART 8u
 
 static void measure(struct account *a)
 {
@@ -40,13 +40,6 @@ void account_tick(struct account *a, uint64_t limit_bytes, uint64_t data_bytes)
     a->is_trimmed = false;
 }
 
-static bool has_lent(const struct account *a)
-{
-    const uint64_t unlent = a->limit_bytes / UNLENT_PART;
-
-    return a->interpreters.bytes > unlent && store_interpreters_idle_bytes(&a->interpreters) > unlent;
-}
-
 /* Returns true if `needed` bytes are free, or can be made free. */
 static bool make_free(struct account *a, uint64_t needed)
 {
@@ -54,7 +47,7 @@ static bool make_free(struct account *a, uint64_t needed)
         trim(a);
     }
     while (needed > account_free(a)) {
-        if (!has_lent(a) || needed > account_free(a) + store_interpreters_idle_bytes(&a->interpreters) ||
+        if (needed > account_free(a) + store_interpreters_idle_bytes(&a->interpreters) ||
             !store_interpreters_close_one(&a->interpreters)) {
             return false;
         }
@@ -66,10 +59,12 @@ static bool make_free(struct account *a, uint64_t needed)
 /* An interpreter collects its garbage only a little above its limit. So less than it holds needs to be free here. */
 void account_reclaim(struct account *a)
 {
-    if (has_lent(a)) {
+    const uint64_t idle = store_interpreters_idle_bytes(&a->interpreters);
+
+    if (idle > a->limit_bytes / WATCHED_PART) {
         measure(a);
-        (void)make_free(a, store_interpreters_idle_bytes(&a->interpreters) / 3 * 2);
     }
+    (void)make_free(a, idle / 3 * 2);
 }
 
 bool account_grants(struct account *a, uint64_t held, uint64_t more)

@@ -6,8 +6,8 @@
  * There is one rule. A holder may grow while at least as much stays free as it then holds. That leaves memory for one
  * copy of its result, and for smaller holders. Holders below ACCOUNT_LARGE_BYTES are never refused.
  *
- * What the Lua interpreters keep between commands is one holder. Above an eighth of the limit it is only lent: it is
- * taken back when the data grows, or when another holder needs it.
+ * What the Lua interpreters keep between commands is one holder. That memory is only lent: it is taken back when the
+ * data grows, or when another holder needs it.
  *
  * A NULL account grants everything. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_UTIL_ACCOUNT_H
