@@ -28,7 +28,7 @@ static const struct phase {
                         {"give", prefix_give_to_region, false}},
     [JOB_REGION_REMOVE] = {{"check", removal_check, true}, {"leave", removal_leave, true}, {"end", removal_end, true}},
     [JOB_REGION_RECOVER] = {{"recover", recovery_plan, false}},
-    [JOB_PREFIX_MERGE] = {{"try", prefix_try_merge, false},
+    [JOB_PREFIX_MERGE] = {{"try", prefix_try_merge, true},
                           {"add", addition_plan, true},
                           {"merge", prefix_merge, false}},
     [JOB_PREFIX_GIVE] = {{"give", prefix_give, false}},

@@ -431,7 +431,7 @@ def a_large_library_borrows_the_memory_that_the_data_does_not_use() -> None:
 def a_large_request_gets_the_memory_that_a_library_has_borrowed() -> None:
     need_real_sizes()
     with limited(Cluster(1, flags=CALM), "ulimit -d 262144; exec") as cluster, cluster.nodes[0].client(TIMEOUT_S) as client:
-        client.call("FUNCTION", "LOAD", large_library(400000))
+        client.call("FUNCTION", "LOAD", large_library(370000))
         expect_equal([client.call("FCALL", "count", 0) for _ in range(2)], [1, 2], "calls so far")
         expect_equal(client.call("SETRANGE", "huge", 64 * MIB, "x"), 64 * MIB + 1, "the length")
 
@@ -572,8 +572,9 @@ def merge_groups_stay_within_a_small_address_space() -> None:
 
 @test
 def a_group_is_refused_if_it_would_leave_no_room() -> None:
+    """This maxmemory is safe with one group, but not with two."""
     need_real_sizes()
-    with limited(Cluster(1, regions=["eu"]), "ulimit -d 98304; exec") as cluster:
+    with limited(Cluster(1, regions=["eu"], flags=["--maxmemory", "20mb"]), "ulimit -d 98304; exec") as cluster:
         outcomes = [lockstep("group", "add", group, "eu", "--addr", addr(cluster)) for group in "abcd"]
         expect_equal((outcomes[0].returncode, outcomes[-1].returncode), (0, 1), "exit codes for the first and last group")
         expect("no room for data" in outcomes[-1].stderr, outcomes[-1].stderr)
@@ -598,6 +599,24 @@ def a_group_is_refused_if_it_would_leave_a_follower_no_room() -> None:
         limited(cluster, "exec")
         small.start()
         wait_for(lambda: lockstep("group", "add", "d", "eu", "--addr", addr(cluster)).returncode == 0, what="the new bound")
+
+
+@test
+def no_shard_gets_a_group_for_which_another_has_no_room() -> None:
+    need_real_sizes()
+    with ShardedCluster([1], regions=["eu"]) as cluster:
+        second = limited(cluster.empty_shard(), "ulimit -d 110000; exec")
+        second.start()
+        cluster.admit(second)
+        address = addr(cluster.first)
+        outcomes = [lockstep("group", "add", group, "eu", "--addr", address) for group in "abcd"]
+        outcomes.append(lockstep("prefix", "merge", "m:", "--yes", "--addr", address))
+        expect_equal(outcomes[0].returncode, 0, "the exit code for the first group")
+        for outcome in outcomes[-2:]:
+            expect(outcome.returncode == 1 and f"node 1.{second.name} no room" in outcome.stderr, outcome.stderr)
+        n_groups = 1 + sum(outcome.returncode == 0 for outcome in outcomes)
+        for node in cluster.nodes:
+            expect_equal(len(json.loads(node.call("LOCKSTEP", "STATUS"))["groups"]), n_groups, "the groups of a shard")
 
 
 @test

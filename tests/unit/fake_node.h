@@ -77,11 +77,10 @@ const char *node_region(const struct node *node)
     (void)node;
     return "";
 }
-uint64_t node_too_small_for(struct node *node, unsigned n_groups)
+struct node_groups_max node_groups_max(struct node *node)
 {
     (void)node;
-    (void)n_groups;
-    return 0;
+    return (struct node_groups_max){.n = CONFIG_GROUPS_MAX};
 }
 unsigned node_groups(const struct node *node)
 {

@@ -744,9 +744,12 @@ bool node_send_optional(struct node *node, const struct group *group, uint64_t p
     return node_links_send_optional(groups_links(node->groups, node_number_of(node, group)), peer, frame);
 }
 
-uint64_t node_too_small_for(struct node *node, unsigned n_groups)
+struct node_groups_max node_groups_max(struct node *node)
 {
-    return member_memory_too_small(&node->memory.members, node_first_group(node), n_groups);
+    struct node_groups_max most;
+
+    most.n = member_memory_groups_max(&node->memory.members, node_first_group(node), &most.id);
+    return most;
 }
 
 struct merging *node_merging(struct node *node)

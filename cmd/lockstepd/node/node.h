@@ -69,8 +69,12 @@ void node_announce_restart(struct node *node);
 void node_stop(struct node *node);
 void node_free(struct node *node);
 
-/* Returns a member whose ulimit would leave no room for data with so many groups, or 0. */
-uint64_t node_too_small_for(struct node *node, unsigned n_groups);
+/* The most groups for which the ulimits of all members leave room for data. */
+struct node_groups_max {
+    unsigned n;
+    uint64_t id; /* the member that allows the fewest; 0: all allow CONFIG_GROUPS_MAX */
+};
+struct node_groups_max node_groups_max(struct node *node);
 /* These return the number of groups, and group `i`. Group 0 is the first group. Groups stay until the node stops. */
 unsigned node_groups(const struct node *node);
 struct group *node_group(struct node *node, unsigned i);

@@ -189,18 +189,35 @@ static enum plan_result begin(struct plan *p, const struct wanted *w)
     return verdict;
 }
 
+enum plan_result addition_fit(struct plan *p, unsigned n_groups)
+{
+    const struct node_status *status = &cluster_view_best_node(p->view)->status;
+
+    if (status->groups_max_node != 0 && n_groups > p->regions.n_groups && n_groups > status->groups_max) {
+        return plan_refuse(p, "with %u groups, ulimit -d or -v would leave node %s no room for data: raise it there",
+                           n_groups, NAMED(p, status->groups_max_node));
+    }
+    return DONE;
+}
+
 /* Checks that a group can be added. With shards that needs feature level 9, since older nodes forward no request to a
  * node that has more groups than they have. */
 enum plan_result addition_check(struct plan *p)
 {
+    const struct wanted w = wanted_by(p);
+    unsigned n_groups = p->regions.n_groups;
+
+    for (unsigned i = 0; i < w.n; i++) {
+        n_groups += regions_group(&p->regions, w.at[i].name) == NULL;
+    }
     if (p->view->leader == NULL) {
-        return p->regions.n > 0 ? DONE : WAITS;
+        return p->regions.n > 0 ? addition_fit(p, n_groups) : WAITS;
     }
     if (p->view->shard[0] != '\0' && p->view->leader->status.feature_level < LEVEL_SHARDED_GROUPS) {
         return plan_refuse(p, "shard %s: new groups need feature level 9: upgrade all nodes, then run lockstep upgrade",
                            p->view->shard);
     }
-    return p->regions.n > 0 ? DONE : plan_refuse(p, "this cluster has no regions");
+    return p->regions.n > 0 ? addition_fit(p, n_groups) : plan_refuse(p, "this cluster has no regions");
 }
 
 enum plan_result addition_plan(struct plan *p)

@@ -72,6 +72,9 @@ enum plan_result growth_check(struct plan *p)
         return plan_refuse(p, "a shard has at most %u nodes and %u groups, and would have %u and %u",
                            NODE_GROUP_MEMBERS_MAX, NODE_GROUPS_MAX, p->view->n + count_missing(p), groups);
     }
+    if (addition_fit(p, groups) == REFUSED) {
+        return REFUSED;
+    }
     return count_missing(p) == 0 || choose_spare(p) != NULL ? DONE : WAITS;
 }
 

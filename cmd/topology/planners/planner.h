@@ -37,6 +37,10 @@ bool plan_is_without(const struct plan *plan, uint64_t node);
 /* Computes the uuid for a new group of this name in this shard. */
 void plan_uuid(const struct plan *plan, const char *group, char uuid[NODE_GROUP_UUID_BYTES]);
 
+/* Refuses new groups if a member's ulimit would leave no room for data with `n_groups` in all. A shard's leader
+ * refuses them too, but by then the shards before it have them. */
+enum plan_result addition_fit(struct plan *plan, unsigned n_groups);
+
 /* Each of these planners is one phase of a job. plan.c defines their order. */
 typedef enum plan_result planner(struct plan *plan);
 planner addition_check, addition_plan;

@@ -48,8 +48,10 @@ static const struct answer *ask_to_merge(struct plan *p)
 /* Checks all preconditions before any node restarts. Even if they hold, other nodes may lack a merge group. */
 enum plan_result prefix_try_merge(struct plan *p)
 {
+    if (p->job.shard != 0) {
+        return addition_check(p);
+    }
     const struct answer *answer = ask_to_merge(p);
-
     if (answer->kind == ANSWER_LACKS_MERGE_GROUP) {
         p->job.is_committed = false;
         (void)plan_wait(p, JOB_NO_REASON,

@@ -79,6 +79,8 @@ static bool status_read(const json_t *root, struct node_status *status)
     status->rehearsal_age_s = object_number(root, "rehearsal_age_s");
     status->memory_claim_bytes = object_number(root, "memory_claim");
     status->host_memory_bytes = object_number(root, "host_memory");
+    status->groups_max = object_number(root, "groups_max");
+    status->groups_max_node = object_number(root, "groups_max_node");
     const json_t *cross = json_object_get(root, "cross_shard");
     status->routed = object_number(cross, "routed");
     status->crossing = object_number(cross, "crossing");

@@ -91,6 +91,7 @@ struct node_status {
     bool is_loading;   /* the node loads a snapshot, or replays its log, which `role` does not show */
     bool refuses_keys; /* the node lacks the group of some prefix */
     uint64_t memory_claim_bytes, host_memory_bytes; /* the node's memory claim (0 if unknown), and its host's memory */
+    uint64_t groups_max, groups_max_node; /* the most groups that ulimits allow, and whose ulimit that is; 0: none */
     char version[32];
     uint64_t feature_level, feature_level_max; /* the cluster's level, and the node's highest; 0 if unknown */
 };

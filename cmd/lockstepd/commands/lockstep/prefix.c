@@ -408,16 +408,16 @@ static bool check_count(struct call *call, unsigned n_new)
 {
     struct node *node = call->session->owner->node;
     const unsigned n_groups = additions_count_groups(node) + n_new;
-    const uint64_t small = node_too_small_for(node, n_groups);
+    const struct node_groups_max most = node_groups_max(node);
 
     if (n_groups > CONFIG_GROUPS_MAX) {
         call_error(call,
                    "ERR a cluster has at most %u groups, and with a merge group for each region this one would have %u",
                    CONFIG_GROUPS_MAX, n_groups);
-    } else if (small != 0) {
-        call_error(call, ERROR_GROUPS_ULIMIT, (unsigned long long)small);
+    } else if (n_groups > most.n) {
+        call_error(call, ERROR_GROUPS_ULIMIT, (unsigned long long)most.id);
     }
-    return n_groups <= CONFIG_GROUPS_MAX && small == 0;
+    return n_groups <= most.n;
 }
 
 /* Checks that each region can have its merge group. Records one that this node or a shard lacks, or that has ended.

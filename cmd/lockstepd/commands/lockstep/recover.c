@@ -218,8 +218,7 @@ static void run_add(struct call *call)
         addition_avoid_used_origin(node, &a);
     }
     const char *refusal = fit_to_shards(call->session->owner, &a);
-    const uint64_t small =
-        addition_is_new(node, a.name) ? node_too_small_for(node, additions_count_groups(node) + 1) : 0;
+    const struct node_groups_max most = node_groups_max(node);
     if (refusal != NULL) {
         call_error(call, "%s", refusal);
     } else if (merges && !region_has_merge_group(a.home, a.name)) {
@@ -232,8 +231,8 @@ static void run_add(struct call *call)
         call_error(call, "ERR a cluster has at most %u groups", CONFIG_GROUPS_MAX);
     } else if (!replica_is_leader(group_replica(node_first_group(node)))) {
         reply_change(call, node_first_group(node), REPLICA_NOT_LEADER, "");
-    } else if (small != 0) {
-        call_error(call, ERROR_GROUPS_ULIMIT, (unsigned long long)small);
+    } else if (most.id != 0 && addition_is_new(node, a.name) && additions_count_groups(node) >= most.n) {
+        call_error(call, ERROR_GROUPS_ULIMIT, (unsigned long long)most.id);
     } else if (addition_is_first(node, a.name)) {
         call_error(call, "ERR the cluster began with the group %s, which can't be added again", a.name);
     } else {

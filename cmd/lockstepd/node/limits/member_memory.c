@@ -113,19 +113,21 @@ void member_memory_least(const struct member_memory *m, struct group *first, str
     }
 }
 
-uint64_t member_memory_too_small(const struct member_memory *m, struct group *first, unsigned n_groups)
+unsigned member_memory_groups_max(const struct member_memory *m, struct group *first, uint64_t *id)
 {
     struct replica_info info;
+    unsigned least = CONFIG_GROUPS_MAX;
 
+    *id = 0;
     replica_info(group_replica(first), &info);
-    for (unsigned i = 0; i < info.n_servers; i++) {
-        const uint64_t id = info.servers[i].id;
-        const uint64_t most = id == m->own.id ? m->groups_max : stored(first, groups_prefix, id);
-        if (most != 0 && most < n_groups) {
-            return id;
+    for (const struct replica_server *s = info.servers; s < info.servers + info.n_servers; s++) {
+        const uint64_t most = s->id == m->own.id ? m->groups_max : stored(first, groups_prefix, s->id);
+        if (most != 0 && most < least) {
+            least = (unsigned)most;
+            *id = s->id;
         }
     }
-    return 0;
+    return least;
 }
 
 /* Stores a bound in the settings. Returns false if the cluster knows the bound already. */

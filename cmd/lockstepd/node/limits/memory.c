@@ -445,8 +445,7 @@ static unsigned find_groups_max(const struct node_memory *m)
 {
     struct memory_budget more = m->budget;
 
-    for (more.n_groups = 2; more.counts_mappings && !is_overruled(m) && more.n_groups <= CONFIG_GROUPS_MAX;
-         more.n_groups++) {
+    for (more.n_groups = 2; more.counts_mappings && more.n_groups <= CONFIG_GROUPS_MAX; more.n_groups++) {
         if (more.bytes < m->start_stack_bytes + START_VARIES_BYTES + memory_budget_least_mapped(&more)) {
             return more.n_groups - 1;
         }
