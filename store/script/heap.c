@@ -10,9 +10,9 @@
 
 #include "base/number.h"
 
-#define SEGMENT_BYTES ((size_t)256 * 1024)
+#define SEGMENT_BYTES ((size_t)64 * 1024)
 #define SHARED_BYTES_MAX ((size_t)2 * 1024 * 1024) /* the largest segment for more than one block */
-#define SEGMENT_GRAIN ((size_t)16 * 1024)
+#define SEGMENT_GRAIN ((size_t)4096)
 /* Larger blocks come from malloc, which maps each by itself under a ulimit, and can grow it without a copy.
  * AddressSanitizer sees only what comes from malloc. */
 #if defined(__SANITIZE_ADDRESS__)

@@ -11,8 +11,9 @@
 #define COMPILED_MAX 1000u
 /* The most live data that a Lua state may keep from one script to the next, on a node of any size. */
 #define LIVE_BYTES_MAX (SCRIPT_MEMORY_MAX / 4)
-/* The least that the heap of a Lua state may keep, whatever those of other groups hold. */
-#define KEPT_BYTES_MIN ((size_t)1024 * 1024)
+/* A small state stays, however short memory is. Its heap may be larger, since a few objects can hold many segments. */
+#define SMALL_BYTES ((size_t)1024 * 1024)
+#define SMALL_HEAP_BYTES (4 * SMALL_BYTES)
 /* Lua's own collector keeps the state at about twice its live data. This much more is garbage of a large script. */
 #define GARBAGE_BYTES ((size_t)2 * 1024 * 1024)
 /* If the node has plenty of memory, up to this much more stays, since scripts with large strings would map it again. */
@@ -62,6 +63,9 @@ void interpreter_enter(struct store_scripts *s, lua_State *lua)
 /* Checks whether Lua may allocate `bytes`. Returns NULL, or the error that aborts the script. */
 static const char *reserve(const struct store_scripts *s, size_t bytes)
 {
+    if (s->skips_host) {
+        return NULL;
+    }
     if (s->lua_bytes + bytes > SCRIPT_MEMORY_MAX) {
         return memory_error;
     }
@@ -104,7 +108,7 @@ static void *allocate(void *ctx, void *block, size_t old_bytes, size_t bytes)
 /* The host is polled even after the script was aborted, so that it can pause while the state is closed. */
 void interpreter_poll_host(struct store_scripts *s)
 {
-    const char *error = !s->closing ? s->host.ask(s->host.ctx) : NULL;
+    const char *error = !s->skips_host ? s->host.ask(s->host.ctx) : NULL;
     if (error != NULL && s->ended == NULL) {
         end_script(s, error);
     }
@@ -132,13 +136,38 @@ static size_t shared_max(const struct store_scripts *s)
     return s->host.interpreters != NULL ? s->host.interpreters->bytes_max : SIZE_MAX;
 }
 
-/* Returns the most that the heap may keep between commands. The variables of libraries grow in steps that no other
- * limit refuses. */
+static size_t idle_bytes(const struct store_scripts *s)
+{
+    return s->lua != NULL && !s->is_in_command ? s->heap.bytes : 0;
+}
+
+size_t store_interpreters_idle_bytes(const struct store_interpreters *all)
+{
+    size_t bytes = 0;
+
+    for (const struct store_scripts *s = all->first; s != NULL; s = s->next) {
+        bytes += idle_bytes(s);
+    }
+    return bytes;
+}
+
+/* Returns the most that the heap may keep between commands, since the variables of libraries grow in steps that no
+ * other limit refuses. That is what the other states leave, but at least an equal share: they may hold only garbage. */
 static size_t kept_max(const struct store_scripts *s)
 {
-    const size_t others = s->host.interpreters != NULL ? store_interpreters_idle_bytes(s->host.interpreters) : 0;
+    size_t others = 0, n_states = 1;
 
-    return max_u64(saturating_sub(shared_max(s), others), KEPT_BYTES_MIN);
+    for (const struct store_scripts *other = s->host.interpreters != NULL ? s->host.interpreters->first : NULL;
+         other != NULL; other = other->next) {
+        others += idle_bytes(other);
+        n_states += idle_bytes(other) > 0;
+    }
+    return max_u64(max_u64(saturating_sub(shared_max(s), others), shared_max(s) / n_states), SMALL_BYTES);
+}
+
+static bool is_small(const struct store_scripts *s)
+{
+    return s->lua_bytes <= SMALL_BYTES && s->heap.bytes <= SMALL_HEAP_BYTES;
 }
 
 /* True if `bytes` is so far above `limit` that a collection is due. A state at its limit would otherwise be collected
@@ -163,13 +192,6 @@ void interpreter_close(struct store_scripts *s)
     script_heap_trim(&s->heap);
 }
 
-static void close_at_once(struct store_scripts *s)
-{
-    s->closing = true;
-    interpreter_close(s);
-    s->closing = false;
-}
-
 void interpreter_init(struct store_scripts *s)
 {
     struct store_interpreters *all = s->host.interpreters;
@@ -183,7 +205,8 @@ void interpreter_init(struct store_scripts *s)
 
 void interpreter_fini(struct store_scripts *s)
 {
-    close_at_once(s);
+    s->skips_host = true;
+    interpreter_close(s);
     if (s->host.interpreters != NULL) {
         struct store_scripts **link = &s->host.interpreters->first;
         while (*link != s) {
@@ -191,35 +214,6 @@ void interpreter_fini(struct store_scripts *s)
         }
         *link = s->next;
     }
-}
-
-static size_t idle_bytes(const struct store_scripts *s)
-{
-    return s->lua != NULL && !s->is_in_command ? s->heap.bytes : 0;
-}
-
-size_t store_interpreters_idle_bytes(const struct store_interpreters *all)
-{
-    size_t bytes = 0;
-
-    for (const struct store_scripts *s = all->first; s != NULL; s = s->next) {
-        bytes += idle_bytes(s);
-    }
-    return bytes;
-}
-
-bool store_interpreters_close_one(struct store_interpreters *all)
-{
-    struct store_scripts *largest = all->first;
-
-    for (struct store_scripts *s = all->first; s != NULL; s = s->next) {
-        largest = idle_bytes(s) > idle_bytes(largest) ? s : largest;
-    }
-    if (largest == NULL || !is_well_above(idle_bytes(largest), KEPT_BYTES_MIN)) {
-        return false;
-    }
-    close_at_once(largest);
-    return true;
 }
 
 static int open_main(lua_State *lua)
@@ -469,19 +463,52 @@ static bool is_collection_due(const struct store_scripts *s)
            is_well_above(s->lua_bytes, LIVE_BYTES_MAX);
 }
 
+static void free_garbage(struct store_scripts *s)
+{
+    interpreter_enter(s, s->lua);
+    (void)lua_cpcall(s->lua, tidy_main, NULL);
+    lua_settop(s->lua, 0);
+    s->has_garbage = false;
+}
+
 void interpreter_tidy(struct store_scripts *s)
 {
     bool is_too_large = false;
 
-    if (s->heap.bytes > KEPT_BYTES_MIN && s->lua != NULL && is_collection_due(s)) {
-        interpreter_enter(s, s->lua);
-        (void)lua_cpcall(s->lua, tidy_main, NULL);
-        lua_settop(s->lua, 0);
-        is_too_large = s->heap.bytes > kept_max(s) || s->lua_bytes > LIVE_BYTES_MAX;
+    s->has_garbage = true;
+    if (!is_small(s) && s->lua != NULL && is_collection_due(s)) {
+        free_garbage(s);
+        is_too_large = (s->heap.bytes > kept_max(s) && !is_small(s)) || s->lua_bytes > LIVE_BYTES_MAX;
     }
     if (is_too_large || s->n_compiled > COMPILED_MAX || libraries_are_gone(s)) {
         interpreter_close(s);
     }
+}
+
+bool store_interpreters_shrink(struct store_interpreters *all)
+{
+    const size_t before = all->bytes;
+    struct store_scripts *largest = NULL, *untidy = NULL;
+
+    for (struct store_scripts *s = all->first; s != NULL; s = s->next) {
+        if (idle_bytes(s) > SMALL_BYTES) {
+            script_heap_trim(&s->heap);
+        }
+        if (idle_bytes(s) > 0 && !is_small(s)) {
+            largest = largest == NULL || s->heap.bytes > largest->heap.bytes ? s : largest;
+            untidy = s->has_garbage ? s : untidy;
+        }
+    }
+    if (all->bytes < before) {
+        return true;
+    }
+    struct store_scripts *chosen = untidy != NULL ? untidy : largest;
+    if (chosen != NULL) {
+        chosen->skips_host = true;
+        (untidy != NULL ? free_garbage : interpreter_close)(chosen);
+        chosen->skips_host = false;
+    }
+    return chosen != NULL;
 }
 
 void interpreter_run(struct store_scripts *s, const struct script_run *run)

@@ -88,8 +88,9 @@ struct store_scripts {
     size_t lua_bytes, work;     /* bytes in use; bytes allocated and freed since the host was last polled */
     size_t longest;             /* an upper bound on the bytes of any Lua string */
     struct lua_State *current;  /* the coroutine that runs */
+    bool has_garbage;           /* a command has run since the last full collection */
     bool is_in_command;         /* a command uses the state, and may be paused */
-    bool closing;               /* the state is being closed from outside, so the host is not polled */
+    bool skips_host;            /* the state is collected or closed outside of a command, so the host is not asked */
     unsigned n_compiled;
     uint64_t n_calls, n_compared;
     uint64_t functions_digest; /* the digest of the loaded libraries, or 0 if none were loaded */

@@ -74,7 +74,7 @@ size_t store_interpreters_idle_bytes(const struct store_interpreters *all)
 {
     return all->bytes;
 }
-bool store_interpreters_close_one(struct store_interpreters *all)
+bool store_interpreters_shrink(struct store_interpreters *all)
 {
     (void)all;
     return false;

@@ -51,8 +51,8 @@ static void setup_loans(void)
     setup();
     account = (struct account){.measure = measure_cb, .trim = trim_cb};
     store_scripts_free(scripts);
-    scripts =
-        store_scripts_new(probe.store, &(struct store_script_host){.ask = pause_cb, .interpreters = &account.interpreters});
+    scripts = store_scripts_new(probe.store,
+                                &(struct store_script_host){.ask = pause_cb, .interpreters = &account.interpreters});
     set_data(0);
     ck_assert_str_eq(ASK("FUNCTION", "LOAD", library), "$rows");
 }
@@ -83,6 +83,16 @@ START_TEST(a_small_library_stays_when_nothing_is_free)
 }
 END_TEST
 
+START_TEST(garbage_is_taken_back_before_the_library)
+{
+    ck_assert_str_eq(ASK("FCALL", "count", "0", "30000", "10000"), ":1");
+    const size_t before = account.interpreters.bytes;
+    set_data(LIMIT_BYTES);
+    ck_assert_uint_lt(account.interpreters.bytes, before);
+    ck_assert_str_eq(ASK("FCALL", "count", "0", "0", "1"), ":2");
+}
+END_TEST
+
 START_TEST(a_few_rows_among_much_garbage_stay_while_memory_is_free)
 {
     ck_assert_str_eq(ASK("FCALL", "count", "0", "1100000", "1000"), ":1");
@@ -109,6 +119,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup_loans, teardown_loans);
     tcase_add_test(tcase, a_library_of_a_few_mib_is_taken_back_when_nothing_is_free);
     tcase_add_test(tcase, a_small_library_stays_when_nothing_is_free);
+    tcase_add_test(tcase, garbage_is_taken_back_before_the_library);
     tcase_add_test(tcase, a_few_rows_among_much_garbage_stay_while_memory_is_free);
     tcase_add_test(tcase, only_a_reservation_that_then_fits_takes_a_library_back);
     suite_add_tcase(suite, tcase);
