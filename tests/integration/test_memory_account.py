@@ -245,11 +245,12 @@ def account(node: Node, field: str) -> int:
     return int(node.info("memory")["mem_account_" + field])
 
 
-def fill_up(node: Node) -> int:
+def fill_up(node: Node, prefix: str = "") -> int:
     """Returns the number of keys at the first -OOM."""
     with node.client(TIMEOUT_S) as client:
         for batch in range(10000):
-            reply, = client.pipeline([("MSET", *(word for i in range(50) for word in ("%d.%d" % (batch, i), "v" * 1000)))])
+            pairs = (word for i in range(50) for word in (f"{prefix}{batch}.{i}", "v" * 1000))
+            reply, = client.pipeline([("MSET", *pairs)])
             if reply != "OK":
                 expect(str(reply).startswith("OOM"), "the node answers %s" % reply)
                 break
@@ -599,6 +600,37 @@ def a_group_is_refused_if_it_would_leave_a_follower_no_room() -> None:
         limited(cluster, "exec")
         small.start()
         wait_for(lambda: lockstep("group", "add", "d", "eu", "--addr", addr(cluster)).returncode == 0, what="the new bound")
+
+
+def fill_added_groups(cluster: Cluster, groups: str) -> int:
+    """Sets a maxmemory that is safe with the one group that there is, adds `groups`, and fills all."""
+    node = cluster.nodes[0]
+    node.call("CONFIG", "SET", "maxmemory", int(node.info("memory")["maxmemory"]) * 95 // 100)
+    for group in groups:
+        run_tool("group", "add", group, "eu", "--addr", addr(cluster))
+        run_tool("prefix", "give", group + ":", group, "--addr", addr(cluster))
+    n_keys = [fill_up(node, f"{group}:{turn}:") for turn in range(2) for group in "z" + groups]
+    expect(n_keys[-1] > 10000, "the node holds only %d keys", n_keys[-1])
+    return n_keys[-1]
+
+
+@test
+def added_groups_with_an_explicit_maxmemory_stay_within_a_ulimit() -> str:
+    need_real_sizes()
+    with limited(Cluster(1, regions=["eu"]), "ulimit -d 524288; exec") as cluster:
+        return "%d keys" % fill_added_groups(cluster, "abcdefg")
+
+
+@test
+def added_groups_with_an_explicit_maxmemory_stay_within_a_cgroup() -> str:
+    """The logs of eight groups must not take their usual 4 MB each either."""
+    need_real_sizes()
+    privileges.require(privileges.PRIVATE_MOUNT)
+    with limited(Cluster(1, regions=["eu"]), CGROUP.format(128 * MIB)) as cluster:
+        fill_added_groups(cluster, "abcdefg")
+        peak = peak_bytes(cluster.nodes[0]) // MIB
+        expect(peak < 128, "the peak is %d MiB", peak)
+        return f"peak {peak} MiB"
 
 
 @test

@@ -15,6 +15,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/number.h"
 #include "cmd/lockstepd/config/log.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/certificates.h"
@@ -302,7 +303,7 @@ static void cron_cb(uv_timer_t *handle)
 
 /* --- Starting ----------------------------------------------------------------------------------------------------- */
 
-static struct group_settings settings_of(const struct config *c)
+static struct group_settings settings_of(const struct config *c, const struct memory_budget *budget)
 {
     return (struct group_settings){
         .election_timeout_ms = c->election_timeout_ms,
@@ -323,7 +324,9 @@ static struct group_settings settings_of(const struct config *c)
         .entry_bytes_max = c->entry_bytes_max,
         .inflight_bytes_max = c->inflight_bytes,
         .replies_bytes_max = c->client_output_bytes,
-        .log_tail_bytes = c->log_tail_bytes,
+        .log_tail_bytes = config_is_given(c, config_option_find("log-tail"))
+                              ? c->log_tail_bytes
+                              : min_u64(c->log_tail_bytes, memory_budget_log_tail(budget)),
         .wal_segment_bytes = c->wal_segment_bytes,
         .feed_bytes = c->feed_bytes,
         .space_reserve_bytes = c->space_reserve_bytes,
@@ -343,7 +346,7 @@ static enum start_error open_groups(struct node *node, const struct node_dir *di
                                      .config = node->config,
                                      .log = node->log,
                                      .dir = dir,
-                                     .settings = settings_of(node->config),
+                                     .settings = settings_of(node->config, &node->memory.budget),
                                      .ctx = node,
                                      .changed = changed_cb,
                                      .settings_changed = settings_changed_cb,
@@ -802,7 +805,7 @@ bool node_inherit(struct node *node)
 
 void node_config_changed(struct node *node)
 {
-    const struct group_settings settings = settings_of(node->config);
+    const struct group_settings settings = settings_of(node->config, &node->memory.budget);
 
     groups_configure(node->groups, &settings);
     drop_foreign_feeds(node);

@@ -24,9 +24,13 @@ static void find_own_bound(struct node_memory *m)
 {
     const struct config *c = node_config(m->node);
     const uint64_t twice = capacity_twice(&m->budget, c), data = m->is_shared ? capacity_data(&m->budget, c) : twice;
+    struct memory_budget one = m->budget;
 
+    one.n_groups = 1;
+    m->one_group_bytes = capacity_data(&one, c);
     m->old_part = (double)twice / (double)data;
     m->most_part = (double)memory_budget_most(&m->budget) / (double)data;
+    m->ceiling_part = (double)memory_budget_ceiling(&m->budget) / (double)data;
     member_memory_init(&m->members, c->id, (data + m->budget.n_groups - 1) / m->budget.n_groups);
 }
 
@@ -205,12 +209,14 @@ static uint64_t merge_limit(const struct node_memory *m, const struct usage *u, 
     return memory_budget_alike(data, node_groups(m->node), u->n_merging, taken);
 }
 
-/* True if the operator has set maxmemory above what is safe. That overrules what a resource limit leaves for data. */
+/* True if the operator has set maxmemory above what would be safe with only one group. The operator then
+ * claims that the nodes have more memory than they have found, which overrules the limits below. */
 static bool is_overruled(const struct node_memory *m)
 {
     const struct config *c = node_config(m->node);
+    const uint64_t safe = m->budget.n_groups > 1 ? m->one_group_bytes : c->maxmemory_safe;
 
-    return c->maxmemory > c->maxmemory_safe && m->least.bound.tier_bytes == 0;
+    return c->maxmemory > safe && m->least.bound.tier_bytes == 0;
 }
 
 /* True if a resource limit leaves no room for data. No eviction could make room then, so the node only refuses
@@ -244,6 +250,24 @@ static uint64_t mappable_data(const struct node_memory *m, const struct usage *u
                    m->budget.bytes / 64);
 }
 
+/* The most data of all groups together, whatever their limits add up to; UINT64_MAX if those suffice. An explicit
+ * maxmemory is the limit of each group, so a value that was safe no longer is once groups are added. */
+static uint64_t data_ceiling(const struct node_memory *m, const struct usage *u)
+{
+    const struct config *c = node_config(m->node);
+    const uint64_t mappable = mappable_data(m, u);
+    uint64_t overhead = 0;
+
+    if (c->maxmemory <= c->maxmemory_safe || !m->is_shared || m->least.bound.tier_bytes != 0 || is_overruled(m)) {
+        return mappable;
+    }
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        overhead += m->groups[i].overhead_bytes;
+    }
+    const uint64_t most = (uint64_t)((double)(c->maxmemory_safe * m->budget.n_groups) * m->ceiling_part);
+    return min_u64(mappable, memory_budget_fitting(most, u->logical_bytes, overhead));
+}
+
 /* The limit of a group without what tiering adds. */
 static uint64_t memory_limit_of(const struct config *c)
 {
@@ -258,7 +282,7 @@ static void limit_merges(const struct node_memory *m, const struct usage *u, boo
     const uint64_t safe = max_u64(part, most) + grace;
     const bool reserves =
         merge_memory_reserves((enum store_policy)c->maxmemory_policy, c->database_rules.protected_databases);
-    const uint64_t data = min_u64(shares ? c->maxmemory_default : UINT64_MAX, mappable_data(m, u));
+    const uint64_t data = min_u64(shares ? c->maxmemory_default : UINT64_MAX, data_ceiling(m, u));
     const uint64_t taken = shares ? u->home_counted + (reserves ? u->other_claims : 0) : u->home_bytes;
     const uint64_t limit = min_u64(merge_limit(m, u, data, u->home_bytes), most);
     const uint64_t unclaimed = min_u64(merge_limit(m, u, data, taken), most);
@@ -285,12 +309,12 @@ static void limit_group(struct node_memory *m, const struct usage *u, unsigned i
     const bool tiers = m->least.bound.tier_bytes != 0 && !still_merges(group);
     const uint64_t most = tiers && c->maxmemory != 0 ? c->maxmemory : UINT64_MAX;
     const uint64_t to_come = (m->least.expected_bytes - m->least.credit_bytes) / node_groups(m->node);
-    const uint64_t share = share_of(m, u, i), mappable = mappable_data(m, u);
+    const uint64_t share = share_of(m, u, i), ceiling = data_ceiling(m, u);
 
     g->limit_bytes = is_default || (tiers && m->is_shared) ? share : each;
-    if (mappable != UINT64_MAX) {
+    if (ceiling != UINT64_MAX) {
         g->limit_bytes = min_u64(
-            g->limit_bytes, memory_budget_group(mappable, node_groups(m->node), g->logical_bytes, u->logical_bytes));
+            g->limit_bytes, memory_budget_group(ceiling, node_groups(m->node), g->logical_bytes, u->logical_bytes));
     }
     const uint64_t limit = min_u64(g->limit_bytes + g->credit_bytes, most);
     c->maxmemory_of_group[i] = tiers ? min_u64(limit + to_come, most) : limit;

@@ -23,8 +23,9 @@ struct node_memory {
     struct node *node;
     /* True from feature level 8 on: no member keeps a second copy of the data, and all groups share one budget. */
     bool is_shared;
-    /* Fractions of this node's bound: its bound below feature level 8, and memory_budget_most. */
-    double old_part, most_part;
+    /* Fractions of this node's bound: its bound below feature level 8, memory_budget_most and _ceiling. */
+    double old_part, most_part, ceiling_part;
+    uint64_t one_group_bytes; /* this node's bound if it had only one group */
     struct group_memory {
         bool is_known;        /* this node receives the group's writes */
         uint64_t claim_bytes; /* the group's limit when is_known was last true; 0: it never was */

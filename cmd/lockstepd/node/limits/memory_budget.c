@@ -5,6 +5,7 @@
 #define DATA_PERCENT 70u
 /* The memory for the program, its threads, and the buffers of snapshot files. */
 #define BASE_BYTES ((uint64_t)16 * 1024 * 1024)
+#define GROUP_BASE_BYTES ((uint64_t)1024 * 1024) /* the memory of an empty group */
 /* The stacks of threads and coroutines, up to 8 MiB each: of the process, and of each group. */
 #define STACKS_BYTES ((uint64_t)64 * 1024 * 1024)
 #define GROUP_STACKS_BYTES ((uint64_t)48 * 1024 * 1024)
@@ -69,12 +70,22 @@ uint64_t memory_budget_fatal(const struct memory_budget *b)
     return usable(b) - b->bytes / 16;
 }
 
+uint64_t memory_budget_ceiling(const struct memory_budget *b)
+{
+    return max_u64(saturating_sub(memory_budget_fatal(b), b->n_groups * GROUP_BASE_BYTES), memory_budget_data(b));
+}
+
 uint64_t memory_budget_backlog(const struct memory_budget *b, uint64_t held)
 {
     const uint64_t data = max_u64(held, memory_budget_data(b));
 
     return max_u64(saturating_sub(without_stacks(b), BASE_BYTES + client_reserve(b) + data), b->bytes / 8) /
            b->n_groups;
+}
+
+uint64_t memory_budget_log_tail(const struct memory_budget *b)
+{
+    return b->bytes / 16 / b->n_groups;
 }
 
 uint64_t memory_budget_data(const struct memory_budget *b)

@@ -41,6 +41,8 @@ uint64_t memory_budget_fitting(uint64_t room, uint64_t logical, uint64_t overhea
 uint64_t memory_budget_most(const struct memory_budget *budget);
 /* Like memory_budget_most, if clients get only their guaranteed minimum. */
 uint64_t memory_budget_fatal(const struct memory_budget *budget);
+/* Like memory_budget_fatal, less what each group needs even while it is empty. */
+uint64_t memory_budget_ceiling(const struct memory_budget *budget);
 /* The most address space that data and its holes can take under a resource limit, of which stacks and other untouched
  * mappings take `stacks` bytes. Never 0. */
 uint64_t memory_budget_mapped(const struct memory_budget *budget, uint64_t stacks);
@@ -59,6 +61,8 @@ uint64_t memory_budget_clients_left(const struct memory_budget *budget, uint64_t
 /* How much is left in each group for entries that wait for a slow disk, while the stores hold `held` bytes. The data's
  * part is never lent: a node that catches up fills it within moments, and the heap does not shrink as fast. */
 uint64_t memory_budget_backlog(const struct memory_budget *budget, uint64_t held);
+/* The most that each group keeps of its applied log by default. It binds only on a small node with many groups. */
+uint64_t memory_budget_log_tail(const struct memory_budget *budget);
 bool memory_budget_is_short(const struct memory_budget *budget, uint64_t held);
 /* The limit of a group that holds `own`, if all groups share the limit `data`, and hold `all` together. */
 uint64_t memory_budget_group(uint64_t data, unsigned n_groups, uint64_t own, uint64_t all);
