@@ -19,8 +19,8 @@ struct store_interpreters {
 /* Returns the part of `bytes` that is held by interpreters in which no command runs. */
 size_t store_interpreters_idle_bytes(const struct store_interpreters *all);
 /* Takes one step to free memory of idle interpreters: unmaps what is unused, or else collects the garbage of one, or
- * else closes the largest. Returns false if only small ones are left. It does not switch stacks, and may be called
- * while a script runs. */
-bool store_interpreters_shrink(struct store_interpreters *all);
+ * else closes the largest. Returns false if only small ones are left; with `is_urgent`, only a heap of up to 1 MiB is
+ * small. It does not switch stacks, and may be called while a script runs. */
+bool store_interpreters_shrink(struct store_interpreters *all, bool is_urgent);
 
 #endif

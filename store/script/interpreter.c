@@ -11,9 +11,11 @@
 #define COMPILED_MAX 1000u
 /* The most live data that a Lua state may keep from one script to the next, on a node of any size. */
 #define LIVE_BYTES_MAX (SCRIPT_MEMORY_MAX / 4)
-/* A small state stays, however short memory is. Its heap may be larger, since a few objects can hold many segments. */
+/* A small state stays while memory is short. Its heap may be larger, since a few objects can hold many segments. */
 #define SMALL_BYTES ((size_t)1024 * 1024)
 #define SMALL_HEAP_BYTES (4 * SMALL_BYTES)
+/* Outside of a command a collection can't pause, so a state with more live data is closed instead. That is faster. */
+#define COLLECTED_BYTES_MAX ((size_t)8 * 1024 * 1024)
 /* Lua's own collector keeps the state at about twice its live data. This much more is garbage of a large script. */
 #define GARBAGE_BYTES ((size_t)2 * 1024 * 1024)
 /* If the node has plenty of memory, up to this much more stays, since scripts with large strings would map it again. */
@@ -485,7 +487,7 @@ void interpreter_tidy(struct store_scripts *s)
     }
 }
 
-bool store_interpreters_shrink(struct store_interpreters *all)
+bool store_interpreters_shrink(struct store_interpreters *all, bool is_urgent)
 {
     const size_t before = all->bytes;
     struct store_scripts *largest = NULL, *untidy = NULL;
@@ -494,9 +496,9 @@ bool store_interpreters_shrink(struct store_interpreters *all)
         if (idle_bytes(s) > SMALL_BYTES) {
             script_heap_trim(&s->heap);
         }
-        if (idle_bytes(s) > 0 && !is_small(s)) {
+        if (idle_bytes(s) > SMALL_BYTES && (is_urgent || !is_small(s))) {
             largest = largest == NULL || s->heap.bytes > largest->heap.bytes ? s : largest;
-            untidy = s->has_garbage ? s : untidy;
+            untidy = s->has_garbage && s->live_bytes <= COLLECTED_BYTES_MAX ? s : untidy;
         }
     }
     if (all->bytes < before) {

@@ -74,9 +74,10 @@ size_t store_interpreters_idle_bytes(const struct store_interpreters *all)
 {
     return all->bytes;
 }
-bool store_interpreters_shrink(struct store_interpreters *all)
+bool store_interpreters_shrink(struct store_interpreters *all, bool is_urgent)
 {
     (void)all;
+    (void)is_urgent;
     return false;
 }
 uint64_t store_mapped_holes(const struct store *store)

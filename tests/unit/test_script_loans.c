@@ -77,7 +77,7 @@ END_TEST
 START_TEST(a_small_library_stays_when_nothing_is_free)
 {
     set_data(LIMIT_BYTES);
-    ck_assert_str_eq(ASK("FCALL", "count", "0", "100000", "100000"), ":1");
+    ck_assert_str_eq(ASK("FCALL", "count", "0", "5000", "5000"), ":1");
     set_data(LIMIT_BYTES);
     ck_assert_str_eq(ASK("FCALL", "count", "0", "0", "1"), ":2");
 }
@@ -87,9 +87,19 @@ START_TEST(garbage_is_taken_back_before_the_library)
 {
     ck_assert_str_eq(ASK("FCALL", "count", "0", "30000", "10000"), ":1");
     const size_t before = account.interpreters.bytes;
-    set_data(LIMIT_BYTES);
+    set_data(LIMIT_BYTES - before);
     ck_assert_uint_lt(account.interpreters.bytes, before);
     ck_assert_str_eq(ASK("FCALL", "count", "0", "0", "1"), ":2");
+}
+END_TEST
+
+START_TEST(a_few_scattered_rows_are_taken_back_when_the_account_is_overdrawn)
+{
+    ck_assert_str_eq(ASK("FCALL", "count", "0", "25000", "100"), ":1");
+    set_data(LIMIT_BYTES - account.interpreters.bytes);
+    ck_assert_uint_gt(account.interpreters.bytes, MIB);
+    set_data(LIMIT_BYTES);
+    ck_assert_uint_eq(account.interpreters.bytes, 0);
 }
 END_TEST
 
@@ -120,6 +130,7 @@ int main(void)
     tcase_add_test(tcase, a_library_of_a_few_mib_is_taken_back_when_nothing_is_free);
     tcase_add_test(tcase, a_small_library_stays_when_nothing_is_free);
     tcase_add_test(tcase, garbage_is_taken_back_before_the_library);
+    tcase_add_test(tcase, a_few_scattered_rows_are_taken_back_when_the_account_is_overdrawn);
     tcase_add_test(tcase, a_few_rows_among_much_garbage_stay_while_memory_is_free);
     tcase_add_test(tcase, only_a_reservation_that_then_fits_takes_a_library_back);
     suite_add_tcase(suite, tcase);

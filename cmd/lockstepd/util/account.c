@@ -48,7 +48,7 @@ static bool make_free(struct account *a, uint64_t needed)
     }
     while (needed > account_free(a)) {
         if (needed > account_free(a) + store_interpreters_idle_bytes(&a->interpreters) ||
-            !store_interpreters_shrink(&a->interpreters)) {
+            !store_interpreters_shrink(&a->interpreters, a->used_bytes > a->limit_bytes)) {
             return false;
         }
         trim(a);
