@@ -506,6 +506,28 @@ START_TEST(writes_that_outrun_eviction_wait)
 }
 END_TEST
 
+START_TEST(a_small_part_of_the_memory_bounds_evictions_and_their_lag)
+{
+    fill_with_small_keys(STORE_ALLKEYS_LRU);
+    executor_set_maxmemory(ex, MIB, 1000, STORE_ALLKEYS_LRU);
+    executor_set_capacity(ex, &(struct executor_capacity){.burst_bytes = 50000});
+    struct test_request *first = submit("SETRANGE a 70000 x"), *second = submit("SETRANGE b 70000 x");
+    for (unsigned i = 0; i < 100 && second->ended == 0; i++) {
+        const uint64_t before = store_keys(store);
+        mem_env_advance(mem, 1000);
+        turn();
+        while (fake.first < fake.n) {
+            fake_commit(ex);
+        }
+        ck_assert_uint_ge(store_keys(store) + 400, before);
+        ck_assert_uint_lt(store_memory(store), MIB + 125000);
+    }
+    assert_reply(first, ":70001");
+    assert_reply(second, ":70001");
+    settle_evictions();
+}
+END_TEST
+
 START_TEST(reads_are_reported_to_all_voters)
 {
     fake.n_servers = 4; /* the last is a learner */
@@ -843,6 +865,7 @@ int main(void)
     tcase_add_test(tc, clients_are_paused_while_eviction_lags);
     tcase_add_test(tc, a_pipeline_may_be_larger_than_the_cache);
     tcase_add_test(tc, writes_that_outrun_eviction_wait);
+    tcase_add_test(tc, a_small_part_of_the_memory_bounds_evictions_and_their_lag);
     tcase_add_test(tc, reads_are_reported_to_all_voters);
     tcase_add_test(tc, without_keys_that_may_go_memory_is_full);
     tcase_add_test(tc, nothing_is_evicted_in_vain);

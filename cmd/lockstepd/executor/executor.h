@@ -229,6 +229,9 @@ struct executor_capacity {
     uint64_t resident_bytes, peak_bytes; /* 0: no limit */
     bool is_tiered;
     uint64_t cold_bytes; /* by how much further spillable data can raise maxmemory */
+    /* The group's part of the memory for bursts of eviction: for its requests, and for the data by which it lags. 0: no
+     * limit. */
+    uint64_t burst_bytes;
 };
 void executor_set_capacity(struct executor *executor, const struct executor_capacity *capacity);
 /* In a merge group with a limit, writes that may add data wait while the data is above `bytes`, unless that is 0. */

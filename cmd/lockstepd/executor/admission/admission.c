@@ -22,6 +22,9 @@ static_assert(BATCH_COMMAND_BYTES >= STORE_GROWTH_PLAIN_MORE, "the bytes of a ba
 #define LOOSE_PART 4u
 /* A script that has begun to write may exceed even the smallest limit by this much. */
 #define HEADROOM_MIN ((uint64_t)1024 * 1024)
+/* The memory of an eviction until it is applied: its request, and its copies in the batch and the log. That is more
+ * than a small key frees. */
+#define EVICTION_BYTES 512u
 
 /* --- The sum ------------------------------------------------------------------------------------------------------ */
 
@@ -111,7 +114,16 @@ bool admission_is_congested(const struct executor *ex)
 void admission_evicts(struct executor *ex, struct exec_batch *batch, uint64_t bytes)
 {
     batch->evicting += bytes;
+    batch->n_evictions++;
     ex->writes.admission.evicting_bytes += bytes;
+    ex->writes.admission.n_evictions++;
+}
+
+bool admission_has_many_evictions(const struct executor *ex)
+{
+    const struct admission *a = &ex->writes.admission;
+
+    return a->capacity.burst_bytes != 0 && a->n_evictions * EVICTION_BYTES > a->capacity.burst_bytes;
 }
 
 /* True if every write needs a memory check. In a merge group, even a plain command adds more than its bytes, namely its
@@ -318,6 +330,16 @@ static bool is_of_node(const struct store_request *in)
     return in->command != NULL && (in->command->flags & COMMAND_INTERNAL) != 0;
 }
 
+/* True if a write of `bytes` must wait until eviction has caught up. The headroom allows for the largest entry, which a
+ * small node can't afford for each of many groups. There, writes wait once eviction lags by the group's part. */
+static bool outruns_eviction(const struct executor *ex, uint64_t bytes)
+{
+    const struct admission *a = &ex->writes.admission;
+
+    return admission_excess(ex, bytes) > headroom(ex) ||
+           (a->capacity.burst_bytes != 0 && admission_excess(ex, 0) > a->grace_bytes + a->capacity.burst_bytes);
+}
+
 /* Evict keys for a write that may add `bound` bytes, `above` of them over the limit. Returns ERROR_NONE if the write
  * may be logged. */
 static enum error_code evict_for_write(struct executor *ex, const struct store_request *in, uint64_t bound,
@@ -331,7 +353,7 @@ static enum error_code evict_for_write(struct executor *ex, const struct store_r
     const bool lacks_keys = may_lack_keys && store_evictable_bytes(ex->config.store) < min_u64(above, bound);
     const enum eviction_result result = lacks_keys ? EVICTION_NO_KEYS : eviction_free_memory(ex, min_u64(above, bound));
     const bool may_stay = result == EVICTION_PAUSED && may_lack_keys;
-    const bool waits = may_stay || (result != EVICTION_DONE && admission_excess(ex, bound) > headroom(ex));
+    const bool waits = may_stay || (result != EVICTION_DONE && outruns_eviction(ex, bound));
     if (result == EVICTION_NO_KEYS && (lacks_keys || !evicts_later(ex, bound) || (waits && writes_are_idle(ex)))) {
         /* A burst of a cache must not fail the writes of a protected database: its keys can be evicted once applied. */
         const bool may_fit_later =
@@ -347,8 +369,7 @@ static bool evict_for_script(struct executor *ex, const struct store_request *in
 {
     const uint64_t bytes = store_request_bytes(in);
 
-    return eviction_free_memory(ex, bytes) == EVICTION_DONE || admission_excess(ex, bytes) <= headroom(ex) ||
-           writes_are_idle(ex);
+    return eviction_free_memory(ex, bytes) == EVICTION_DONE || !outruns_eviction(ex, bytes) || writes_are_idle(ex);
 }
 
 /* True for keys that arrive in a move. Other regions get them from their own source, and need not merge them. */
@@ -581,6 +602,7 @@ void admission_end(struct executor *ex, struct exec_batch *batch)
     assert(a->evicting_bytes >= batch->evicting);
     admission_release(batch, batch->growth);
     a->evicting_bytes -= batch->evicting;
+    a->n_evictions -= batch->n_evictions;
     if (batch->evicting > 0) {
         eviction_end(ex, batch);
     }

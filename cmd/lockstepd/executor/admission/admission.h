@@ -33,6 +33,7 @@ struct admission {
     uint64_t pause_bytes;          /* writes that may add data wait above this size (executor_pause_above) */
     uint64_t reserve_from;         /* smallest dataset at which the reserve was used, under this limit; 0: none */
     uint64_t evicting_bytes;       /* size of the keys whose eviction is not applied yet */
+    uint64_t n_evictions;          /* the number of those keys */
     uint64_t proposed_bytes;       /* size of the batches that are proposed and not applied */
     struct store_added reserved;   /* what unapplied batches may add to the dataset beyond their own size */
     uint64_t batches;              /* batches created so far; the source of exec_batch.number */
@@ -84,6 +85,8 @@ bool admission_lags(const struct executor *ex);
 bool admission_is_paused(const struct executor *ex);
 /* True if clients should pause their writes until eviction has caught up, which it soon will. */
 bool admission_is_congested(const struct executor *ex);
+/* True if the evictions that are not applied yet take all the memory that they may. */
+bool admission_has_many_evictions(const struct executor *ex);
 /* Record that the batch evicts a key of this size (eviction.h). */
 void admission_evicts(struct executor *ex, struct exec_batch *batch, uint64_t bytes);
 

@@ -96,7 +96,7 @@ static enum eviction_result free_memory(struct executor *ex, unsigned databases,
 
     for (unsigned i = 0; freed < bytes; i++) {
         if (i == effort * ex->limits.victims || looked_at >= effort * EXAMINED_MAX ||
-            ex->writes.queue_bytes > queue_max) {
+            ex->writes.queue_bytes > queue_max || admission_has_many_evictions(ex)) {
             return EVICTION_PAUSED;
         }
         const bool again = ex->writes.admission.evicting_bytes > 0;

@@ -22,11 +22,12 @@ struct exec_batch {
     struct store_batch commands; /* the entry while commands are added */
     void *data;                  /* the sealed entry. Once proposed, it belongs to the replica */
     size_t len;
-    size_t bytes;                          /* what the batch adds to writes.queue_bytes */
-    uint64_t number;                       /* ascending sequence number */
-    struct store_added growth;             /* what the commands may add to the dataset beyond `bytes` */
-    uint64_t work_ns;                      /* what the batch adds to scheduler.flying_ns */
-    uint64_t evicting;                     /* size of the keys that the batch evicts */
+    size_t bytes;              /* what the batch adds to writes.queue_bytes */
+    uint64_t number;           /* ascending sequence number */
+    struct store_added growth; /* what the commands may add to the dataset beyond `bytes` */
+    uint64_t work_ns;          /* what the batch adds to scheduler.flying_ns */
+    uint64_t evicting;         /* size of the keys that the batch evicts */
+    uint64_t n_evictions;
     uint64_t evicting_in[STORE_DATABASES]; /* `evicting` for each database */
     unsigned count;                        /* the number of commands, known when the batch is sealed */
     unsigned clients;                      /* the commands among them whose clients may soon send the next one */
