@@ -602,14 +602,18 @@ def a_group_is_refused_if_it_would_leave_a_follower_no_room() -> None:
         wait_for(lambda: lockstep("group", "add", "d", "eu", "--addr", addr(cluster)).returncode == 0, what="the new bound")
 
 
-def fill_added_groups(cluster: Cluster, groups: str) -> int:
-    """Sets a maxmemory that is safe with the one group that there is, adds `groups`, and fills all."""
+def overbook(cluster: Cluster, groups: str) -> None:
+    """Sets a maxmemory that is safe with the one group that there is, and adds `groups`."""
     node = cluster.nodes[0]
     node.call("CONFIG", "SET", "maxmemory", int(node.info("memory")["maxmemory"]) * 95 // 100)
     for group in groups:
         run_tool("group", "add", group, "eu", "--addr", addr(cluster))
         run_tool("prefix", "give", group + ":", group, "--addr", addr(cluster))
-    n_keys = [fill_up(node, f"{group}:{turn}:") for turn in range(2) for group in "z" + groups]
+
+
+def fill_added_groups(cluster: Cluster, groups: str) -> int:
+    overbook(cluster, groups)
+    n_keys = [fill_up(cluster.nodes[0], f"{group}:{turn}:") for turn in range(2) for group in "z" + groups]
     expect(n_keys[-1] > 10000, "the node holds only %d keys", n_keys[-1])
     return n_keys[-1]
 
@@ -631,6 +635,19 @@ def added_groups_with_an_explicit_maxmemory_stay_within_a_cgroup() -> str:
         peak = peak_bytes(cluster.nodes[0]) // MIB
         expect(peak < 128, "the peak is %d MiB", peak)
         return f"peak {peak} MiB"
+
+
+@test
+def one_group_reaches_its_maxmemory_beside_added_groups() -> None:
+    privileges.require(privileges.PRIVATE_MOUNT)
+    need_real_sizes()
+    with limited(Cluster(1, regions=["eu"]), IN_CGROUP) as cluster:
+        overbook(cluster, "abc")
+        with cluster.nodes[0].client(TIMEOUT_S) as client:
+            for key in range(1024):
+                client.pipeline([("SETRANGE", key, MIB, "x")])
+        memory = cluster.nodes[0].info("memory")
+        expect(int(memory["mem_logical"]) > int(memory["maxmemory"]) * 0.99, "it holds %s bytes", memory["mem_logical"])
 
 
 @test

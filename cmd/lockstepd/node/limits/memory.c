@@ -13,6 +13,7 @@
 #include "store/settings.h"
 
 #define REFRESH_MS 1000u
+#define BURST_PART 8u
 #define CREDIT_TOLERANCE_PART 64u
 /* A node has no large work while its work takes less than 1/IDLE_PART of the memory. */
 #define IDLE_PART 64u
@@ -250,22 +251,32 @@ static uint64_t mappable_data(const struct node_memory *m, const struct usage *u
                    m->budget.bytes / 64);
 }
 
-/* The most data of all groups together, whatever their limits add up to; UINT64_MAX if those suffice. An explicit
+/* True if the groups' limits add up to more than is safe, although the operator has not overruled that. An explicit
  * maxmemory is the limit of each group, so a value that was safe no longer is once groups are added. */
+static bool is_overbooked(const struct node_memory *m)
+{
+    const struct config *c = node_config(m->node);
+
+    return c->maxmemory > c->maxmemory_safe && m->is_shared && m->least.bound.tier_bytes == 0 && !is_overruled(m);
+}
+
+/* The most data of all groups together, or UINT64_MAX if their own limits suffice. Unless address space is short, one
+ * group can still reach its maxmemory, with the part that memory_budget_group leaves free. */
 static uint64_t data_ceiling(const struct node_memory *m, const struct usage *u)
 {
     const struct config *c = node_config(m->node);
     const uint64_t mappable = mappable_data(m, u);
     uint64_t overhead = 0;
 
-    if (c->maxmemory <= c->maxmemory_safe || !m->is_shared || m->least.bound.tier_bytes != 0 || is_overruled(m)) {
+    if (!is_overbooked(m)) {
         return mappable;
     }
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         overhead += m->groups[i].overhead_bytes;
     }
     const uint64_t most = (uint64_t)((double)(c->maxmemory_safe * m->budget.n_groups) * m->ceiling_part);
-    return min_u64(mappable, memory_budget_fitting(most, u->logical_bytes, overhead));
+    return min_u64(mappable,
+                   max_u64(memory_budget_fitting(most, u->logical_bytes, overhead), c->maxmemory + c->maxmemory / 14));
 }
 
 /* The limit of a group without what tiering adds. */
@@ -330,7 +341,8 @@ static void limit_groups(struct node_memory *m)
     const struct config *c = node_config(m->node);
     const bool shares = m->is_shared && c->maxmemory == 0;
     const uint64_t each = shares ? c->maxmemory_safe : memory_limit_of(c);
-    const uint64_t in_memory = m->least.bound.tier_bytes != 0 ? min_u64(each, c->maxmemory_safe) : each;
+    const uint64_t in_memory =
+        m->least.bound.tier_bytes != 0 || is_overbooked(m) ? min_u64(each, c->maxmemory_safe) : each;
     const uint64_t grace = m->is_shared ? memory_budget_grace(in_memory, c->maxmemory_safe) : each / 4;
     const struct usage usage = usage_of(m);
 
@@ -519,13 +531,15 @@ static void set_capacity(const struct node_memory *m, struct group *group, const
             .resident_bytes = now + least->resident_free / data->n_groups,
             .peak_bytes = now + least->peak_free,
             .is_tiered = least->is_tiered,
+            .burst_bytes = max_u64(least->bound.bytes, data->maxmemory) / BURST_PART,
             .cold_bytes = data->maxmemory != 0 ? min_u64(disk, saturating_sub(data->maxmemory, limit)) : disk});
 }
 
 void node_memory_follow(struct node_memory *m)
 {
     struct config *c = node_config(m->node);
-    struct member_data data = {.n_groups = m->budget.n_groups, .maxmemory = c->maxmemory};
+    struct member_data data = {.n_groups = m->budget.n_groups,
+                               .maxmemory = is_overbooked(m) ? c->maxmemory / m->budget.n_groups : c->maxmemory};
 
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         struct group_memory *g = &m->groups[i];
