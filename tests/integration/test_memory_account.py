@@ -648,6 +648,9 @@ def one_group_reaches_its_maxmemory_beside_added_groups() -> None:
                 client.pipeline([("SETRANGE", key, MIB, "x")])
         memory = cluster.nodes[0].info("memory")
         expect(int(memory["mem_logical"]) > int(memory["maxmemory"]) * 0.99, "it holds %s bytes", memory["mem_logical"])
+        for group in "abc":
+            fill_up(cluster.nodes[0], group + ":")
+        expect_equal(cluster.nodes[0].call("EXPIRE", 0, 100), 1, "the reply to EXPIRE in the large group")
 
 
 @test

@@ -341,8 +341,7 @@ static void limit_groups(struct node_memory *m)
     const struct config *c = node_config(m->node);
     const bool shares = m->is_shared && c->maxmemory == 0;
     const uint64_t each = shares ? c->maxmemory_safe : memory_limit_of(c);
-    const uint64_t in_memory =
-        m->least.bound.tier_bytes != 0 || is_overbooked(m) ? min_u64(each, c->maxmemory_safe) : each;
+    const uint64_t in_memory = m->least.bound.tier_bytes != 0 ? min_u64(each, c->maxmemory_safe) : each;
     const uint64_t grace = m->is_shared ? memory_budget_grace(in_memory, c->maxmemory_safe) : each / 4;
     const struct usage usage = usage_of(m);
 
@@ -531,15 +530,14 @@ static void set_capacity(const struct node_memory *m, struct group *group, const
             .resident_bytes = now + least->resident_free / data->n_groups,
             .peak_bytes = now + least->peak_free,
             .is_tiered = least->is_tiered,
-            .burst_bytes = max_u64(least->bound.bytes, data->maxmemory) / BURST_PART,
+            .burst_bytes = max_u64(least->bound.bytes, is_overbooked(m) ? 0 : data->maxmemory) / BURST_PART,
             .cold_bytes = data->maxmemory != 0 ? min_u64(disk, saturating_sub(data->maxmemory, limit)) : disk});
 }
 
 void node_memory_follow(struct node_memory *m)
 {
     struct config *c = node_config(m->node);
-    struct member_data data = {.n_groups = m->budget.n_groups,
-                               .maxmemory = is_overbooked(m) ? c->maxmemory / m->budget.n_groups : c->maxmemory};
+    struct member_data data = {.n_groups = m->budget.n_groups, .maxmemory = c->maxmemory};
 
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         struct group_memory *g = &m->groups[i];
