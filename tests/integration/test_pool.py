@@ -7,6 +7,7 @@ import signal
 import socket
 import subprocess
 
+import privileges
 from cluster import Client, lockstep_path, wait_for
 from harness import expect, expect_equal, test
 from pool import Pool
@@ -124,6 +125,26 @@ def removed_nodes_return_to_the_pool():
             expect((pool.dir / "1" / "1" / "refused-1").is_dir(), "the old files are gone")
             pool.run("shard", "add", "again", "--yes")
             pool.run("shard", "rebalance")
+
+
+@test
+def a_refused_node_is_tried_again_soon():
+    """Its disk is too small until the move has been cancelled."""
+    privileges.require(privileges.MOUNT)
+    with Pool(3, 1) as pool:
+        pool.run("init", "--shards", 1)
+        disk = pool.dir / "4"
+        disk.mkdir()
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=32m", "lockstep-test", disk], check=True)
+        try:
+            pool.start(4)
+            pool.run("host", "drain", pool.address(3), "--detach")
+            wait_for(lambda: "its disk" in pool.counts("problem").get(4, "") and not pool.overview()["moves"], timeout=120,
+                     what="the refusal")
+            subprocess.run(["mount", "-o", "remount,size=1g", disk], check=True)
+            pool.expect_members({1: 1, 2: 1, 4: 1})
+        finally:
+            subprocess.run(["umount", "--lazy", disk], check=True)
 
 
 @test

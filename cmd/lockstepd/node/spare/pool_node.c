@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/number.h"
 #include "cmd/lockstepd/config/pool.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/join/profile.h"
@@ -12,8 +13,10 @@
 #include "cmd/lockstepd/util/small_file.h"
 #include "net/scan/frame.h"
 
-/* The cluster chooses other nodes for so long after a shard has refused this one. */
-#define PROBLEM_MS 600000u
+/* After a shard has refused this node, the cluster chooses others for a while. The reason may pass, as a timeout under
+ * load does, so that pause begins short, and doubles with each refusal. */
+#define PAUSE_MS_MIN 10000u
+#define PAUSE_MS_MAX 600000u
 #define FOUNDING_BYTES (POOL_TEXT_BYTES + POOL_MEMBERS_BYTES + 40)
 
 static const char members_file[] = "pool", founding_file[] = "pool-founding";
@@ -192,7 +195,10 @@ static void note_problem(struct pool_node *n, const char *problem)
 {
     const uint64_t now_ms = uv_hrtime() / 1000000;
 
-    if (problem[0] != '\0' || now_ms > n->problem_ms + PROBLEM_MS) {
+    if (problem[0] != '\0' && n->notice.problem[0] == '\0') {
+        n->pause_ms = min_u64(max_u64(2 * n->pause_ms, PAUSE_MS_MIN), PAUSE_MS_MAX);
+    }
+    if (problem[0] != '\0' || now_ms > n->problem_ms + n->pause_ms) {
         (void)snprintf(n->notice.problem, sizeof n->notice.problem, "%s", problem);
         n->problem_ms = now_ms;
     }

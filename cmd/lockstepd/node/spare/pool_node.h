@@ -17,7 +17,7 @@ struct pool_node {
     const struct config *config;
     const struct certificates *certificates;
     struct pool_notice notice;
-    uint64_t problem_ms;
+    uint64_t problem_ms, pause_ms; /* when a shard last refused the node, and how long the notice says so */
     char stored[POOL_MEMBERS_BYTES];
     uv_mutex_t lock; /* protects the fields below */
     char first_shard[POOL_MEMBERS_BYTES];
