@@ -3,6 +3,7 @@
  *   eval         the commands of clients: EVAL, EVALSHA, SCRIPT
  *   shebang      the first line of a script, with its flags
  *   interpreter  the life of the Lua state, its limits, and how a script is run
+ *   loans        what the Lua state keeps between commands
  *   heap         the memory of the Lua state
  *   functions    FCALL and FUNCTION
  *   libraries    the functions that are loaded
@@ -77,11 +78,7 @@ struct script_run {
 void interpreter_run(struct store_scripts *s, const struct script_run *run);
 /* True if the script compiles. Otherwise the error has been replied. */
 bool interpreter_compiles(struct store_scripts *s, const struct script_run *run);
-void interpreter_init(struct store_scripts *s);
-void interpreter_fini(struct store_scripts *s);
 void interpreter_close(struct store_scripts *s);
-/* Frees garbage, or the whole state if that is too large. Call only after a command: a function needs its libraries. */
-void interpreter_tidy(struct store_scripts *s);
 /* Calls `main` in Lua's protected mode. Any error, also one of the interpreter itself, becomes the reply. */
 void interpreter_call(struct store_scripts *s, lua_CFunction main, void *ctx, struct reply_record *reply);
 /* Pushes a table of strings. */
@@ -107,6 +104,14 @@ static inline void interpreter_count(lua_State *lua, unsigned *steps)
     }
 }
 struct store_scripts *interpreter_engine(lua_State *lua);
+
+/* --- loans -------------------------------------------------------------------------------------------------------- */
+
+/* These add the engine to store_scripts.host.interpreters, and close and remove it. */
+void loans_init(struct store_scripts *s);
+void loans_fini(struct store_scripts *s);
+/* Frees garbage, or the whole state if that is too large. Call only after a command: a function needs its libraries. */
+void loans_settle(struct store_scripts *s);
 
 /* --- functions ---------------------------------------------------------------------------------------------------- */
 

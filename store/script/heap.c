@@ -110,17 +110,27 @@ static void set_size(struct script_block *b, size_t bytes)
     block_at(b, (ptrdiff_t)bytes)->before = (uint32_t)bytes & 0x3fffffffu;
 }
 
+/* Unmapping fails if it would split a mapping while the process has vm.max_map_count of them. The segment then stays.
+ */
+static void unmap(struct script_heap *h, struct script_block *b)
+{
+    const size_t length = b->bytes + HEAD_BYTES;
+
+    unlist(b);
+    if (munmap(b, length) == 0) {
+        count(h, 0, length);
+    } else {
+        enlist(h, b);
+    }
+}
+
 void script_heap_trim(struct script_heap *h)
 {
     for (unsigned bin = bin_of(SEGMENT_BYTES / 2); bin < SCRIPT_HEAP_BINS; bin++) {
         for (struct script_block *b = h->bins[bin], *next; b != NULL; b = next) {
             next = b->next;
             if (b->before == 0 && block_at(b, b->bytes)->bytes == 0) {
-                unlist(b);
-                count(h, 0, b->bytes + HEAD_BYTES);
-                const int rc = munmap(b, b->bytes + HEAD_BYTES);
-                assert(rc == 0);
-                (void)rc;
+                unmap(h, b);
             }
         }
     }

@@ -3,6 +3,7 @@
 #include <check.h>
 #include <stdbool.h>
 #include <string.h>
+#include <sys/resource.h>
 
 #include "base/number.h"
 #include "tests/unit/suite.h"
@@ -107,6 +108,23 @@ START_TEST(a_block_that_grows_leaves_no_trail)
 }
 END_TEST
 
+START_TEST(a_block_stays_if_the_system_has_no_memory)
+{
+    struct rlimit usual;
+
+    blocks[0] = (struct block){script_heap_alloc(&heap, 1000), 1000};
+    memset(blocks[0].at, 0, blocks[0].bytes);
+    const size_t held = heap.bytes;
+    ck_assert_int_eq(getrlimit(RLIMIT_AS, &usual), 0);
+    ck_assert_int_eq(setrlimit(RLIMIT_AS, &(struct rlimit){1, usual.rlim_max}), 0);
+    const void *shared = script_heap_resize(&heap, blocks[0].at, MIB);
+    const void *alone = script_heap_resize(&heap, blocks[0].at, 64 * MIB);
+    ck_assert_int_eq(setrlimit(RLIMIT_AS, &usual), 0);
+    ck_assert(shared == NULL && alone == NULL && is_filled(&blocks[0], blocks[0].bytes));
+    ck_assert_uint_eq(heap.bytes, held);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("script_heap");
@@ -116,6 +134,9 @@ int main(void)
     tcase_add_loop_test(tcase, blocks_keep_their_contents, 0, 4);
     tcase_add_loop_test(tcase, blocks_of_one_size_fill_their_segments, 0, 6);
     tcase_add_test(tcase, a_block_that_grows_leaves_no_trail);
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__) /* they end a process whose malloc fails */
+    tcase_add_test(tcase, a_block_stays_if_the_system_has_no_memory);
+#endif
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }
