@@ -49,11 +49,11 @@ struct store_victim {
     uint64_t bytes;     /* by how much its eviction lowers store_memory */
     unsigned looked_at; /* candidates examined; set even if no victim was found */
 };
-/* Choose a key to evict. With `again`, skip the victims of earlier calls, which may not have been removed yet. Returns
+/* Choose a key to evict. If `n_pending` victims of earlier calls are not removed yet, those are skipped. Returns
  * false if the policy allows no key, or if eligible keys are too rare among thousands of others to be found. */
-bool store_choose_victim(struct store *store, bool again, struct store_victim *victim);
+bool store_choose_victim(struct store *store, uint64_t n_pending, struct store_victim *victim);
 /* As store_choose_victim, among the databases of a bit mask. Neither picks from a protected one (database_rules.h). */
-bool store_choose_victim_in(struct store *store, unsigned databases, bool again, struct store_victim *victim);
+bool store_choose_victim_in(struct store *store, unsigned databases, uint64_t n_pending, struct store_victim *victim);
 /* Returns the most that evictions could take from store_charged_memory under the present policy. */
 uint64_t store_evictable_bytes(const struct store *store);
 

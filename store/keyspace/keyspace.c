@@ -34,6 +34,7 @@ void keyspace_fini(struct store *store)
     removals_fini(&store->removals);
     free(store->local.chosen);
     store->local.chosen = NULL;
+    store->local.n_chosen = 0;
     free(store->local.ledger_marks);
     store->local.ledger_marks = NULL;
 }

@@ -63,6 +63,7 @@ struct store_local {
     uint64_t victim_random; /* state of keyspace_victim_random */
     uint32_t victim_bar;    /* the score that LRU and LFU look for in a victim */
     uint64_t *chosen;       /* marks of victims (shortage/eviction.c); NULL: there was none */
+    size_t n_chosen;        /* the places in `chosen`, a power of two */
     uint16_t chosen_round;  /* marks of other rounds don't count */
     struct store_database_rules rules;
     /* Reads and statistics */

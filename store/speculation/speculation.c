@@ -590,14 +590,14 @@ struct store_scripts *store_scripts_new(struct store *store, const struct store_
     }
     const struct store_pause pause = {.ask = ask_cb, .ctx = s};
     store_set_pause(s->overlay.store, &pause);
-    interpreter_init(s);
+    loans_init(s);
     return s;
 }
 
 void store_scripts_free(struct store_scripts *s)
 {
     if (s != NULL) {
-        interpreter_fini(s);
+        loans_fini(s);
         overlay_fini(&s->overlay);
         if (s->cross.scratch != NULL) {
             store_free(s->cross.scratch);

@@ -131,7 +131,7 @@ START_TEST(an_idle_key_never_looks_young_again)
     ck_assert(recency_init(&recency));
     (void)recency_add(&recency, UINT64_MAX);
     for (unsigned i = 0; i <= SCORE_AGE_MAX; i++) {
-        recency_tick(&recency, i);
+        recency_tick(&recency, i, UINT64_MAX);
     }
     ck_assert_uint_gt(recency_read(&recency, recency_find(&recency, UINT64_MAX)).age, SCORE_AGE_MAX / 2);
     recency_fini(&recency);

@@ -25,9 +25,11 @@
 #define BAR_PART 64u
 /* The number of keys to scan sequentially if sampling finds none that may be evicted. */
 #define SCANNED 4096u
-/* The size of the table that marks chosen victims: more than the evictions in a full queue. A victim whose mark is
- * overwritten may be chosen again, in vain. */
-#define CHOSEN ((size_t)256 * 1024)
+/* The table that marks chosen victims has MARKS_PER_VICTIM places for each that is not removed yet, within these
+ * bounds. A victim whose mark is overwritten may be chosen again, in vain. */
+#define MARKS_PER_VICTIM 16u
+#define MARKS_MIN ((size_t)32 * 1024)
+#define MARKS_MAX ((size_t)256 * 1024)
 
 void store_set_policy(struct store *store, enum store_policy policy)
 {
@@ -51,16 +53,34 @@ static uint64_t mark_of(const struct store *store, uint64_t revision)
 static bool is_chosen(const struct store *store, const struct key *key)
 {
     const uint64_t revision = key_revision_get(key);
-    return store->local.chosen != NULL && store->local.chosen[revision % CHOSEN] == mark_of(store, revision);
+    return store->local.chosen != NULL &&
+           store->local.chosen[revision & (store->local.n_chosen - 1)] == mark_of(store, revision);
 }
 
-static void mark_chosen(struct store *store, uint64_t revision)
+/* Each mark is copied to both places that its key may have in the larger table. */
+static void grow_marks(struct store *store)
 {
-    if (store->local.chosen == NULL) {
-        store->local.chosen = calloc(CHOSEN, sizeof *store->local.chosen);
+    const size_t before = store->local.n_chosen, n = before > 0 ? 2 * before : MARKS_MIN;
+    uint64_t *marks = calloc(n, sizeof *marks);
+
+    if (marks == NULL) {
+        return;
+    }
+    for (size_t i = 0; before > 0 && i < n; i++) {
+        marks[i] = store->local.chosen[i & (before - 1)];
+    }
+    free(store->local.chosen);
+    store->local.chosen = marks;
+    store->local.n_chosen = n;
+}
+
+static void mark_chosen(struct store *store, uint64_t revision, uint64_t n_pending)
+{
+    if (n_pending * MARKS_PER_VICTIM >= store->local.n_chosen && store->local.n_chosen < MARKS_MAX) {
+        grow_marks(store);
     }
     if (store->local.chosen != NULL) {
-        store->local.chosen[revision % CHOSEN] = mark_of(store, revision);
+        store->local.chosen[revision & (store->local.n_chosen - 1)] = mark_of(store, revision);
     }
 }
 
@@ -286,15 +306,15 @@ static void consider_visible(struct choice *choice)
     }
 }
 
-bool store_choose_victim(struct store *store, bool again, struct store_victim *victim)
+bool store_choose_victim(struct store *store, uint64_t n_pending, struct store_victim *victim)
 {
-    return store_choose_victim_in(store, STORE_ALL_DATABASES, again, victim);
+    return store_choose_victim_in(store, STORE_ALL_DATABASES, n_pending, victim);
 }
 
-bool store_choose_victim_in(struct store *store, unsigned databases, bool again, struct store_victim *victim)
+bool store_choose_victim_in(struct store *store, unsigned databases, uint64_t n_pending, struct store_victim *victim)
 {
     struct choice choice = {.store = store, .victim = victim, .wanted = 1};
-    if (!again) {
+    if (n_pending == 0) {
         store->local.chosen_round++;
     }
     if (store->merge != NULL && (store->local.policy != STORE_NOEVICTION || store_merge_sheds_hidden(store))) {
@@ -313,7 +333,7 @@ bool store_choose_victim_in(struct store *store, unsigned databases, bool again,
             mutation_logical_bytes(choice.best) + (store->merge != NULL ? merge_victim_bytes(store, victim) : 0);
         victim->bytes +=
             store->local.search != NULL && victim->database == 0 ? search_key_bytes(store, victim->name) : 0;
-        mark_chosen(store, victim->revision);
+        mark_chosen(store, victim->revision, n_pending);
     }
     return choice.best != NULL;
 }

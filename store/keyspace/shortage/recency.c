@@ -58,10 +58,10 @@ static void cap_ages(struct recency *r)
     }
 }
 
-void recency_tick(struct recency *r, uint64_t n_keys)
+void recency_tick(struct recency *r, uint64_t n_keys, uint64_t bytes_max)
 {
     size_t n_buckets = r->n_buckets;
-    while (n_buckets * RECENCY_WAYS < 2 * n_keys) {
+    while (n_buckets * RECENCY_WAYS < 2 * n_keys && 2 * n_buckets * BUCKET_BYTES <= bytes_max) {
         n_buckets *= 2;
     }
     if (n_buckets > r->n_buckets) {

@@ -1,6 +1,6 @@
 /* Inside store/: a lossy table of how recently and how often keys were used, by their hash.
  *
- * It is set-associative, with two to four records of 4 bytes per key. Records outlive their keys, so a key that returns
+ * It is set-associative, with up to four records of 4 bytes per key. Records outlive their keys, so a key that returns
  * after its eviction has its history, as with the ghost queue of S3-FIFO (Yang et al., SOSP 2023). Up to one new key in
  * 128 shares the record of another. The lowest byte of a hash is ignored, since reports of uses have no room for it. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_SHORTAGE_RECENCY_H
@@ -29,8 +29,8 @@ struct recency {
 /* Returns false if out of memory. */
 bool recency_init(struct recency *recency);
 void recency_fini(struct recency *recency);
-/* Advance the clock, and grow the table for `n_keys` if there is memory. Invalidates pointers to records. */
-void recency_tick(struct recency *recency, uint64_t n_keys);
+/* Advance the clock, and grow the table for `n_keys`, up to `bytes_max`. Invalidates pointers to records. */
+void recency_tick(struct recency *recency, uint64_t n_keys, uint64_t bytes_max);
 /* Adds and returns a record of age 0, for a hash that has none. */
 struct recency_record *recency_add(struct recency *recency, uint64_t hash);
 

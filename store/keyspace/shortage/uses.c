@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/shortage/curve.h"
@@ -21,6 +22,11 @@
 #define COUNT_NEW 5u
 #define COUNT_MAX 255u
 #define LOG_FACTOR 10u
+
+/* The table is outside of maxmemory, so with very small keys it has fewer records: it grows only up to 1/RECENCY_PART
+ * of the data. */
+#define RECENCY_PART 8u
+#define RECENCY_BYTES_MIN ((uint64_t)512 * 1024)
 
 #define REPORT_USES_MAX 4096u
 /* A report is urgent after a tick's worth of evictions, within these bounds. */
@@ -130,7 +136,8 @@ __attribute__((noinline)) static void tick(struct store *store)
     u->uses_left = n_keys / USED_PART;
     u->volatile_uses_left = counts.evictable_keys / USED_PART + tick_events_min(u) + 1;
     u->evictions = 0;
-    recency_tick(&u->recency, n_keys);
+    const uint64_t resident = keyspace_resident_bytes(store, store_charged_memory(store));
+    recency_tick(&u->recency, n_keys, max_u64(resident / RECENCY_PART, RECENCY_BYTES_MIN));
     if (curve_is_stale(&u->curve)) {
         curve_rank(&u->curve, &u->tuner.weights, moment_of(store), counts.evictable_keys < n_keys);
     }

@@ -99,8 +99,9 @@ static enum eviction_result free_memory(struct executor *ex, unsigned databases,
             ex->writes.queue_bytes > queue_max || admission_has_many_evictions(ex)) {
             return EVICTION_PAUSED;
         }
-        const bool again = ex->writes.admission.evicting_bytes > 0;
-        const bool is_found = store_choose_victim_in(ex->config.store, databases, again, &victim) && evict(ex, &victim);
+        const uint64_t n_pending = ex->writes.admission.n_evictions;
+        const bool is_found =
+            store_choose_victim_in(ex->config.store, databases, n_pending, &victim) && evict(ex, &victim);
         if (databases == STORE_ALL_DATABASES) {
             ex->eviction.is_exhausted = !is_found;
         }
