@@ -24,7 +24,9 @@ from shards import ShardedCluster, sharded_test
 from test_backup import addr
 from test_backup import run as run_tool
 from test_cli import lockstep
+from test_grow import Growing
 from test_memory import MIB, peak_bytes
+from test_refusal_warnings import follow
 from test_snapshots import take
 
 LIMIT = 1024 * MIB
@@ -611,22 +613,28 @@ def overbook(cluster: Cluster, groups: str) -> None:
         run_tool("prefix", "give", group + ":", group, "--addr", addr(cluster))
 
 
+def overbooking(node: Node) -> Any:
+    return next((w for w in json.loads(node.call("LOCKSTEP", "WARNINGS")) if w["code"] == "memory-overbooked"), None)
+
+
 def fill_added_groups(cluster: Cluster, groups: str) -> int:
     overbook(cluster, groups)
+    follow(wait_for(lambda: overbooking(cluster.nodes[0]), what="the warning"), "maxmemory")
+    wait_for(lambda: not overbooking(cluster.nodes[0]), what="the warning's end")
     n_keys = [fill_up(cluster.nodes[0], f"{group}:{turn}:") for turn in range(2) for group in "z" + groups]
     expect(n_keys[-1] > 10000, "the node holds only %d keys", n_keys[-1])
     return n_keys[-1]
 
 
 @test
-def added_groups_with_an_explicit_maxmemory_stay_within_a_ulimit() -> str:
+def added_groups_after_the_advice_of_status_stay_within_a_ulimit() -> str:
     need_real_sizes()
     with limited(Cluster(1, regions=["eu"]), "ulimit -d 524288; exec") as cluster:
         return "%d keys" % fill_added_groups(cluster, "abcdefg")
 
 
 @test
-def added_groups_with_an_explicit_maxmemory_stay_within_a_cgroup() -> str:
+def added_groups_after_the_advice_of_status_stay_within_a_cgroup() -> str:
     """The logs of eight groups must not take their usual 4 MB each either."""
     need_real_sizes()
     privileges.require(privileges.PRIVATE_MOUNT)
@@ -639,18 +647,46 @@ def added_groups_with_an_explicit_maxmemory_stay_within_a_cgroup() -> str:
 
 @test
 def one_group_reaches_its_maxmemory_beside_added_groups() -> None:
+    """It also takes a write that is larger than its equal part of the memory."""
     privileges.require(privileges.PRIVATE_MOUNT)
     need_real_sizes()
     with limited(Cluster(1, regions=["eu"]), IN_CGROUP) as cluster:
         overbook(cluster, "abc")
         with cluster.nodes[0].client(TIMEOUT_S) as client:
+            expect_equal(client.call("SETRANGE", "large", 400 * MIB, "x"), 400 * MIB + 1, "the reply to a large write")
             for key in range(1024):
                 client.pipeline([("SETRANGE", key, MIB, "x")])
         memory = cluster.nodes[0].info("memory")
         expect(int(memory["mem_logical"]) > int(memory["maxmemory"]) * 0.99, "it holds %s bytes", memory["mem_logical"])
-        for group in "abc":
-            fill_up(cluster.nodes[0], group + ":")
-        expect_equal(cluster.nodes[0].call("EXPIRE", 0, 100), 1, "the reply to EXPIRE in the large group")
+
+
+@test
+def a_shard_is_refused_if_its_ulimit_leaves_no_room() -> None:
+    """This limit leaves room with one group, but not with the cluster's three."""
+    need_real_sizes()
+    with ShardedCluster([1], regions=["eu"]) as cluster:
+        for group in "ab":
+            run_tool("group", "add", group, "eu", "--addr", addr(cluster.first))
+        second = limited(cluster.empty_shard(), "ulimit -d 72000; exec")
+        second.start()
+        add = ("shard", "add", second.name, addr(second), "--yes", "--addr", addr(cluster.first))
+        outcome = lockstep(*add)
+        expect(outcome.returncode == 1 and "no room for data" in outcome.stderr, outcome.stderr)
+        second.nodes[0].stop()
+        limited(second, "exec")
+        second.nodes[0].start()
+        run_tool(*add)
+
+
+@test
+def a_region_is_refused_if_its_group_would_leave_no_room() -> None:
+    need_real_sizes()
+    with limited(Growing(("eu", "us"), 1), "ulimit -d 98304; exec") as cluster:
+        run_tool("region", "name", "eu", "--addr", addr(cluster))
+        for group in "abcd":
+            lockstep("group", "add", group, "eu", "--addr", addr(cluster))
+        outcome = lockstep("region", "add", "us", 1, "--wait", 0, "--addr", addr(cluster))
+        expect(outcome.returncode == 1 and "no room for data" in outcome.stderr, outcome.stderr)
 
 
 @test

@@ -77,10 +77,10 @@ const char *node_region(const struct node *node)
     (void)node;
     return "";
 }
-struct node_groups_max node_groups_max(struct node *node)
+struct member_groups_max node_groups_max(struct node *node)
 {
     (void)node;
-    return (struct node_groups_max){.n = CONFIG_GROUPS_MAX};
+    return (struct member_groups_max){.n = CONFIG_GROUPS_MAX};
 }
 unsigned node_groups(const struct node *node)
 {

@@ -8,6 +8,7 @@
 
 static struct account account;
 static uint64_t live, cached; /* bytes of the process: in use, and kept by the allocator */
+static uint64_t flying;
 
 static uint64_t measure_cb(void *ctx)
 {
@@ -21,12 +22,18 @@ static void trim_cb(void *ctx)
     cached = 0;
 }
 
+static uint64_t flying_cb(void *ctx)
+{
+    (void)ctx;
+    return flying;
+}
+
 /* 100 MiB are free. */
 static void setup(void)
 {
-    account = (struct account){.measure = measure_cb, .trim = trim_cb};
+    account = (struct account){.measure = measure_cb, .trim = trim_cb, .flying = flying_cb};
     live = 900 * MIB;
-    cached = 0;
+    cached = flying = 0;
     account_tick(&account, 1000 * MIB, live);
 }
 
@@ -38,6 +45,48 @@ START_TEST(a_holder_leaves_as_much_free_as_it_holds)
     ck_assert(!account_reserve(&account, 50 * MIB, MIB));
     ck_assert(account_reserve(&account, 0, 25 * MIB));
     ck_assert_uint_eq(account.refusals, 2);
+}
+END_TEST
+
+START_TEST(groups_take_turns_with_writes_that_need_the_margin)
+{
+    uint64_t tickets[3] = {0};
+
+    flying = 30 * MIB;
+    ck_assert_int_eq(account_check_write(&account, 5 * MIB, &tickets[0]), ACCOUNT_GRANTS);
+    for (unsigned turn = 0; turn < 6; turn++) {
+        flying = 30 * MIB;
+        for (unsigned i = 0; i < 3; i++) {
+            ck_assert_int_eq(account_check_write(&account, 30 * MIB, &tickets[i]), ACCOUNT_WAITS);
+        }
+        flying = 0;
+        for (unsigned i = 0; i <= turn % 3; i++) {
+            ck_assert_int_eq(account_check_write(&account, 30 * MIB, &tickets[i]),
+                             i == turn % 3 ? ACCOUNT_GRANTS : ACCOUNT_WAITS);
+        }
+    }
+}
+END_TEST
+
+START_TEST(a_write_that_has_gone_holds_up_no_other)
+{
+    uint64_t gone = 0, next = 0;
+
+    flying = 30 * MIB;
+    ck_assert_int_eq(account_check_write(&account, 30 * MIB, &gone), ACCOUNT_WAITS);
+    flying = 0;
+    account_tick(&account, 1000 * MIB, live);
+    ck_assert_int_eq(account_check_write(&account, 30 * MIB, &next), ACCOUNT_GRANTS);
+}
+END_TEST
+
+START_TEST(a_write_is_refused_only_if_its_copies_would_be_fatal)
+{
+    uint64_t ticket = 0;
+
+    account.fatal_bytes = 1020 * MIB;
+    ck_assert_int_eq(account_check_write(&account, 40 * MIB, &ticket), ACCOUNT_GRANTS);
+    ck_assert_int_eq(account_check_write(&account, 41 * MIB, &ticket), ACCOUNT_REFUSES);
 }
 END_TEST
 
@@ -82,6 +131,9 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, NULL);
     tcase_add_test(tcase, a_holder_leaves_as_much_free_as_it_holds);
+    tcase_add_test(tcase, groups_take_turns_with_writes_that_need_the_margin);
+    tcase_add_test(tcase, a_write_that_has_gone_holds_up_no_other);
+    tcase_add_test(tcase, a_write_is_refused_only_if_its_copies_would_be_fatal);
     tcase_add_test(tcase, small_holders_are_never_refused);
     tcase_add_test(tcase, free_memory_of_the_allocator_causes_no_refusal);
     tcase_add_test(tcase, a_claim_is_charged_only_while_its_work_runs);

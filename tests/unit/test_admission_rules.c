@@ -105,6 +105,8 @@ START_TEST(only_an_operator_may_lower_the_limit)
     expect("the data has 100 MB");
     applicant.kind = APPLICANT_SHARD;
     expect(NULL);
+    profile.data_bytes = 0;
+    expect("no room for data");
 }
 END_TEST
 

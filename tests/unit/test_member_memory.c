@@ -123,6 +123,21 @@ void executor_set_capacity(struct executor *executor, const struct executor_capa
 {
     (void)executor, (void)capacity;
 }
+uint64_t executor_flying_bytes(const struct executor *executor)
+{
+    (void)executor;
+    return 0;
+}
+uint64_t executor_awaited_bytes(const struct executor *executor)
+{
+    (void)executor;
+    return 0;
+}
+bool replica_is_leader(const struct replica *replica)
+{
+    (void)replica;
+    return true;
+}
 
 uint64_t store_resident_memory(const struct store *store, bool is_tiered)
 {

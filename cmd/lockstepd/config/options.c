@@ -257,8 +257,8 @@ static const struct config_option options[] = {
      "Size of the writes that may be in flight to other nodes, shared by the users. Further writes wait "
      "(backpressure)."},
     {"log-tail", CONFIG_SIZE64, FIELD(log_tail_bytes), 0, 64 * GIB, "4mb", CONFIG_FIXED,
-     "Size of the newest part of the log that is kept in memory, to be sent to followers. By default those of all "
-     "groups take at most a sixteenth of the memory."},
+     "Size of the newest part of the log that is kept in memory, to be sent to followers. Unless it is given, a small "
+     "node keeps less: 1/32 of its memory for all groups."},
     {"batch-size", CONFIG_SIZE32, FIELD(batch_bytes_max), KIB, 64 * MIB, "256kb", CONFIG_CLUSTER,
      "Target size of a log entry, which holds the commands of many clients."},
     {"max-entry-size", CONFIG_SIZE32, FIELD(entry_bytes_max), 64 * KIB, 64 * MIB, "16mb", CONFIG_INHERITED_AT_START,

@@ -243,6 +243,7 @@ void finder_check_indexes(struct finder *f, const struct state_node *node, uint6
 void finder_check_memory(struct finder *f, const struct state_group *group);
 /* Call this function after finder_check_memory. */
 void finder_check_refusals(struct finder *f);
+void finder_check_overbooking(struct finder *f);
 /* Adds the step that raises maxmemory safely, as an alternative to the steps before. */
 void finder_raise_maxmemory(const struct finder *f, struct warning *w);
 void finder_check_repair(struct finder *f, const struct state_group *group);

@@ -847,6 +847,7 @@ static void find(const struct cluster_state *facts, struct warnings *found, bool
         check_fault_tolerance(&f, &facts->groups[i]);
     }
     finder_check_refusals(&f);
+    finder_check_overbooking(&f);
     check_merge(&f);
     check_joining(&f);
     if (in_all_shards) {

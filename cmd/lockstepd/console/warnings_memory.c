@@ -1,4 +1,6 @@
 /* Warnings of writes that are refused for memory, of data that nears a limit, and of indexes that don't fit. */
+#include <inttypes.h>
+
 #include "cmd/lockstepd/console/finder.h"
 #include "cmd/lockstepd/errors/error_counts.h"
 
@@ -128,6 +130,24 @@ void finder_check_memory(struct finder *f, const struct state_group *group)
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
         check_database(f, group, i);
     }
+}
+
+/* An explicit maxmemory limits each group, so a value that was safe no longer is once groups are added. */
+void finder_check_overbooking(struct finder *f)
+{
+    const struct cluster_state *facts = f->facts;
+
+    if (facts->n_groups < 2 || facts->maxmemory <= facts->group_bytes_safe || has_tiering(facts)) {
+        return;
+    }
+    struct warning *w = add(f, WARNING_NORMAL, "memory-overbooked", 0);
+    title(w, "The groups may together take more memory than the nodes have.");
+    explain(w,
+            "maxmemory limits each of the %u groups to %" PRIu64 " MiB, and only %" PRIu64
+            " MiB for each are safe. If they fill up, the nodes run out of memory and stop.",
+            facts->n_groups, facts->maxmemory >> 20, facts->group_bytes_safe >> 20);
+    step(w, "Let the groups share the memory. One of them can then take most of it.", NULL,
+         "lockstep cli %s CONFIG SET maxmemory 0", f->addresses);
 }
 
 static void warn_of_scripts(struct finder *f)

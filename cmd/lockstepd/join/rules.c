@@ -97,6 +97,9 @@ static bool check_fitness(const struct join_requirements *t, const struct applic
         return REFUSE(why, "it understands feature level %" PRIu32 ", and the cluster runs at %" PRIu32 ": upgrade it",
                       p->feature_level, t->feature_level);
     }
+    if (p->data_bytes == 0) {
+        return REFUSE(why, "its ulimit -d or -v leaves no room for data: raise it");
+    }
     if (a->kind == APPLICANT_SHARD) {
         return true;
     }

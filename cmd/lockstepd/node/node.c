@@ -747,12 +747,9 @@ bool node_send_optional(struct node *node, const struct group *group, uint64_t p
     return node_links_send_optional(groups_links(node->groups, node_number_of(node, group)), peer, frame);
 }
 
-struct node_groups_max node_groups_max(struct node *node)
+struct member_groups_max node_groups_max(struct node *node)
 {
-    struct node_groups_max most;
-
-    most.n = member_memory_groups_max(&node->memory.members, node_first_group(node), &most.id);
-    return most;
+    return member_memory_groups_max(&node->memory.members, node_first_group(node));
 }
 
 struct merging *node_merging(struct node *node)

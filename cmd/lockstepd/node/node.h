@@ -9,6 +9,7 @@
 #include "cmd/lockstepd/config/config.h"
 #include "cmd/lockstepd/node/bootstrap/bootstrap.h"
 #include "cmd/lockstepd/node/groups/group.h"
+#include "cmd/lockstepd/node/limits/member_memory.h"
 #include "cmd/lockstepd/node/links/hello.h"
 #include "cmd/lockstepd/node/links/linked.h"
 #include "cmd/lockstepd/node/links/restarts.h"
@@ -69,12 +70,7 @@ void node_announce_restart(struct node *node);
 void node_stop(struct node *node);
 void node_free(struct node *node);
 
-/* The most groups for which the ulimits of all members leave room for data. */
-struct node_groups_max {
-    unsigned n;
-    uint64_t id; /* the member that allows the fewest; 0: all allow CONFIG_GROUPS_MAX */
-};
-struct node_groups_max node_groups_max(struct node *node);
+struct member_groups_max node_groups_max(struct node *node);
 /* These return the number of groups, and group `i`. Group 0 is the first group. Groups stay until the node stops. */
 unsigned node_groups(const struct node *node);
 struct group *node_group(struct node *node, unsigned i);

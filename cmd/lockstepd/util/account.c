@@ -9,6 +9,8 @@
 #define CLAIM_INTERVAL_US 1000u
 /* While the interpreters hold more than this part of the limit, the data could outgrow the rest within a tick. */
 #define WATCHED_PART 8u
+/* The copies that every write gets at its leader, at the same time: in the batch, the log's buffer and the data. */
+#define LEAST_COPIES 3u
 
 static void measure(struct account *a)
 {
@@ -33,6 +35,7 @@ void account_tick(struct account *a, uint64_t limit_bytes, uint64_t data_bytes)
 {
     a->limit_bytes = limit_bytes;
     a->data_bytes = data_bytes;
+    a->first_ticket = 0; /* its write may have gone */
     measure(a);
     if (saturating_sub(a->used_bytes, data_bytes) > account_free(a)) {
         trim(a); /* data grows without reserving, and can't reuse the allocator's free memory */
@@ -91,6 +94,31 @@ bool account_reserve(struct account *a, uint64_t held, uint64_t more)
     }
     a->refusals++;
     return false;
+}
+
+enum account_verdict account_check_write(struct account *a, uint64_t bytes, uint64_t *ticket)
+{
+    if (a == NULL || bytes < ACCOUNT_LARGE_BYTES) {
+        return ACCOUNT_GRANTS;
+    }
+    const uint64_t flying = a->flying(a->ctx);
+    if (account_grants(a, 2 * flying, 2 * bytes)) {
+        return ACCOUNT_GRANTS;
+    }
+    *ticket = *ticket != 0 ? *ticket : ++a->tickets;
+    a->first_ticket = a->first_ticket != 0 ? min_u64(a->first_ticket, *ticket) : *ticket;
+    if (*ticket != a->first_ticket || (flying >= ACCOUNT_LARGE_BYTES && 2 * flying >= bytes)) {
+        return ACCOUNT_WAITS;
+    }
+    *ticket = a->first_ticket = 0;
+    while (a->fatal_bytes != 0 && a->used_bytes + LEAST_COPIES * bytes > a->fatal_bytes) {
+        if (!store_interpreters_shrink(&a->interpreters, true)) {
+            a->refusals++;
+            return ACCOUNT_REFUSES;
+        }
+        trim(a);
+    }
+    return ACCOUNT_GRANTS;
 }
 
 static void set_claim(struct account *a, struct account_claim *claim, uint64_t bytes)

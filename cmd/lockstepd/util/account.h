@@ -26,7 +26,9 @@ struct account {
     /* public */
     uint64_t (*measure)(void *ctx); /* bytes that the process uses now */
     void (*trim)(void *ctx);        /* gives the allocator's free memory back to the system */
+    uint64_t (*flying)(void *ctx);  /* bytes of the writes that all groups have accepted, and not applied */
     void *ctx;
+    uint64_t fatal_bytes;                   /* the system ends the process above this; 0: unknown */
     struct store_interpreters interpreters; /* those of all groups. The account sets their limit */
     /* public, read only */
     uint64_t limit_bytes;
@@ -37,6 +39,8 @@ struct account {
     /* private */
     uint64_t granted_bytes; /* granted since the last measurement */
     bool is_trimmed;        /* trimmed since the last tick, or since a large claim ended */
+    uint64_t tickets;       /* handed out to writers that had to wait */
+    uint64_t first_ticket;  /* the oldest that was shown since the last tick; 0: none */
 };
 
 /* Call it at the start, and every 100 ms or so. `data_bytes` is the part of the process that is not buffers. */
@@ -56,6 +60,12 @@ static inline size_t account_cache_bytes(const struct account *account)
 bool account_grants(struct account *account, uint64_t held, uint64_t more);
 /* Like account_grants, for work that fails if the answer is no. That counts as a refusal. */
 bool account_reserve(struct account *account, uint64_t held, uint64_t more);
+
+/* A write is copied to its batch, the log, the links and the data, and none of that can be refused later. If the
+ * account can't grant the copies, the margin serves one large write at a time, and the groups take turns. `*ticket` is
+ * the group's place in that queue, and starts as 0. */
+enum account_verdict { ACCOUNT_GRANTS, ACCOUNT_WAITS, ACCOUNT_REFUSES };
+enum account_verdict account_check_write(struct account *account, uint64_t bytes, uint64_t *ticket);
 
 /* The memory of a running command or script. It allocates in too many places to reserve in each, so it is charged
  * with the growth of the process while it runs. Starts as zeros. */

@@ -408,7 +408,7 @@ static bool check_count(struct call *call, unsigned n_new)
 {
     struct node *node = call->session->owner->node;
     const unsigned n_groups = additions_count_groups(node) + n_new;
-    const struct node_groups_max most = node_groups_max(node);
+    const struct member_groups_max most = node_groups_max(node);
 
     if (n_groups > CONFIG_GROUPS_MAX) {
         call_error(call,

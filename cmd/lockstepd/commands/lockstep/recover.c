@@ -218,7 +218,7 @@ static void run_add(struct call *call)
         addition_avoid_used_origin(node, &a);
     }
     const char *refusal = fit_to_shards(call->session->owner, &a);
-    const struct node_groups_max most = node_groups_max(node);
+    const struct member_groups_max most = node_groups_max(node);
     if (refusal != NULL) {
         call_error(call, "%s", refusal);
     } else if (merges && !region_has_merge_group(a.home, a.name)) {

@@ -24,7 +24,11 @@ static_assert(BATCH_COMMAND_BYTES >= STORE_GROWTH_PLAIN_MORE, "the bytes of a ba
 #define HEADROOM_MIN ((uint64_t)1024 * 1024)
 /* The memory of an eviction until it is applied: its request, and its copies in the batch and the log. That is more
  * than a small key frees. */
-#define EVICTION_BYTES 512u
+#define EVICTION_BYTES 1024u
+/* Writes skip their check only while the account has memory for so many copies of the largest entry. */
+#define PLENTY_ENTRIES 4u
+/* A write that waits for eviction is checked again within this time, or else has been admitted or has gone. */
+#define AWAITED_US 200000u
 
 /* --- The sum ------------------------------------------------------------------------------------------------------ */
 
@@ -144,7 +148,8 @@ void admission_update(struct executor *ex)
         resident_free(ex, min_u64(a->capacity.resident_bytes, a->capacity.peak_bytes)) / LOOSE_PART;
     a->plenty_bytes = min_u64(saturating_sub(a->loose_resident_bytes / STORE_GROWTH_RESIDENT_TIMES, a->proposed_bytes),
                               min_u64(a->limit_bytes != 0 ? left : UINT64_MAX, ex->config.queue_bytes_max + 1));
-    if (ex->eviction.limits.limited != 0 || counts_all_writes(ex)) {
+    if (ex->eviction.limits.limited != 0 || counts_all_writes(ex) ||
+        account_free(ex->config.account) < PLENTY_ENTRIES * next) {
         a->plenty_bytes = 0;
     }
 }
@@ -330,14 +335,19 @@ static bool is_of_node(const struct store_request *in)
     return in->command != NULL && (in->command->flags & COMMAND_INTERNAL) != 0;
 }
 
-/* True if a write of `bytes` must wait until eviction has caught up. The headroom allows for the largest entry, which a
- * small node can't afford for each of many groups. There, writes wait once eviction lags by the group's part. */
-static bool outruns_eviction(const struct executor *ex, uint64_t bytes)
+/* True if a write of `bytes` would make eviction lag by more than the group's part of the node's memory. That binds on
+ * a small node, which can't afford the headroom for each of many groups. */
+static bool exceeds_burst(const struct executor *ex, uint64_t bytes)
 {
     const struct admission *a = &ex->writes.admission;
 
-    return admission_excess(ex, bytes) > headroom(ex) ||
-           (a->capacity.burst_bytes != 0 && admission_excess(ex, 0) > a->grace_bytes + a->capacity.burst_bytes);
+    return a->capacity.burst_bytes != 0 && admission_excess(ex, bytes) > a->grace_bytes + a->capacity.burst_bytes;
+}
+
+/* True if a write of `bytes` must wait until eviction has caught up. */
+static bool outruns_eviction(const struct executor *ex, uint64_t bytes)
+{
+    return admission_excess(ex, bytes) > headroom(ex) || exceeds_burst(ex, bytes);
 }
 
 /* Evict keys for a write that may add `bound` bytes, `above` of them over the limit. Returns ERROR_NONE if the write
@@ -360,6 +370,10 @@ static enum error_code evict_for_write(struct executor *ex, const struct store_r
             eviction_spares_databases(ex) && !writes_are_idle(ex) && fits_without_pending_writes(ex, bound);
         return may_fit_later ? ERROR_CODE(ERROR_TRYAGAIN) : out_of_memory(in);
     }
+    if (waits && bound >= executor_awaited_bytes(ex)) {
+        ex->writes.admission.awaited_bytes = bound;
+        ex->writes.admission.awaited_until_us = exec_now_us(ex) + AWAITED_US;
+    }
     return waits ? ERROR_CODE(ERROR_TRYAGAIN) : ERROR_NONE;
 }
 
@@ -368,8 +382,9 @@ static enum error_code evict_for_write(struct executor *ex, const struct store_r
 static bool evict_for_script(struct executor *ex, const struct store_request *in)
 {
     const uint64_t bytes = store_request_bytes(in);
+    const bool is_free = eviction_free_memory(ex, bytes) == EVICTION_DONE && !exceeds_burst(ex, 0);
 
-    return eviction_free_memory(ex, bytes) == EVICTION_DONE || !outruns_eviction(ex, bytes) || writes_are_idle(ex);
+    return is_free || !outruns_eviction(ex, bytes) || writes_are_idle(ex);
 }
 
 /* True for keys that arrive in a move. Other regions get them from their own source, and need not merge them. */
@@ -378,14 +393,16 @@ static bool is_batch_of_move(const struct store_request *in)
     return in->command != NULL && in->command->id == COMMAND_ID_ARRIVE;
 }
 
-/* True if the write must wait for buffer memory. A large write is copied to the batch, the log and each link. The node
- * has spare memory for one such write, so a write waits for buffers only while others are in flight. */
-static bool awaits_buffers(const struct executor *ex, const struct store_request *in)
+/* Returns the error for a write whose copies don't fit now. The node's own commands are never refused for good: moves
+ * and merges could not go on without them. */
+static enum error_code check_buffers(struct executor *ex, const struct store_request *in)
 {
-    const uint64_t copied = ex->writes.queue_bytes + ex->writes.admission.proposed_bytes;
-    const uint64_t bytes = copied >= ACCOUNT_LARGE_BYTES ? store_request_bytes(in) : 0;
+    const enum account_verdict verdict =
+        account_check_write(ex->config.account, store_request_bytes(in), &ex->writes.admission.ticket);
 
-    return bytes >= ACCOUNT_LARGE_BYTES && 2 * copied >= bytes && !account_grants(ex->config.account, 0, 2 * bytes);
+    return verdict == ACCOUNT_WAITS                        ? ERROR_CODE(ERROR_TRYAGAIN)
+           : verdict == ACCOUNT_REFUSES && !is_of_node(in) ? ERROR_CODE(ERROR_NO_MEMORY)
+                                                           : ERROR_NONE;
 }
 
 /* Returns what a write may add above the limit without evictions ahead of it, since they follow soon. */
@@ -452,8 +469,9 @@ enum error_code admission_check(struct executor *ex, const struct store_request 
     if (admitted->refusal != NULL && !is_for_reserve(ex, in)) {
         return ERROR_CODE(ERROR_DATABASE_OOM);
     }
-    if (awaits_buffers(ex, in)) {
-        return ERROR_CODE(ERROR_TRYAGAIN);
+    const enum error_code error = check_buffers(ex, in);
+    if (error != ERROR_NONE) {
+        return error;
     }
     if (evicts_later(ex, 0) && store_request_has_script(in) && admission_lags(ex) && !evict_for_script(ex, in)) {
         return ERROR_CODE(ERROR_TRYAGAIN);
@@ -629,6 +647,18 @@ void executor_set_maxmemory(struct executor *ex, uint64_t bytes, uint64_t grace_
 void executor_set_capacity(struct executor *ex, const struct executor_capacity *capacity)
 {
     ex->writes.admission.capacity = *capacity;
+}
+
+uint64_t executor_flying_bytes(const struct executor *ex)
+{
+    return ex->writes.queue_bytes + ex->writes.admission.proposed_bytes;
+}
+
+uint64_t executor_awaited_bytes(const struct executor *ex)
+{
+    const struct admission *a = &ex->writes.admission;
+
+    return a->awaited_bytes != 0 && exec_now_us(ex) < a->awaited_until_us ? a->awaited_bytes : 0;
 }
 
 void executor_pause_above(struct executor *ex, uint64_t bytes)

@@ -34,9 +34,12 @@ struct admission {
     uint64_t reserve_from;         /* smallest dataset at which the reserve was used, under this limit; 0: none */
     uint64_t evicting_bytes;       /* size of the keys whose eviction is not applied yet */
     uint64_t n_evictions;          /* the number of those keys */
-    uint64_t proposed_bytes;       /* size of the batches that are proposed and not applied */
-    struct store_added reserved;   /* what unapplied batches may add to the dataset beyond their own size */
-    uint64_t batches;              /* batches created so far; the source of exec_batch.number */
+    uint64_t awaited_bytes;        /* for executor_awaited_bytes, until `awaited_until_us` */
+    uint64_t awaited_until_us;
+    uint64_t ticket;             /* for account_check_write */
+    uint64_t proposed_bytes;     /* size of the batches that are proposed and not applied */
+    struct store_added reserved; /* what unapplied batches may add to the dataset beyond their own size */
+    uint64_t batches;            /* batches created so far; the source of exec_batch.number */
 };
 
 /* Recompute `plenty_bytes`, after a limit has changed. */

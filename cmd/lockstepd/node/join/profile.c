@@ -5,6 +5,7 @@
 #include <string.h>
 #include <uv.h>
 
+#include "base/number.h"
 #include "cmd/lockstepd/node/limits/capacity.h"
 #include "cmd/lockstepd/node/tier/tiering.h"
 #include "cmd/lockstepd/util/disk_work.h"
@@ -74,13 +75,22 @@ const char *profile_cluster_name(const struct config *c)
     return is_initial_member || config_is_given(c, config_option_find("cluster-name")) ? c->cluster_name : "";
 }
 
+/* A maxmemory above what is safe overrules a resource limit (limits/memory.c). */
+static uint64_t data_capacity(const struct config *c, const struct memory_budget *budget)
+{
+    const uint64_t bytes = capacity_data(budget, c);
+    const bool is_overruled = c->maxmemory > bytes / max_u64(budget->n_groups, 1) && c->tier_bytes == 0;
+
+    return memory_budget_lacks_space(budget) && !is_overruled ? 0 : bytes + tiering_capacity(c->tier_bytes);
+}
+
 struct profile profile_describe(const struct config *c, const struct memory_budget *budget)
 {
     const uint64_t free_bytes = disk_work_space(c->dir).free_bytes;
     struct profile profile = {.magic = PROFILE_MAGIC,
                               .id = c->id,
                               .process = profile_process(),
-                              .data_bytes = capacity_data(budget, c) + tiering_capacity(c->tier_bytes),
+                              .data_bytes = data_capacity(c, budget),
                               .disk_bytes =
                                   free_bytes > c->space_reserve_bytes ? free_bytes - c->space_reserve_bytes : 0,
                               .feature_level = feature_level_max,

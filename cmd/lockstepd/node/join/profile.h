@@ -45,7 +45,7 @@ struct profile {
     uint64_t id;            /* the node's id, or 0 for a spare */
     uint64_t process;       /* as profile_process gives it */
     uint64_t waits;         /* 1: the node waits to be admitted (joining_node.h); else 0 */
-    uint64_t data_bytes;    /* how much data the node can hold, in all groups together */
+    uint64_t data_bytes;    /* how much data the node can hold, in all groups together; 0: a ulimit leaves no room */
     uint64_t disk_bytes;    /* the free disk space above the node's disk-reserve */
     uint32_t feature_level; /* the highest level that the node understands */
     uint32_t safeguards;

@@ -20,6 +20,8 @@
 #define GUESS_RATIO 64.0
 #define GUESS_PART 4096.0
 #define SMALL_NODE_SPARE_BYTES ((uint64_t)64 << 20)
+/* What the buffers of each further group take of that. */
+#define GROUP_BUFFER_BYTES ((uint64_t)3 << 20)
 
 static const char memory_prefix[] = "data-bound-of-node-", tier_prefix[] = "tier-bound-of-node-";
 static const char groups_prefix[] = "most-groups-of-node-";
@@ -79,7 +81,8 @@ static void consider_free(struct member_least *least, const struct member_bound 
 {
     const bool tiers = credit_of(b, data->n_groups, (double)data->spillable_bytes) > 0;
     const uint64_t bound = max_u64(b->bytes, b->tier_bytes == 0 ? data->maxmemory : 0) * data->n_groups;
-    const uint64_t most = bound + bound / 5 + min_u64(bound / 4 * 3, SMALL_NODE_SPARE_BYTES);
+    const uint64_t spare = min_u64(bound / 4 * 3, SMALL_NODE_SPARE_BYTES);
+    const uint64_t most = bound + bound / 5 + saturating_sub(spare, (data->n_groups - 1) * GROUP_BUFFER_BYTES);
     const uint64_t all = data->fixed_bytes + data->spillable_bytes;
 
     least->is_tiered = least->is_tiered || tiers;
@@ -113,18 +116,16 @@ void member_memory_least(const struct member_memory *m, struct group *first, str
     }
 }
 
-unsigned member_memory_groups_max(const struct member_memory *m, struct group *first, uint64_t *id)
+struct member_groups_max member_memory_groups_max(const struct member_memory *m, struct group *first)
 {
     struct replica_info info;
-    unsigned least = CONFIG_GROUPS_MAX;
+    struct member_groups_max least = {.n = CONFIG_GROUPS_MAX};
 
-    *id = 0;
     replica_info(group_replica(first), &info);
     for (const struct replica_server *s = info.servers; s < info.servers + info.n_servers; s++) {
         const uint64_t most = s->id == m->own.id ? m->groups_max : stored(first, groups_prefix, s->id);
-        if (most != 0 && most < least) {
-            least = (unsigned)most;
-            *id = s->id;
+        if (most != 0 && most < least.n) {
+            least = (struct member_groups_max){(unsigned)most, s->id};
         }
     }
     return least;

@@ -52,9 +52,12 @@ void member_memory_init(struct member_memory *m, uint64_t id, uint64_t bytes);
  * as MEMBER_LEAST_NONE. */
 void member_memory_least(const struct member_memory *m, struct group *first, struct group *voting,
                          const struct member_data *data, struct member_least *least);
-/* Returns the most groups with which the ulimits of all members, also of learners, leave room for data, or
- * CONFIG_GROUPS_MAX. Sets `*id` to the member that allows the fewest, or to 0. */
-unsigned member_memory_groups_max(const struct member_memory *m, struct group *first, uint64_t *id);
+/* The most groups with which the ulimits of all members, also of learners, leave room for data. */
+struct member_groups_max {
+    unsigned n;
+    uint64_t id; /* the member that allows the fewest; 0: all allow CONFIG_GROUPS_MAX */
+};
+struct member_groups_max member_memory_groups_max(const struct member_memory *m, struct group *first);
 /* Call it every 100 ms or so: stores this node's bound if the cluster has another one. `now_ms` is any clock that only
  * goes forward. */
 void member_memory_tick(struct member_memory *m, struct group *group, uint64_t now_ms);

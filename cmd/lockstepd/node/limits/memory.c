@@ -13,7 +13,11 @@
 #include "store/settings.h"
 
 #define REFRESH_MS 1000u
-#define BURST_PART 8u
+/* A burst of eviction may take 1/BURST_PART of a group's bound, and those of all groups 1/BURST_FREE_PART of what is
+ * free. */
+#define BURST_PART 16u
+#define BURST_FREE_PART 4u
+#define BURST_BYTES_MIN ((uint64_t)256 * 1024)
 #define CREDIT_TOLERANCE_PART 64u
 /* A node has no large work while its work takes less than 1/IDLE_PART of the memory. */
 #define IDLE_PART 64u
@@ -25,13 +29,9 @@ static void find_own_bound(struct node_memory *m)
 {
     const struct config *c = node_config(m->node);
     const uint64_t twice = capacity_twice(&m->budget, c), data = m->is_shared ? capacity_data(&m->budget, c) : twice;
-    struct memory_budget one = m->budget;
 
-    one.n_groups = 1;
-    m->one_group_bytes = capacity_data(&one, c);
     m->old_part = (double)twice / (double)data;
     m->most_part = (double)memory_budget_most(&m->budget) / (double)data;
-    m->ceiling_part = (double)memory_budget_ceiling(&m->budget) / (double)data;
     member_memory_init(&m->members, c->id, (data + m->budget.n_groups - 1) / m->budget.n_groups);
 }
 
@@ -64,6 +64,20 @@ static void trim_cb(void *ctx)
 {
     (void)ctx;
     machine_memory_trim();
+}
+
+/* The writes of a former leader may stay in doubt for as long as a partition lasts, so no other write waits for them.
+ */
+static uint64_t flying_cb(void *ctx)
+{
+    const struct node_memory *m = ctx;
+    uint64_t bytes = 0;
+
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        struct group *group = node_group(m->node, i);
+        bytes += replica_is_leader(group_replica(group)) ? executor_flying_bytes(group_executor(group)) : 0;
+    }
+    return bytes;
 }
 
 static uint64_t client_bytes(const struct node_memory *m)
@@ -112,7 +126,7 @@ void node_memory_init(struct node_memory *m, struct node *node, unsigned n_group
 
     *m = (struct node_memory){.node = node, .is_shared = true, .least.bound.id = c->id};
     capacity_measure(&m->budget, c, n_groups);
-    m->account = (struct account){.measure = measure_cb, .trim = trim_cb, .ctx = m};
+    m->account = (struct account){.measure = measure_cb, .trim = trim_cb, .flying = flying_cb, .ctx = m};
     tick_account(m, 0);
     c->account = &m->account;
     find_own_bound(m);
@@ -132,15 +146,20 @@ static bool is_measurable(struct group *group)
     return !replica_lacks_dataset(group_replica(group));
 }
 
+/* Memory that was evicted for a waiting write still counts as the group's. Otherwise it would be shared out among all
+ * groups, and this one would go on evicting. */
 static uint64_t logical_bytes(struct node_memory *m, unsigned i)
 {
     struct group *group = node_group(m->node, i);
+    struct group_memory *g = &m->groups[i];
 
     if (is_measurable(group)) {
-        m->groups[i].logical_bytes =
-            saturating_sub(store_charged_memory(group_store(group)), m->groups[i].credit_bytes);
+        const uint64_t bytes = saturating_sub(store_charged_memory(group_store(group)), g->credit_bytes);
+        g->awaited_bytes =
+            min_u64(executor_awaited_bytes(group_executor(group)), saturating_sub(g->limit_bytes, bytes));
+        g->logical_bytes = bytes + g->awaited_bytes;
     }
-    return m->groups[i].logical_bytes;
+    return g->logical_bytes;
 }
 
 /* A group that is partitioned from this node may still be written elsewhere, and its leader then has no contact with
@@ -210,14 +229,12 @@ static uint64_t merge_limit(const struct node_memory *m, const struct usage *u, 
     return memory_budget_alike(data, node_groups(m->node), u->n_merging, taken);
 }
 
-/* True if the operator has set maxmemory above what would be safe with only one group. The operator then
- * claims that the nodes have more memory than they have found, which overrules the limits below. */
+/* True if the operator has set maxmemory above what is safe. That overrules what a resource limit leaves for data. */
 static bool is_overruled(const struct node_memory *m)
 {
     const struct config *c = node_config(m->node);
-    const uint64_t safe = m->budget.n_groups > 1 ? m->one_group_bytes : c->maxmemory_safe;
 
-    return c->maxmemory > safe && m->least.bound.tier_bytes == 0;
+    return c->maxmemory > c->maxmemory_safe && m->least.bound.tier_bytes == 0;
 }
 
 /* True if a resource limit leaves no room for data. No eviction could make room then, so the node only refuses
@@ -251,34 +268,6 @@ static uint64_t mappable_data(const struct node_memory *m, const struct usage *u
                    m->budget.bytes / 64);
 }
 
-/* True if the groups' limits add up to more than is safe, although the operator has not overruled that. An explicit
- * maxmemory is the limit of each group, so a value that was safe no longer is once groups are added. */
-static bool is_overbooked(const struct node_memory *m)
-{
-    const struct config *c = node_config(m->node);
-
-    return c->maxmemory > c->maxmemory_safe && m->is_shared && m->least.bound.tier_bytes == 0 && !is_overruled(m);
-}
-
-/* The most data of all groups together, or UINT64_MAX if their own limits suffice. Unless address space is short, one
- * group can still reach its maxmemory, with the part that memory_budget_group leaves free. */
-static uint64_t data_ceiling(const struct node_memory *m, const struct usage *u)
-{
-    const struct config *c = node_config(m->node);
-    const uint64_t mappable = mappable_data(m, u);
-    uint64_t overhead = 0;
-
-    if (!is_overbooked(m)) {
-        return mappable;
-    }
-    for (unsigned i = 0; i < node_groups(m->node); i++) {
-        overhead += m->groups[i].overhead_bytes;
-    }
-    const uint64_t most = (uint64_t)((double)(c->maxmemory_safe * m->budget.n_groups) * m->ceiling_part);
-    return min_u64(mappable,
-                   max_u64(memory_budget_fitting(most, u->logical_bytes, overhead), c->maxmemory + c->maxmemory / 14));
-}
-
 /* The limit of a group without what tiering adds. */
 static uint64_t memory_limit_of(const struct config *c)
 {
@@ -293,7 +282,7 @@ static void limit_merges(const struct node_memory *m, const struct usage *u, boo
     const uint64_t safe = max_u64(part, most) + grace;
     const bool reserves =
         merge_memory_reserves((enum store_policy)c->maxmemory_policy, c->database_rules.protected_databases);
-    const uint64_t data = min_u64(shares ? c->maxmemory_default : UINT64_MAX, data_ceiling(m, u));
+    const uint64_t data = min_u64(shares ? c->maxmemory_default : UINT64_MAX, mappable_data(m, u));
     const uint64_t taken = shares ? u->home_counted + (reserves ? u->other_claims : 0) : u->home_bytes;
     const uint64_t limit = min_u64(merge_limit(m, u, data, u->home_bytes), most);
     const uint64_t unclaimed = min_u64(merge_limit(m, u, data, taken), most);
@@ -320,12 +309,12 @@ static void limit_group(struct node_memory *m, const struct usage *u, unsigned i
     const bool tiers = m->least.bound.tier_bytes != 0 && !still_merges(group);
     const uint64_t most = tiers && c->maxmemory != 0 ? c->maxmemory : UINT64_MAX;
     const uint64_t to_come = (m->least.expected_bytes - m->least.credit_bytes) / node_groups(m->node);
-    const uint64_t share = share_of(m, u, i), ceiling = data_ceiling(m, u);
+    const uint64_t share = share_of(m, u, i), mappable = mappable_data(m, u);
 
     g->limit_bytes = is_default || (tiers && m->is_shared) ? share : each;
-    if (ceiling != UINT64_MAX) {
+    if (mappable != UINT64_MAX) {
         g->limit_bytes = min_u64(
-            g->limit_bytes, memory_budget_group(ceiling, node_groups(m->node), g->logical_bytes, u->logical_bytes));
+            g->limit_bytes, memory_budget_group(mappable, node_groups(m->node), g->logical_bytes, u->logical_bytes));
     }
     const uint64_t limit = min_u64(g->limit_bytes + g->credit_bytes, most);
     c->maxmemory_of_group[i] = tiers ? min_u64(limit + to_come, most) : limit;
@@ -350,6 +339,49 @@ static void limit_groups(struct node_memory *m)
     }
     if (usage.n_merging > 0) {
         limit_merges(m, &usage, shares, grace);
+    }
+}
+
+/* Returns executor_capacity.burst_bytes. It shrinks while holes, or other groups' bursts, fill this node's memory. */
+static uint64_t burst_bytes(const struct node_memory *m)
+{
+    const uint64_t planned = max_u64(m->least.bound.bytes, node_config(m->node)->maxmemory) / BURST_PART;
+    const uint64_t left = account_free(&m->account) / BURST_FREE_PART / m->budget.n_groups;
+
+    return is_overruled(m) ? planned : min_u64(planned, max_u64(left, BURST_BYTES_MIN));
+}
+
+static uint64_t resident_bytes(const struct node_memory *m, unsigned i)
+{
+    return max_u64(store_resident_memory(group_store(node_group(m->node, i)), m->least.is_tiered), 1);
+}
+
+/* As with maxmemory, each group gets an equal part of what is free. That part is renewed as often as the limits are, or
+ * it would refuse writes that they allow. */
+static void set_capacities(const struct node_memory *m)
+{
+    const struct member_least *least = &m->least;
+    const uint64_t maxmemory = node_config(m->node)->maxmemory, limit = least->bound.bytes + least->credit_bytes;
+    uint64_t before = 0, now = 0, awaited = 0, spillable = 0;
+
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        before += m->groups[i].resident_bytes;
+        now += is_measurable(node_group(m->node, i)) ? resident_bytes(m, i) : m->groups[i].resident_bytes;
+        awaited += m->groups[i].awaited_bytes;
+        spillable += m->groups[i].spillable_bytes;
+    }
+    const uint64_t part = saturating_sub(least->resident_free + before, now + awaited) / m->budget.n_groups;
+    const uint64_t peak = saturating_sub(least->peak_free + before, now);
+    const uint64_t disk = saturating_sub(least->bound.tier_bytes, spillable) / m->budget.n_groups;
+    struct executor_capacity capacity = {.is_tiered = least->is_tiered,
+                                         .burst_bytes = burst_bytes(m),
+                                         .cold_bytes =
+                                             maxmemory != 0 ? min_u64(disk, saturating_sub(maxmemory, limit)) : disk};
+
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        capacity.resident_bytes = resident_bytes(m, i) + m->groups[i].awaited_bytes + part;
+        capacity.peak_bytes = resident_bytes(m, i) + peak;
+        executor_set_capacity(group_executor(node_group(m->node, i)), &capacity);
     }
 }
 
@@ -422,6 +454,7 @@ void node_memory_iteration_end(struct node_memory *m)
         node_memory_enforce(m);
     } else if (m->budget.n_groups > 1) {
         limit_groups(m);
+        set_capacities(m);
     }
 }
 
@@ -463,10 +496,10 @@ static void note_claims(struct node_memory *m)
 
 void node_memory_start(struct node_memory *m)
 {
-    m->start_stack_bytes = machine_memory_untouched(&m->budget);
-    const uint64_t needed = m->start_stack_bytes + memory_budget_least_mapped(&m->budget);
+    m->budget.stack_bytes = machine_memory_untouched(&m->budget);
+    const uint64_t needed = memory_budget_least_mapped(&m->budget);
 
-    m->lacks_space = m->budget.counts_mappings && m->budget.bytes < needed;
+    m->lacks_space = memory_budget_lacks_space(&m->budget);
     if (lacks_address_space(m)) {
         node_log(m->node, 1,
                  "%s leaves no room for the data of %u groups, so writes get -OOM and nothing is evicted: raise it to "
@@ -480,8 +513,9 @@ static unsigned find_groups_max(const struct node_memory *m)
 {
     struct memory_budget more = m->budget;
 
-    for (more.n_groups = 2; more.counts_mappings && more.n_groups <= CONFIG_GROUPS_MAX; more.n_groups++) {
-        if (more.bytes < m->start_stack_bytes + START_VARIES_BYTES + memory_budget_least_mapped(&more)) {
+    more.stack_bytes += START_VARIES_BYTES;
+    for (more.n_groups = 2; more.n_groups <= CONFIG_GROUPS_MAX; more.n_groups++) {
+        if (memory_budget_lacks_space(&more)) {
             return more.n_groups - 1;
         }
     }
@@ -509,30 +543,13 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
         replica_set_backlog_memory(group_replica(node_group(m->node, i)),
                                    memory_budget_backlog(&m->budget, m->held_bytes));
     }
+    m->account.fatal_bytes = is_overruled(m) || m->budget.n_sharing > 1 ? 0 : m->budget.bytes;
     tick_account(m, work_bytes(m));
     node_memory_enforce(m);
     note_claims(m);
 }
 
 /* --- Members and the log ------------------------------------------------------------------------------------------ */
-
-/* As with maxmemory, each group gets an equal part of what is free. */
-static void set_capacity(const struct node_memory *m, struct group *group, const struct member_data *data)
-{
-    const struct member_least *least = &m->least;
-    const uint64_t now = max_u64(store_resident_memory(group_store(group), least->is_tiered), 1);
-    const uint64_t disk = saturating_sub(least->bound.tier_bytes, data->spillable_bytes) / data->n_groups;
-    const uint64_t limit = least->bound.bytes + least->credit_bytes;
-
-    executor_set_capacity(
-        group_executor(group),
-        &(struct executor_capacity){
-            .resident_bytes = now + least->resident_free / data->n_groups,
-            .peak_bytes = now + least->peak_free,
-            .is_tiered = least->is_tiered,
-            .burst_bytes = max_u64(least->bound.bytes, is_overbooked(m) ? 0 : data->maxmemory) / BURST_PART,
-            .cold_bytes = data->maxmemory != 0 ? min_u64(disk, saturating_sub(data->maxmemory, limit)) : disk});
-}
 
 void node_memory_follow(struct node_memory *m)
 {
@@ -562,10 +579,11 @@ void node_memory_follow(struct node_memory *m)
         const double part = data.spillable_bytes > 0 ? (double)g->spillable_bytes / (double)data.spillable_bytes : 0;
         g->credit_bytes = (uint64_t)(part * (double)m->least.credit_bytes);
         g->logical_bytes = saturating_sub(g->fixed_bytes + g->spillable_bytes, g->credit_bytes);
-        set_capacity(m, node_group(m->node, i), &data);
+        g->resident_bytes = is_measurable(node_group(m->node, i)) ? resident_bytes(m, i) : g->resident_bytes;
     }
     c->maxmemory_safe = m->least.bound.bytes;
     c->maxmemory_cold = m->least.expected_bytes;
+    set_capacities(m);
 }
 
 bool node_memory_inherit(struct node_memory *m)

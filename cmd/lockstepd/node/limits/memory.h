@@ -23,9 +23,8 @@ struct node_memory {
     struct node *node;
     /* True from feature level 8 on: no member keeps a second copy of the data, and all groups share one budget. */
     bool is_shared;
-    /* Fractions of this node's bound: its bound below feature level 8, memory_budget_most and _ceiling. */
-    double old_part, most_part, ceiling_part;
-    uint64_t one_group_bytes; /* this node's bound if it had only one group */
+    /* Fractions of this node's bound: its bound below feature level 8, and memory_budget_most. */
+    double old_part, most_part;
     struct group_memory {
         bool is_known;        /* this node receives the group's writes */
         uint64_t claim_bytes; /* the group's limit when is_known was last true; 0: it never was */
@@ -37,6 +36,8 @@ struct node_memory {
         uint64_t spillable_bytes; /* store_spillable_memory */
         uint64_t fixed_bytes;     /* the rest of store_charged_memory */
         uint64_t used_bytes;      /* the real memory of the dataset, without holes and garbage */
+        uint64_t awaited_bytes;   /* the part of logical_bytes that is kept free for a waiting write */
+        uint64_t resident_bytes;  /* store_resident_memory when `least` was found */
         uint64_t held_bytes;      /* store_footprint */
         uint64_t overhead_bytes;  /* store_footprint, without garbage */
         uint64_t hole_bytes;      /* the part of held_bytes that no block uses */
@@ -47,7 +48,6 @@ struct node_memory {
     uint64_t refresh_ms;             /* when the budget is read again */
     struct member_least least;       /* the voter that can hold the least data */
     uint64_t told_limit, told_least; /* the values that were logged last */
-    uint64_t start_stack_bytes;      /* `stack_bytes` before the groups were opened */
     bool lacks_space; /* a resource limit leaves no room for data beside the stacks (node_memory_start) */
 };
 

@@ -5,7 +5,6 @@
 #define DATA_PERCENT 70u
 /* The memory for the program, its threads, and the buffers of snapshot files. */
 #define BASE_BYTES ((uint64_t)16 * 1024 * 1024)
-#define GROUP_BASE_BYTES ((uint64_t)1024 * 1024) /* the memory of an empty group */
 /* The stacks of threads and coroutines, up to 8 MiB each: of the process, and of each group. */
 #define STACKS_BYTES ((uint64_t)64 * 1024 * 1024)
 #define GROUP_STACKS_BYTES ((uint64_t)48 * 1024 * 1024)
@@ -53,8 +52,13 @@ uint64_t memory_budget_most(const struct memory_budget *b)
 
 uint64_t memory_budget_least_mapped(const struct memory_budget *b)
 {
-    return max_u64(ONE_GROUP_MAPPED_BYTES, b->n_groups * GROUP_MAPPED_BYTES - SHARED_MAPPED_BYTES) +
+    return b->stack_bytes + max_u64(ONE_GROUP_MAPPED_BYTES, b->n_groups * GROUP_MAPPED_BYTES - SHARED_MAPPED_BYTES) +
            (b->rlimit_is_data ? 0 : b->n_groups * GROUP_RESERVED_BYTES);
+}
+
+bool memory_budget_lacks_space(const struct memory_budget *b)
+{
+    return b->counts_mappings && b->bytes < memory_budget_least_mapped(b);
 }
 
 uint64_t memory_budget_mapped(const struct memory_budget *b, uint64_t stacks)
@@ -70,11 +74,6 @@ uint64_t memory_budget_fatal(const struct memory_budget *b)
     return usable(b) - b->bytes / 16;
 }
 
-uint64_t memory_budget_ceiling(const struct memory_budget *b)
-{
-    return max_u64(saturating_sub(memory_budget_fatal(b), b->n_groups * GROUP_BASE_BYTES), memory_budget_data(b));
-}
-
 uint64_t memory_budget_backlog(const struct memory_budget *b, uint64_t held)
 {
     const uint64_t data = max_u64(held, memory_budget_data(b));
@@ -85,7 +84,7 @@ uint64_t memory_budget_backlog(const struct memory_budget *b, uint64_t held)
 
 uint64_t memory_budget_log_tail(const struct memory_budget *b)
 {
-    return b->bytes / 16 / b->n_groups;
+    return b->bytes / 32 / b->n_groups;
 }
 
 uint64_t memory_budget_data(const struct memory_budget *b)

@@ -19,6 +19,7 @@ struct memory_budget {
     unsigned n_io_threads; /* not counting the thread that executes commands */
     uint64_t buffer_bytes; /* the most memory that one group's log takes */
     uint64_t entry_bytes;  /* the size of the largest entry */
+    uint64_t stack_bytes;  /* what the stacks of the process's threads take of a resource limit, without any group */
 };
 
 /* The parts of the budget. Limits of data are as store_memory
@@ -41,13 +42,13 @@ uint64_t memory_budget_fitting(uint64_t room, uint64_t logical, uint64_t overhea
 uint64_t memory_budget_most(const struct memory_budget *budget);
 /* Like memory_budget_most, if clients get only their guaranteed minimum. */
 uint64_t memory_budget_fatal(const struct memory_budget *budget);
-/* Like memory_budget_fatal, less what each group needs even while it is empty. */
-uint64_t memory_budget_ceiling(const struct memory_budget *budget);
 /* The most address space that data and its holes can take under a resource limit, of which stacks and other untouched
  * mappings take `stacks` bytes. Never 0. */
 uint64_t memory_budget_mapped(const struct memory_budget *budget, uint64_t stacks);
-/* The least address space in which the groups can work, beside the stacks of the process's other threads. */
+/* The least address space in which the groups can work, with `stack_bytes`. */
 uint64_t memory_budget_least_mapped(const struct memory_budget *budget);
+/* True if a resource limit leaves less than that, so that there is no room for data. */
+bool memory_budget_lacks_space(const struct memory_budget *budget);
 /* By how much the data may pass `limit` (executor/admission/admission.h), if a limit of `safe` is what fits. */
 uint64_t memory_budget_grace(uint64_t limit, uint64_t safe);
 /* The limit of the node's account (util/account.h) while the stores hold `held` bytes of real memory. The rest of the
