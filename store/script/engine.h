@@ -111,7 +111,7 @@ struct store_scripts *interpreter_engine(lua_State *lua);
 void loans_init(struct store_scripts *s);
 void loans_fini(struct store_scripts *s);
 /* Frees garbage, or the whole state if that is too large. Call only after a command: a function needs its libraries. */
-void loans_settle(struct store_scripts *s);
+void loans_trim(struct store_scripts *s);
 
 /* --- functions ---------------------------------------------------------------------------------------------------- */
 

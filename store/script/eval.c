@@ -342,6 +342,6 @@ void eval_command(struct store_scripts *s, const struct store_command *command, 
     if (has_failed && s->running.has_written && s->ended == NULL) {
         s->ended = s->refusal;
     }
-    loans_settle(s);
+    loans_trim(s);
     s->is_in_command = false;
 }

@@ -147,7 +147,7 @@ static void free_garbage(struct store_scripts *s)
     s->has_garbage = false;
 }
 
-void loans_settle(struct store_scripts *s)
+void loans_trim(struct store_scripts *s)
 {
     bool is_too_large = false;
 

@@ -519,8 +519,9 @@ START_TEST(a_small_part_of_the_memory_bounds_evictions_and_their_lag)
         while (fake.first < fake.n) {
             fake_commit(ex);
         }
-        ck_assert_uint_ge(store_keys(store) + 400, before);
-        ck_assert_uint_lt(store_memory(store), MIB + 125000);
+        fake.first = fake.n = 0;
+        ck_assert_uint_ge(store_keys(store) + 200, before);
+        ck_assert_uint_lt(store_memory(store), MIB + 55000);
     }
     assert_reply(first, ":70001");
     assert_reply(second, ":70001");

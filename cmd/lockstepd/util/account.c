@@ -96,7 +96,7 @@ bool account_reserve(struct account *a, uint64_t held, uint64_t more)
     return false;
 }
 
-enum account_verdict account_check_write(struct account *a, uint64_t bytes, uint64_t *ticket)
+enum account_result account_check_write(struct account *a, uint64_t bytes, uint64_t *ticket)
 {
     if (a == NULL || bytes < ACCOUNT_LARGE_BYTES) {
         return ACCOUNT_GRANTS;

@@ -64,8 +64,8 @@ bool account_reserve(struct account *account, uint64_t held, uint64_t more);
 /* A write is copied to its batch, the log, the links and the data, and none of that can be refused later. If the
  * account can't grant the copies, the margin serves one large write at a time, and the groups take turns. `*ticket` is
  * the group's place in that queue, and starts as 0. */
-enum account_verdict { ACCOUNT_GRANTS, ACCOUNT_WAITS, ACCOUNT_REFUSES };
-enum account_verdict account_check_write(struct account *account, uint64_t bytes, uint64_t *ticket);
+enum account_result { ACCOUNT_GRANTS, ACCOUNT_WAITS, ACCOUNT_REFUSES };
+enum account_result account_check_write(struct account *account, uint64_t bytes, uint64_t *ticket);
 
 /* The memory of a running command or script. It allocates in too many places to reserve in each, so it is charged
  * with the growth of the process while it runs. Starts as zeros. */

@@ -397,12 +397,12 @@ static bool is_batch_of_move(const struct store_request *in)
  * and merges could not go on without them. */
 static enum error_code check_buffers(struct executor *ex, const struct store_request *in)
 {
-    const enum account_verdict verdict =
+    const enum account_result result =
         account_check_write(ex->config.account, store_request_bytes(in), &ex->writes.admission.ticket);
 
-    return verdict == ACCOUNT_WAITS                        ? ERROR_CODE(ERROR_TRYAGAIN)
-           : verdict == ACCOUNT_REFUSES && !is_of_node(in) ? ERROR_CODE(ERROR_NO_MEMORY)
-                                                           : ERROR_NONE;
+    return result == ACCOUNT_WAITS                        ? ERROR_CODE(ERROR_TRYAGAIN)
+           : result == ACCOUNT_REFUSES && !is_of_node(in) ? ERROR_CODE(ERROR_NO_MEMORY)
+                                                          : ERROR_NONE;
 }
 
 /* Returns what a write may add above the limit without evictions ahead of it, since they follow soon. */
