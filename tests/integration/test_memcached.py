@@ -259,6 +259,7 @@ def memcached_port_opens_when_a_restarted_node_serves():
 def memcached_connections_outlast_an_election():
     with running(3, ["--election-timeout-ms", "1000"]) as cluster:
         leader, node = cluster.leader(), cluster.followers()[0]
+        wait_for(lambda: node.status()["health"] == "good", what="the node to serve")  # or its outage begins at its start
         with Memcached(node) as client:
             leader.pause()
             cluster.wait_leader(other_than=leader)
