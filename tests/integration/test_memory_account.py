@@ -28,6 +28,7 @@ from test_grow import Growing
 from test_memory import MIB, peak_bytes
 from test_refusal_warnings import follow
 from test_snapshots import take
+from test_spares import Spare, wait_log
 
 LIMIT = 1024 * MIB
 CLIENTS = 200
@@ -756,6 +757,15 @@ def a_cache_keeps_its_keys_under_a_ulimit_that_leaves_no_room() -> None:
 def has_room_under(kb: int) -> bool:
     with limited(Cluster(1), f"ulimit -d {kb}; exec") as cluster:
         return "leaves no room" not in cluster.nodes[0].log_text()
+
+
+@test
+def a_spare_is_refused_just_below_the_lowest_ulimit_with_room() -> None:
+    """It must count the stacks of threads that it will start only as a member."""
+    need_real_sizes()
+    kb = next(kb for kb in range(61000, 120000, 1000) if has_room_under(kb)) - 1000
+    with Cluster(2) as cluster, Spare(limited(cluster, f"ulimit -d {kb}; exec"), 3, cluster.leader()) as spare:
+        wait_log(spare, "its ulimit -d or -v leaves no room")
 
 
 @test

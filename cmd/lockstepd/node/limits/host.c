@@ -15,6 +15,8 @@
 
 #define POOL_THREADS 4u /* libuv's default */
 #define POOL_STACK_BYTES ((rlim_t)1024 * 1024)
+#define LIBUV_WITH_FIXED_STACKS 0x012d00u /* 1.45 */
+#define FIXED_STACK_BYTES ((uint64_t)8 * 1024 * 1024)
 
 static bool has_data_in_memory;
 
@@ -137,6 +139,11 @@ bool host_start_thread_pool(const struct config *config)
         (void)setrlimit(RLIMIT_STACK, &before);
     }
     return has_started;
+}
+
+uint64_t host_thread_pool_bytes(void)
+{
+    return POOL_THREADS * (uv_version() >= LIBUV_WITH_FIXED_STACKS ? FIXED_STACK_BYTES : POOL_STACK_BYTES);
 }
 
 /* Another arena would map 64 MiB for each thread. The logging thread would create one for its first line. */

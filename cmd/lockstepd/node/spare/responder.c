@@ -7,8 +7,10 @@
 #include "cmd/lockstepd/node/join/profile.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/limits/capacity.h"
+#include "cmd/lockstepd/node/limits/host.h"
 #include "cmd/lockstepd/node/limits/machine_memory.h"
 #include "cmd/lockstepd/node/place.h"
+#include "cmd/lockstepd/node/tier/scratch.h"
 #include "net/peer.h"
 
 /* The stack is small because the C library keeps it after the thread ends, which leaves less for data under `ulimit
@@ -124,6 +126,7 @@ struct responder *responder_open(const struct config *config, struct pool_node *
     r->config = config;
     r->pool = pool;
     capacity_measure(&r->budget, config, 1);
+    r->budget.stack_bytes = host_thread_pool_bytes() + (config->tier_bytes != 0 ? scratch_stack_bytes() : 0);
     const char *why = start(r, tls_error);
     if (why != NULL) {
         (void)snprintf(error, CONFIG_ERROR_MAX, "spare: peer port %u: %s", config->peer_port, why);

@@ -377,6 +377,11 @@ static bool start_threads(struct scratch *s)
     return has_started;
 }
 
+uint64_t scratch_stack_bytes(void)
+{
+    return THREADS * STACK_BYTES;
+}
+
 bool scratch_attach(struct scratch *s, uv_loop_t *loop)
 {
     s->done_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);

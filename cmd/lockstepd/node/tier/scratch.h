@@ -16,6 +16,8 @@ struct scratch;
 int scratch_open(const struct config *config, struct scratch **scratch);
 /* Starts the threads, which report to `loop`. Returns false if they can't be started. */
 bool scratch_attach(struct scratch *scratch, uv_loop_t *loop);
+/* Returns what the stacks of those threads take of a resource limit. */
+uint64_t scratch_stack_bytes(void);
 /* Lets the loop end once the requests in flight are done. No further ones may be submitted. */
 void scratch_detach(struct scratch *scratch);
 /* Removes the file. Call it after the loop has ended. NULL is allowed. */
