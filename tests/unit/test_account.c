@@ -90,6 +90,20 @@ START_TEST(a_write_is_refused_only_if_its_copies_would_be_fatal)
 }
 END_TEST
 
+START_TEST(each_leader_has_a_part_of_the_margin)
+{
+    uint64_t ticket = 0;
+
+    account.fatal_bytes = 1020 * MIB;
+    account.calm_bytes = live;
+    account.other_leaders = 2;
+    ck_assert_int_eq(account_check_write(&account, 11 * MIB, &ticket), ACCOUNT_REFUSES);
+    ck_assert_int_eq(account_check_write(&account, 10 * MIB, &ticket), ACCOUNT_GRANTS);
+    flying = 10 * MIB;
+    ck_assert_int_eq(account_check_write(&account, 10 * MIB, &ticket), ACCOUNT_WAITS);
+}
+END_TEST
+
 START_TEST(small_holders_are_never_refused)
 {
     account_tick(&account, 800 * MIB, live);
@@ -134,6 +148,7 @@ int main(void)
     tcase_add_test(tcase, groups_take_turns_with_writes_that_need_the_margin);
     tcase_add_test(tcase, a_write_that_has_gone_holds_up_no_other);
     tcase_add_test(tcase, a_write_is_refused_only_if_its_copies_would_be_fatal);
+    tcase_add_test(tcase, each_leader_has_a_part_of_the_margin);
     tcase_add_test(tcase, small_holders_are_never_refused);
     tcase_add_test(tcase, free_memory_of_the_allocator_causes_no_refusal);
     tcase_add_test(tcase, a_claim_is_charged_only_while_its_work_runs);

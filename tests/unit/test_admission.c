@@ -529,6 +529,38 @@ START_TEST(a_small_part_of_the_memory_bounds_evictions_and_their_lag)
 }
 END_TEST
 
+START_TEST(small_writes_do_not_take_what_is_evicted_for_a_large_one)
+{
+    static struct exec_session other;
+    char line[64];
+
+    fill_with_small_keys(STORE_ALLKEYS_LRU);
+    executor_set_maxmemory(ex, MIB, 1000, STORE_ALLKEYS_LRU);
+    executor_set_capacity(ex, &(struct executor_capacity){.burst_bytes = 50000});
+    exec_session_init(ex, &other);
+    struct test_request *large = submit("SETRANGE large 90000 x"), *small = NULL;
+    for (unsigned i = 0; i < 100 && large->ended == 0; i++) {
+        if (small != NULL && small->ended != 0) {
+            resp_buffer_fini(&small->out);
+            n_requests--;
+            small = NULL;
+        }
+        (void)snprintf(line, sizeof line, "SETRANGE small%u 5000 x", i);
+        small = small != NULL ? small : submit_of(&other, request_new(), line);
+        mem_env_advance(mem, 1000);
+        turn();
+        while (fake.first < fake.n) {
+            fake_commit(ex);
+        }
+        fake.first = fake.n = 0;
+    }
+    assert_reply(large, ":90001");
+    settle_evictions();
+    settle_evictions();
+    assert_reply(small, ":5001");
+}
+END_TEST
+
 START_TEST(reads_are_reported_to_all_voters)
 {
     fake.n_servers = 4; /* the last is a learner */
@@ -867,6 +899,7 @@ int main(void)
     tcase_add_test(tc, a_pipeline_may_be_larger_than_the_cache);
     tcase_add_test(tc, writes_that_outrun_eviction_wait);
     tcase_add_test(tc, a_small_part_of_the_memory_bounds_evictions_and_their_lag);
+    tcase_add_test(tc, small_writes_do_not_take_what_is_evicted_for_a_large_one);
     tcase_add_test(tc, reads_are_reported_to_all_voters);
     tcase_add_test(tc, without_keys_that_may_go_memory_is_full);
     tcase_add_test(tc, nothing_is_evicted_in_vain);

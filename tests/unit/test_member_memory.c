@@ -133,6 +133,11 @@ uint64_t executor_awaited_bytes(const struct executor *executor)
     (void)executor;
     return 0;
 }
+uint64_t replica_leader(const struct replica *replica)
+{
+    (void)replica;
+    return 1;
+}
 bool replica_is_leader(const struct replica *replica)
 {
     (void)replica;
@@ -388,6 +393,19 @@ START_TEST(merged_data_counts_once_per_region_before_it_arrives)
 }
 END_TEST
 
+START_TEST(idle_groups_evict_nothing_for_the_burst_of_another)
+{
+    share_at(8);
+    config.maxmemory_policy = STORE_ALLKEYS_LRU;
+    groups[0].bytes = groups[1].bytes = groups[2].bytes = 100 * MB;
+    node_memory_tick(&shared, 0);
+    groups[0].bytes += 12 * MB;
+    node_memory_iteration_end(&shared);
+    ck_assert_uint_eq(groups[0].limit, 100 * MB);
+    ck_assert_uint_eq(groups[1].limit, 100 * MB);
+}
+END_TEST
+
 START_TEST(a_silent_region_claims_one_share_for_all_copies_of_its_writes)
 {
     share_at(8);
@@ -530,6 +548,7 @@ int main(void)
     tcase_add_test(tests, one_group_may_take_most_and_gives_way_to_others);
     tcase_add_test(tests, both_sides_of_a_partition_together_stay_within_the_budget);
     tcase_add_test(tests, merged_data_counts_once_per_region_before_it_arrives);
+    tcase_add_test(tests, idle_groups_evict_nothing_for_the_burst_of_another);
     tcase_add_test(tests, a_silent_region_claims_one_share_for_all_copies_of_its_writes);
     tcase_add_test(tests, the_own_merge_group_may_use_its_claim_while_all_groups_are_silent);
     tcase_add_test(tests, oversized_copies_wait_for_the_own_group_and_for_each_other);

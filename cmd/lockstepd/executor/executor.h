@@ -236,7 +236,7 @@ struct executor_capacity {
 void executor_set_capacity(struct executor *executor, const struct executor_capacity *capacity);
 /* Returns the size of the writes that the group has accepted as leader, and not applied yet. */
 uint64_t executor_flying_bytes(const struct executor *executor);
-/* Returns the size of the largest write for which keys are being evicted, or 0. */
+/* Returns the size of the largest write for which keys are being evicted, or have just been, or 0. */
 uint64_t executor_awaited_bytes(const struct executor *executor);
 /* In a merge group with a limit, writes that may add data wait while the data is above `bytes`, unless that is 0. */
 void executor_pause_above(struct executor *executor, uint64_t bytes);

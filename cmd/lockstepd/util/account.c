@@ -9,8 +9,10 @@
 #define CLAIM_INTERVAL_US 1000u
 /* While the interpreters hold more than this part of the limit, the data could outgrow the rest within a tick. */
 #define WATCHED_PART 8u
-/* The copies that every write gets at its leader, at the same time: in the batch, the log's buffer and the data. */
-#define LEAST_COPIES 3u
+/* The copies that a write has at the same time: in its entry, the log's buffer and the data, and at a follower also in
+ * the link's buffer. */
+#define LEADER_COPIES 3u
+#define FOLLOWER_COPIES 4u
 
 static void measure(struct account *a)
 {
@@ -96,13 +98,20 @@ bool account_reserve(struct account *a, uint64_t held, uint64_t more)
     return false;
 }
 
+static bool is_fatal(const struct account *a, uint64_t bytes)
+{
+    const uint64_t with_others = min_u64(a->calm_bytes, a->used_bytes) + a->other_leaders * bytes * FOLLOWER_COPIES;
+
+    return a->fatal_bytes != 0 && max_u64(a->used_bytes, with_others) + LEADER_COPIES * bytes > a->fatal_bytes;
+}
+
 enum account_result account_check_write(struct account *a, uint64_t bytes, uint64_t *ticket)
 {
     if (a == NULL || bytes < ACCOUNT_LARGE_BYTES) {
         return ACCOUNT_GRANTS;
     }
-    const uint64_t flying = a->flying(a->ctx);
-    if (account_grants(a, 2 * flying, 2 * bytes)) {
+    const uint64_t flying = a->flying(a->ctx), own = 2 * flying + 4 * bytes;
+    if (account_grants(a, 2 * flying + a->other_leaders * own, 2 * bytes)) {
         return ACCOUNT_GRANTS;
     }
     *ticket = *ticket != 0 ? *ticket : ++a->tickets;
@@ -111,7 +120,7 @@ enum account_result account_check_write(struct account *a, uint64_t bytes, uint6
         return ACCOUNT_WAITS;
     }
     *ticket = a->first_ticket = 0;
-    while (a->fatal_bytes != 0 && a->used_bytes + LEAST_COPIES * bytes > a->fatal_bytes) {
+    while (is_fatal(a, bytes)) {
         if (!store_interpreters_shrink(&a->interpreters, true)) {
             a->refusals++;
             return ACCOUNT_REFUSES;

@@ -130,6 +130,12 @@ bool admission_has_many_evictions(const struct executor *ex)
     return a->capacity.burst_bytes != 0 && a->n_evictions * EVICTION_BYTES > a->capacity.burst_bytes;
 }
 
+/* The size of the largest write that still waits for eviction, or 0. */
+static uint64_t unmet_bytes(const struct executor *ex)
+{
+    return ex->writes.admission.awaited.is_admitted ? 0 : executor_awaited_bytes(ex);
+}
+
 /* True if every write needs a memory check. In a merge group, even a plain command adds more than its bytes, namely its
  * cells (store/growth.h). With indexes, it adds postings. */
 static bool counts_all_writes(const struct executor *ex)
@@ -142,7 +148,8 @@ void admission_update(struct executor *ex)
 {
     struct admission *a = &ex->writes.admission;
     const uint64_t next = ex->config.entry_bytes_max + BATCH_COMMAND_BYTES; /* the next command, at most */
-    const uint64_t left = saturating_sub(a->limit_bytes + ex->writes.queue_bytes, expected_size(ex) + next);
+    const uint64_t left =
+        saturating_sub(a->limit_bytes + ex->writes.queue_bytes, expected_size(ex) + next + unmet_bytes(ex));
 
     a->loose_resident_bytes =
         resident_free(ex, min_u64(a->capacity.resident_bytes, a->capacity.peak_bytes)) / LOOSE_PART;
@@ -370,9 +377,8 @@ static enum error_code evict_for_write(struct executor *ex, const struct store_r
             eviction_spares_databases(ex) && !writes_are_idle(ex) && fits_without_pending_writes(ex, bound);
         return may_fit_later ? ERROR_CODE(ERROR_TRYAGAIN) : out_of_memory(in);
     }
-    if (waits && bound >= executor_awaited_bytes(ex)) {
-        ex->writes.admission.awaited_bytes = bound;
-        ex->writes.admission.awaited_until_us = exec_now_us(ex) + AWAITED_US;
+    if (waits && bound >= unmet_bytes(ex)) {
+        ex->writes.admission.awaited = (struct awaited){.bytes = bound, .until_us = exec_now_us(ex) + AWAITED_US};
     }
     return waits ? ERROR_CODE(ERROR_TRYAGAIN) : ERROR_NONE;
 }
@@ -424,12 +430,26 @@ static bool fits_worst_case(const struct executor *ex, const struct store_reques
             database_limits_admit(ex, in, g->bytes + g->loose_bytes, in_flight(ex)));
 }
 
+/* Smaller writes must not take what was evicted for a waiting one, or it would wait as long as they come. So they evict
+ * for themselves. Returns true if this write has to wait for that. */
+static bool yields_to_larger(struct executor *ex, uint64_t bound)
+{
+    const uint64_t unmet = unmet_bytes(ex);
+
+    return bound < unmet && admission_excess(ex, bound + unmet) > 0 &&
+           eviction_free_memory(ex, bound) == EVICTION_PAUSED;
+}
+
 /* Admits the write by its size, or to be measured. `needs` is the result of needs_memory. */
 static enum error_code admit(struct executor *ex, const struct store_request *in, bool needs, struct admitted *admitted)
 {
     const struct store_growth g = growth_of(ex, in);
     const bool runs_first = !fits_worst_case(ex, in, &g) && !is_of_node(in) && !is_for_reserve(ex, in);
     const uint64_t bound = runs_first ? max_u64(g.bytes, admitted->needed_bytes) : g.bytes + g.loose_bytes;
+
+    if (needs && !is_of_node(in) && yields_to_larger(ex, bound)) {
+        return ERROR_CODE(ERROR_TRYAGAIN);
+    }
     const uint64_t above = bound > 0 || needs ? admission_excess(ex, bound) : 0;
     /* Logging an eviction ends a speculation, so a measured write that adds little evicts after it has run. */
     const uint64_t allowed = !needs                                      ? ex->writes.admission.grace_bytes
@@ -443,6 +463,7 @@ static enum error_code admit(struct executor *ex, const struct store_request *in
     if (writes_are_full(ex) && !admitted->takes_turns) {
         return ERROR_CODE(ERROR_TRYAGAIN);
     }
+    ex->writes.admission.awaited.is_admitted |= bound >= ex->writes.admission.awaited.bytes;
     admitted->is_measured = runs_first && !store_request_has_script(in);
     admitted->growth.bytes = admission_has_growth_rule(in) || counts_all_writes(ex) ? bound : 0;
     admitted->growth.resident_bytes = runs_first ? 0 : g.loose_bytes + g.resident_bytes;
@@ -658,7 +679,7 @@ uint64_t executor_awaited_bytes(const struct executor *ex)
 {
     const struct admission *a = &ex->writes.admission;
 
-    return a->awaited_bytes != 0 && exec_now_us(ex) < a->awaited_until_us ? a->awaited_bytes : 0;
+    return a->awaited.bytes != 0 && exec_now_us(ex) < a->awaited.until_us ? a->awaited.bytes : 0;
 }
 
 void executor_pause_above(struct executor *ex, uint64_t bytes)

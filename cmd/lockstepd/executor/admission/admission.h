@@ -34,8 +34,10 @@ struct admission {
     uint64_t reserve_from;         /* smallest dataset at which the reserve was used, under this limit; 0: none */
     uint64_t evicting_bytes;       /* size of the keys whose eviction is not applied yet */
     uint64_t n_evictions;          /* the number of those keys */
-    uint64_t awaited_bytes;        /* for executor_awaited_bytes, until `awaited_until_us` */
-    uint64_t awaited_until_us;
+    struct awaited {               /* for executor_awaited_bytes */
+        uint64_t bytes, until_us;
+        bool is_admitted;
+    } awaited;
     uint64_t ticket;             /* for account_check_write */
     uint64_t proposed_bytes;     /* size of the batches that are proposed and not applied */
     struct store_added reserved; /* what unapplied batches may add to the dataset beyond their own size */

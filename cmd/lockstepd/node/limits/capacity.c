@@ -5,6 +5,8 @@
 #include "base/number.h"
 #include "cmd/lockstepd/node/limits/machine_memory.h"
 
+#define SMALL_NODE_BYTES ((uint64_t)1 << 30)
+
 void capacity_measure(struct memory_budget *budget, const struct config *c, unsigned n_groups)
 {
     machine_memory_find(budget);
@@ -16,9 +18,11 @@ void capacity_measure(struct memory_budget *budget, const struct config *c, unsi
     budget->n_io_threads = c->io_threads > 1 ? c->io_threads - 1 : 0;
     budget->buffer_bytes = c->log_tail_bytes + 4 * c->inflight_bytes;
     budget->entry_bytes = c->entry_bytes_max;
-    if (budget->counts_mappings) {
-        /* By default, large entries soon come from the heap, and the holes that they leave are lost to the data. */
-        const int heap_block_max = (int)min_u64(budget->bytes / 512, UINT64_C(4) << 20);
+    if (budget->counts_mappings || budget->bytes <= SMALL_NODE_BYTES) {
+        /* By default, large entries soon come from the heap. The holes that they leave stay resident until the next
+         * trim, and their address space is lost to the data. */
+        const int heap_block_max =
+            (int)(budget->counts_mappings ? min_u64(budget->bytes / 512, UINT64_C(4) << 20) : budget->bytes / 128);
         (void)mallopt(M_MMAP_THRESHOLD, heap_block_max);
         (void)mallopt(M_TRIM_THRESHOLD, 2 * heap_block_max);
     }

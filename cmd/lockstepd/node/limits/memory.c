@@ -146,8 +146,9 @@ static bool is_measurable(struct group *group)
     return !replica_lacks_dataset(group_replica(group));
 }
 
-/* Memory that was evicted for a waiting write still counts as the group's. Otherwise it would be shared out among all
- * groups, and this one would go on evicting. */
+/* Returns the size by which the groups share the memory. Eviction does not change it. What was evicted for a waiting
+ * write still counts, or it would be shared out, and the group would go on evicting. What a burst has added above the
+ * limit does not count, or idle groups would evict for it. */
 static uint64_t logical_bytes(struct node_memory *m, unsigned i)
 {
     struct group *group = node_group(m->node, i);
@@ -157,7 +158,9 @@ static uint64_t logical_bytes(struct node_memory *m, unsigned i)
         const uint64_t bytes = saturating_sub(store_charged_memory(group_store(group)), g->credit_bytes);
         g->awaited_bytes =
             min_u64(executor_awaited_bytes(group_executor(group)), saturating_sub(g->limit_bytes, bytes));
-        g->logical_bytes = bytes + g->awaited_bytes;
+        const bool evicts = node_config(m->node)->maxmemory_policy != STORE_NOEVICTION && g->limit_bytes != 0;
+        const uint64_t lag_max = evicts ? 2 * (m->least.bound.bytes / BURST_PART) : 0; /* with the grace */
+        g->logical_bytes = bytes + g->awaited_bytes - min_u64(saturating_sub(bytes, g->limit_bytes), lag_max);
     }
     return g->logical_bytes;
 }
@@ -522,6 +525,32 @@ static unsigned find_groups_max(const struct node_memory *m)
     return 0;
 }
 
+static unsigned count_leaders(const struct node_memory *m)
+{
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        const uint64_t leader = replica_leader(group_replica(node_group(m->node, i)));
+        unsigned first = 0;
+        while (replica_leader(group_replica(node_group(m->node, first))) != leader) {
+            first++;
+        }
+        n += leader != 0 && first == i;
+    }
+    return n;
+}
+
+/* Tells the account how large a write may be. A pool's nodes only agree on their parts of the host, so nothing ends
+ * one that passes its part. */
+static void limit_writes(struct node_memory *m)
+{
+    const bool is_hard = !is_overruled(m) && m->budget.n_sharing <= 1;
+
+    m->account.fatal_bytes = is_hard ? m->budget.bytes : 0;
+    m->account.calm_bytes = m->held_bytes + m->idle_bytes;
+    m->account.other_leaders = (unsigned)saturating_sub(count_leaders(m), 1);
+}
+
 void node_memory_tick(struct node_memory *m, uint64_t now_ms)
 {
     uint64_t used_bytes = 0;
@@ -543,8 +572,8 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
         replica_set_backlog_memory(group_replica(node_group(m->node, i)),
                                    memory_budget_backlog(&m->budget, m->held_bytes));
     }
-    m->account.fatal_bytes = is_overruled(m) || m->budget.n_sharing > 1 ? 0 : m->budget.bytes;
     tick_account(m, work_bytes(m));
+    limit_writes(m);
     node_memory_enforce(m);
     note_claims(m);
 }
