@@ -4,54 +4,14 @@
 #include <string.h>
 
 #include "cmd/lockstepd/executor/admission/admission.h"
-#include "tests/unit/executor_fixture.h"
+#include "tests/unit/admission_fixture.h"
 #include "tests/unit/suite.h"
 
-#define MIB ((uint64_t)1024 * 1024)
 #define LIMIT (100 * MIB)
 
 static void use_limit(uint64_t bytes)
 {
     executor_set_maxmemory(ex, bytes, bytes / 4, STORE_NOEVICTION);
-}
-
-/* Everything that was submitted is proposed, committed and applied. */
-static void settle_all(void)
-{
-    for (unsigned i = 0; i < 4; i++) {
-        mem_env_advance(mem, 1000);
-        turn();
-        while (fake.n_reads > 0) {
-            fake_confirm(REPLICA_OK);
-        }
-        while (fake.first < fake.n) {
-            fake_commit(ex);
-        }
-        fake.first = fake.n = 0;
-    }
-}
-
-static void run(const char *command, const char *reply)
-{
-    struct test_request *t = submit(command);
-    settle_all();
-    assert_reply(t, reply);
-}
-
-static struct test_request *submit_transaction(const char *const *commands, unsigned n)
-{
-    static char lines[8][128];
-    static struct iovec argv[8][8];
-    struct store_queued queued[8];
-    struct test_request *t = request_new();
-
-    for (unsigned i = 0; i < n; i++) {
-        (void)snprintf(lines[i], sizeof lines[i], "%s", commands[i]);
-        queued[i] = (struct store_queued){argv[i], split(lines[i], argv[i]), 0};
-    }
-    executor_submit_as(&session, &t->request, session.user, session.mode,
-                       &(struct store_request){.commands = queued, .n_commands = n});
-    return t;
 }
 
 START_TEST(a_transaction_that_would_grow_past_the_limit_is_refused_as_a_whole)
@@ -410,157 +370,6 @@ START_TEST(with_a_policy_old_keys_make_room)
 }
 END_TEST
 
-/* A cache of 1 MiB, full of keys of 35 bytes. */
-static void fill_with_small_keys(enum store_policy policy)
-{
-    char line[64];
-    for (unsigned i = 0; store_memory(store) < MIB - 100; i++) {
-        (void)snprintf(line, sizeof line, "SET key-%05u vv", i);
-        apply(line);
-    }
-    executor_set_maxmemory(ex, MIB, MIB / 4, policy);
-}
-
-/* The loop turns until nothing is evicted any more. */
-static void settle_evictions(void)
-{
-    uint64_t keys;
-    do {
-        keys = store_keys(store);
-        settle_all();
-    } while (store_keys(store) != keys);
-    ck_assert_uint_le(store_memory(store), MIB);
-}
-
-/* Each needs the room of 11,000 keys. */
-START_TEST(a_large_value_finds_room_among_small_keys)
-{
-    static const char *const transaction[] = {"SETRANGE a 200000 x", "SETRANGE b 200000 x"};
-    fill_with_small_keys(STORE_ALLKEYS_LRU);
-    struct test_request *t = _i == 0   ? submit("SETRANGE a 400000 x")
-                             : _i == 1 ? submit("EVAL return(redis.call('SETRANGE','a',400000,'x')) 0")
-                                       : submit_transaction(transaction, 2);
-    settle_evictions();
-    assert_reply(t, _i < 2 ? ":400001" : "*2\r\n:200001\r\n:200001");
-    ck_assert_uint_gt(store_memory(store), MIB * 9 / 10);
-}
-END_TEST
-
-START_TEST(clients_are_paused_while_eviction_lags)
-{
-    fill_with_small_keys(STORE_ALLKEYS_LRU);
-    run("SETRANGE a 100000 x", ":100001");
-    ck_assert(!admission_is_congested(ex));
-    (void)submit("SETRANGE b 900000 x");
-    for (unsigned i = 0; i < 4 && !admission_is_congested(ex); i++) { /* it is measured first */
-        while (fake.first < fake.n) {
-            fake_commit(ex);
-        }
-        mem_env_advance(mem, 1000);
-        turn();
-    }
-    ck_assert(admission_is_congested(ex));
-    settle_evictions();
-    ck_assert(!admission_is_congested(ex));
-}
-END_TEST
-
-/* The keys that have to go are not written yet. */
-START_TEST(a_pipeline_may_be_larger_than_the_cache)
-{
-    char line[64];
-    executor_set_maxmemory(ex, MIB, MIB / 4, STORE_ALLKEYS_RANDOM);
-    for (unsigned i = 0; i < 6; i++) {
-        (void)snprintf(line, sizeof line, "SETRANGE k%u 300000 x", i);
-        (void)submit(line);
-    }
-    settle_evictions();
-    for (unsigned i = 0; i < 6; i++) {
-        assert_reply(&requests[i], ":300001");
-    }
-    ck_assert_uint_eq(store_keys(store), 3);
-}
-END_TEST
-
-START_TEST(writes_that_outrun_eviction_wait)
-{
-    char line[64];
-    executor_set_maxmemory(ex, MIB, MIB / 4, STORE_ALLKEYS_RANDOM);
-    for (unsigned i = 0; i < 3; i++) {
-        (void)snprintf(line, sizeof line, "SETRANGE k%u 1000000 x", i);
-        (void)submit(line);
-    }
-    struct test_request *read = submit("STRLEN k2");
-    for (unsigned i = 0; i < 30; i++) {
-        mem_env_advance(mem, 1000);
-        turn();
-        while (fake.first < fake.n) {
-            fake_commit(ex);
-            ck_assert_uint_lt(store_memory(store), 5 * MIB / 2);
-        }
-    }
-    settle_all();
-    assert_reply(&requests[1], ":1000001");
-    assert_reply(&requests[2], ":1000001");
-    assert_reply(read, ":1000001");
-}
-END_TEST
-
-START_TEST(a_small_part_of_the_memory_bounds_evictions_and_their_lag)
-{
-    fill_with_small_keys(STORE_ALLKEYS_LRU);
-    executor_set_maxmemory(ex, MIB, 1000, STORE_ALLKEYS_LRU);
-    executor_set_capacity(ex, &(struct executor_capacity){.burst_bytes = 50000});
-    struct test_request *first = submit("SETRANGE a 70000 x"), *second = submit("SETRANGE b 70000 x");
-    for (unsigned i = 0; i < 100 && second->ended == 0; i++) {
-        const uint64_t before = store_keys(store);
-        mem_env_advance(mem, 1000);
-        turn();
-        while (fake.first < fake.n) {
-            fake_commit(ex);
-        }
-        fake.first = fake.n = 0;
-        ck_assert_uint_ge(store_keys(store) + 200, before);
-        ck_assert_uint_lt(store_memory(store), MIB + 55000);
-    }
-    assert_reply(first, ":70001");
-    assert_reply(second, ":70001");
-    settle_evictions();
-}
-END_TEST
-
-START_TEST(small_writes_do_not_take_what_is_evicted_for_a_large_one)
-{
-    static struct exec_session other;
-    char line[64];
-
-    fill_with_small_keys(STORE_ALLKEYS_LRU);
-    executor_set_maxmemory(ex, MIB, 1000, STORE_ALLKEYS_LRU);
-    executor_set_capacity(ex, &(struct executor_capacity){.burst_bytes = 50000});
-    exec_session_init(ex, &other);
-    struct test_request *large = submit("SETRANGE large 90000 x"), *small = NULL;
-    for (unsigned i = 0; i < 100 && large->ended == 0; i++) {
-        if (small != NULL && small->ended != 0) {
-            resp_buffer_fini(&small->out);
-            n_requests--;
-            small = NULL;
-        }
-        (void)snprintf(line, sizeof line, "SETRANGE small%u 5000 x", i);
-        small = small != NULL ? small : submit_of(&other, request_new(), line);
-        mem_env_advance(mem, 1000);
-        turn();
-        while (fake.first < fake.n) {
-            fake_commit(ex);
-        }
-        fake.first = fake.n = 0;
-    }
-    assert_reply(large, ":90001");
-    settle_evictions();
-    settle_evictions();
-    assert_reply(small, ":5001");
-}
-END_TEST
-
 START_TEST(reads_are_reported_to_all_voters)
 {
     fake.n_servers = 4; /* the last is a learner */
@@ -894,12 +703,6 @@ int main(void)
     tcase_add_test(tc, random_writes_stay_within_the_limit);
     tcase_add_test(tc, scripts_that_have_written_end_a_quarter_above_the_limit);
     tcase_add_test(tc, with_a_policy_old_keys_make_room);
-    tcase_add_loop_test(tc, a_large_value_finds_room_among_small_keys, 0, 3);
-    tcase_add_test(tc, clients_are_paused_while_eviction_lags);
-    tcase_add_test(tc, a_pipeline_may_be_larger_than_the_cache);
-    tcase_add_test(tc, writes_that_outrun_eviction_wait);
-    tcase_add_test(tc, a_small_part_of_the_memory_bounds_evictions_and_their_lag);
-    tcase_add_test(tc, small_writes_do_not_take_what_is_evicted_for_a_large_one);
     tcase_add_test(tc, reads_are_reported_to_all_voters);
     tcase_add_test(tc, without_keys_that_may_go_memory_is_full);
     tcase_add_test(tc, nothing_is_evicted_in_vain);
