@@ -2,6 +2,8 @@
 #include <check.h>
 
 #include "cmd/lockstepd/executor/admission/admission.h"
+#include "cmd/lockstepd/executor/internal.h"
+#include "cmd/lockstepd/util/account.h"
 #include "tests/unit/admission_fixture.h"
 #include "tests/unit/suite.h"
 
@@ -145,6 +147,25 @@ START_TEST(small_writes_do_not_take_what_is_evicted_for_a_large_one)
 }
 END_TEST
 
+/* Other groups' large writes wait for this size, so a steady flow of small ones would starve them. */
+START_TEST(small_writes_in_flight_hold_up_no_large_one)
+{
+    static char value[ACCOUNT_LARGE_BYTES];
+    const struct iovec argv[] = {{"SET", 3}, {"large", 5}, {value, sizeof value}};
+
+    ex->config.entry_bytes_max = MIB; /* so that no write skips its check */
+    executor_set_maxmemory(ex, MIB, MIB / 4, STORE_ALLKEYS_LRU);
+    (void)submit("SET small 1");
+    ck_assert_uint_eq(executor_flying_bytes(ex), 0);
+    executor_submit(ex, &session, &request_new()->request, store_command_find("SET", 3), argv, 3);
+    ck_assert_uint_ge(executor_flying_bytes(ex), sizeof value);
+    settle_all();
+    run("SET small 2", "+OK");
+    (void)submit("SET small 3");
+    ck_assert_uint_eq(executor_flying_bytes(ex), 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("eviction_bursts");
@@ -156,6 +177,7 @@ int main(void)
     tcase_add_test(tc, writes_that_outrun_eviction_wait);
     tcase_add_test(tc, a_small_part_of_the_memory_bounds_evictions_and_their_lag);
     tcase_add_test(tc, small_writes_do_not_take_what_is_evicted_for_a_large_one);
+    tcase_add_test(tc, small_writes_in_flight_hold_up_no_large_one);
     suite_add_tcase(suite, tc);
     return suite_run(suite);
 }

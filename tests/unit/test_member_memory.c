@@ -97,6 +97,10 @@ uint64_t store_spillable_memory(const struct store *store)
 {
     return ((const struct group *)store)->spillable;
 }
+uint64_t store_evictable_bytes(const struct store *store)
+{
+    return config.maxmemory_policy == STORE_ALLKEYS_LRU ? store_memory(store) : 0;
+}
 uint64_t store_cold_memory(const struct store *store)
 {
     return store_spillable_memory(store);
@@ -403,6 +407,9 @@ START_TEST(idle_groups_evict_nothing_for_the_burst_of_another)
     node_memory_iteration_end(&shared);
     ck_assert_uint_eq(groups[0].limit, 100 * MB);
     ck_assert_uint_eq(groups[1].limit, 100 * MB);
+    config.maxmemory_policy = STORE_VOLATILE_LRU; /* no key has a deadline, so the excess will stay */
+    node_memory_iteration_end(&shared);
+    ck_assert_uint_eq(groups[1].limit, 96 * MB);
 }
 END_TEST
 

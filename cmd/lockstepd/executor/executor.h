@@ -234,7 +234,7 @@ struct executor_capacity {
     uint64_t burst_bytes;
 };
 void executor_set_capacity(struct executor *executor, const struct executor_capacity *capacity);
-/* Returns the size of the writes that the group has accepted as leader, and not applied yet. */
+/* Returns about the size of the large writes that the group has checked and accepted, and not applied yet. */
 uint64_t executor_flying_bytes(const struct executor *executor);
 /* Returns the size of the largest write for which keys are being evicted, or have just been, or 0. */
 uint64_t executor_awaited_bytes(const struct executor *executor);

@@ -13,6 +13,8 @@
  * the link's buffer. */
 #define LEADER_COPIES 3u
 #define FOLLOWER_COPIES 4u
+/* The writes of many leaders are never all at their peaks. */
+#define OTHERS_COPIES_MAX 9u
 
 static void measure(struct account *a)
 {
@@ -98,9 +100,19 @@ bool account_reserve(struct account *a, uint64_t held, uint64_t more)
     return false;
 }
 
+static uint64_t others_copies(const struct account *a)
+{
+    return min_u64((uint64_t)a->other_leaders * FOLLOWER_COPIES, OTHERS_COPIES_MAX);
+}
+
+bool account_has_plenty(const struct account *a, uint64_t bytes)
+{
+    return a == NULL || account_free(a) > (LEADER_COPIES + 1 + others_copies(a)) * bytes;
+}
+
 static bool is_fatal(const struct account *a, uint64_t bytes)
 {
-    const uint64_t with_others = min_u64(a->calm_bytes, a->used_bytes) + a->other_leaders * bytes * FOLLOWER_COPIES;
+    const uint64_t with_others = min_u64(a->calm_bytes, a->used_bytes) + others_copies(a) * bytes;
 
     return a->fatal_bytes != 0 && max_u64(a->used_bytes, with_others) + LEADER_COPIES * bytes > a->fatal_bytes;
 }

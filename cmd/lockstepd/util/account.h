@@ -26,7 +26,7 @@ struct account {
     /* public */
     uint64_t (*measure)(void *ctx); /* bytes that the process uses now */
     void (*trim)(void *ctx);        /* gives the allocator's free memory back to the system */
-    uint64_t (*flying)(void *ctx);  /* bytes of the writes that all groups have accepted, and not applied */
+    uint64_t (*flying)(void *ctx);  /* bytes of the large writes that all groups have accepted, and not applied */
     void *ctx;
     uint64_t fatal_bytes;                   /* the system ends the process above this; 0: unknown */
     uint64_t calm_bytes;                    /* what the process uses while it has no large work */
@@ -69,6 +69,8 @@ bool account_reserve(struct account *account, uint64_t held, uint64_t more);
  * as 0. */
 enum account_result { ACCOUNT_GRANTS, ACCOUNT_WAITS, ACCOUNT_REFUSES };
 enum account_result account_check_write(struct account *account, uint64_t bytes, uint64_t *ticket);
+/* True if writes of up to `bytes` need no such check for now. */
+bool account_has_plenty(const struct account *account, uint64_t bytes);
 
 /* The memory of a running command or script. It allocates in too many places to reserve in each, so it is charged
  * with the growth of the process while it runs. Starts as zeros. */

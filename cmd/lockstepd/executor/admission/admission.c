@@ -25,8 +25,6 @@ static_assert(BATCH_COMMAND_BYTES >= STORE_GROWTH_PLAIN_MORE, "the bytes of a ba
 /* The memory of an eviction until it is applied: its request, and its copies in the batch and the log. That is more
  * than a small key frees. */
 #define EVICTION_BYTES 1024u
-/* Writes skip their check only while the account has memory for so many copies of the largest entry. */
-#define PLENTY_ENTRIES 4u
 /* A write that waits for eviction is checked again within this time, or else has been admitted or has gone. */
 #define AWAITED_US 200000u
 
@@ -155,8 +153,7 @@ void admission_update(struct executor *ex)
         resident_free(ex, min_u64(a->capacity.resident_bytes, a->capacity.peak_bytes)) / LOOSE_PART;
     a->plenty_bytes = min_u64(saturating_sub(a->loose_resident_bytes / STORE_GROWTH_RESIDENT_TIMES, a->proposed_bytes),
                               min_u64(a->limit_bytes != 0 ? left : UINT64_MAX, ex->config.queue_bytes_max + 1));
-    if (ex->eviction.limits.limited != 0 || counts_all_writes(ex) ||
-        account_free(ex->config.account) < PLENTY_ENTRIES * next) {
+    if (ex->eviction.limits.limited != 0 || counts_all_writes(ex) || !account_has_plenty(ex->config.account, next)) {
         a->plenty_bytes = 0;
     }
 }
@@ -401,10 +398,9 @@ static bool is_batch_of_move(const struct store_request *in)
 
 /* Returns the error for a write whose copies don't fit now. The node's own commands are never refused for good: moves
  * and merges could not go on without them. */
-static enum error_code check_buffers(struct executor *ex, const struct store_request *in)
+static enum error_code check_buffers(struct executor *ex, const struct store_request *in, uint64_t bytes)
 {
-    const enum account_result result =
-        account_check_write(ex->config.account, store_request_bytes(in), &ex->writes.admission.ticket);
+    const enum account_result result = account_check_write(ex->config.account, bytes, &ex->writes.admission.ticket);
 
     return result == ACCOUNT_WAITS                        ? ERROR_CODE(ERROR_TRYAGAIN)
            : result == ACCOUNT_REFUSES && !is_of_node(in) ? ERROR_CODE(ERROR_NO_MEMORY)
@@ -490,14 +486,21 @@ enum error_code admission_check(struct executor *ex, const struct store_request 
     if (admitted->refusal != NULL && !is_for_reserve(ex, in)) {
         return ERROR_CODE(ERROR_DATABASE_OOM);
     }
-    const enum error_code error = check_buffers(ex, in);
+    const uint64_t bytes = store_request_bytes(in);
+    enum error_code error = check_buffers(ex, in, bytes);
     if (error != ERROR_NONE) {
         return error;
     }
     if (evicts_later(ex, 0) && store_request_has_script(in) && admission_lags(ex) && !evict_for_script(ex, in)) {
         return ERROR_CODE(ERROR_TRYAGAIN);
     }
-    return admit(ex, in, needs, admitted);
+    error = admit(ex, in, needs, admitted);
+    if (error == ERROR_NONE && bytes >= ACCOUNT_LARGE_BYTES) {
+        struct admission *a = &ex->writes.admission;
+        a->large.bytes = executor_flying_bytes(ex) + bytes;
+        a->large.last_batch = a->batches + 1; /* it may not fit into the open one */
+    }
+    return error;
 }
 
 /* --- Speculations ------------------------------------------------------------------------------------------------- */
@@ -672,7 +675,11 @@ void executor_set_capacity(struct executor *ex, const struct executor_capacity *
 
 uint64_t executor_flying_bytes(const struct executor *ex)
 {
-    return ex->writes.queue_bytes + ex->writes.admission.proposed_bytes;
+    const struct admission *a = &ex->writes.admission;
+
+    return ex->scheduler.ended_batch < a->large.last_batch
+               ? min_u64(a->large.bytes, ex->writes.queue_bytes + a->proposed_bytes)
+               : 0;
 }
 
 uint64_t executor_awaited_bytes(const struct executor *ex)

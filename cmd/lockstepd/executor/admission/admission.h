@@ -38,6 +38,9 @@ struct admission {
         uint64_t bytes, until_us;
         bool is_admitted;
     } awaited;
+    struct { /* for executor_flying_bytes */
+        uint64_t bytes, last_batch;
+    } large;
     uint64_t ticket;             /* for account_check_write */
     uint64_t proposed_bytes;     /* size of the batches that are proposed and not applied */
     struct store_added reserved; /* what unapplied batches may add to the dataset beyond their own size */

@@ -9,6 +9,7 @@
 #include "cmd/lockstepd/node/node.h"
 #include "net/server.h"
 #include "store/address_space.h"
+#include "store/eviction.h"
 #include "store/search.h"
 #include "store/settings.h"
 
@@ -66,8 +67,7 @@ static void trim_cb(void *ctx)
     machine_memory_trim();
 }
 
-/* The writes of a former leader may stay in doubt for as long as a partition lasts, so no other write waits for them.
- */
+/* No write waits for those of a former leader: they may stay in doubt for as long as a partition lasts. */
 static uint64_t flying_cb(void *ctx)
 {
     const struct node_memory *m = ctx;
@@ -146,6 +146,17 @@ static bool is_measurable(struct group *group)
     return !replica_lacks_dataset(group_replica(group));
 }
 
+/* What a group of `bytes` has above its limit, as far as a burst explains that, and eviction will free it. */
+static uint64_t lag_bytes(const struct node_memory *m, unsigned i, uint64_t bytes)
+{
+    const uint64_t limit = m->groups[i].limit_bytes, most = 2 * (m->least.bound.bytes / BURST_PART); /* with grace */
+
+    if (bytes <= limit || limit == 0 || node_config(m->node)->maxmemory_policy == STORE_NOEVICTION) {
+        return 0;
+    }
+    return min_u64(min_u64(bytes - limit, most), store_evictable_bytes(group_store(node_group(m->node, i))));
+}
+
 /* Returns the size by which the groups share the memory. Eviction does not change it. What was evicted for a waiting
  * write still counts, or it would be shared out, and the group would go on evicting. What a burst has added above the
  * limit does not count, or idle groups would evict for it. */
@@ -158,9 +169,7 @@ static uint64_t logical_bytes(struct node_memory *m, unsigned i)
         const uint64_t bytes = saturating_sub(store_charged_memory(group_store(group)), g->credit_bytes);
         g->awaited_bytes =
             min_u64(executor_awaited_bytes(group_executor(group)), saturating_sub(g->limit_bytes, bytes));
-        const bool evicts = node_config(m->node)->maxmemory_policy != STORE_NOEVICTION && g->limit_bytes != 0;
-        const uint64_t lag_max = evicts ? 2 * (m->least.bound.bytes / BURST_PART) : 0; /* with the grace */
-        g->logical_bytes = bytes + g->awaited_bytes - min_u64(saturating_sub(bytes, g->limit_bytes), lag_max);
+        g->logical_bytes = bytes + g->awaited_bytes - lag_bytes(m, i, bytes);
     }
     return g->logical_bytes;
 }
