@@ -290,6 +290,11 @@ bool scratch_attach(struct scratch *s, uv_loop_t *loop)
     return true;
 }
 
+uint64_t scratch_stack_bytes(void)
+{
+    return 0;
+}
+
 /* The requests in flight end at once. */
 void scratch_detach(struct scratch *s)
 {

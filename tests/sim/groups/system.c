@@ -134,6 +134,11 @@ bool host_start_thread_pool(const struct config *config)
     return true;
 }
 
+uint64_t host_thread_pool_bytes(void)
+{
+    return 0;
+}
+
 bool host_has_data_in_memory(void)
 {
     return false;
