@@ -68,6 +68,24 @@ START_TEST(groups_take_turns_with_writes_that_need_the_margin)
 }
 END_TEST
 
+START_TEST(no_smaller_write_passes_one_that_waits)
+{
+    uint64_t own = 0, other = 0;
+
+    flying = 30 * MIB;
+    for (unsigned tick = 0; tick < 3; tick++) {
+        ck_assert_int_eq(account_check_write(&account, 30 * MIB, &own), ACCOUNT_WAITS);
+        account_tick(&account, 1000 * MIB, live);
+        ck_assert_int_eq(account_check_write(&account, MIB, &other), ACCOUNT_WAITS);
+        ck_assert_int_eq(account_check_write(&account, MIB, &own), ACCOUNT_WAITS);
+    }
+    flying = 0;
+    ck_assert_int_eq(account_check_write(&account, 30 * MIB, &own), ACCOUNT_GRANTS);
+    ck_assert_int_eq(account_check_write(&account, MIB, &other), ACCOUNT_GRANTS);
+    ck_assert_int_eq(account_check_write(&account, MIB, &own), ACCOUNT_GRANTS);
+}
+END_TEST
+
 START_TEST(a_write_that_has_gone_holds_up_no_other)
 {
     uint64_t gone = 0, next = 0;
@@ -75,6 +93,7 @@ START_TEST(a_write_that_has_gone_holds_up_no_other)
     flying = 30 * MIB;
     ck_assert_int_eq(account_check_write(&account, 30 * MIB, &gone), ACCOUNT_WAITS);
     flying = 0;
+    account_tick(&account, 1000 * MIB, live);
     account_tick(&account, 1000 * MIB, live);
     ck_assert_int_eq(account_check_write(&account, 30 * MIB, &next), ACCOUNT_GRANTS);
 }
@@ -146,6 +165,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, NULL);
     tcase_add_test(tcase, a_holder_leaves_as_much_free_as_it_holds);
     tcase_add_test(tcase, groups_take_turns_with_writes_that_need_the_margin);
+    tcase_add_test(tcase, no_smaller_write_passes_one_that_waits);
     tcase_add_test(tcase, a_write_that_has_gone_holds_up_no_other);
     tcase_add_test(tcase, a_write_is_refused_only_if_its_copies_would_be_fatal);
     tcase_add_test(tcase, each_leader_has_a_part_of_the_margin);

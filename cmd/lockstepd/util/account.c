@@ -39,7 +39,7 @@ void account_tick(struct account *a, uint64_t limit_bytes, uint64_t data_bytes)
 {
     a->limit_bytes = limit_bytes;
     a->data_bytes = data_bytes;
-    a->first_ticket = 0; /* its write may have gone */
+    a->first = (struct account_waiter){a->first.was_seen ? a->first.ticket : 0, a->first.bytes, false};
     measure(a);
     if (saturating_sub(a->used_bytes, data_bytes) > account_free(a)) {
         trim(a); /* data grows without reserving, and can't reuse the allocator's free memory */
@@ -123,16 +123,21 @@ enum account_result account_check_write(struct account *a, uint64_t bytes, uint6
         return ACCOUNT_GRANTS;
     }
     const uint64_t flying = a->flying(a->ctx), own = 2 * flying + 4 * bytes;
-    if (account_grants(a, 2 * flying + a->other_leaders * own, 2 * bytes)) {
-        return ACCOUNT_GRANTS;
-    }
-    *ticket = *ticket != 0 ? *ticket : ++a->tickets;
-    a->first_ticket = a->first_ticket != 0 ? min_u64(a->first_ticket, *ticket) : *ticket;
-    if (*ticket != a->first_ticket || (flying >= ACCOUNT_LARGE_BYTES && 2 * flying >= bytes)) {
+    const bool has_turn =
+        a->first.ticket == 0 ||
+        (*ticket == a->first.ticket ? bytes >= a->first.bytes : *ticket != 0 && *ticket < a->first.ticket);
+    const bool is_granted = has_turn && account_grants(a, 2 * flying + a->other_leaders * own, 2 * bytes);
+
+    if (!has_turn || (!is_granted && flying >= ACCOUNT_LARGE_BYTES && 2 * flying >= bytes)) {
+        *ticket = *ticket != 0 ? *ticket : ++a->tickets;
+        if (has_turn) {
+            a->first = (struct account_waiter){*ticket, *ticket == a->first.ticket ? a->first.bytes : bytes, true};
+        }
         return ACCOUNT_WAITS;
     }
-    *ticket = a->first_ticket = 0;
-    while (is_fatal(a, bytes)) {
+    a->first = *ticket == a->first.ticket ? (struct account_waiter){0} : a->first;
+    *ticket = 0;
+    while (!is_granted && is_fatal(a, bytes)) {
         if (!store_interpreters_shrink(&a->interpreters, true)) {
             a->refusals++;
             return ACCOUNT_REFUSES;

@@ -39,10 +39,13 @@ struct account {
     uint64_t claimed_bytes; /* the sum of all claims */
     uint64_t refusals;
     /* private */
-    uint64_t granted_bytes; /* granted since the last measurement */
-    bool is_trimmed;        /* trimmed since the last tick, or since a large claim ended */
-    uint64_t tickets;       /* handed out to writers that had to wait */
-    uint64_t first_ticket;  /* the oldest that was shown since the last tick; 0: none */
+    uint64_t granted_bytes;     /* granted since the last measurement */
+    bool is_trimmed;            /* trimmed since the last tick, or since a large claim ended */
+    uint64_t tickets;           /* handed out to writers that had to wait */
+    struct account_waiter {     /* the write that has waited longest. No other large one passes it */
+        uint64_t ticket, bytes; /* `ticket` is 0 if there is none */
+        bool was_seen;          /* since the last tick. Otherwise it has gone */
+    } first;
 };
 
 /* Call it at the start, and every 100 ms or so. `data_bytes` is the part of the process that is not buffers. */
