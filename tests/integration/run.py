@@ -31,6 +31,8 @@ import races  # noqa: E402
 TIMEOUT_S = 240  # of a quick test
 TIMEOUT_FACTOR = 4  # a slow test also gets this multiple of its time in slow.txt
 HEAVY_CPU_S = 6  # a test with this much CPU time computes more than it waits
+# These run beside no other test. Forty nodes with TLS keep their default timeouts only if they get the cores.
+ALONE = {"hosts_die_come_go_and_are_upgraded_under_writes"}
 
 # The tests of these files are about the disk. The others keep their data in memory, where a sync never waits for the
 # writes of another test.
@@ -137,12 +139,12 @@ def run_all(tests, slow, args):
     """Runs up to args.jobs tests at once, the longest first, and at most one heavy test per core. Returns the Results."""
     context = multiprocessing.get_context("fork")
     heavy = {name for name, cost in slow.items() if cost.cpu_seconds >= HEAVY_CPU_S}
-    waiting = sorted(tests, key=lambda test: slow.get(test[0], Cost()), reverse=True)
+    waiting = sorted(tests, key=lambda test: (test[0] in ALONE, slow.get(test[0], Cost())), reverse=True)
     running, results = {}, []  # pipe -> (name, process)
     while waiting or running:
         cores_free = sum(name in heavy for name, _ in running.values()) < len(os.sched_getaffinity(0))
         test = next((test for test in waiting if cores_free or test[0] not in heavy), None)
-        if test is not None and len(running) < args.jobs:
+        if test is not None and len(running) < args.jobs and ALONE.isdisjoint(name for name, _ in running.values()):
             waiting.remove(test)
             pipe, its_end = context.Pipe(duplex=False)
             hiccups = None if args.hiccups is None else args.hiccups + len(waiting)
