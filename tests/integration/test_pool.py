@@ -291,7 +291,7 @@ def a_host_is_not_empty_while_a_shard_is_silent():
 
 @test
 def a_move_to_a_host_that_dies_is_cancelled():
-    """The new node ends when it finds its client port taken."""
+    """The new node ends when it finds its client port taken. It has an id and no data, and is used once it is back."""
     with Pool(4, 1) as pool:
         pool.run("init", "--shards", 1)
         wait_for(lambda: pool.counts("free") == {4: 1}, what="the free node")
@@ -301,6 +301,8 @@ def a_move_to_a_host_that_dies_is_cancelled():
             wait_for(lambda: not pool.running[4, 1].alive(), what="the new node's end")
         wait_for(lambda: pool.overview()["moves"], what="the move")
         pool.expect_members({1: 1, 2: 1, 3: 1})
+        pool.start(4)
+        pool.expect_members({1: 1, 2: 1, 4: 1})
 
 
 @test

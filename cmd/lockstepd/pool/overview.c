@@ -61,7 +61,7 @@ static bool is_listed(const struct pool_overview *o, const struct config_member 
 }
 
 /* Ids are never used again, and an outdated leader has a lower next id. A cluster that is founded anew at the same
- * addresses has the same uuid, but another history. */
+ * addresses has the same uuid, but another history. A node that no leader has reached yet has no history. */
 enum pool_membership pool_overview_membership(const struct pool_overview *o, const struct pool_notice *notice)
 {
     struct config_member address = {.peer_port = notice->address.peer_port};
@@ -71,7 +71,7 @@ enum pool_membership pool_overview_membership(const struct pool_overview *o, con
         for (unsigned k = 0; k < s->report.n; k++) {
             is_removed = is_removed && s->report.members[k].id != notice->id;
         }
-        if (s->report.n > 0 && s->report.history == notice->history &&
+        if (s->report.n > 0 && (s->report.history == notice->history || notice->history == 0) &&
             memcmp(s->report.uuid, notice->uuid, sizeof notice->uuid) == 0) {
             return is_removed ? POOL_IS_REMOVED : POOL_MAY_BE_MEMBER;
         }

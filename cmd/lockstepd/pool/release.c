@@ -101,7 +101,8 @@ static void ask_cluster(struct pool_release *r, struct node *node, uint64_t now_
 
     if (r->is_answered) {
         pool_release_stop(r);
-        r->must_leave = r->answer == POOL_LEAVE;
+        /* Data without a history is that of a recovery, which the cluster's answer is not about. */
+        r->must_leave = r->answer == POOL_LEAVE && (r->asker.notice.history != 0 || !spare_has_data(node));
     }
     if (r->ask_at_ms == 0 || replica_leader(group_replica(first)) != 0) {
         r->ask_at_ms = now_ms + LEADERLESS_MS;
@@ -120,8 +121,8 @@ static void ask_cluster(struct pool_release *r, struct node *node, uint64_t now_
     }
 }
 
-/* Returns why this node should return to the pool, or NULL. The caller acts only on a reason that lasts, since a leader
- * may report a removal that is not committed. */
+/* Returns why this node should return to the pool, or NULL. A node with data acts only on a reason that lasts, since
+ * a leader may report a removal that is not committed. */
 static const char *find_reason(const struct pool_release *r, struct node *node)
 {
     struct group *first = node_first_group(node);
@@ -158,5 +159,6 @@ const char *pool_release_tick(struct pool_release *r, struct node *node, uint64_
     }
     r->since_ms = why == r->why ? r->since_ms : now_ms;
     r->why = why;
-    return now_ms - r->since_ms >= (why == is_unused ? UNUSED_MS : REPLICA_REMOVED_GRACE_MS) ? why : NULL;
+    const uint64_t wait_ms = why == is_unused ? UNUSED_MS : spare_has_data(node) ? REPLICA_REMOVED_GRACE_MS : 0;
+    return now_ms - r->since_ms >= wait_ms ? why : NULL;
 }
