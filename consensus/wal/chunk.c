@@ -46,8 +46,11 @@ void wal_chunk_free(struct wal_chunk *chunk)
 
 void wal_chunk_recycle(struct wal *wal, struct wal_chunk *chunk)
 {
-    for (size_t i = 0; i < spares_max(wal); i++) {
-        if (wal->spare[i] == NULL && chunk->cap <= WAL_CHUNK_BYTES + ENV_BLOCK) {
+    const uint64_t keep = wal->config.buffer_keep_bytes;
+    const bool is_kept = chunk->cap <= WAL_CHUNK_BYTES + ENV_BLOCK && (keep == 0 || chunk->used <= keep + ENV_BLOCK);
+
+    for (size_t i = 0; is_kept && i < spares_max(wal); i++) {
+        if (wal->spare[i] == NULL) {
             wal->spare[i] = chunk;
             return;
         }

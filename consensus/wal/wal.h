@@ -47,6 +47,8 @@ struct wal_config {
     /* The part of wal_free_bytes that the caller keeps free. With less than twice as much space, writes are not padded.
      */
     uint64_t reserve_bytes;
+    /* A write's buffer is kept for reuse only if no more than this was used of it. 0: any is kept. */
+    uint64_t buffer_keep_bytes;
     /* Index and term of the newest good snapshot, or 0 if there is none. A log that begins after start_index + 1 is
      * refused (WAL_CORRUPT). If the log ends before start_index, or has another term there, an installation was
      * interrupted: the log is reset to the snapshot. So after wal_open, wal_first() - 1 <= start_index <=
