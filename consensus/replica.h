@@ -195,6 +195,15 @@ enum replica_founding {
     REPLICA_ABSTAINS /* it neither campaigns nor votes, since it may have lost entries and votes that others remember */
 };
 
+/* Flow control that the replicas of one process share (entries/window.h). Starts as zeros. */
+struct replica_windows {
+    /* public */
+    uint64_t bytes; /* the most that all groups together have in flight to one node; 0: no limit */
+    /* private */
+    struct replica *first;
+    uint64_t tickets;
+};
+
 struct replica_config {
     uint64_t id;         /* this node's id, which must not be 0 */
     uint8_t cluster[16]; /* cluster uuid; the data directory of another cluster is refused */
@@ -231,7 +240,8 @@ struct replica_config {
     uint32_t clock_slew_ppm;
     /* The highest feature level that this node understands, or 0 for the binary's (members/feature_level.h). */
     uint32_t feature_level_max;
-    struct apply_mark *mark; /* borrowed (integrity/apply_mark.h); if NULL, the replica never stalls */
+    struct apply_mark *mark;         /* borrowed (integrity/apply_mark.h); if NULL, the replica never stalls */
+    struct replica_windows *windows; /* borrowed; optional */
     const struct replica_fsm *fsm;
     /* The CPU time that the calling thread has used. Optional. */
     uint64_t (*cpu_us)(void);

@@ -116,6 +116,7 @@ struct store_speculation {
     uint64_t memory_left, memory_max;
     /* Bytes that requests may add to store_resident_memory: permanently, and while a command runs. 0 means no limit. */
     uint64_t resident_max, peak_max;
+    uint64_t effects_max; /* the largest entry for whose copies the replicas have memory; 0 means no limit */
     bool is_tiered;
     unsigned full_databases; /* bit mask: commands that add to them are refused, as for `memory_left` */
     /* Error texts, in this order, for: commands that would exceed the memory limit; requests whose keys are being or

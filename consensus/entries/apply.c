@@ -9,9 +9,6 @@
 #include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
-/* Bytes of entries read from disk at a time. */
-#define READ_BYTES (256u * 1024)
-
 /* A committed change becomes libraft's committed configuration, and that of the next snapshot. */
 static void apply_change(struct replica *r, uint64_t index, const void *data, size_t len)
 {
@@ -181,7 +178,7 @@ static void read_more(struct replica *r)
     r->apply.read.data = r;
     r->apply.read.cb = read_cb;
     const enum wal_status status =
-        wal_read_start(r->log.wal, &r->apply.read, r->apply.index + 1, last, READ_BYTES, MESSAGE_ENTRIES_MAX);
+        wal_read_start(r->log.wal, &r->apply.read, r->apply.index + 1, last, REPLICA_READ_BYTES, MESSAGE_ENTRIES_MAX);
     if (status != WAL_OK) {
         read_cb(&r->apply.read, status, NULL, 0);
         return;
@@ -262,12 +259,28 @@ static bool next_is_ready(struct replica *r)
     return !stalls && r->config.fsm->is_ready(r->config.fsm->ctx, data, len);
 }
 
+static uint64_t next_read_bytes(const struct replica *r)
+{
+    return replica_log_read_bytes(r, r->apply.index + 1);
+}
+
+struct window_use replica_apply_window_use(const struct replica *r)
+{
+    const bool waits = r->apply.ticket != 0 && replica_apply_is_due(r) && r->apply.n_entries == 0 &&
+                       r->apply.index + 1 < log_tail_first(&r->log.tail);
+
+    return (struct window_use){r->apply.reading ? next_read_bytes(r) : 0, waits ? r->apply.ticket : 0};
+}
+
 void replica_apply_advance(struct replica *r)
 {
     while (!r->dead && replica_apply_begins(r) && next_is_ready(r)) {
         if (r->apply.n_entries > 0) {
             apply_from_disk(r);
         } else if (!apply_from_tail(r)) {
+            if (!replica_window_admits(r, WINDOW_APPLY, next_read_bytes(r), &r->apply.ticket)) {
+                break; /* the end of another group's read wakes the loop */
+            }
             read_more(r);
             return;
         }

@@ -4,6 +4,7 @@
 #ifndef LOCKSTEP_CONSENSUS_ENTRIES_APPLY_H
 #define LOCKSTEP_CONSENSUS_ENTRIES_APPLY_H
 
+#include "consensus/entries/window.h"
 #include "consensus/replica.h"
 #include "consensus/wal/wal.h"
 
@@ -20,6 +21,7 @@ struct replica_apply {
     const struct wal_entry *entries; /* the result of `read` that is not applied yet */
     unsigned n_entries;
     bool reading;
+    uint64_t ticket;            /* while a read waits for the window */
     bool (*is_held)(void *ctx); /* applying pauses while this returns true */
     void *held_ctx;
 };
@@ -30,6 +32,7 @@ void replica_apply_advance(struct replica *r);
 bool replica_apply_begins(const struct replica *r);
 /* True if applying is paused (replica_pause_apply). */
 bool replica_apply_is_paused(const struct replica *r);
+struct window_use replica_apply_window_use(const struct replica *r);
 /* Discard the entries read from disk, and cancel a pending read. Must not be called while `busy`. */
 void replica_apply_stop(struct replica *r);
 /* A snapshot has replaced the dataset: continue after entry (index, term). Must not be called while `busy`. */

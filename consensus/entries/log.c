@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "consensus/quorum.h"
 #include "consensus/replica/internal.h"
 #include "consensus/replica/open.h"
@@ -12,6 +13,8 @@
 
 /* The log counts as stuck when this multiple of inflight_bytes_max waits for the disk. Usually at most 1x does. */
 #define STUCK_TIMES 4u
+/* A node that keeps a short tail also keeps only small buffers of the WAL, but those of usual batches. */
+#define BUFFER_KEEP_BYTES_MIN ((uint64_t)512 * 1024)
 
 static void persisted_cb(void *ctx, uint64_t index, uint64_t term)
 {
@@ -124,6 +127,7 @@ enum replica_status replica_log_open(struct replica *r, const char **error)
     struct wal_config config = {.segment_bytes = r->config.segment_bytes,
                                 .entry_bytes = r->config.entry_bytes_max + REPLICA_CONFIGURATION_BYTES,
                                 .reserve_bytes = r->config.space_reserve_bytes,
+                                .buffer_keep_bytes = max_u64(r->config.tail_bytes_max, BUFFER_KEEP_BYTES_MIN),
                                 .start_index = r->snapshots.newest.index,
                                 .start_term = r->snapshots.newest.term,
                                 .persisted = persisted_cb,
@@ -325,6 +329,13 @@ void replica_log_unannounce(struct replica *r)
 void replica_set_backlog_memory(struct replica *r, uint64_t bytes)
 {
     r->log.backlog_bytes_max = bytes / 2; /* each entry takes memory twice, in the tail and in the WAL's buffers */
+}
+
+uint64_t replica_log_read_bytes(const struct replica *r, uint64_t index)
+{
+    const bool is_held = index >= wal_first(r->log.wal) && index <= wal_last(r->log.wal);
+
+    return max_u64(is_held ? wal_len_of(r->log.wal, index) : 0, REPLICA_READ_BYTES);
 }
 
 bool replica_log_fills_memory(const struct replica *r)

@@ -14,6 +14,9 @@
 /* Upper bound of the WAL's overhead per entry. */
 #define REPLICA_RECORD_BYTES 128u
 
+/* Bytes read from disk at a time, of entries that are no longer in memory. A larger entry is read whole. */
+#define REPLICA_READ_BYTES ((size_t)256 * 1024)
+
 struct replica_log {
     /* public: changed by log.c alone */
     struct wal *wal;                 /* NULL until the log is open */
@@ -55,6 +58,8 @@ void replica_log_committed(struct replica *r, uint64_t commit);
 bool replica_log_reset(struct replica *r, uint64_t index, uint64_t term);
 /* Call when the state machine has forgotten which entries were announced to it. */
 void replica_log_unannounce(struct replica *r);
+/* Returns the most bytes that a read from disk returns, if it begins at `index`. */
+uint64_t replica_log_read_bytes(const struct replica *r, uint64_t index);
 /* True if the local disk lags far behind while the others commit without it. Entries that are not durable stay in
  * memory, so nothing more may be proposed for now. */
 bool replica_log_is_stuck(const struct replica *r);

@@ -6,7 +6,8 @@
  * after a rejection. If a frame is dropped, the range is emptied. libraft then learns of the gap from the follower's
  * next rejection.
  *
- * At most inflight_bytes_max are in flight to a peer: sent, and not confirmed. The rest of the range waits.
+ * At most inflight_bytes_max are in flight to a peer: sent, and not confirmed. The rest of the range waits, as it does
+ * for the window that all groups share (window.h).
  *
  * A frame is a copy, and copying a large entry takes milliseconds. So only one large entry is copied per loop
  * iteration, for one peer.
@@ -23,8 +24,6 @@
 
 /* Entries of this size and more are copied one per loop iteration. */
 #define LARGE_BYTES (1024u * 1024)
-/* Bytes read from disk at a time, for entries that are no longer in memory. */
-#define READ_BYTES (256u * 1024)
 /* A peer that keeps refusing entries is retried with backoff, up to every 2^5 heartbeats. */
 #define REFUSED_SHIFT_MAX 5u
 /* After this many errors of the disk in a row, a peer gets a snapshot instead of old entries. */
@@ -86,6 +85,7 @@ static bool send_next(struct replica *r, struct replica_peer *peer, unsigned n)
     }
     for (unsigned i = 0; i < n; i++) {
         p->flight_bytes += r->send.entries[i].len;
+        p->held_bytes += r->send.entries[i].len;
     }
     p->next += n;
     p->sent_last = p->next - 1;
@@ -212,7 +212,7 @@ static void read_cb(struct wal_read *read, enum wal_status status, const struct 
 }
 
 /* Start reading entries that are no longer in memory, up to `last` at most. */
-static void read_more(struct replica *r, struct replica_peer *peer, uint64_t last)
+static void read_more(struct replica *r, struct replica_peer *peer, uint64_t last, uint64_t bytes)
 {
     const uint64_t first_in_memory = log_tail_first(&r->log.tail);
     struct peer_replicate *p = &peer->replicate;
@@ -220,12 +220,14 @@ static void read_more(struct replica *r, struct replica_peer *peer, uint64_t las
     last = last < first_in_memory ? last : first_in_memory - 1;
     p->read.data = peer;
     p->read.cb = read_cb;
-    const enum wal_status status = wal_read_start(r->log.wal, &p->read, p->next, last, READ_BYTES, MESSAGE_ENTRIES_MAX);
+    const enum wal_status status =
+        wal_read_start(r->log.wal, &p->read, p->next, last, REPLICA_READ_BYTES, MESSAGE_ENTRIES_MAX);
     if (status != WAL_OK) {
         read_failed(r, peer, status);
         return;
     }
     p->reading = true;
+    p->read_bytes = bytes;
 }
 
 /* Collect the entries from `first` on that are in memory and fit one frame. Returns their number. */
@@ -249,7 +251,9 @@ static unsigned collect_frame(struct replica *r, uint64_t first, uint64_t last, 
 static void pump(struct replica *r, struct replica_peer *peer)
 {
     struct peer_replicate *p = &peer->replicate;
+    uint64_t ticket = p->ticket;
 
+    p->ticket = 0;
     if (p->next < r->compaction.log_start) {
         replica_replicate_forget(
             peer); /* these entries were dropped meanwhile: next time libraft asks for a snapshot */
@@ -258,12 +262,15 @@ static void pump(struct replica *r, struct replica_peer *peer)
     for (uint64_t last = sendable_last(r, peer); p->next <= last && !flight_is_full(r, p);) {
         size_t bytes;
         const unsigned n = collect_frame(r, p->next, last, &bytes);
-        if (n == 0) {
-            read_more(r, peer, last);
+        bytes = n > 0 ? bytes : replica_log_read_bytes(r, p->next);
+        if ((n > 0 && bytes >= LARGE_BYTES && r->replicate.large_copied) ||
+            !replica_window_admits(r, peer->id, bytes, &ticket)) {
+            p->ticket = ticket;
+            r->env->ops->timer_set(r->env, &r->replicate.timer, replica_now_us(r) + NEXT_ITERATION_US);
             return;
         }
-        if (bytes >= LARGE_BYTES && r->replicate.large_copied) {
-            r->env->ops->timer_set(r->env, &r->replicate.timer, replica_now_us(r) + NEXT_ITERATION_US);
+        if (n == 0) {
+            read_more(r, peer, last, bytes);
             return;
         }
         replica_replicate_copied(r, bytes);
@@ -378,6 +385,19 @@ bool replica_replicate_is_reading(const struct replica_peer *peer)
     return peer->replicate.reading;
 }
 
+/* What the peer has rejected is no longer in flight. */
+struct window_use replica_replicate_window_use(struct replica *r, uint64_t id)
+{
+    const struct replica_peer *peer = replica_leads(r) ? replica_peer_by_id(r, id) : NULL;
+
+    if (peer == NULL) {
+        return (struct window_use){0};
+    }
+    const struct peer_replicate *p = &peer->replicate;
+    return (struct window_use){(p->sent_last != 0 ? p->flight_bytes : 0) + (p->reading ? p->read_bytes : 0),
+                               wants(peer) ? p->ticket : 0};
+}
+
 void replica_replicate_copied(struct replica *r, size_t bytes)
 {
     r->replicate.large_copied = r->replicate.large_copied || bytes >= LARGE_BYTES;
@@ -412,9 +432,28 @@ static void announce(struct replica *r)
     }
 }
 
+/* A peer keeps entries in memory until it may apply them. If they are large, it must not wait for the next frame to
+ * learn that: meanwhile other groups would send theirs. */
+static void release(struct replica *r, struct replica_peer *peer)
+{
+    struct peer_replicate *p = &peer->replicate;
+
+    if (p->held_bytes >= LARGE_BYTES && peer->id != 0 && p->sent_last != 0 && r->exposure.index >= p->sent_last) {
+        p->held_bytes = 0;
+        if (p->announced < p->sent_last) {
+            replica_replicate_heartbeat(r, peer, p->sent_last);
+        }
+    }
+}
+
 void replica_replicate_iteration_end(struct replica *r)
 {
-    if (r->replicate.announces && replica_leads(r)) {
+    const bool leads = replica_leads(r);
+
+    for (unsigned i = 0; leads && i < r->peers.n; i++) {
+        release(r, &r->peers.list[i]);
+    }
+    if (r->replicate.announces && leads) {
         announce(r);
     }
     r->replicate.large_copied = false;

@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_CONSENSUS_ENTRIES_REPLICATE_H
 #define LOCKSTEP_CONSENSUS_ENTRIES_REPLICATE_H
 
+#include "consensus/entries/window.h"
 #include "consensus/replica.h"
 #include "consensus/messages/message.h"
 #include "consensus/wal/wal.h"
@@ -12,12 +13,15 @@ struct replica_peer;
 struct peer_replicate {
     /* private */
     /* Entries [next, last] are still to be sent; none if next > last. They wait for a read from disk, for a change to
-     * be committed, or for the next loop iteration. */
+     * be committed, for the window, or for the next loop iteration. */
     uint64_t next, last;
+    uint64_t ticket;      /* while they wait for the window */
     struct wal_read read; /* reads entries that are no longer in memory */
     bool reading;
-    uint64_t frame_us;  /* when the last AppendEntries was sent */
-    uint64_t announced; /* the highest exposed index sent to the peer */
+    uint64_t read_bytes; /* about what that read returns */
+    uint64_t frame_us;   /* when the last AppendEntries was sent */
+    uint64_t announced;  /* the highest exposed index sent to the peer */
+    uint64_t held_bytes; /* sent since the peer was last told that it may apply everything */
     /* The last index sent since the last rejection or disconnection, and when it was sent or last seen in transit.
      * libraft asks to resend entries at each heartbeat until they are acknowledged, which is slow for large ones. */
     uint64_t sent_last, sent_last_us;
@@ -65,5 +69,6 @@ void replica_replicate_lead_begins(struct replica *r);
 void replica_replicate_begin(struct replica_peer *peer);  /* initializes a new peer, and keeps its slot's buffers */
 void replica_replicate_forget(struct replica_peer *peer); /* drop what was to be sent */
 bool replica_replicate_is_reading(const struct replica_peer *peer);
+struct window_use replica_replicate_window_use(struct replica *r, uint64_t id);
 
 #endif

@@ -47,6 +47,7 @@
 #include "consensus/election/transfer.h"
 #include "consensus/election/votes.h"
 #include "consensus/entries/space.h"
+#include "consensus/entries/window.h"
 #include "consensus/snapshot/compaction.h"
 #include "consensus/snapshot/fetch.h"
 #include "consensus/snapshot/install.h"
@@ -89,6 +90,7 @@ struct replica {
     struct replica_receive receive;
     struct replica_send send;
     struct replica_replicate replicate;
+    struct replica_window window;
     struct replica_heartbeat_ack heartbeat_ack;
     struct replica_space space;
 

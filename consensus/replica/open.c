@@ -129,6 +129,7 @@ enum replica_status replica_open(struct env *env, const struct replica_config *c
         free(r);
         return replica_open_no_memory(error);
     }
+    replica_window_join(r);
     status = open_directory(r, error);
     if (status != REPLICA_OK) {
         replica_close(r);
@@ -148,6 +149,7 @@ void replica_close(struct replica *r)
         replica_votes_stop(r);
     }
     r->dead = true;
+    replica_window_leave(r);
     replica_heal_fini(r);
     replica_install_fini(r);
     replica_restore_fini(r);

@@ -81,6 +81,11 @@ static unsigned run_operation(struct store_scripts *s, const struct operation *o
 {
     const size_t begin = reply->len;
     lock(s, operation);
+    const struct store_request *r = &operation->request;
+    if (s->ended == NULL && r->command != NULL && (r->command->flags & COMMAND_DENYOOM) != 0 &&
+        budget_exceeds(speculation_argument_bytes(r->argv, r->argc), s->speculation.effects_max)) {
+        s->ended = s->speculation.no_memory; /* before it is copied */
+    }
     if (s->ended == NULL) {
         operation_execute(s, operation, reply);
     }

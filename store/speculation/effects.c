@@ -21,6 +21,9 @@
 static void add(struct store_scripts *s, const struct store_request *command, uint64_t reply_hash)
 {
     s->effects_lost = s->effects_lost || store_batch_add_request(&s->effects, command) != STORE_OK;
+    if (s->ended == NULL && s->measure == NULL && budget_exceeds(s->effects.len, s->speculation.effects_max)) {
+        s->ended = s->speculation.no_memory;
+    }
     s->state.writes = s->state.writes || s->state.serves;
     if (STORE_PLANT(STORE_PLANT_SPECULATION_UNCHECKED)) {
         return;
@@ -72,6 +75,10 @@ void effects_clear(struct store_scripts *s)
 
 enum store_status effects_add_to(const struct store_scripts *s, struct store_batch *to, const struct store_pause *pause)
 {
+    if (s->state.request > 0 && to->count > 0 && s->effects.count > 0 &&
+        budget_exceeds(to->len + s->effects.len, s->speculation.effects_max)) {
+        return STORE_FULL;
+    }
     return store_batch_add_effects(to, &s->effects, s->speculation.level >= LEVEL_CHECKSUMS ? s->checksum : 0, pause);
 }
 

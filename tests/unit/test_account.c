@@ -106,16 +106,18 @@ START_TEST(a_write_is_refused_only_if_its_copies_would_be_fatal)
     account.fatal_bytes = 1020 * MIB;
     ck_assert_int_eq(account_check_write(&account, 40 * MIB, &ticket), ACCOUNT_GRANTS);
     ck_assert_int_eq(account_check_write(&account, 41 * MIB, &ticket), ACCOUNT_REFUSES);
+    account.n_links = 5;
+    ck_assert_int_eq(account_check_write(&account, 20 * MIB, &ticket), ACCOUNT_GRANTS);
+    ck_assert_int_eq(account_check_write(&account, 21 * MIB, &ticket), ACCOUNT_REFUSES);
 }
 END_TEST
 
-START_TEST(each_leader_has_a_part_of_the_margin)
+START_TEST(writes_stay_within_the_share_of_other_nodes)
 {
     uint64_t ticket = 0;
 
-    account.fatal_bytes = 1020 * MIB;
-    account.calm_bytes = live;
-    account.other_leaders = 2;
+    account.share_bytes = 10 * MIB;
+    ck_assert(!account_has_plenty(&account, 10 * MIB));
     ck_assert_int_eq(account_check_write(&account, 11 * MIB, &ticket), ACCOUNT_REFUSES);
     ck_assert_int_eq(account_check_write(&account, 10 * MIB, &ticket), ACCOUNT_GRANTS);
     flying = 10 * MIB;
@@ -168,7 +170,7 @@ int main(void)
     tcase_add_test(tcase, no_smaller_write_passes_one_that_waits);
     tcase_add_test(tcase, a_write_that_has_gone_holds_up_no_other);
     tcase_add_test(tcase, a_write_is_refused_only_if_its_copies_would_be_fatal);
-    tcase_add_test(tcase, each_leader_has_a_part_of_the_margin);
+    tcase_add_test(tcase, writes_stay_within_the_share_of_other_nodes);
     tcase_add_test(tcase, small_holders_are_never_refused);
     tcase_add_test(tcase, free_memory_of_the_allocator_causes_no_refusal);
     tcase_add_test(tcase, a_claim_is_charged_only_while_its_work_runs);

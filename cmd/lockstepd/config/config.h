@@ -15,6 +15,7 @@
 #include "store/database_rules.h"
 
 struct account;
+struct replica_windows;
 struct audit_file;
 struct log;
 struct certificates;
@@ -113,19 +114,20 @@ struct config {
     char *pool, *pool_seeds;         /* see config/pool.h; if NULL, the node is not in the pool, or has no seeds */
     unsigned pool_nodes, pool_index; /* both count from 1 */
     uint32_t election_timeout_ms;
-    uint32_t heartbeat_ms;              /* config_finish replaces 0 by a tenth of the election timeout */
-    uint32_t clock_rate_error_ppm;      /* parts per million */
-    bool leases;                        /* answer linearizable reads from memory */
-    bool hand_over_when_slow;           /* a leader that is much slower than another voter lets that one lead */
-    bool rebuild;                       /* a node in quarantine replaces its data with the leader's */
-    int read_grants;                    /* enum config_read_grants */
-    char *read_mode;                    /* READMODE of new connections */
-    struct read_mode read_mode_parsed;  /* the same, parsed by config_finish */
-    char *prefix_read_modes;            /* other modes for some keys; NULL: none */
-    struct prefix_modes prefix_modes;   /* the same, parsed by config_finish */
-    unsigned databases;                 /* how many databases clients can use; at least 1 */
-    uint64_t memory_bytes;              /* the memory that this process may use; set by node_start, 0 before */
-    uint64_t maxmemory;                 /* the limit of store_memory in each group; 0: maxmemory_default */
+    uint32_t heartbeat_ms;             /* config_finish replaces 0 by a tenth of the election timeout */
+    uint32_t clock_rate_error_ppm;     /* parts per million */
+    bool leases;                       /* answer linearizable reads from memory */
+    bool hand_over_when_slow;          /* a leader that is much slower than another voter lets that one lead */
+    bool rebuild;                      /* a node in quarantine replaces its data with the leader's */
+    int read_grants;                   /* enum config_read_grants */
+    char *read_mode;                   /* READMODE of new connections */
+    struct read_mode read_mode_parsed; /* the same, parsed by config_finish */
+    char *prefix_read_modes;           /* other modes for some keys; NULL: none */
+    struct prefix_modes prefix_modes;  /* the same, parsed by config_finish */
+    unsigned databases;                /* how many databases clients can use; at least 1 */
+    uint64_t memory_bytes;             /* the memory that this process may use; set by node_start, 0 before */
+    uint64_t maxmemory;                /* the limit of store_memory in each group; 0: maxmemory_default */
+    bool maxmemory_overcommit;
     int maxmemory_policy;               /* enum store_policy */
     char password[PASSWORD_HASH_BYTES]; /* the clients' password, as for CONFIG_PASSWORD; "": they need none */
     uint32_t keyspace_events;           /* a bit for each letter of CONFIG_EVENT_LETTERS */
@@ -190,6 +192,7 @@ struct config {
     struct audit_file *audit;          /* borrowed, set by main; NULL: there is no audit log */
     struct certificates *certificates; /* borrowed, set by main; NULL: this node has none */
     struct account *account;           /* borrowed, set by node_start; NULL before */
+    struct replica_windows *windows;   /* likewise */
     char *file;                        /* absolute path of the configuration file; NULL: none */
     unsigned n_rewrites;               /* counts CONFIG REWRITE */
     char *more_errors;                 /* a line for each error after the first; NULL: none */
@@ -303,6 +306,13 @@ static inline bool config_is_set_per_node(const struct config_option *option)
 static inline bool config_is_settable(const struct config_option *option)
 {
     return config_is_set_per_node(option) || option->change == CONFIG_CLUSTER;
+}
+
+/* Returns maxmemory if it is each group's own limit, or 0 if the groups share the default. `safe` is what fits for
+ * each. */
+static inline uint64_t config_group_maxmemory(const struct config *c, uint64_t safe)
+{
+    return c->maxmemory_overcommit || c->maxmemory <= safe ? c->maxmemory : 0;
 }
 
 /* True for the options that nodes below LEVEL_DATABASE_RULES would ignore. */

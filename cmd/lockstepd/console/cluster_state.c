@@ -118,6 +118,7 @@ static void measure_group(struct sessions *owner, unsigned i, struct cluster_sta
     facts->maxmemory_safe =
         (owner->config->maxmemory_default + owner->config->maxmemory_cold) / node_groups(owner->node);
     facts->group_bytes_safe = owner->config->maxmemory_safe;
+    facts->overcommits = owner->config->maxmemory_overcommit;
     facts->evicts_all_keys = owner->config->maxmemory_policy >= STORE_ALLKEYS_LRU;
     facts->difference = owner->config->difference;
     facts->dormant_option = cluster_options_dormant(owner->config, owner->first_group);

@@ -136,6 +136,7 @@ struct cluster_state {
     struct store_database_rules database_rules;
     uint64_t maxmemory, maxmemory_safe; /* the option, and each group's part of the limit if that were 0 */
     uint64_t group_bytes_safe;          /* mem_safe of INFO */
+    bool overcommits;                   /* maxmemory-overcommit */
     bool evicts_all_keys;               /* the policy is allkeys-* */
     struct config_difference difference;
     const char *dormant_option;    /* the result of cluster_options_dormant */

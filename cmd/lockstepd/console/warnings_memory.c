@@ -137,7 +137,8 @@ void finder_check_overbooking(struct finder *f)
 {
     const struct cluster_state *facts = f->facts;
 
-    if (facts->n_groups < 2 || facts->maxmemory <= facts->group_bytes_safe || has_tiering(facts)) {
+    if (facts->n_groups < 2 || !facts->overcommits || facts->maxmemory <= facts->group_bytes_safe ||
+        has_tiering(facts)) {
         return;
     }
     struct warning *w = add(f, WARNING_NORMAL, "memory-overbooked", 0);
@@ -146,8 +147,8 @@ void finder_check_overbooking(struct finder *f)
             "maxmemory limits each of the %u groups to %" PRIu64 " MiB, and only %" PRIu64
             " MiB for each are safe. If they fill up, the nodes run out of memory and stop.",
             facts->n_groups, facts->maxmemory >> 20, facts->group_bytes_safe >> 20);
-    step(w, "Let the groups share the memory. One of them can then take most of it.", NULL,
-         "lockstep cli %s CONFIG SET maxmemory 0", f->addresses);
+    step(w, "Let the groups share the memory. Each can still grow towards maxmemory while the others leave it free.",
+         NULL, "lockstep cli %s CONFIG SET maxmemory-overcommit no", f->addresses);
 }
 
 static void warn_of_scripts(struct finder *f)

@@ -114,8 +114,9 @@ static bool is_dormant(const struct cluster_options *o, struct group *group, con
         return replica_feature_level_newest(group_replica(group)) < LEVEL_ELASTIC;
     }
     return !config_is_given(o->config, option) &&
-           (is_for_shards ? !store_setting_find(group_store(group), "shard-0", &(struct store_setting){0})
-                          : strcmp(option->name, "spare-after-min") == 0);
+           (is_for_shards
+                ? !store_setting_find(group_store(group), "shard-0", &(struct store_setting){0})
+                : strcmp(option->name, "spare-after-min") == 0 || strcmp(option->name, "maxmemory-overcommit") == 0);
 }
 
 const char *cluster_options_dormant(const struct config *config, struct group *group)

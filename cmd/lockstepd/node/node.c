@@ -318,6 +318,7 @@ static struct group_settings settings_of(const struct config *c, const struct me
         .executor.compresses = c->compress_strings,
         .executor.cross_script_ms_max = c->cross_script_ms_max,
         .account = c->account,
+        .windows = c->windows,
         .tier = c->tier,
         .memory_bytes = c->memory_bytes,
         .batch_bytes_max = c->batch_bytes_max,

@@ -9,12 +9,9 @@
 #define CLAIM_INTERVAL_US 1000u
 /* While the interpreters hold more than this part of the limit, the data could outgrow the rest within a tick. */
 #define WATCHED_PART 8u
-/* The copies that a write has at the same time: in its entry, the log's buffer and the data, and at a follower also in
- * the link's buffer. */
+/* The copies that a write has at its leader: in its entry, the log's buffer and the data. With many links, their queues
+ * take more than the data and the client's buffer, which is free by then. */
 #define LEADER_COPIES 3u
-#define FOLLOWER_COPIES 4u
-/* The writes of many leaders are never all at their peaks. */
-#define OTHERS_COPIES_MAX 9u
 
 static void measure(struct account *a)
 {
@@ -100,21 +97,37 @@ bool account_reserve(struct account *a, uint64_t held, uint64_t more)
     return false;
 }
 
-static uint64_t others_copies(const struct account *a)
+uint64_t account_write_copies(const struct account *a)
 {
-    return min_u64((uint64_t)a->other_leaders * FOLLOWER_COPIES, OTHERS_COPIES_MAX);
+    return max_u64(LEADER_COPIES, a->n_links + 1);
+}
+
+static bool exceeds_share(const struct account *a, uint64_t bytes)
+{
+    return a->share_bytes != 0 && bytes > a->share_bytes;
 }
 
 bool account_has_plenty(const struct account *a, uint64_t bytes)
 {
-    return a == NULL || account_free(a) > (LEADER_COPIES + 1 + others_copies(a)) * bytes;
+    return a == NULL || (account_free(a) > (account_write_copies(a) + 1) * bytes && !exceeds_share(a, 2 * bytes));
 }
 
 static bool is_fatal(const struct account *a, uint64_t bytes)
 {
-    const uint64_t with_others = min_u64(a->calm_bytes, a->used_bytes) + others_copies(a) * bytes;
+    return a->fatal_bytes != 0 && a->used_bytes + account_write_copies(a) * bytes > a->fatal_bytes;
+}
 
-    return a->fatal_bytes != 0 && max_u64(a->used_bytes, with_others) + LEADER_COPIES * bytes > a->fatal_bytes;
+/* True if the write's copies don't end this node, after taking back all that can be. */
+static bool fits_alone(struct account *a, uint64_t bytes)
+{
+    measure(a);
+    if (is_fatal(a, bytes) && !a->is_trimmed) {
+        trim(a);
+    }
+    while (is_fatal(a, bytes) && store_interpreters_shrink(&a->interpreters, true)) {
+        trim(a);
+    }
+    return !is_fatal(a, bytes);
 }
 
 enum account_result account_check_write(struct account *a, uint64_t bytes, uint64_t *ticket)
@@ -122,11 +135,13 @@ enum account_result account_check_write(struct account *a, uint64_t bytes, uint6
     if (a == NULL || bytes < ACCOUNT_LARGE_BYTES) {
         return ACCOUNT_GRANTS;
     }
-    const uint64_t flying = a->flying(a->ctx), own = 2 * flying + 4 * bytes;
+    const uint64_t flying = a->flying(a->ctx);
     const bool has_turn =
         a->first.ticket == 0 ||
         (*ticket == a->first.ticket ? bytes >= a->first.bytes : *ticket != 0 && *ticket < a->first.ticket);
-    const bool is_granted = has_turn && account_grants(a, 2 * flying + a->other_leaders * own, 2 * bytes);
+    const bool is_granted =
+        has_turn && !exceeds_share(a, 2 * (flying + bytes)) &&
+        account_grants(a, 2 * flying + (account_write_copies(a) - LEADER_COPIES) * bytes, 2 * bytes);
 
     if (!has_turn || (!is_granted && flying >= ACCOUNT_LARGE_BYTES && 2 * flying >= bytes)) {
         *ticket = *ticket != 0 ? *ticket : ++a->tickets;
@@ -137,14 +152,11 @@ enum account_result account_check_write(struct account *a, uint64_t bytes, uint6
     }
     a->first = *ticket == a->first.ticket ? (struct account_waiter){0} : a->first;
     *ticket = 0;
-    while (!is_granted && is_fatal(a, bytes)) {
-        if (!store_interpreters_shrink(&a->interpreters, true)) {
-            a->refusals++;
-            return ACCOUNT_REFUSES;
-        }
-        trim(a);
+    if (is_granted || (!exceeds_share(a, bytes) && fits_alone(a, bytes))) {
+        return ACCOUNT_GRANTS;
     }
-    return ACCOUNT_GRANTS;
+    a->refusals++;
+    return ACCOUNT_REFUSES;
 }
 
 static void set_claim(struct account *a, struct account_claim *claim, uint64_t bytes)

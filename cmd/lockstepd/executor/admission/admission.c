@@ -466,6 +466,18 @@ static enum error_code admit(struct executor *ex, const struct store_request *in
     return ERROR_NONE;
 }
 
+/* Counts the write for executor_flying_bytes, unless there is an `error`. Returns that. */
+static enum error_code note_flying(struct executor *ex, uint64_t bytes, enum error_code error)
+{
+    struct admission *a = &ex->writes.admission;
+
+    if (error == ERROR_NONE && bytes >= ACCOUNT_LARGE_BYTES) {
+        a->large.bytes = executor_flying_bytes(ex) + bytes;
+        a->large.last_batch = a->batches + 1; /* it may not fit into the open one */
+    }
+    return error;
+}
+
 enum error_code admission_check(struct executor *ex, const struct store_request *in, struct admitted *admitted)
 {
     const bool needs = needs_memory(in);
@@ -487,20 +499,24 @@ enum error_code admission_check(struct executor *ex, const struct store_request 
         return ERROR_CODE(ERROR_DATABASE_OOM);
     }
     const uint64_t bytes = store_request_bytes(in);
-    enum error_code error = check_buffers(ex, in, bytes);
+    const enum error_code error = check_buffers(ex, in, bytes);
     if (error != ERROR_NONE) {
         return error;
     }
     if (evicts_later(ex, 0) && store_request_has_script(in) && admission_lags(ex) && !evict_for_script(ex, in)) {
         return ERROR_CODE(ERROR_TRYAGAIN);
     }
-    error = admit(ex, in, needs, admitted);
-    if (error == ERROR_NONE && bytes >= ACCOUNT_LARGE_BYTES) {
-        struct admission *a = &ex->writes.admission;
-        a->large.bytes = executor_flying_bytes(ex) + bytes;
-        a->large.last_batch = a->batches + 1; /* it may not fit into the open one */
+    return note_flying(ex, bytes, admit(ex, in, needs, admitted));
+}
+
+enum error_code admission_check_across(struct executor *ex, const struct store_request *in)
+{
+    const uint64_t bytes = store_request_bytes(in);
+
+    if (admission_is_congested(ex) || admission_is_paused(ex)) {
+        return ERROR_CODE(ERROR_TRYAGAIN);
     }
-    return error;
+    return note_flying(ex, bytes, check_buffers(ex, in, bytes));
 }
 
 /* --- Speculations ------------------------------------------------------------------------------------------------- */
@@ -531,12 +547,14 @@ static uint64_t left_for_scripts(const struct executor *ex)
 void admission_limit_speculation(const struct executor *ex, struct store_speculation *s)
 {
     const struct admission *a = &ex->writes.admission;
+    const uint64_t share = ex->config.account != NULL ? ex->config.account->share_bytes : 0;
 
     s->memory_left = left_for_scripts(ex);
     s->memory_max = left_max(ex);
     s->resident_max =
         max_u64(saturating_sub(resident_free(ex, a->capacity.resident_bytes), a->reserved.resident_bytes), 1);
     s->peak_max = max_u64(resident_free(ex, a->capacity.peak_bytes), STORE_GROWTH_WORKING_BYTES);
+    s->effects_max = share != 0 ? max_u64(share, HEADROOM_MIN) : 0;
     s->is_tiered = a->capacity.is_tiered;
     s->full_databases = database_limits_full(ex);
 }

@@ -69,6 +69,9 @@ static inline const char *admission_error_text(enum error_code error, const stru
 /* Returns ERROR_NONE and sets `*admitted` if the write may go into the log. Returns ERROR_TRYAGAIN if the caller should
  * check again after entries were applied. Any other code is the error for the client. */
 enum error_code admission_check(struct executor *ex, const struct store_request *input, struct admitted *admitted);
+/* Like admission_check for a request across shards, but only for its copies. What it adds is checked in its
+ * speculation, at the shard of each key. */
+enum error_code admission_check_across(struct executor *ex, const struct store_request *input);
 /* Applies the same rules to requests across shards, in their speculation. The context is the executor. */
 extern const struct store_cross_admission admission_across;
 

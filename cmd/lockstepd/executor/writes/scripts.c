@@ -436,6 +436,9 @@ void scripts_begin_speculation(struct executor *ex, const struct exec_batch *bat
                                       .no_memory = replica_accepts_growth(ex->replica) ? ERROR_OOM : ERROR_NOSPACE};
 
     admission_limit_speculation(ex, &trial);
+    if (s->batch != NULL && s->batch->is_shared) {
+        trial.effects_max /= 2; /* frames and the prepared batch are further copies */
+    }
     store_speculation_begin(s->engine, &trial);
 }
 

@@ -101,12 +101,6 @@ static enum error_code admit(struct executor *ex, const struct store_request **i
     return refusal_of(*in, error);
 }
 
-/* Admission of a cross-shard request. Memory is checked later, during speculation, at the shard of each key. */
-static enum error_code admit_across(const struct executor *ex)
-{
-    return admission_is_congested(ex) || admission_is_paused(ex) ? ERROR_CODE(ERROR_TRYAGAIN) : ERROR_NONE;
-}
-
 enum exec_outcome write_submit(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
     union substitute substitute;
@@ -128,8 +122,9 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
         return park_reason;
     }
     admitted.takes_turns = !exec_is_of_node(request);
-    const enum error_code error =
-        is_sharded && exec_reach_crosses(request->reach) ? admit_across(ex) : admit(ex, &in, &substitute, &admitted);
+    const enum error_code error = is_sharded && exec_reach_crosses(request->reach)
+                                      ? admission_check_across(ex, in)
+                                      : admit(ex, &in, &substitute, &admitted);
     if (error == ERROR_CODE(ERROR_TRYAGAIN) && request->session != &ex->own) {
         /* Park the request. The node's own commands are refused instead, since evictions would wait behind them. */
         return EXEC_NOT_READY;

@@ -517,6 +517,7 @@ static struct replica_config replica_config_of(struct group *group)
                                 .snapshots = s->snapshots,
                                 .fsm = &group->fsm,
                                 .mark = group->mark,
+                                .windows = s->windows,
                                 .cpu_us = loop_watch_cpu_us,
                                 .changed = changed_cb,
                                 .before_apply = before_apply_cb,

@@ -29,7 +29,8 @@ struct group_settings {
     bool rebuild;     /* a quarantined replica rebuilds its dataset automatically */
     bool hand_over_when_slow;
     struct executor_settings executor;
-    struct account *account;              /* executor_config.account */
+    struct account *account; /* executor_config.account */
+    struct replica_windows *windows;
     const struct store_tier_config *tier; /* borrowed; NULL: no tiering */
     uint64_t memory_bytes;                /* the memory that this process may use, or 0 if it is not known */
     uint32_t batch_bytes_max, entry_bytes_max;

@@ -79,7 +79,8 @@ const char *profile_cluster_name(const struct config *c)
 static uint64_t data_capacity(const struct config *c, const struct memory_budget *budget)
 {
     const uint64_t bytes = capacity_data(budget, c);
-    const bool is_overruled = c->maxmemory > bytes / max_u64(budget->n_groups, 1) && c->tier_bytes == 0;
+    const uint64_t safe = bytes / max_u64(budget->n_groups, 1);
+    const bool is_overruled = config_group_maxmemory(c, safe) > safe && c->tier_bytes == 0;
 
     return memory_budget_lacks_space(budget) && !is_overruled ? 0 : bytes + tiering_capacity(c->tier_bytes);
 }

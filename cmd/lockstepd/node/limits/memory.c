@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "cmd/lockstepd/node/limits/capacity.h"
 #include "cmd/lockstepd/node/limits/machine_memory.h"
+#include "cmd/lockstepd/node/limits/traffic.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/merge/merging.h"
 #include "cmd/lockstepd/node/node.h"
@@ -129,6 +130,7 @@ void node_memory_init(struct node_memory *m, struct node *node, unsigned n_group
     m->account = (struct account){.measure = measure_cb, .trim = trim_cb, .flying = flying_cb, .ctx = m};
     tick_account(m, 0);
     c->account = &m->account;
+    c->windows = &m->windows;
     find_own_bound(m);
     tiering_init(&m->tiering, c, &m->budget, m->members.own.bytes * n_groups);
     m->members.own.tier_bytes = m->members.stored_tier_bytes = m->tiering.capacity_bytes;
@@ -241,12 +243,17 @@ static uint64_t merge_limit(const struct node_memory *m, const struct usage *u, 
     return memory_budget_alike(data, node_groups(m->node), u->n_merging, taken);
 }
 
+static uint64_t given_limit(const struct config *c)
+{
+    return config_group_maxmemory(c, c->maxmemory_safe);
+}
+
 /* True if the operator has set maxmemory above what is safe. That overrules what a resource limit leaves for data. */
 static bool is_overruled(const struct node_memory *m)
 {
     const struct config *c = node_config(m->node);
 
-    return c->maxmemory > c->maxmemory_safe && m->least.bound.tier_bytes == 0;
+    return given_limit(c) > c->maxmemory_safe && m->least.bound.tier_bytes == 0;
 }
 
 /* True if a resource limit leaves no room for data. No eviction could make room then, so the node only refuses
@@ -283,14 +290,15 @@ static uint64_t mappable_data(const struct node_memory *m, const struct usage *u
 /* The limit of a group without what tiering adds. */
 static uint64_t memory_limit_of(const struct config *c)
 {
-    return c->maxmemory != 0 ? c->maxmemory : c->maxmemory_default;
+    return given_limit(c) != 0 ? given_limit(c) : c->maxmemory_default;
 }
 
 /* Set the merge groups' limits. Merges may use half of the grace, so they continue when clients fill a group. */
 static void limit_merges(const struct node_memory *m, const struct usage *u, bool shares, uint64_t grace)
 {
     const struct config *c = node_config(m->node);
-    const uint64_t part = merge_part(u, c->maxmemory_default), most = shares ? part : memory_limit_of(c);
+    const uint64_t part = merge_part(u, c->maxmemory_default);
+    const uint64_t most = min_u64(shares ? part : memory_limit_of(c), c->maxmemory != 0 ? c->maxmemory : UINT64_MAX);
     const uint64_t safe = max_u64(part, most) + grace;
     const bool reserves =
         merge_memory_reserves((enum store_policy)c->maxmemory_policy, c->database_rules.protected_databases);
@@ -317,9 +325,9 @@ static void limit_group(struct node_memory *m, const struct usage *u, unsigned i
     struct config *c = node_config(m->node);
     struct group *group = node_group(m->node, i);
     struct group_memory *g = &m->groups[i];
-    const bool is_default = m->is_shared && c->maxmemory == 0;
+    const bool is_default = m->is_shared && given_limit(c) == 0;
     const bool tiers = m->least.bound.tier_bytes != 0 && !still_merges(group);
-    const uint64_t most = tiers && c->maxmemory != 0 ? c->maxmemory : UINT64_MAX;
+    const uint64_t most = (tiers || is_default) && c->maxmemory != 0 ? c->maxmemory : UINT64_MAX;
     const uint64_t to_come = (m->least.expected_bytes - m->least.credit_bytes) / node_groups(m->node);
     const uint64_t share = share_of(m, u, i), mappable = mappable_data(m, u);
 
@@ -340,7 +348,7 @@ static void limit_group(struct node_memory *m, const struct usage *u, unsigned i
 static void limit_groups(struct node_memory *m)
 {
     const struct config *c = node_config(m->node);
-    const bool shares = m->is_shared && c->maxmemory == 0;
+    const bool shares = m->is_shared && given_limit(c) == 0;
     const uint64_t each = shares ? c->maxmemory_safe : memory_limit_of(c);
     const uint64_t in_memory = m->least.bound.tier_bytes != 0 ? min_u64(each, c->maxmemory_safe) : each;
     const uint64_t grace = m->is_shared ? memory_budget_grace(in_memory, c->maxmemory_safe) : each / 4;
@@ -357,7 +365,7 @@ static void limit_groups(struct node_memory *m)
 /* Returns executor_capacity.burst_bytes. It shrinks while holes, or other groups' bursts, fill this node's memory. */
 static uint64_t burst_bytes(const struct node_memory *m)
 {
-    const uint64_t planned = max_u64(m->least.bound.bytes, node_config(m->node)->maxmemory) / BURST_PART;
+    const uint64_t planned = max_u64(m->least.bound.bytes, given_limit(node_config(m->node))) / BURST_PART;
     const uint64_t left = account_free(&m->account) / BURST_FREE_PART / m->budget.n_groups;
 
     return is_overruled(m) ? planned : min_u64(planned, max_u64(left, BURST_BYTES_MIN));
@@ -534,30 +542,13 @@ static unsigned find_groups_max(const struct node_memory *m)
     return 0;
 }
 
-static unsigned count_leaders(const struct node_memory *m)
+static void limit_traffic(struct node_memory *m)
 {
-    unsigned n = 0;
-
-    for (unsigned i = 0; i < node_groups(m->node); i++) {
-        const uint64_t leader = replica_leader(group_replica(node_group(m->node, i)));
-        unsigned first = 0;
-        while (replica_leader(group_replica(node_group(m->node, first))) != leader) {
-            first++;
-        }
-        n += leader != 0 && first == i;
-    }
-    return n;
-}
-
-/* Tells the account how large a write may be. A pool's nodes only agree on their parts of the host, so nothing ends
- * one that passes its part. */
-static void limit_writes(struct node_memory *m)
-{
-    const bool is_hard = !is_overruled(m) && m->budget.n_sharing <= 1;
+    const bool is_hard = !is_overruled(m);
+    const uint64_t calm = min_u64(m->held_bytes + m->idle_bytes, m->account.used_bytes);
 
     m->account.fatal_bytes = is_hard ? m->budget.bytes : 0;
-    m->account.calm_bytes = m->held_bytes + m->idle_bytes;
-    m->account.other_leaders = (unsigned)saturating_sub(count_leaders(m), 1);
+    traffic_limit(m->node, is_hard ? saturating_sub(m->budget.bytes, calm) : INT64_MAX, m->least.peak_free);
 }
 
 void node_memory_tick(struct node_memory *m, uint64_t now_ms)
@@ -582,7 +573,7 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
                                    memory_budget_backlog(&m->budget, m->held_bytes));
     }
     tick_account(m, work_bytes(m));
-    limit_writes(m);
+    limit_traffic(m);
     node_memory_enforce(m);
     note_claims(m);
 }
@@ -592,7 +583,7 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
 void node_memory_follow(struct node_memory *m)
 {
     struct config *c = node_config(m->node);
-    struct member_data data = {.n_groups = m->budget.n_groups, .maxmemory = c->maxmemory};
+    struct member_data data = {.n_groups = m->budget.n_groups, .maxmemory = c->maxmemory_overcommit ? c->maxmemory : 0};
 
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         struct group_memory *g = &m->groups[i];
@@ -641,78 +632,4 @@ bool node_memory_inherit(struct node_memory *m)
         "MB). The limit is raised so that writes go on. Give the nodes more memory, then run CONFIG SET maxmemory 0",
         (unsigned long long)store_memory(store) >> 20, (unsigned long long)config->maxmemory_safe >> 20);
     return true;
-}
-
-static void log_own_limit(const struct node_memory *m, bool exceeds, unsigned long long limit_mb,
-                          unsigned long long safe_mb)
-{
-    const unsigned long long memory_mb = m->budget.bytes >> 20;
-
-    if (exceeds) {
-        node_log(
-            m->node, 1,
-            "maxmemory is %llu MB, but only %llu MB are safe: this process may use %llu MB of memory (%s), and needs "
-            "room beside its data. Above that it may run out of memory and stop",
-            limit_mb, safe_mb, memory_mb, m->budget.from);
-    } else {
-        node_log(m->node, 2,
-                 "maxmemory is %llu MB: this process may use %llu MB of memory (%s), and writes that add data beyond "
-                 "the limit get -OOM",
-                 limit_mb, memory_mb, m->budget.from);
-    }
-}
-
-static void log_member_limit(const struct node_memory *m, bool exceeds, unsigned long long limit_mb,
-                             unsigned long long safe_mb)
-{
-    const unsigned long long id = m->least.bound.id;
-
-    if (exceeds) {
-        node_log(
-            m->node, 1,
-            "maxmemory is %llu MB, but node %llu can only hold %llu MB safely. Above that it may run out of memory "
-            "and stop: lower maxmemory, or give node %llu more memory",
-            limit_mb, id, safe_mb, id);
-    } else {
-        node_log(m->node, 2,
-                 "maxmemory is %llu MB, because node %llu may use less memory than the other nodes. Writes that add "
-                 "data beyond the limit get -OOM",
-                 limit_mb, id);
-    }
-}
-
-/* With tiering the limit changes with the data, so only this node's own bounds are logged, once. */
-static void log_tiered_limit(struct node_memory *m)
-{
-    const uint64_t bytes = m->members.own.bytes * m->budget.n_groups;
-
-    if (m->told_limit != bytes && m->tiering.capacity_bytes != 0) {
-        m->told_limit = bytes;
-        node_log(
-            m->node, 2,
-            "this node holds %llu MB of data in memory, and %llu MB of cold values in tier-dir: this process may use "
-            "%llu MB of memory (%s). Writes that add more than a voter can hold get -OOM",
-            (unsigned long long)bytes >> 20, (unsigned long long)m->tiering.capacity_bytes >> 20,
-            (unsigned long long)m->budget.bytes >> 20, m->budget.from);
-    }
-}
-
-void node_memory_log_limit(struct node_memory *m)
-{
-    const struct config *config = node_config(m->node);
-    const uint64_t safe = config->maxmemory_safe;
-    const uint64_t limit = config->maxmemory != 0 ? config->maxmemory : m->is_shared ? safe * m->budget.n_groups : safe;
-    const bool exceeds = config->maxmemory > safe;
-
-    if (m->least.bound.tier_bytes != 0 || config->tier != NULL) {
-        log_tiered_limit(m);
-        return;
-    }
-    if (limit == m->told_limit && (!exceeds || m->least.bound.id == m->told_least)) {
-        return;
-    }
-    m->told_limit = limit;
-    m->told_least = m->least.bound.id;
-    const bool is_due_to_other = m->least.bound.id != config->id && (exceeds || config->maxmemory == 0);
-    (is_due_to_other ? log_member_limit : log_own_limit)(m, exceeds, limit >> 20, safe >> 20);
 }

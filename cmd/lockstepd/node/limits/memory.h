@@ -21,6 +21,7 @@ struct node_memory {
     struct tiering tiering;
     /* private */
     struct node *node;
+    struct replica_windows windows;
     /* True from feature level 8 on: no member keeps a second copy of the data, and all groups share one budget. */
     bool is_shared;
     /* Fractions of this node's bound: its bound below feature level 8, and memory_budget_most. */

@@ -1,0 +1,123 @@
+"""Large entries on their way between nodes, some of which are small and full. As in test_memory_account.py, nothing kills
+a node: it fails the test if its peak exceeds the limit."""
+
+import contextlib
+import itertools
+from collections.abc import Callable, Iterator
+
+import privileges
+from cluster import Cluster, Node, wait_for
+from harness import expect, expect_equal, test
+from shards import ShardedCluster
+from test_backup import addr, run
+from test_memory import MIB
+from test_memory_account import CGROUP, TIMEOUT_S, Command, limited, need_real_sizes
+from test_memory_bursts import burst, expect_peak_below
+
+FLAGS = ["--maxmemory-policy", "allkeys-lru", "--election-timeout-ms", "1500"]
+GROUPS = "zabcdefg"
+SET_LARGE = "return redis.call('SET', KEYS[1], string.rep('v', ARGV[1]))"
+
+
+def fill(node: Node, prefixes: list[str]) -> None:
+    numbers = itertools.count()
+    with node.client(TIMEOUT_S) as client:
+        while node.info("stats")["evicted_keys"] == "0":
+            client.pipeline([("SETRANGE", f"{prefix}{next(numbers)}", 20000, "x") for prefix in prefixes * 20])
+
+
+def lead_all(cluster: Cluster, node: Node) -> None:
+    def leads_all() -> bool:
+        others = [group for group in node.status()["groups"] if group["leader"] != node.id]
+        for group in others:
+            with cluster.node(group["leader"] or node.id).client() as client:
+                client.pipeline([("LOCKSTEP", "TRANSFER", node.id, "GROUP", group["name"])])
+        return not others
+
+    wait_for(leads_all, timeout=TIMEOUT_S, what="one leader for all groups")
+
+
+@contextlib.contextmanager
+def full_nodes(mib: list[int], groups: str) -> Iterator[list[Node]]:
+    """The first node leads all groups. Each letter of `groups` is a prefix, of which the first stays with the first group."""
+    need_real_sizes()
+    privileges.require(privileges.PRIVATE_MOUNT)
+    sizes = "".join(f'*"/node-{i + 1} "*) bytes={size * MIB};; ' for i, size in enumerate(mib))
+    wrapper = f'case " $* " in {sizes}esac; export bytes; ' + CGROUP.format("$bytes")
+    with limited(Cluster(len(mib), regions=["eu"], flags=FLAGS), wrapper) as cluster:
+        for group in groups[1:]:
+            run("group", "add", group, "eu", "--addr", addr(cluster))
+            run("prefix", "give", group + ":", group, "--addr", addr(cluster))
+        first = cluster.nodes[0]
+        lead_all(cluster, first)
+        wait_for(lambda: int(first.info("memory")["maxmemory"]) < min(mib) * MIB, what="the smallest node's bound")
+        fill(first, [group + ":" for group in groups])
+        yield cluster.nodes
+
+
+def write_to_all(leader: Node, n: int, mib: int) -> None:
+    value = b"v" * (mib * MIB)
+    replies = burst(leader, GROUPS, n, lambda key: ("SET", key, value))
+    expect(replies["OK"] >= len(GROUPS) and set(replies) <= {"OK", "OOM"}, "replies: %r", replies)
+
+
+def applied(node: Node) -> list[int]:
+    return [group["applied"] for group in node.status()["groups"]]
+
+
+def await_catching_up(node: Node, leader: Node) -> None:
+    wanted = applied(leader)
+    wait_for(lambda: all(map(int.__ge__, applied(node), wanted)), timeout=TIMEOUT_S, what="the follower to catch up")
+
+
+@test
+def a_small_follower_takes_the_large_writes_of_many_groups() -> str:
+    with full_nodes([2048, 2048, 256], GROUPS) as (leader, _, small):
+        write_to_all(leader, 3, 12)
+        await_catching_up(small, leader)
+        return expect_peak_below(small, 256)
+
+
+@test
+def a_small_follower_catches_up_and_replays_large_writes_of_many_groups() -> str:
+    with full_nodes([2048, 2048, 256], GROUPS) as (leader, _, small):
+        peaks = []
+        for writes in True, False:
+            small.kill()
+            if writes:
+                write_to_all(leader, 2, 12)
+            small.start().wait_up()
+            await_catching_up(small, leader)
+            peaks.append(expect_peak_below(small, 256))
+        return ", ".join(peaks)
+
+
+def expect_only_small_writes(node: Node, error: str, command: Callable[[int], Command]) -> None:
+    for mib, code in (15, error), (1, "OK"):
+        with node.client(TIMEOUT_S) as client:
+            (reply,) = client.pipeline([command(mib * MIB)])
+        expect_equal(str(reply).split()[0], code, f"the reply to {mib} MiB")
+
+
+@test
+def a_write_whose_copies_would_end_a_follower_is_refused() -> str:
+    with full_nodes([2048, 2048, 96], "z") as (leader, _, small):
+        expect_only_small_writes(leader, "TRYAGAIN", lambda n: ("SET", "large", b"v" * n))
+        expect_only_small_writes(leader, "OOM", lambda n: ("EVAL", SET_LARGE, 1, "large", n))
+        await_catching_up(small, leader)
+        return expect_peak_below(small, 96)
+
+
+@test
+def a_write_across_shards_whose_copies_would_end_a_node_is_refused() -> str:
+    need_real_sizes()
+    privileges.require(privileges.PRIVATE_MOUNT)
+    with ShardedCluster([1], flags=FLAGS) as cluster:
+        second = limited(cluster.empty_shard(), CGROUP.format(96 * MIB))
+        second.start()
+        run("shard", "add", second.name, addr(second), "--yes", "--addr", addr(cluster.first))
+        cluster.move("8192-16383", second)
+        here, there, small = cluster.key_in(cluster.first), cluster.key_in(second), second.nodes[0]
+        fill(small, ["{" + there + "}"])
+        expect_only_small_writes(cluster.first.nodes[0], "OOM", lambda n: ("MSET", here, "1", there, b"v" * n))
+        return expect_peak_below(small, 96)
