@@ -88,9 +88,35 @@ static void memory_shared_cut(struct sim_cluster *first)
     resize(g, 0, g->n_nodes, large_bytes);
 }
 
+/* What a follower does not take waits in the leader's log, not in the link. Writes go on without it. */
+static void memory_lagging_follower(struct sim_cluster *first)
+{
+    struct groups *g = groups_of(first);
+    const uint64_t large_bytes = g->processes[0].memory_bytes;
+
+    groups_stop_clients(g);
+    resize(g, 0, g->n_nodes, SMALL_BYTES);
+    const unsigned leader = step_leader(first), follower = step_follower(first);
+    first->net.queue_bytes_max = SMALL_BYTES;
+    first->net.patience_us = 60 * SECOND;
+    sim_net_block(&first->net, leader, follower, true);
+    for (unsigned i = 0; i < SMALL_BYTES / 4 / 8000; i++) {
+        groups_expect(g, "EVAL return(redis.call('SET',KEYS[1],string.rep('v',8000))) 1 key", "OK");
+    }
+    const uint64_t queued = sim_net_queued_bytes(&first->net, leader, follower);
+    sim_world_log(&g->world, "the link holds %llu bytes", (unsigned long long)queued);
+    step_require(first, queued > 8000 && queued < SMALL_BYTES / 12, "the link holds a window of entries");
+    groups_crash(g, leader);
+    sim_net_unblock_all(&first->net);
+    groups_expect(g, "SET key 1", "OK");
+    sim_cluster_expect(first, sim_cluster_is_converged, NULL, 10 * SECOND, "liveness", "copies are equal");
+    resize(g, 0, g->n_nodes, large_bytes);
+}
+
 const struct sim_scenario sim_scenarios_limits[] = {
     {"memory-smallest-voter", "one voter's machine shrinks, and later grows again", 3, 0, memory_smallest_voter},
     {"memory-shared-cut", "groups that share the nodes' memory fill up on both sides of a cut", 9, 0,
      memory_shared_cut},
+    {"memory-lagging-follower", "a small follower takes no entries for a while", 9, 0, memory_lagging_follower},
     {0},
 };
