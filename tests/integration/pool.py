@@ -20,7 +20,7 @@ class Pool:
         self.n_hosts, self.nodes, self.lines, self.own, self.joins = hosts, nodes, list(lines), own, joins
         self.election_timeout_ms = election_timeout_ms
         self.network, self.running = f"127.{random.randrange(1, 255)}.{random.randrange(255)}", {}
-        self.regions = {}
+        self.regions, self.binary = {}, lockstepd_path()
 
     def __enter__(self):
         self.ports = free_ports_in_a_row(self.nodes, offsets=(2000, 10000))
@@ -52,7 +52,7 @@ class Pool:
                  f"election-timeout-ms {self.election_timeout_ms}", "spare-after 3", *self.lines, *self.own(host)]
         (self.dir / f"{host}.conf").write_text("\n".join(lines) + "\n")
         for index in [only] if only else range(1, self.nodes + 1):
-            self.running[host, index] = Process([lockstepd_path(), self.dir / f"{host}.conf", "--pool-index", index],
+            self.running[host, index] = Process([self.binary, self.dir / f"{host}.conf", "--pool-index", index],
                                                 self.dir / f"{host}.{index}.log")
 
     def kill(self, host, only=None):

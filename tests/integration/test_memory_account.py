@@ -647,6 +647,23 @@ def added_groups_after_the_advice_of_status_stay_within_a_cgroup() -> str:
 
 
 @test
+def without_overcommit_maxmemory_only_lowers_the_default() -> None:
+    privileges.require(privileges.PRIVATE_MOUNT)
+    need_real_sizes()
+    with limited(Cluster(1, regions=["eu"], flags=["--maxmemory-overcommit", "no"]), CGROUP.format(256 * MIB)) as cluster:
+        node = cluster.nodes[0]
+        run_tool("group", "add", "a", "eu", "--addr", addr(cluster))
+        default = int(node.info("memory")["maxmemory"])
+        for maxmemory, least, most in (default * 3 // 4, 0.7, 0.75), (default * 4, 0.85, 1):
+            node.call("CONFIG", "SET", "maxmemory", maxmemory)
+            with node.client(TIMEOUT_S) as client:
+                client.pipeline([("SETRANGE", key, MIB // 2, "x") for key in range(512)])
+            part = int(node.info("memory")["mem_logical"]) / default
+            expect(least < part <= most, "it holds %f of the default", part)
+        expect_equal(overbooking(node), None, "the warning")
+
+
+@test
 def one_group_reaches_its_maxmemory_beside_added_groups() -> None:
     """It also takes a write that is larger than its equal part of the memory."""
     privileges.require(privileges.PRIVATE_MOUNT)

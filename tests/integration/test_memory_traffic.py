@@ -6,8 +6,9 @@ import itertools
 from collections.abc import Callable, Iterator
 
 import privileges
-from cluster import Cluster, Node, wait_for
+from cluster import Client, Cluster, Node, wait_for
 from harness import expect, expect_equal, test
+from pool import Pool
 from shards import ShardedCluster
 from test_backup import addr, run
 from test_memory import MIB
@@ -121,3 +122,20 @@ def a_write_across_shards_whose_copies_would_end_a_node_is_refused() -> str:
         fill(small, ["{" + there + "}"])
         expect_only_small_writes(cluster.first.nodes[0], "OOM", lambda n: ("MSET", here, "1", there, b"v" * n))
         return expect_peak_below(small, 96)
+
+
+@test
+def a_node_of_a_pool_refuses_a_write_whose_copies_pass_its_part() -> None:
+    need_real_sizes()
+    privileges.require(privileges.PRIVATE_MOUNT)
+    with Pool(0, 2, election_timeout_ms=2000) as pool:
+        limited(pool, CGROUP.format(2 * 96 * MIB))
+        for host in 1, 2, 3:
+            pool.start(host)
+        pool.run("init", "--shards", 1)
+        for key in range(42):
+            pool.call("SETRANGE", key, MIB, "x")
+        (leader,) = pool.counts("leaders")
+        with Client(pool.ports[0], host=pool.address(leader), timeout=TIMEOUT_S) as client:
+            replies = [client.pipeline([("SET", "large", b"v" * (mib * MIB))])[0] for mib in (15, 1)]
+        expect_equal([str(reply).split()[0] for reply in replies], ["TRYAGAIN", "OK"], "the replies")
