@@ -128,7 +128,7 @@ def a_write_across_shards_whose_copies_would_end_a_node_is_refused() -> str:
 def a_node_of_a_pool_refuses_a_write_whose_copies_pass_its_part() -> None:
     need_real_sizes()
     privileges.require(privileges.PRIVATE_MOUNT)
-    with Pool(0, 2, election_timeout_ms=2000) as pool:
+    with Pool(0, 2, ["maxmemory-policy allkeys-lru"], election_timeout_ms=2000) as pool:
         limited(pool, CGROUP.format(2 * 96 * MIB))
         for host in 1, 2, 3:
             pool.start(host)

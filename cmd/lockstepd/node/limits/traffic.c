@@ -33,7 +33,7 @@ void traffic_limit(struct node *node, uint64_t own_free, uint64_t smaller_free)
 
     replica_info(group_replica(node_first_group(node)), &info);
     c->account->n_links = (unsigned)saturating_sub(info.n_servers, 1);
-    const uint64_t own_copies = max_u64(account_write_copies(c->account), n_leaders > 1 ? copies : 0);
+    const uint64_t own_copies = max_u64(account_write_copies(c->account), n_leaders > 1 ? copies : 1);
     c->account->share_bytes = max_u64(min_u64(own_free / own_copies, smaller_free / copies), 1);
     c->windows->bytes = max_u64(c->account->share_bytes / 2, c->memory_bytes / WINDOW_PART);
 }
