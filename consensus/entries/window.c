@@ -6,6 +6,9 @@
 /* What each group may always have in flight is a part of the window, up to a maximum. */
 #define FREE_PART 16u
 #define FREE_BYTES_MAX ((uint64_t)512 * 1024)
+/* Frames from this size on may be declined, but not for longer than this: the memory may not come back. */
+#define DECLINED_BYTES_MIN ((uint64_t)1024 * 1024)
+#define DECLINED_US_MAX 2000000u
 
 void replica_window_join(struct replica *r)
 {
@@ -61,4 +64,17 @@ bool replica_window_admits(struct replica *r, uint64_t destination, uint64_t byt
 
     *ticket = admits ? 0 : *ticket != 0 ? *ticket : ++w->tickets;
     return admits;
+}
+
+bool replica_window_takes(struct replica *r, uint64_t bytes)
+{
+    const struct replica_windows *w = r->config.windows;
+
+    if (bytes < DECLINED_BYTES_MIN || w == NULL || w->has_memory == NULL) {
+        return true;
+    }
+    const uint64_t now_us = replica_now_us(r), since_us = r->window.declined_us != 0 ? r->window.declined_us : now_us;
+    const bool takes = now_us - since_us >= DECLINED_US_MAX || w->has_memory(w->ctx, bytes);
+    r->window.declined_us = takes ? 0 : since_us;
+    return takes;
 }

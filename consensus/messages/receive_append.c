@@ -183,8 +183,8 @@ static bool check_entry(struct replica *r, const struct replica_peer *peer, cons
     return true;
 }
 
-/* Returns how many of these entries may be appended here. That is 0 if the disk is full, or its backlog has filled the
- * memory. The message is a heartbeat then, and this node stays a follower that reads and votes. */
+/* Returns how many of these entries may be appended here. That is 0 if the disk is full, or memory is short.
+ * The message is a heartbeat then, and this node stays a follower that reads and votes. */
 static unsigned acceptable(struct replica *r, const struct replica_peer *peer, const struct message_entry *entries,
                            unsigned n)
 {
@@ -194,7 +194,10 @@ static unsigned acceptable(struct replica *r, const struct replica_peer *peer, c
     while (good < n && check_entry(r, peer, &entries[good])) {
         bytes += entries[good++].len + REPLICA_RECORD_BYTES;
     }
-    return good > 0 && (wal_free_bytes(r->log.wal) < bytes || replica_log_fills_memory(r)) ? 0 : good;
+    if (good > 0 && (wal_free_bytes(r->log.wal) < bytes || replica_log_fills_memory(r))) {
+        return 0;
+    }
+    return peer->id == r->config.id || replica_window_takes(r, bytes) ? good : 0;
 }
 
 /* True if appending these entries would discard a committed one. */

@@ -1,6 +1,8 @@
 """Large entries on their way between nodes, some of which are small and full. As in test_memory_account.py, nothing kills
 a node: it fails the test if its peak exceeds the limit."""
 
+import collections
+import concurrent.futures
 import contextlib
 import itertools
 from collections.abc import Callable, Iterator
@@ -18,6 +20,7 @@ from test_memory_bursts import burst, expect_peak_below
 FLAGS = ["--maxmemory-policy", "allkeys-lru", "--election-timeout-ms", "1500"]
 GROUPS = "zabcdefg"
 SET_LARGE = "return redis.call('SET', KEYS[1], string.rep('v', ARGV[1]))"
+SET_OFTEN = "local v = string.rep('v', 100000) for i = 1, ARGV[1] do redis.call('SET', KEYS[1], v) end"
 
 
 def fill(node: Node, prefixes: list[str]) -> None:
@@ -27,20 +30,21 @@ def fill(node: Node, prefixes: list[str]) -> None:
             client.pipeline([("SETRANGE", f"{prefix}{next(numbers)}", 20000, "x") for prefix in prefixes * 20])
 
 
-def lead_all(cluster: Cluster, node: Node) -> None:
-    def leads_all() -> bool:
-        others = [group for group in node.status()["groups"] if group["leader"] != node.id]
-        for group in others:
-            with cluster.node(group["leader"] or node.id).client() as client:
-                client.pipeline([("LOCKSTEP", "TRANSFER", node.id, "GROUP", group["name"])])
-        return not others
+def place_leaders(cluster: Cluster, ids: list[int]) -> None:
+    def are_placed() -> bool:
+        groups = cluster.nodes[0].status()["groups"]
+        moves = [(group, to) for group, to in zip(groups, ids, strict=True) if group["leader"] != to]
+        for group, to in moves:
+            with cluster.node(group["leader"] or to).client() as client:
+                client.pipeline([("LOCKSTEP", "TRANSFER", to, "GROUP", group["name"])])
+        return not moves
 
-    wait_for(leads_all, timeout=TIMEOUT_S, what="one leader for all groups")
+    wait_for(are_placed, timeout=TIMEOUT_S, what=f"the leaders {ids}")
 
 
 @contextlib.contextmanager
-def full_nodes(mib: list[int], groups: str) -> Iterator[list[Node]]:
-    """The first node leads all groups. Each letter of `groups` is a prefix, of which the first stays with the first group."""
+def full_nodes(mib: list[int], groups: str, leaders: list[int] | None = None) -> Iterator[list[Node]]:
+    """By default the first node leads. Each letter of `groups` is a prefix. The first stays with the first group."""
     need_real_sizes()
     privileges.require(privileges.PRIVATE_MOUNT)
     sizes = "".join(f'*"/node-{i + 1} "*) bytes={size * MIB};; ' for i, size in enumerate(mib))
@@ -50,7 +54,7 @@ def full_nodes(mib: list[int], groups: str) -> Iterator[list[Node]]:
             run("group", "add", group, "eu", "--addr", addr(cluster))
             run("prefix", "give", group + ":", group, "--addr", addr(cluster))
         first = cluster.nodes[0]
-        lead_all(cluster, first)
+        place_leaders(cluster, leaders or [1] * len(groups))
         wait_for(lambda: int(first.info("memory")["maxmemory"]) < min(mib) * MIB, what="the smallest node's bound")
         fill(first, [group + ":" for group in groups])
         yield cluster.nodes
@@ -75,6 +79,8 @@ def await_catching_up(node: Node, leader: Node) -> None:
 def a_small_follower_takes_the_large_writes_of_many_groups() -> str:
     with full_nodes([2048, 2048, 256], GROUPS) as (leader, _, small):
         write_to_all(leader, 3, 12)
+        replies = burst(leader, GROUPS, 1, lambda key: ("EVAL", SET_OFTEN, 1, key, 170))
+        expect_equal(replies, {"OOM": len(GROUPS)}, "replies to scripts whose effects fill several entries")
         await_catching_up(small, leader)
         return expect_peak_below(small, 256)
 
@@ -91,6 +97,31 @@ def a_small_follower_catches_up_and_replays_large_writes_of_many_groups() -> str
             await_catching_up(small, leader)
             peaks.append(expect_peak_below(small, 256))
         return ", ".join(peaks)
+
+
+@test
+def several_leaders_take_the_largest_writes_at_once() -> str:
+    value = b"v" * (14 * MIB)
+    with full_nodes([256] * 3, "zab", leaders=[1, 2, 3]) as nodes:
+        expect_equal(burst(nodes[0], "z", 1, lambda key: ("SET", key, value)), {"OK": 1}, "the reply to a single write")
+        with concurrent.futures.ThreadPoolExecutor(len(nodes)) as pool:
+            replies = sum(pool.map(lambda node, group: burst(node, group, 4, lambda key: ("SET", key, value)), nodes, "zab"),
+                          collections.Counter())
+        expect(replies["OK"] > 0 and set(replies) <= {"OK", "TRYAGAIN"}, "replies: %r", replies)
+        return ", ".join(expect_peak_below(node, 256) for node in nodes)
+
+
+@test
+def keys_can_be_deleted_while_a_voter_is_too_small_for_the_data() -> None:
+    names = [f"{i:0100}" for i in range(12000)]
+    with full_nodes([2048, 2048, 256], "z") as (leader, _, small):
+        leader.call("CONFIG", "SET", "maxmemory-policy", "noeviction")
+        small.stop()
+        limited(small.cluster, CGROUP.format(100 * MIB))
+        small.start()
+        wait_for(lambda: int(leader.info("memory")["maxmemory"]) < 100 * MIB, what="the new bound")
+        with leader.client(TIMEOUT_S) as client:
+            expect_equal(client.pipeline([("DEL", *names)]), [0], "the reply")
 
 
 def expect_only_small_writes(node: Node, error: str, command: Callable[[int], Command]) -> None:

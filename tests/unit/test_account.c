@@ -116,12 +116,25 @@ START_TEST(writes_stay_within_the_share_of_other_nodes)
 {
     uint64_t ticket = 0;
 
-    account.share_bytes = 10 * MIB;
+    account.write_max = 10 * MIB;
+    account.flying_max = 5 * MIB;
     ck_assert(!account_has_plenty(&account, 10 * MIB));
     ck_assert_int_eq(account_check_write(&account, 11 * MIB, &ticket), ACCOUNT_REFUSES);
     ck_assert_int_eq(account_check_write(&account, 10 * MIB, &ticket), ACCOUNT_GRANTS);
     flying = 10 * MIB;
     ck_assert_int_eq(account_check_write(&account, 10 * MIB, &ticket), ACCOUNT_WAITS);
+}
+END_TEST
+
+START_TEST(an_entry_is_declined_only_if_waiting_helps)
+{
+    account.fatal_bytes = 1020 * MIB;
+    account.calm_bytes = live;
+    account.other_leaders = 2;
+    live += 40 * MIB;
+    ck_assert(account_takes_entry(&account, 20 * MIB));
+    ck_assert(!account_takes_entry(&account, 21 * MIB));
+    ck_assert(account_takes_entry(&account, 25 * MIB));
 }
 END_TEST
 
@@ -171,6 +184,7 @@ int main(void)
     tcase_add_test(tcase, a_write_that_has_gone_holds_up_no_other);
     tcase_add_test(tcase, a_write_is_refused_only_if_its_copies_would_be_fatal);
     tcase_add_test(tcase, writes_stay_within_the_share_of_other_nodes);
+    tcase_add_test(tcase, an_entry_is_declined_only_if_waiting_helps);
     tcase_add_test(tcase, small_holders_are_never_refused);
     tcase_add_test(tcase, free_memory_of_the_allocator_causes_no_refusal);
     tcase_add_test(tcase, a_claim_is_charged_only_while_its_work_runs);

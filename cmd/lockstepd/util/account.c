@@ -99,26 +99,26 @@ bool account_reserve(struct account *a, uint64_t held, uint64_t more)
 
 uint64_t account_write_copies(const struct account *a)
 {
-    return max_u64(LEADER_COPIES, a->n_links + 1);
+    return max_u64(LEADER_COPIES, a->n_links + 1) + a->other_leaders;
 }
 
-static bool exceeds_share(const struct account *a, uint64_t bytes)
+static bool exceeds(uint64_t bytes, uint64_t most)
 {
-    return a->share_bytes != 0 && bytes > a->share_bytes;
+    return most != 0 && bytes > most;
 }
 
 bool account_has_plenty(const struct account *a, uint64_t bytes)
 {
-    return a == NULL || (account_free(a) > (account_write_copies(a) + 1) * bytes && !exceeds_share(a, 2 * bytes));
+    return a == NULL || (account_free(a) > (account_write_copies(a) + 1) * bytes && !exceeds(bytes, a->flying_max));
 }
 
 static bool is_fatal(const struct account *a, uint64_t bytes)
 {
-    return a->fatal_bytes != 0 && a->used_bytes + account_write_copies(a) * bytes > a->fatal_bytes;
+    return exceeds(a->used_bytes + bytes, a->fatal_bytes);
 }
 
-/* True if the write's copies don't end this node, after taking back all that can be. */
-static bool fits_alone(struct account *a, uint64_t bytes)
+/* True if `bytes` more don't end this node, after taking back all that can be. */
+static bool fits_at_all(struct account *a, uint64_t bytes)
 {
     measure(a);
     if (is_fatal(a, bytes) && !a->is_trimmed) {
@@ -128,6 +128,14 @@ static bool fits_alone(struct account *a, uint64_t bytes)
         trim(a);
     }
     return !is_fatal(a, bytes);
+}
+
+/* The frame's buffer is in use already. The log's tail and buffer follow, and the frames of the other leaders. */
+bool account_takes_entry(struct account *a, uint64_t bytes)
+{
+    const uint64_t needed = (2 + a->other_leaders) * bytes;
+
+    return a->other_leaders == 0 || a->calm_bytes + bytes + needed > a->fatal_bytes || fits_at_all(a, needed);
 }
 
 enum account_result account_check_write(struct account *a, uint64_t bytes, uint64_t *ticket)
@@ -140,7 +148,7 @@ enum account_result account_check_write(struct account *a, uint64_t bytes, uint6
         a->first.ticket == 0 ||
         (*ticket == a->first.ticket ? bytes >= a->first.bytes : *ticket != 0 && *ticket < a->first.ticket);
     const bool is_granted =
-        has_turn && !exceeds_share(a, 2 * (flying + bytes)) &&
+        has_turn && !exceeds(flying + bytes, a->flying_max) &&
         account_grants(a, 2 * flying + (account_write_copies(a) - LEADER_COPIES) * bytes, 2 * bytes);
 
     if (!has_turn || (!is_granted && flying >= ACCOUNT_LARGE_BYTES && 2 * flying >= bytes)) {
@@ -152,7 +160,7 @@ enum account_result account_check_write(struct account *a, uint64_t bytes, uint6
     }
     a->first = *ticket == a->first.ticket ? (struct account_waiter){0} : a->first;
     *ticket = 0;
-    if (is_granted || (!exceeds_share(a, bytes) && fits_alone(a, bytes))) {
+    if (is_granted || (!exceeds(bytes, a->write_max) && fits_at_all(a, account_write_copies(a) * bytes))) {
         return ACCOUNT_GRANTS;
     }
     a->refusals++;

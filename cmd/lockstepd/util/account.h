@@ -28,8 +28,13 @@ struct account {
     void (*trim)(void *ctx);        /* gives the allocator's free memory back to the system */
     uint64_t (*flying)(void *ctx);  /* bytes of the large writes that all groups have accepted, and not applied */
     void *ctx;
-    uint64_t fatal_bytes;                   /* the system ends the process above this; 0: unknown */
-    uint64_t share_bytes;                   /* the largest entry that all voters have memory for; 0: any */
+    uint64_t fatal_bytes; /* the system ends the process above this; 0: unknown */
+    uint64_t calm_bytes;  /* what the process uses while it has no large work */
+    /* The next three follow from the memory of all voters; 0: there is no bound. */
+    uint64_t flying_max;                    /* the most that large writes take together, unless one goes alone */
+    uint64_t write_max;                     /* the largest write */
+    uint64_t effects_max;                   /* the largest effects of a script, which may fill several entries */
+    unsigned other_leaders;                 /* all nodes that lead some group, less one */
     unsigned n_links;                       /* the nodes to which this one sends its writes */
     struct store_interpreters interpreters; /* those of all groups. The account sets their limit */
     /* public, read only */
@@ -67,11 +72,14 @@ bool account_grants(struct account *account, uint64_t held, uint64_t more);
 bool account_reserve(struct account *account, uint64_t held, uint64_t more);
 
 /* A write is copied to its batch, the log, the links and the data, and none of that can be refused later. If the
- * account can't grant the copies, or the writes would take over half of `share_bytes`, they go one at a time, and the
+ * account can't grant the copies, or the writes would exceed `flying_max`, they go one at a time, and the
  * groups take turns. `*ticket` is the group's place in the queue, and starts as 0. */
 enum account_result { ACCOUNT_GRANTS, ACCOUNT_WAITS, ACCOUNT_REFUSES };
 enum account_result account_check_write(struct account *account, uint64_t bytes, uint64_t *ticket);
-/* Returns how many copies of a write this node has at a time, if it leads. */
+/* For a follower: false if the copies of an entry would end the node now, but not once other work has ended. */
+bool account_takes_entry(struct account *account, uint64_t bytes);
+/* Returns how many copies of a write this node has at a time, if it leads. One of each other leader may
+ * arrive meanwhile, and counts too. */
 uint64_t account_write_copies(const struct account *account);
 /* True if writes of up to `bytes` need no such check for now. */
 bool account_has_plenty(const struct account *account, uint64_t bytes);

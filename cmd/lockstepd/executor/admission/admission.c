@@ -547,14 +547,14 @@ static uint64_t left_for_scripts(const struct executor *ex)
 void admission_limit_speculation(const struct executor *ex, struct store_speculation *s)
 {
     const struct admission *a = &ex->writes.admission;
-    const uint64_t share = ex->config.account != NULL ? ex->config.account->share_bytes : 0;
+    const uint64_t effects = ex->config.account != NULL ? ex->config.account->effects_max : 0;
 
     s->memory_left = left_for_scripts(ex);
     s->memory_max = left_max(ex);
     s->resident_max =
         max_u64(saturating_sub(resident_free(ex, a->capacity.resident_bytes), a->reserved.resident_bytes), 1);
     s->peak_max = max_u64(resident_free(ex, a->capacity.peak_bytes), STORE_GROWTH_WORKING_BYTES);
-    s->effects_max = share != 0 ? max_u64(share, HEADROOM_MIN) : 0;
+    s->effects_max = effects != 0 ? max_u64(effects, HEADROOM_MIN) : 0;
     s->is_tiered = a->capacity.is_tiered;
     s->full_databases = database_limits_full(ex);
 }

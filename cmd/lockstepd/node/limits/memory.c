@@ -20,6 +20,8 @@
 #define BURST_PART 16u
 #define BURST_FREE_PART 4u
 #define BURST_BYTES_MIN ((uint64_t)256 * 1024)
+/* Entries on their way can count on this part of the smallest voter's bound. */
+#define TRAFFIC_PART 4u
 #define CREDIT_TOLERANCE_PART 64u
 /* A node has no large work while its work takes less than 1/IDLE_PART of the memory. */
 #define IDLE_PART 64u
@@ -542,13 +544,16 @@ static unsigned find_groups_max(const struct node_memory *m)
     return 0;
 }
 
+/* A node with more data than it can hold still counts as having some memory free, so that keys can be deleted. */
 static void limit_traffic(struct node_memory *m)
 {
     const bool is_hard = !is_overruled(m);
-    const uint64_t calm = min_u64(m->held_bytes + m->idle_bytes, m->account.used_bytes);
+    const uint64_t least = m->least.bound.bytes * m->budget.n_groups / TRAFFIC_PART;
 
     m->account.fatal_bytes = is_hard ? m->budget.bytes : 0;
-    traffic_limit(m->node, is_hard ? saturating_sub(m->budget.bytes, calm) : INT64_MAX, m->least.peak_free);
+    m->account.calm_bytes = min_u64(m->held_bytes + m->idle_bytes, m->account.used_bytes);
+    traffic_limit(m->node, is_hard ? max_u64(saturating_sub(m->budget.bytes, m->account.calm_bytes), least) : INT64_MAX,
+                  max_u64(m->least.peak_free, least));
 }
 
 void node_memory_tick(struct node_memory *m, uint64_t now_ms)

@@ -5,10 +5,8 @@
 #include "cmd/lockstepd/util/account.h"
 
 /* The copies of an entry at a follower: in the link's buffer or the data, the log's tail, and the log's buffer. One
- * entry at a time has a fourth. */
+ * entry at a time has a fourth. Of an entry that the follower declines, it has only the first. */
 #define FOLLOWER_COPIES 3u
-/* A window has at least this part of the node's memory. */
-#define WINDOW_PART 256u
 
 static unsigned count_leaders(struct node *node)
 {
@@ -25,15 +23,30 @@ static unsigned count_leaders(struct node *node)
     return n;
 }
 
+static bool has_memory_cb(void *account, uint64_t bytes)
+{
+    return account_takes_entry(account, bytes);
+}
+
 void traffic_limit(struct node *node, uint64_t own_free, uint64_t smaller_free)
 {
     const struct config *c = node_config(node);
-    const uint64_t n_leaders = max_u64(count_leaders(node), 1), copies = FOLLOWER_COPIES * n_leaders + 1;
+    const unsigned n_leaders = count_leaders(node), n_groups = node_groups(node);
+    struct account *a = c->account;
     struct replica_info info;
 
     replica_info(group_replica(node_first_group(node)), &info);
-    c->account->n_links = (unsigned)saturating_sub(info.n_servers, 1);
-    const uint64_t own_copies = max_u64(account_write_copies(c->account), n_leaders > 1 ? copies : 1);
-    c->account->share_bytes = max_u64(min_u64(own_free / own_copies, smaller_free / copies), 1);
-    c->windows->bytes = max_u64(c->account->share_bytes / 2, c->memory_bytes / WINDOW_PART);
+    a->n_links = (unsigned)saturating_sub(info.n_servers, 1);
+    a->other_leaders = (unsigned)saturating_sub(n_leaders, 1);
+    const uint64_t least_free = min_u64(own_free, smaller_free);
+    a->write_max = min_u64(own_free / max_u64(account_write_copies(a), 1),
+                           (n_leaders > 1 ? least_free : smaller_free) / (FOLLOWER_COPIES + 1 + a->other_leaders));
+    a->flying_max = min_u64(a->write_max, least_free / (FOLLOWER_COPIES * (a->other_leaders + 1) + 1)) / 2;
+    /* Each group collects the parts of effects that fill several entries, and all may do so at once. */
+    a->effects_max =
+        n_groups == 1 ? a->write_max
+                      : max_u64(min_u64(a->write_max, c->entry_bytes_max), least_free / (FOLLOWER_COPIES + n_groups));
+    c->windows->bytes = a->flying_max;
+    c->windows->has_memory = has_memory_cb;
+    c->windows->ctx = a;
 }
