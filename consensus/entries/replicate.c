@@ -98,6 +98,7 @@ void replica_replicate_forget(struct replica_peer *peer)
     peer->replicate.sent_last = 0;
     peer->replicate.next = 1;
     peer->replicate.last = 0;
+    peer->replicate.ticket = 0;
     peer->replicate.flight_bytes = 0;
     peer->replicate.confirmed = 0;
     peer->replicate.refused = 0;
@@ -394,8 +395,7 @@ struct window_use replica_replicate_window_use(struct replica *r, uint64_t id)
         return (struct window_use){0};
     }
     const struct peer_replicate *p = &peer->replicate;
-    return (struct window_use){(p->sent_last != 0 ? p->flight_bytes : 0) + (p->reading ? p->read_bytes : 0),
-                               wants(peer) ? p->ticket : 0};
+    return (struct window_use){(p->sent_last != 0 ? p->flight_bytes : 0) + (p->reading ? p->read_bytes : 0), p->ticket};
 }
 
 void replica_replicate_copied(struct replica *r, size_t bytes)
