@@ -205,6 +205,7 @@ struct replica_windows {
     /* private */
     struct replica *first;
     uint64_t tickets;
+    uint64_t forced_us; /* when a frame was last taken without has_memory */
 };
 
 struct replica_config {

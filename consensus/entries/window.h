@@ -22,8 +22,8 @@ struct window_use {
 
 struct replica_window {
     /* private */
-    struct replica *next; /* shares replica_config.windows with this one */
-    uint64_t declined_us; /* since when large frames are declined, or 0 */
+    struct replica *next;                 /* shares replica_config.windows with this one */
+    uint64_t declined_index, declined_us; /* the entry that was last declined, and when that first happened */
 };
 
 void replica_window_join(struct replica *r);
