@@ -141,8 +141,9 @@ def a_write_whose_copies_would_end_a_follower_is_refused() -> str:
         return expect_peak_below(small, 96)
 
 
-@test
-def a_write_across_shards_whose_copies_would_end_a_node_is_refused() -> str:
+@contextlib.contextmanager
+def full_small_shard() -> Iterator[tuple[Node, Node, Callable[[int], Command]]]:
+    """Gives a node of another shard, the small node, and a write of both shards with a value of a given size."""
     need_real_sizes()
     privileges.require(privileges.PRIVATE_MOUNT)
     with ShardedCluster([1], flags=FLAGS) as cluster:
@@ -152,8 +153,21 @@ def a_write_across_shards_whose_copies_would_end_a_node_is_refused() -> str:
         cluster.move("8192-16383", second)
         here, there, small = cluster.key_in(cluster.first), cluster.key_in(second), second.nodes[0]
         fill(small, ["{" + there + "}"])
-        expect_only_small_writes(cluster.first.nodes[0], "OOM", lambda n: ("MSET", here, "1", there, b"v" * n))
+        yield cluster.first.nodes[0], small, lambda n: ("MSET", here, "1", there, b"v" * n)
+
+
+@test
+def a_write_across_shards_whose_copies_would_end_a_node_is_refused() -> str:
+    with full_small_shard() as (coordinator, small, write):
+        expect_only_small_writes(coordinator, "OOM", write)
         return expect_peak_below(small, 96)
+
+
+@test
+def large_writes_across_shards_do_not_add_up_at_a_small_shard() -> str:
+    with full_small_shard() as (coordinator, small, write):
+        expect_equal(burst(coordinator, "abcdefgh", 3, lambda _: write(2 * MIB)), {"OK": 24}, "replies")
+        return expect_peak_below(small, 80)
 
 
 @test

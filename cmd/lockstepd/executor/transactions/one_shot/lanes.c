@@ -8,6 +8,9 @@
 #include "store/idmp.h"
 #include "store/prefixes.h"
 
+/* The most that first requests of sessions add to a full batch. */
+#define EXEMPT_BYTES_MAX ((size_t)1024 * 1024)
+
 /* Work that was slow is tried in the fast lane again after the slow lane has been idle for this many election
  * timeouts. */
 #define SLOW_TIMEOUTS 8u
@@ -137,10 +140,12 @@ static struct txn_lane *lane_for(const struct executor *ex, const struct exec_re
 }
 
 /* True if the batch has no room for the request. A session's first request is exempt from the limits on bytes and work,
- * so that other sessions' pipelines can't keep it out. */
+ * so that other sessions' pipelines can't keep it out. But large requests don't share a batch: a small shard could hold
+ * each of them, and not their sum. */
 static bool is_full(const struct executor *ex, const struct exec_batch *batch, const struct exec_request *request)
 {
     return batch->commands.count + batch->tags + 1 >= STORE_REQUEST_IDS_RECORDS_MAX ||
+           batch->commands.len >= (size_t)ex->config.batch_bytes_max + EXEMPT_BYTES_MAX ||
            (request->session->away > 0 && (batch->commands.len >= ex->config.batch_bytes_max ||
                                            batch->work_ns + request->cost.ns > scheduler_batch_ns(&ex->scheduler)));
 }
