@@ -205,7 +205,6 @@ struct replica_windows {
     /* private */
     struct replica *first;
     uint64_t tickets;
-    uint64_t forced_us; /* when a frame was last taken without has_memory */
 };
 
 struct replica_config {

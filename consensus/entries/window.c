@@ -6,8 +6,7 @@
 /* What each group may always have in flight is a part of the window, up to a maximum. */
 #define FREE_PART 16u
 #define FREE_BYTES_MAX ((uint64_t)512 * 1024)
-/* Frames from this size on may be declined. The memory may not come back, so the process takes one anyway after
- * this time. */
+/* Frames from this size on may be declined, but not for longer than this: the memory may not come back. */
 #define DECLINED_BYTES_MIN ((uint64_t)1024 * 1024)
 #define DECLINED_US_MAX 2000000u
 
@@ -69,7 +68,7 @@ bool replica_window_admits(struct replica *r, uint64_t destination, uint64_t byt
 
 bool replica_window_takes(struct replica *r, uint64_t bytes)
 {
-    struct replica_windows *w = r->config.windows;
+    const struct replica_windows *w = r->config.windows;
 
     if (bytes < DECLINED_BYTES_MIN || w == NULL || w->has_memory == NULL || w->has_memory(w->ctx, bytes)) {
         return true;
@@ -79,9 +78,5 @@ bool replica_window_takes(struct replica *r, uint64_t bytes)
         r->window.declined_index = next;
         r->window.declined_us = now_us;
     }
-    if (now_us < max_u64(r->window.declined_us, w->forced_us) + DECLINED_US_MAX) {
-        return false;
-    }
-    w->forced_us = now_us;
-    return true;
+    return now_us >= r->window.declined_us + DECLINED_US_MAX;
 }
