@@ -14,7 +14,7 @@ from pool import Pool
 from shards import ShardedCluster
 from test_backup import addr, run
 from test_memory import MIB
-from test_memory_account import CGROUP, TIMEOUT_S, Command, limited, need_real_sizes
+from test_memory_account import CGROUP, TIMEOUT_S, VALUE_BYTES, Command, limited, need_real_sizes
 from test_memory_bursts import burst, expect_peak_below
 
 FLAGS = ["--maxmemory-policy", "allkeys-lru", "--election-timeout-ms", "1500"]
@@ -101,14 +101,16 @@ def a_small_follower_catches_up_and_replays_large_writes_of_many_groups() -> str
 
 @test
 def several_leaders_take_the_largest_writes_at_once() -> str:
-    value = b"v" * (14 * MIB)
-    with full_nodes([256] * 3, "zab", leaders=[1, 2, 3]) as nodes:
+    value = b"v" * (12 * MIB)
+    with full_nodes([248] * 3, "zab", leaders=[1, 2, 3]) as nodes:
+        expect_equal(burst(nodes[0], "z", 1, lambda key: ("SET", key, b"v" * VALUE_BYTES)), {"TRYAGAIN": 1},
+                     "the reply to a write that would leave no margin")
         expect_equal(burst(nodes[0], "z", 1, lambda key: ("SET", key, value)), {"OK": 1}, "the reply to a single write")
         with concurrent.futures.ThreadPoolExecutor(len(nodes)) as pool:
             replies = sum(pool.map(lambda node, group: burst(node, group, 4, lambda key: ("SET", key, value)), nodes, "zab"),
                           collections.Counter())
         expect(replies["OK"] > 0 and set(replies) <= {"OK", "TRYAGAIN"}, "replies: %r", replies)
-        return ", ".join(expect_peak_below(node, 256) for node in nodes)
+        return ", ".join(expect_peak_below(node, 248) for node in nodes)
 
 
 @test

@@ -7,6 +7,8 @@
 /* The copies of an entry at a follower: in the link's buffer or the data, the log's tail, and the log's buffer. One
  * entry at a time has a fourth. Of an entry that the follower declines, it has only the first. */
 #define FOLLOWER_COPIES 3u
+/* With several leaders, this part of the free memory is left for declined frames that are sent again. */
+#define RESEND_PART 5u
 
 static unsigned count_leaders(struct node *node)
 {
@@ -39,8 +41,9 @@ void traffic_limit(struct node *node, uint64_t own_free, uint64_t smaller_free)
     a->n_links = (unsigned)saturating_sub(info.n_servers, 1);
     a->other_leaders = (unsigned)saturating_sub(n_leaders, 1);
     const uint64_t least_free = min_u64(own_free, smaller_free);
+    const uint64_t follower_free = n_leaders > 1 ? least_free - least_free / RESEND_PART : smaller_free;
     a->write_max = min_u64(own_free / max_u64(account_write_copies(a), 1),
-                           (n_leaders > 1 ? least_free : smaller_free) / (FOLLOWER_COPIES + 1 + a->other_leaders));
+                           follower_free / (FOLLOWER_COPIES + 1 + a->other_leaders));
     a->flying_max = min_u64(a->write_max, least_free / (FOLLOWER_COPIES * (a->other_leaders + 1) + 1)) / 2;
     /* Each group collects the parts of effects that fill several entries, and all may do so at once. */
     a->effects_max =
