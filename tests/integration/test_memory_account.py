@@ -664,6 +664,20 @@ def without_overcommit_maxmemory_only_lowers_the_default() -> None:
 
 
 @test
+def without_overcommit_maxmemory_clients_only_lowers_the_default() -> None:
+    privileges.require(privileges.PRIVATE_MOUNT)
+    need_real_sizes()
+    flags = ["--maxmemory-clients", "200mb", "--client-output-limit", "200mb"]
+    with limited(Cluster(1, flags=flags), CGROUP.format(256 * MIB)) as cluster, cluster.nodes[0].client() as subscriber:
+        node = cluster.nodes[0]
+        subscriber.call("SUBSCRIBE", "unread")
+        for _ in range(85):
+            expect_equal(node.call("PUBLISH", "unread", b"m" * MIB), 1, "the subscribers with overcommit")
+        node.call("CONFIG", "SET", "maxmemory-overcommit", "no")
+        wait_for(lambda: node.call("PUBLISH", "unread", "m") == 0, what="the subscriber to be disconnected")
+
+
+@test
 def one_group_reaches_its_maxmemory_beside_added_groups() -> None:
     """It also takes a write that is larger than its equal part of the memory."""
     privileges.require(privileges.PRIVATE_MOUNT)

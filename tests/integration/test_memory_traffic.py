@@ -1,7 +1,6 @@
 """Large entries on their way between nodes, some of which are small and full. As in test_memory_account.py, nothing kills
 a node: it fails the test if its peak exceeds the limit."""
 
-import collections
 import concurrent.futures
 import contextlib
 import itertools
@@ -101,15 +100,21 @@ def a_small_follower_catches_up_and_replays_large_writes_of_many_groups() -> str
 
 @test
 def several_leaders_take_the_largest_writes_at_once() -> str:
+    def write(node: Node, group: str) -> set[str]:
+        replies: set[str] = set()
+        for _ in range(4):
+            with contextlib.suppress(ConnectionError, EOFError):  # a waiting write may exceed maxmemory-clients
+                replies.update(burst(node, group, 1, lambda key: ("SET", key, value)))
+        return replies
+
     value = b"v" * (12 * MIB)
     with full_nodes([248] * 3, "zab", leaders=[1, 2, 3]) as nodes:
         expect_equal(burst(nodes[0], "z", 1, lambda key: ("SET", key, b"v" * VALUE_BYTES)), {"TRYAGAIN": 1},
                      "the reply to a write that would leave no margin")
         expect_equal(burst(nodes[0], "z", 1, lambda key: ("SET", key, value)), {"OK": 1}, "the reply to a single write")
         with concurrent.futures.ThreadPoolExecutor(len(nodes)) as pool:
-            replies = sum(pool.map(lambda node, group: burst(node, group, 4, lambda key: ("SET", key, value)), nodes, "zab"),
-                          collections.Counter())
-        expect(replies["OK"] > 0 and set(replies) <= {"OK", "TRYAGAIN"}, "replies: %r", replies)
+            replies = set().union(*pool.map(write, nodes, "zab"))
+        expect("OK" in replies and replies <= {"OK", "TRYAGAIN"}, "replies: %r", replies)
         return ", ".join(expect_peak_below(node, 248) for node in nodes)
 
 

@@ -224,7 +224,9 @@ static inline uint64_t config_maxmemory(const struct config *config)
 
 static inline uint64_t config_maxmemory_clients(const struct config *config)
 {
-    return config->maxmemory_clients != 0 ? config->maxmemory_clients : config->maxmemory_clients_safe;
+    const uint64_t given = config->maxmemory_clients, safe = config->maxmemory_clients_safe;
+
+    return given != 0 && (config->maxmemory_overcommit || given <= safe) ? given : safe;
 }
 
 /* Returns the client port that this node advertises. */
