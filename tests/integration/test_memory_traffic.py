@@ -100,12 +100,17 @@ def a_small_follower_catches_up_and_replays_large_writes_of_many_groups() -> str
 
 @test
 def several_leaders_take_the_largest_writes_at_once() -> str:
-    def write(node: Node, group: str) -> set[str]:
-        replies: set[str] = set()
-        for _ in range(4):
-            with contextlib.suppress(ConnectionError, EOFError):  # a waiting write may exceed maxmemory-clients
-                replies.update(burst(node, group, 1, lambda key: ("SET", key, value)))
-        return replies
+    def write(node: Node, group: str) -> None:
+        """Until three writes are taken. One that waits may be refused, or exceed maxmemory-clients."""
+        def is_taken() -> bool:
+            with contextlib.suppress(ConnectionError, EOFError):
+                (reply,) = burst(node, group, 1, lambda key: ("SET", key, value))
+                expect(reply in {"OK", "TRYAGAIN"}, "the reply is %s", reply)
+                return reply == "OK"
+            return False
+
+        for _ in range(3):
+            wait_for(is_taken, timeout=60, what=f"a write at {node}")
 
     value = b"v" * (12 * MIB)
     with full_nodes([248] * 3, "zab", leaders=[1, 2, 3]) as nodes:
@@ -113,8 +118,7 @@ def several_leaders_take_the_largest_writes_at_once() -> str:
                      "the reply to a write that would leave no margin")
         expect_equal(burst(nodes[0], "z", 1, lambda key: ("SET", key, value)), {"OK": 1}, "the reply to a single write")
         with concurrent.futures.ThreadPoolExecutor(len(nodes)) as pool:
-            replies = set().union(*pool.map(write, nodes, "zab"))
-        expect("OK" in replies and replies <= {"OK", "TRYAGAIN"}, "replies: %r", replies)
+            list(pool.map(write, nodes, "zab"))
         return ", ".join(expect_peak_below(node, 248) for node in nodes)
 
 

@@ -150,8 +150,8 @@ END_TEST
 START_TEST(config_get_takes_patterns)
 {
     client_assert(&a, "CONFIG GET maxmem*",
-                  "*6\r\n$9\r\nmaxmemory\r\n$1\r\n0\r\n$16\r\nmaxmemory-policy\r\n$10\r\nnoeviction\r\n"
-                  "$17\r\nmaxmemory-clients\r\n$1\r\n0\r\n");
+                  "*8\r\n$9\r\nmaxmemory\r\n$1\r\n0\r\n$20\r\nmaxmemory-overcommit\r\n$3\r\nyes\r\n"
+                  "$16\r\nmaxmemory-policy\r\n$10\r\nnoeviction\r\n$17\r\nmaxmemory-clients\r\n$1\r\n0\r\n");
     client_assert(&a, "CONFIG GET nosuch", "*0\r\n");
     client_assert(&a, "CONFIG GET replica-read-only", "*2\r\n$17\r\nreplica-read-only\r\n$2\r\nno\r\n");
     client_assert(&a, "CONFIG GET notify-keyspace-events", "*2\r\n$22\r\nnotify-keyspace-events\r\n$0\r\n\r\n");
