@@ -165,7 +165,8 @@ static void run(struct store_scripts *s, const struct operation *operation, stru
             speculation_check_database(s, request);
         }
     }
-    if ((operation->flags & OPERATION_ESSENTIAL) != 0 && reply->len > begin && reply->data[begin] == REPLY_ERROR) {
+    if (s->ended == NULL && (operation->flags & OPERATION_ESSENTIAL) != 0 && reply->len > begin &&
+        reply->data[begin] == REPLY_ERROR) {
         speculation_fail(s, STORE_FAILURE_AGAIN);
     }
 }
