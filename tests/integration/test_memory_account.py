@@ -322,8 +322,9 @@ def compiled_scripts_take_little_of_a_small_node() -> None:
         client.call("EVAL", "return 0", 0)
         before = account(cluster.nodes[0], "other")
         most_kib = max(client.call("EVAL", text % i, 0) for i in range(150))
-        expect(most_kib * 1024 <= 18 * MIB, "Lua kept %d KiB" % most_kib)
-        expect(account(cluster.nodes[0], "other") < before + 36 * MIB, "the process grew by more than twice Lua's most")
+        # A collection is due at twice the 8 MiB of scripts, 2 MiB of garbage, and 1/32 of the free memory (loans.c).
+        expect(most_kib * 1024 <= 18 * MIB + account(cluster.nodes[0], "limit") // 32, "Lua kept %d KiB" % most_kib)
+        expect(account(cluster.nodes[0], "other") < before + 36 * MIB, "the process grew by more than 36 MiB")
 
 
 @test
