@@ -199,9 +199,6 @@ enum replica_founding {
 struct replica_windows {
     /* public */
     uint64_t bytes; /* the most that all groups together have in flight to one node; 0: no limit */
-    /* False if the copies of so many bytes of entries don't fit now, but will when other work has ended. Optional. */
-    bool (*has_memory)(void *ctx, uint64_t bytes);
-    void *ctx;
     /* private */
     struct replica *first;
     uint64_t tickets;

@@ -6,5 +6,5 @@ target_compile_options(lockstep_faults PRIVATE -fvisibility=hidden)
 set_target_properties(lockstep_faults PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 add_executable(lockstepd_planted EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/cmd/lockstepd/main.c faults/planted.c)
-target_link_libraries(lockstepd_planted PRIVATE lockstep_flags lockstep_server_planted)
+target_link_libraries(lockstepd_planted PRIVATE lockstep_flags lockstep_heap lockstep_server_planted)
 set_target_properties(lockstepd_planted PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})

@@ -31,6 +31,13 @@ size_t conn_counted(const struct conn *conn)
     return conn->counted + shared_memory(conn);
 }
 
+void server_check_memory(struct server *server)
+{
+    if (server->stats.memory > server->config.memory_bytes_max) {
+        server->config.crowded(server->config.ctx);
+    }
+}
+
 void conn_count(struct conn *conn)
 {
     struct server *server = conn->server;
@@ -41,8 +48,8 @@ void conn_count(struct conn *conn)
         conn->counted = conn->state != CONN_CLOSING ? own_memory(conn) : 0;
     }
     server->stats.memory = server->stats.memory - before + conn->counted;
-    if (conn->counted > before && server->stats.memory > server->config.memory_bytes_max) {
-        server->config.crowded(server->config.ctx);
+    if (conn->counted > before) {
+        server_check_memory(server);
     }
 }
 

@@ -15,6 +15,7 @@
  * iteration, one system call writes all frames of that iteration. If the socket does not take all of them, uv_write
  * sends the rest. It does so in pieces of WRITE_BYTES_MAX, so that the memory of sent chunks is freed early. */
 #include "base/number.h"
+#include "base/swappable.h"
 #include "net/peer_private.h"
 #include "net/tls_stream.h"
 
@@ -153,7 +154,7 @@ static struct chunk *chunk_space(struct link *link, size_t bytes)
         link->spare = NULL;
     } else {
         capacity = bytes > capacity ? bytes : capacity;
-        chunk = malloc(sizeof(*chunk) + capacity);
+        chunk = swappable_malloc(sizeof(*chunk) + capacity);
         if (chunk == NULL) {
             return NULL;
         }

@@ -1,4 +1,5 @@
 #include "base/array.h"
+#include "base/swappable.h"
 #include "net/resp.h"
 
 #include <assert.h>
@@ -41,10 +42,13 @@ char *resp_buffer_grow(struct resp_buffer *b, size_t len)
     while (capacity < b->len + len) {
         capacity += capacity < DOUBLED_BYTES_MAX ? capacity : capacity / 8;
     }
-    if (!ARRAY_RESIZE(b->data, b->capacity, capacity)) {
+    char *data = swappable_realloc(b->data, b->len, capacity);
+    if (data == NULL) {
         b->failed = true;
         return NULL;
     }
+    b->data = data;
+    b->capacity = capacity;
     return b->data + b->len;
 }
 

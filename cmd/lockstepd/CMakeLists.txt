@@ -1,6 +1,9 @@
-# Everything but main goes into a library, so that tests can link it.
+# Everything but main.c and heap.c goes into a library, so that tests can link it.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.c)
-list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/main.c)
+list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/main.c ${CMAKE_CURRENT_SOURCE_DIR}/heap.c)
+add_library(lockstep_heap INTERFACE)
+target_sources(lockstep_heap INTERFACE ${CMAKE_CURRENT_SOURCE_DIR}/heap.c)
+target_link_options(lockstep_heap INTERFACE LINKER:--wrap=free,--wrap=realloc)
 # The page of the console stands in the program.
 file(GLOB page CONFIGURE_DEPENDS console/page/*)
 add_custom_command(OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/page.c
@@ -16,7 +19,7 @@ if(sources)
 endif()
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/main.c)
     add_executable(lockstepd main.c)
-    target_link_libraries(lockstepd PRIVATE lockstep_flags lockstep_server)
+    target_link_libraries(lockstepd PRIVATE lockstep_flags lockstep_heap lockstep_server)
     set_target_properties(lockstepd PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
     install(TARGETS lockstepd)
     include(GNUInstallDirs)
@@ -30,7 +33,7 @@ if(BUILD_TESTING)
     # For tests of upgrades: servers that understand one feature level more, only that of the last release, or only 10.
     foreach(level next_level released_level level_10)
         add_executable(lockstepd_${level} main.c ${PROJECT_SOURCE_DIR}/tests/integration/${level}.c)
-        target_link_libraries(lockstepd_${level} PRIVATE lockstep_flags lockstep_server)
+        target_link_libraries(lockstepd_${level} PRIVATE lockstep_flags lockstep_heap lockstep_server)
         set_target_properties(lockstepd_${level} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests/integration)
     endforeach()
     # Preloaded by the tests of a disk that hangs.

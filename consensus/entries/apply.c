@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/swappable.h"
 #include "consensus/integrity/restrictions.h"
 #include "consensus/replica/internal.h"
 
@@ -103,7 +104,7 @@ void replica_apply_finished(struct replica *r)
  * it needs no more memory than usual meanwhile. Without memory for the copy, the tail must wait. */
 static void keep_data(struct replica *r, struct log_tail_entry *e)
 {
-    void *copy = malloc(e->len);
+    void *copy = swappable_malloc(e->len);
 
     if (copy != NULL) {
         memcpy(copy, e->data, e->len);

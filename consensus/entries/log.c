@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/number.h"
+#include "base/swappable.h"
 #include "consensus/quorum.h"
 #include "consensus/replica/internal.h"
 #include "consensus/replica/open.h"
@@ -222,7 +223,7 @@ static void update_clock(struct replica *r, const struct wal_entry *record, cons
 static void *copy_received(struct replica *r, const struct wal_entry *record)
 {
     const struct replica_fsm *fsm = r->config.fsm;
-    void *data = malloc(record->len > 0 ? record->len : 1);
+    void *data = swappable_malloc(record->len > 0 ? record->len : 1);
 
     if (data == NULL) {
         return NULL;

@@ -6,9 +6,6 @@
 /* What each group may always have in flight is a part of the window, up to a maximum. */
 #define FREE_PART 16u
 #define FREE_BYTES_MAX ((uint64_t)512 * 1024)
-/* Frames from this size on may be declined, but not for longer than this: the memory may not come back. */
-#define DECLINED_BYTES_MIN ((uint64_t)1024 * 1024)
-#define DECLINED_US_MAX 2000000u
 
 void replica_window_join(struct replica *r)
 {
@@ -64,19 +61,4 @@ bool replica_window_admits(struct replica *r, uint64_t destination, uint64_t byt
 
     *ticket = admits ? 0 : *ticket != 0 ? *ticket : ++w->tickets;
     return admits;
-}
-
-bool replica_window_takes(struct replica *r, uint64_t bytes)
-{
-    const struct replica_windows *w = r->config.windows;
-
-    if (bytes < DECLINED_BYTES_MIN || w == NULL || w->has_memory == NULL || w->has_memory(w->ctx, bytes)) {
-        return true;
-    }
-    const uint64_t now_us = replica_now_us(r), next = wal_last(r->log.wal) + 1;
-    if (r->window.declined_index != next) {
-        r->window.declined_index = next;
-        r->window.declined_us = now_us;
-    }
-    return now_us >= r->window.declined_us + DECLINED_US_MAX;
 }

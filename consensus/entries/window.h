@@ -3,9 +3,7 @@
  * such bytes, and take turns when it is full.
  *
  * One frame may exceed an empty window, and each group may always have a few bytes in flight. What fills a window never
- * depends on another group's progress, so groups can't deadlock.
- *
- * Leaders in different processes don't know of each other. If their large frames meet, the follower declines some. */
+ * depends on another group's progress, so groups can't deadlock. */
 #ifndef LOCKSTEP_CONSENSUS_ENTRIES_WINDOW_H
 #define LOCKSTEP_CONSENSUS_ENTRIES_WINDOW_H
 
@@ -22,15 +20,12 @@ struct window_use {
 
 struct replica_window {
     /* private */
-    struct replica *next;                 /* shares replica_config.windows with this one */
-    uint64_t declined_index, declined_us; /* the entry that was last declined, and when that first happened */
+    struct replica *next; /* shares replica_config.windows with this one */
 };
 
 void replica_window_join(struct replica *r);
 void replica_window_leave(struct replica *r);
 /* True if `bytes` more may go to `destination` now. If not, ask again soon. `*ticket` starts as 0. */
 bool replica_window_admits(struct replica *r, uint64_t destination, uint64_t bytes, uint64_t *ticket);
-/* Follower: true if entries of `bytes` may be appended now. If not, the leader will send them again. */
-bool replica_window_takes(struct replica *r, uint64_t bytes);
 
 #endif

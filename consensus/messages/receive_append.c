@@ -197,7 +197,7 @@ static unsigned acceptable(struct replica *r, const struct replica_peer *peer, c
     if (good > 0 && (wal_free_bytes(r->log.wal) < bytes || replica_log_fills_memory(r))) {
         return 0;
     }
-    return peer->id == r->config.id || replica_window_takes(r, bytes) ? good : 0;
+    return good;
 }
 
 /* True if appending these entries would discard a committed one. */

@@ -1,6 +1,7 @@
 /* The memory of chunks (write.c). */
 #include <stdlib.h>
 
+#include "base/swappable.h"
 #include "consensus/wal/internal.h"
 
 static size_t spares_max(const struct wal *wal)
@@ -21,13 +22,14 @@ static struct wal_chunk *chunk_new(struct wal *wal, size_t need)
     if (chunk == NULL) {
         return NULL;
     }
-    /* Always the full size: pages that are never touched cost nothing, and a chunk never has to be copied to grow. */
-    size_t cap = WAL_CHUNK_BYTES + ENV_BLOCK;
-    if (cap < need) {
-        cap = need;
+    size_t cap = (need + ENV_BLOCK - 1) / ENV_BLOCK * ENV_BLOCK;
+    chunk->buf = swappable_mapped(cap);
+    chunk->is_mapped = chunk->buf != NULL;
+    if (!chunk->is_mapped) {
+        /* The full size: pages that are never touched cost nothing, and a chunk never has to be copied to grow. */
+        cap = cap > WAL_CHUNK_BYTES + ENV_BLOCK ? cap : WAL_CHUNK_BYTES + ENV_BLOCK;
+        chunk->buf = aligned_alloc(ENV_BLOCK, cap);
     }
-    cap = (cap + ENV_BLOCK - 1) / ENV_BLOCK * ENV_BLOCK;
-    chunk->buf = aligned_alloc(ENV_BLOCK, cap);
     if (chunk->buf == NULL) {
         free(chunk);
         return NULL;
@@ -47,7 +49,8 @@ void wal_chunk_free(struct wal_chunk *chunk)
 void wal_chunk_recycle(struct wal *wal, struct wal_chunk *chunk)
 {
     const uint64_t keep = wal->config.buffer_keep_bytes;
-    const bool is_kept = chunk->cap <= WAL_CHUNK_BYTES + ENV_BLOCK && (keep == 0 || chunk->used <= keep + ENV_BLOCK);
+    const bool is_kept = !chunk->is_mapped && chunk->cap <= WAL_CHUNK_BYTES + ENV_BLOCK &&
+                         (keep == 0 || chunk->used <= keep + ENV_BLOCK);
 
     for (size_t i = 0; is_kept && i < spares_max(wal); i++) {
         if (wal->spare[i] == NULL) {

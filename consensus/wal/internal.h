@@ -62,6 +62,7 @@ struct wal_chunk {
     size_t repeated;    /* bytes at the start of buf that are on disk already */
     size_t last_record; /* offset in buf of the last record put here */
     bool has_record;
+    bool is_mapped;      /* buf is from swappable_mapped */
     bool begins_segment; /* the chunk writes the segment's header for the first time */
     uint64_t last_seq;
     uint64_t last_index; /* last index of the log once this is durable; lower if entries are replaced meanwhile */

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/swappable.h"
 #include "consensus/wal/internal.h"
 
 /* There may be replaced records in between, so this many bytes more than the data are read. */
@@ -226,7 +227,7 @@ static bool op_buf_reserve(struct wal_read_op *op, size_t len)
     if (len <= op->buf_cap && (op->buf_cap <= BUF_KEEP_BYTES || len > BUF_KEEP_BYTES)) {
         return true;
     }
-    uint8_t *buf = aligned_alloc(ENV_BLOCK, len);
+    uint8_t *buf = swappable_aligned_alloc(ENV_BLOCK, len);
     if (buf == NULL) {
         return false;
     }
@@ -363,8 +364,8 @@ enum wal_status wal_read_sync(struct wal *wal, uint64_t index, void **data, size
     }
     uint64_t from = place.offset / ENV_BLOCK * ENV_BLOCK;
     uint64_t to = (place.offset + wal_record_size(place.len) + ENV_BLOCK - 1) / ENV_BLOCK * ENV_BLOCK;
-    uint8_t *buf = aligned_alloc(ENV_BLOCK, (size_t)(to - from));
-    void *copy = malloc(place.len > 0 ? place.len : 1);
+    uint8_t *buf = swappable_aligned_alloc(ENV_BLOCK, (size_t)(to - from));
+    void *copy = swappable_malloc(place.len > 0 ? place.len : 1);
     enum wal_status result = WAL_NO_MEMORY;
     if (buf == NULL || copy == NULL) {
         goto err;

@@ -9,6 +9,7 @@
 #endif
 
 #include "base/number.h"
+#include "base/swappable.h"
 
 #define MAGIC_0 'L'
 #define MAGIC_1 'K'
@@ -135,7 +136,7 @@ enum frame_status frame_reader_space(struct frame_reader *r, size_t want, char *
     if (r->capacity - r->end < need) {
         const size_t more = r->end > want ? r->end : want;
         const size_t goal = r->end + (missing > 0 && missing < more ? missing : more);
-        char *data = realloc(r->data, goal);
+        char *data = swappable_realloc(r->data, r->end, goal);
         if (data == NULL) {
             return FRAME_NO_MEMORY;
         }

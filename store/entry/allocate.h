@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/swappable.h"
 #include "store/keyspace/shortage/exhausted.h"
 
 /* As realloc, but ends the process if memory is exhausted. */
@@ -24,6 +25,14 @@ static inline void *must_malloc(size_t bytes)
         memory_exhausted(bytes);
     }
     return block;
+}
+
+/* The same, for a copy of an entry (base/swappable.h). */
+static inline void *must_swappable_malloc(size_t bytes)
+{
+    void *block = swappable_mapped(bytes);
+
+    return block != NULL ? block : must_malloc(bytes);
 }
 
 static inline void *must_calloc(size_t n, size_t element_bytes)

@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/levels.h"
+#include "base/swappable.h"
 #include "store/commands/table.h"
 #include "store/entry/format.h"
 #include "store/plant.h"
@@ -46,7 +47,12 @@ static bool batch_grow(struct store_batch *batch, size_t needed)
         capacity *= 2;
     }
     capacity = capacity < batch->bytes_max ? capacity : batch->bytes_max;
-    return ARRAY_RESIZE(batch->data, batch->capacity, capacity);
+    uint8_t *data = swappable_realloc(batch->data, batch->len, capacity);
+    if (data != NULL) {
+        batch->data = data;
+        batch->capacity = capacity;
+    }
+    return data != NULL;
 }
 
 /* Reserve `bytes` more (and the entry's header before them); `*at` is where they go. */
@@ -276,7 +282,7 @@ void store_batch_truncate(struct store_batch *batch, unsigned count, size_t byte
 
 struct store_record *store_record_copy(const void *bytes, size_t len)
 {
-    struct store_record *record = len <= ENTRY_BYTES_MAX ? malloc(sizeof *record + len) : NULL;
+    struct store_record *record = len <= ENTRY_BYTES_MAX ? swappable_malloc(sizeof *record + len) : NULL;
     if (record != NULL) {
         record->len = (uint32_t)len;
         if (bytes != NULL) {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/levels.h"
+#include "base/swappable.h"
 #include "store/commands/table.h"
 #include "store/entry/format.h"
 #include "store/value/compressed.h"
@@ -59,7 +60,7 @@ void store_entry_compress(void **data, size_t *len)
         return;
     }
     const size_t end = candidates_end(&reader, entry, *len);
-    uint8_t *made = end > 0 ? malloc(*len) : NULL;
+    uint8_t *made = end > 0 ? swappable_malloc(*len) : NULL;
     if (made != NULL) {
         uint8_t *to = mempcpy(made, entry, ENTRY_HEADER_BYTES);
         made[1] = ENTRY_IS_COMPRESSED;

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/swappable.h"
 #include "store/entry/format.h"
 #include "store/value/compressed.h"
 
@@ -68,7 +69,7 @@ bool expansion_new(const uint8_t *record, struct expansion **expansion)
 {
     size_t bytes;
     const size_t n = measure(record, &bytes);
-    struct expansion *made = n > 0 ? malloc(sizeof *made + n * sizeof *made->sources + bytes) : NULL;
+    struct expansion *made = n > 0 ? swappable_malloc(sizeof *made + n * sizeof *made->sources + bytes) : NULL;
 
     *expansion = made;
     if (made == NULL) {

@@ -152,10 +152,11 @@ static bool begin_batch(const struct store *store, const struct one_shot_head *h
         slot_set_first_common(&head->locks, store_locks(store)) < KEY_SLOTS) {
         return false;
     }
-    *loader = (struct prepared_loader){.batch = {.id = head->id,
-                                                 .locks = head->locks,
-                                                 .growth = head->growth,
-                                                 .effects = {must_malloc(head->effects_len), head->effects_len}}};
+    *loader =
+        (struct prepared_loader){.batch = {.id = head->id,
+                                           .locks = head->locks,
+                                           .growth = head->growth,
+                                           .effects = {must_swappable_malloc(head->effects_len), head->effects_len}}};
     return true;
 }
 

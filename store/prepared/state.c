@@ -146,7 +146,8 @@ void prepared_add_copy(struct store *store, const struct store_prepared *batch, 
 {
     struct store_prepared copy = *batch;
 
-    copy.effects.iov_base = memcpy(must_malloc(copy.effects.iov_len), batch->effects.iov_base, copy.effects.iov_len);
+    copy.effects.iov_base =
+        memcpy(must_swappable_malloc(copy.effects.iov_len), batch->effects.iov_base, copy.effects.iov_len);
     store_entry_set_time(copy.effects.iov_base, time_ms);
     prepared_add(store, &copy);
 }

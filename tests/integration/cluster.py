@@ -51,6 +51,17 @@ for options in ("ASAN_OPTIONS", "UBSAN_OPTIONS") if sanitizer() == "asan" else (
 os.environ["LOCKSTEP_DISPOSABLE_DATA"] = "yes"
 
 
+def data_home() -> str:
+    """The directory that holds the data of clusters."""
+    base = os.environ.get("LOCKSTEP_TEST_DIR") or os.path.join(ROOT, "build", "test-data")
+    os.makedirs(base, exist_ok=True)
+    return base
+
+
+def keeps_data_in_memory() -> bool:
+    return subprocess.check_output(["stat", "--file-system", "--format=%T", data_home()], text=True) == "tmpfs\n"
+
+
 def lockstep_path():
     """The operator's command line, beside the server."""
     return os.environ.get("LOCKSTEP") or os.path.join(os.path.dirname(lockstepd_path()), "lockstep")
@@ -628,10 +639,8 @@ class Cluster:
         self.keep = keep
         self.ports = list(ports) if ports else free_ports(2 * size)
         self.own_ports = not ports
-        base = os.environ.get("LOCKSTEP_TEST_DIR") or os.path.join(ROOT, "build", "test-data")
         if directory is None:
-            os.makedirs(base, exist_ok=True)
-            directory = tempfile.mkdtemp(prefix="cluster-", dir=base)
+            directory = tempfile.mkdtemp(prefix="cluster-", dir=data_home())
         os.makedirs(directory, exist_ok=True)
         self.dir = directory
         self.regions = list(regions)

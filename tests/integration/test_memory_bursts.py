@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import privileges
-from cluster import Cluster, Node, wait_for
-from harness import expect, expect_equal, test
+from cluster import Cluster, Node, keeps_data_in_memory, wait_for
+from harness import Skip, expect, expect_equal, test
 from test_backup import addr, run
 from test_memory import MIB, peak_bytes
 from test_memory_account import CGROUP, TIMEOUT_S, Command, account, limited, need_real_sizes
@@ -20,11 +20,18 @@ KEY_BYTES = 85  # what maxmemory counts for one of the small keys
 ADD_KEYS = "for i = 1000, 2999 do redis.call('SET', KEYS[1] .. i, ARGV[1]) end"
 
 
+def need_plain_peaks() -> None:
+    """A node's peak tells what it needed only if it has swapped nothing, as with a data directory in memory."""
+    need_real_sizes()
+    privileges.require(privileges.PRIVATE_MOUNT)
+    if not keeps_data_in_memory():
+        raise Skip("the tests' data is on a disk: set LOCKSTEP_TEST_DIR to a tmpfs")
+
+
 @contextlib.contextmanager
 def full_cache(mib: int, groups: str) -> Iterator[Node]:
     """Each letter of `groups` is a prefix. The first stays with the first group."""
-    need_real_sizes()
-    privileges.require(privileges.PRIVATE_MOUNT)
+    need_plain_peaks()
     flags = ["--maxmemory-policy", "allkeys-lru"]
     with limited(Cluster(1, regions=["eu"], flags=flags), CGROUP.format(mib * MIB)) as cluster:
         node, numbers = cluster.nodes[0], itertools.count()

@@ -1,20 +1,18 @@
-"""Large entries on their way between nodes, some of which are small and full. As in test_memory_account.py, nothing kills
-a node: it fails the test if its peak exceeds the limit."""
+"""Large entries on their way between nodes, some of which are small and full. Their data directories are in memory, so
+they can't swap. As in test_memory_account.py, nothing kills a node: it fails the test if its peak exceeds the limit."""
 
-import concurrent.futures
 import contextlib
 import itertools
 from collections.abc import Callable, Iterator
 
-import privileges
 from cluster import Client, Cluster, Node, wait_for
 from harness import expect, expect_equal, test
 from pool import Pool
 from shards import ShardedCluster
 from test_backup import addr, run
 from test_memory import MIB
-from test_memory_account import CGROUP, TIMEOUT_S, VALUE_BYTES, Command, limited, need_real_sizes
-from test_memory_bursts import burst, expect_peak_below
+from test_memory_account import CGROUP, TIMEOUT_S, Command, limited
+from test_memory_bursts import burst, expect_peak_below, need_plain_peaks
 
 FLAGS = ["--maxmemory-policy", "allkeys-lru", "--election-timeout-ms", "1500"]
 GROUPS = "zabcdefg"
@@ -42,21 +40,25 @@ def place_leaders(cluster: Cluster, ids: list[int]) -> None:
 
 
 @contextlib.contextmanager
-def full_nodes(mib: list[int], groups: str, leaders: list[int] | None = None) -> Iterator[list[Node]]:
+def filled(cluster: Cluster, least_mib: int, groups: str, leaders: list[int] | None = None) -> Iterator[list[Node]]:
     """By default the first node leads. Each letter of `groups` is a prefix. The first stays with the first group."""
-    need_real_sizes()
-    privileges.require(privileges.PRIVATE_MOUNT)
-    sizes = "".join(f'*"/node-{i + 1} "*) bytes={size * MIB};; ' for i, size in enumerate(mib))
-    wrapper = f'case " $* " in {sizes}esac; export bytes; ' + CGROUP.format("$bytes")
-    with limited(Cluster(len(mib), regions=["eu"], flags=FLAGS), wrapper) as cluster:
+    with cluster:
         for group in groups[1:]:
             run("group", "add", group, "eu", "--addr", addr(cluster))
             run("prefix", "give", group + ":", group, "--addr", addr(cluster))
         first = cluster.nodes[0]
         place_leaders(cluster, leaders or [1] * len(groups))
-        wait_for(lambda: int(first.info("memory")["maxmemory"]) < min(mib) * MIB, what="the smallest node's bound")
+        wait_for(lambda: int(first.info("memory")["maxmemory"]) < least_mib * MIB, what="the smallest node's bound")
         fill(first, [group + ":" for group in groups])
         yield cluster.nodes
+
+
+def full_nodes(mib: list[int], groups: str, leaders: list[int] | None = None,
+               flags: tuple[str, ...] = ()) -> contextlib.AbstractContextManager[list[Node]]:
+    need_plain_peaks()
+    sizes = "".join(f'*"/node-{i + 1} "*) bytes={size * MIB};; ' for i, size in enumerate(mib))
+    wrapper = f'case " $* " in {sizes}esac; export bytes; ' + CGROUP.format("$bytes")
+    return filled(limited(Cluster(len(mib), regions=["eu"], flags=[*FLAGS, *flags]), wrapper), min(mib), groups, leaders)
 
 
 def write_to_all(leader: Node, n: int, mib: int) -> None:
@@ -78,8 +80,6 @@ def await_catching_up(node: Node, leader: Node) -> None:
 def a_small_follower_takes_the_large_writes_of_many_groups() -> str:
     with full_nodes([2048, 2048, 256], GROUPS) as (leader, _, small):
         write_to_all(leader, 3, 12)
-        replies = burst(leader, GROUPS, 1, lambda key: ("EVAL", SET_OFTEN, 1, key, 170))
-        expect_equal(replies, {"OOM": len(GROUPS)}, "replies to scripts whose effects fill several entries")
         await_catching_up(small, leader)
         return expect_peak_below(small, 256)
 
@@ -99,27 +99,12 @@ def a_small_follower_catches_up_and_replays_large_writes_of_many_groups() -> str
 
 
 @test
-def several_leaders_take_the_largest_writes_at_once() -> str:
-    def write(node: Node, group: str) -> None:
-        """Until three writes are taken. One that waits may be refused, or exceed maxmemory-clients."""
-        def is_taken() -> bool:
-            with contextlib.suppress(ConnectionError, EOFError):
-                (reply,) = burst(node, group, 1, lambda key: ("SET", key, value))
-                expect(reply in {"OK", "TRYAGAIN"}, "the reply is %s", reply)
-                return reply == "OK"
-            return False
-
-        for _ in range(3):
-            wait_for(is_taken, timeout=60, what=f"a write at {node}")
-
-    value = b"v" * (12 * MIB)
-    with full_nodes([248] * 3, "zab", leaders=[1, 2, 3]) as nodes:
-        expect_equal(burst(nodes[0], "z", 1, lambda key: ("SET", key, b"v" * VALUE_BYTES)), {"TRYAGAIN": 1},
-                     "the reply to a write that would leave no margin")
-        expect_equal(burst(nodes[0], "z", 1, lambda key: ("SET", key, value)), {"OK": 1}, "the reply to a single write")
-        with concurrent.futures.ThreadPoolExecutor(len(nodes)) as pool:
-            list(pool.map(write, nodes, "zab"))
-        return ", ".join(expect_peak_below(node, 248) for node in nodes)
+def without_overcommit_the_writes_of_all_groups_fit_at_once() -> str:
+    with full_nodes([256] * 3, "zabcde", [1, 2, 3] * 2, ("--maxmemory-overcommit", "no")) as nodes:
+        expect_only_small_writes(nodes[0], "TRYAGAIN", lambda n: ("SET", "large", b"v" * n))
+        replies = burst(nodes[0], "zabcde", 1, lambda key: ("EVAL", SET_OFTEN, 1, key, 170))
+        expect_equal(replies, {"OOM": 6}, "replies to scripts whose effects fill several entries")
+        return ", ".join(expect_peak_below(node, 256) for node in nodes)
 
 
 @test
@@ -153,12 +138,10 @@ def a_write_whose_copies_would_end_a_follower_is_refused() -> str:
 
 
 @contextlib.contextmanager
-def full_small_shard() -> Iterator[tuple[Node, Node, Callable[[int], Command]]]:
+def full_small_shard(wrapper: str) -> Iterator[tuple[Node, Node, Callable[[int], Command]]]:
     """Gives a node of another shard, the small node, and a write of both shards with a value of a given size."""
-    need_real_sizes()
-    privileges.require(privileges.PRIVATE_MOUNT)
     with ShardedCluster([1], flags=FLAGS) as cluster:
-        second = limited(cluster.empty_shard(), CGROUP.format(96 * MIB))
+        second = limited(cluster.empty_shard(), wrapper)
         second.start()
         run("shard", "add", second.name, addr(second), "--yes", "--addr", addr(cluster.first))
         cluster.move("8192-16383", second)
@@ -169,22 +152,23 @@ def full_small_shard() -> Iterator[tuple[Node, Node, Callable[[int], Command]]]:
 
 @test
 def a_write_across_shards_whose_copies_would_end_a_node_is_refused() -> str:
-    with full_small_shard() as (coordinator, small, write):
+    need_plain_peaks()
+    with full_small_shard(CGROUP.format(96 * MIB)) as (coordinator, small, write):
         expect_only_small_writes(coordinator, "OOM", write)
         return expect_peak_below(small, 96)
 
 
 @test
 def large_writes_across_shards_do_not_add_up_at_a_small_shard() -> str:
-    with full_small_shard() as (coordinator, small, write):
+    need_plain_peaks()
+    with full_small_shard(CGROUP.format(96 * MIB)) as (coordinator, small, write):
         expect_equal(burst(coordinator, "abcdefgh", 3, lambda _: write(2 * MIB)), {"OK": 24}, "replies")
         return expect_peak_below(small, 80)
 
 
 @test
 def a_node_of_a_pool_refuses_a_write_whose_copies_pass_its_part() -> None:
-    need_real_sizes()
-    privileges.require(privileges.PRIVATE_MOUNT)
+    need_plain_peaks()
     with Pool(0, 2, ["maxmemory-policy allkeys-lru"], election_timeout_ms=2000) as pool:
         limited(pool, CGROUP.format(2 * 96 * MIB))
         for host in 1, 2, 3:

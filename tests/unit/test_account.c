@@ -126,15 +126,14 @@ START_TEST(writes_stay_within_the_share_of_other_nodes)
 }
 END_TEST
 
-START_TEST(an_entry_is_declined_only_if_waiting_helps)
+START_TEST(a_node_that_swaps_needs_memory_for_one_copy)
 {
+    uint64_t ticket = 0;
+
     account.fatal_bytes = 1020 * MIB;
-    account.calm_bytes = live;
-    account.other_leaders = 2;
-    live += 40 * MIB;
-    ck_assert(account_takes_entry(&account, 20 * MIB));
-    ck_assert(!account_takes_entry(&account, 21 * MIB));
-    ck_assert(account_takes_entry(&account, 25 * MIB));
+    account.swaps = true;
+    ck_assert_int_eq(account_check_write(&account, 120 * MIB, &ticket), ACCOUNT_GRANTS);
+    ck_assert_int_eq(account_check_write(&account, 121 * MIB, &ticket), ACCOUNT_REFUSES);
 }
 END_TEST
 
@@ -184,7 +183,7 @@ int main(void)
     tcase_add_test(tcase, a_write_that_has_gone_holds_up_no_other);
     tcase_add_test(tcase, a_write_is_refused_only_if_its_copies_would_be_fatal);
     tcase_add_test(tcase, writes_stay_within_the_share_of_other_nodes);
-    tcase_add_test(tcase, an_entry_is_declined_only_if_waiting_helps);
+    tcase_add_test(tcase, a_node_that_swaps_needs_memory_for_one_copy);
     tcase_add_test(tcase, small_holders_are_never_refused);
     tcase_add_test(tcase, free_memory_of_the_allocator_causes_no_refusal);
     tcase_add_test(tcase, a_claim_is_charged_only_while_its_work_runs);

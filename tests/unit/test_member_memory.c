@@ -137,11 +137,6 @@ uint64_t executor_awaited_bytes(const struct executor *executor)
     (void)executor;
     return 0;
 }
-uint64_t replica_leader(const struct replica *replica)
-{
-    (void)replica;
-    return 1;
-}
 bool replica_is_leader(const struct replica *replica)
 {
     (void)replica;
@@ -247,6 +242,9 @@ bool store_setting_find(const struct store *store, const char *name, struct stor
     ck_assert_ptr_eq(store, (struct store *)&groups[0]);
     if (strcmp(name, "maxmemory") == 0) {
         return has_settings;
+    }
+    if (sscanf(name, "no-swap-at-node-%u", &id) == 1) {
+        return false;
     }
     const bool is_tier = sscanf(name, "tier-bound-of-node-%u", &id) == 1;
     ck_assert(is_tier || sscanf(name, "data-bound-of-node-%u", &id) == 1);

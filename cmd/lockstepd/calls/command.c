@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/swappable.h"
 #include "cmd/lockstepd/calls/missing.h"
 
 __attribute__((format(printf, 2, 0))) static void write_error(struct call *call, const char *format, va_list arguments)
@@ -174,7 +175,7 @@ size_t args_bytes(const struct iovec *argv, unsigned argc)
 struct iovec *args_copy(const struct iovec *argv, unsigned argc)
 {
     assert(argc > 0);
-    struct iovec *copy = malloc(args_bytes(argv, argc));
+    struct iovec *copy = swappable_malloc(args_bytes(argv, argc));
     if (copy == NULL) {
         return NULL;
     }

@@ -146,6 +146,7 @@ struct config {
     uint64_t maxmemory_of_group[CONFIG_GROUPS_MAX]; /* the limits in force */
     uint64_t maxmemory_clients;                     /* limit for all client connections; 0: maxmemory_clients_safe */
     uint64_t maxmemory_clients_safe;                /* set by node_start, 0 before */
+    uint64_t maxmemory_clients_most;                /* clients above this would end the node; 0: unknown */
     uint64_t wal_segment_bytes, space_reserve_bytes, inflight_bytes, log_tail_bytes;
     uint64_t snapshot_log_bytes, snapshot_rate, snapshot_transfer_rate, log_keep_bytes; /* rates: bytes per second */
     bool feed;          /* record changes for XREAD of __feed__ */
@@ -225,8 +226,9 @@ static inline uint64_t config_maxmemory(const struct config *config)
 static inline uint64_t config_maxmemory_clients(const struct config *config)
 {
     const uint64_t given = config->maxmemory_clients, safe = config->maxmemory_clients_safe;
+    const uint64_t most = config->maxmemory_overcommit ? config->maxmemory_clients_most : safe;
 
-    return given != 0 && (config->maxmemory_overcommit || given <= safe) ? given : safe;
+    return given == 0 ? safe : most != 0 && most < given ? most : given;
 }
 
 /* Returns the client port that this node advertises. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/number.h"
+#include "base/swappable.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "consensus/plant.h"
@@ -577,7 +578,7 @@ bool exec_session_take_back(struct exec_session *s, struct exec_taken *taken)
 
     assert(request->state == EXEC_PARKED);
     free(taken->record);
-    taken->record = malloc(bytes);
+    taken->record = swappable_malloc(bytes);
     if (taken->record == NULL) {
         return false;
     }

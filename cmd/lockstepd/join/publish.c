@@ -97,6 +97,7 @@ static void remove_obsolete(struct group *first)
             is_of_former_member(&info, name, PLACE_RECORD_PREFIX) ||
             is_of_former_member(&info, name, "tier-bound-of-node-") ||
             is_of_former_member(&info, name, "most-groups-of-node-") ||
+            is_of_former_member(&info, name, "no-swap-at-node-") ||
             (is_of_former_member(&info, name, "key-of-node-") && !removed_certs_find(first, text, node))) {
             records_remove(first, name, text);
         }

@@ -5,6 +5,7 @@
 
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/calls/modules.h"
+#include "cmd/lockstepd/node/limits/swap.h"
 #include "cmd/lockstepd/node/primary.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
@@ -127,6 +128,7 @@ void info_account_write(struct resp_buffer *out, struct sample *s, const struct 
         requests += g->executor.request_bytes;
         replies += g->executor.reply_bytes + g->executor.outcome_bytes;
     }
+    const struct swap_stats swap = swap_stats();
     const uint64_t used = a->measure(a->ctx);
     const uint64_t named =
         a->data_bytes + s->server.memory + requests + a->claimed_bytes + log + replies + s->node.link_bytes;
@@ -146,6 +148,8 @@ void info_account_write(struct resp_buffer *out, struct sample *s, const struct 
         {"other", used > named ? used - named : 0},
         {"waiting", s->server.waiting},
         {"refusals", a->refusals},
+        {"swapped", swap.bytes},
+        {"swaps", swap.blocks},
     };
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
         buffer_printf(out, "mem_account_%s:%" PRIu64 "\r\n", lines[i].name, lines[i].value);

@@ -29,6 +29,7 @@
 #include "cmd/lockstepd/node/limits/cores.h"
 #include "cmd/lockstepd/node/limits/host.h"
 #include "cmd/lockstepd/node/limits/memory.h"
+#include "cmd/lockstepd/node/limits/swap.h"
 #include "cmd/lockstepd/node/groups/routing.h"
 #include "cmd/lockstepd/node/links/shard_links.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
@@ -697,6 +698,7 @@ void node_free(struct node *node)
         groups_free(node->groups);
     }
     loop_watch_fini(&node->watch);
+    swap_stop();
     free(node);
 }
 

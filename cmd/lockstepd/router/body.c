@@ -1,4 +1,5 @@
 /* The copy of a request that the router keeps while it may have to send it. */
+#include "base/swappable.h"
 #include "cmd/lockstepd/router/internal.h"
 
 const char *routed_copy_body(struct routed *r, const struct store_request *in)
@@ -12,7 +13,7 @@ const char *routed_copy_body(struct routed *r, const struct store_request *in)
     if (len == 0 || len > FORWARD_MESSAGE_BYTES_MAX) {
         return ERROR_TOO_BIG;
     }
-    r->body = malloc(len);
+    r->body = swappable_malloc(len);
     if (r->body == NULL) {
         return ERROR_NO_MEMORY;
     }

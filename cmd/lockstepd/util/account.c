@@ -99,7 +99,7 @@ bool account_reserve(struct account *a, uint64_t held, uint64_t more)
 
 uint64_t account_write_copies(const struct account *a)
 {
-    return max_u64(LEADER_COPIES, a->n_links + 1) + a->other_leaders;
+    return max_u64(LEADER_COPIES, a->n_links + 1);
 }
 
 static bool exceeds(uint64_t bytes, uint64_t most)
@@ -130,14 +130,6 @@ static bool fits_at_all(struct account *a, uint64_t bytes)
     return !is_fatal(a, bytes);
 }
 
-/* The frame's buffer is in use already. The log's tail and buffer follow, and the frames of the other leaders. */
-bool account_takes_entry(struct account *a, uint64_t bytes)
-{
-    const uint64_t needed = (2 + a->other_leaders) * bytes;
-
-    return a->other_leaders == 0 || a->calm_bytes + bytes + needed > a->fatal_bytes || fits_at_all(a, needed);
-}
-
 enum account_result account_check_write(struct account *a, uint64_t bytes, uint64_t *ticket)
 {
     if (a == NULL || bytes < ACCOUNT_LARGE_BYTES) {
@@ -160,7 +152,8 @@ enum account_result account_check_write(struct account *a, uint64_t bytes, uint6
     }
     a->first = *ticket == a->first.ticket ? (struct account_waiter){0} : a->first;
     *ticket = 0;
-    if (is_granted || (!exceeds(bytes, a->write_max) && fits_at_all(a, account_write_copies(a) * bytes))) {
+    const uint64_t resident_copies = a->swaps ? 1 : account_write_copies(a);
+    if (!exceeds(bytes, a->write_max) && (is_granted || fits_at_all(a, resident_copies * bytes))) {
         return ACCOUNT_GRANTS;
     }
     a->refusals++;

@@ -29,13 +29,11 @@ struct account {
     uint64_t (*flying)(void *ctx);  /* bytes of the large writes that all groups have accepted, and not applied */
     void *ctx;
     uint64_t fatal_bytes; /* the system ends the process above this; 0: unknown */
-    uint64_t calm_bytes;  /* what the process uses while it has no large work */
-    /* The next three follow from the memory of all voters; 0: there is no bound. */
+    /* The next two follow from the memory of all voters; 0: there is no bound. */
     uint64_t flying_max;                    /* the most that large writes take together, unless one goes alone */
-    uint64_t write_max;                     /* the largest write */
-    uint64_t effects_max;                   /* the largest effects of a script, which may fill several entries */
-    unsigned other_leaders;                 /* all nodes that lead some group, less one */
+    uint64_t write_max;                     /* the largest write, or effects of a script */
     unsigned n_links;                       /* the nodes to which this one sends its writes */
+    bool swaps;                             /* copies of entries go to files if they don't fit (base/swappable.h) */
     struct store_interpreters interpreters; /* those of all groups. The account sets their limit */
     /* public, read only */
     uint64_t limit_bytes;
@@ -76,10 +74,7 @@ bool account_reserve(struct account *account, uint64_t held, uint64_t more);
  * groups take turns. `*ticket` is the group's place in the queue, and starts as 0. */
 enum account_result { ACCOUNT_GRANTS, ACCOUNT_WAITS, ACCOUNT_REFUSES };
 enum account_result account_check_write(struct account *account, uint64_t bytes, uint64_t *ticket);
-/* For a follower: false if the copies of an entry would end the node now, but not once other work has ended. */
-bool account_takes_entry(struct account *account, uint64_t bytes);
-/* Returns how many copies of a write this node has at a time, if it leads. One of each other leader may
- * arrive meanwhile, and counts too. */
+/* Returns how many copies of a write this node has at a time, if it leads. */
 uint64_t account_write_copies(const struct account *account);
 /* True if writes of up to `bytes` need no such check for now. */
 bool account_has_plenty(const struct account *account, uint64_t bytes);

@@ -33,6 +33,11 @@ void server_set_memory_max(struct server *server, uint64_t bytes)
     ((struct process *)(void *)server)->server.memory_bytes_max = bytes;
 }
 
+void server_check_memory(struct server *server)
+{
+    (void)server;
+}
+
 /* --- There are no sockets and no threads -------------------------------------------------------------------------- */
 
 int server_listen_mixed(struct server *server, const char *host, unsigned port, struct tls_keys *keys,

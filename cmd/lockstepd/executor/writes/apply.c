@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/swappable.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "consensus/integrity/stall.h"
@@ -316,7 +317,7 @@ void apply_entry(struct executor *ex, const struct work_entry *logged)
     const uint32_t kept = replica_records_kept(ex->replica, entry.index);
     if (kept != ALL_RECORDS) {
         assert(entry.proposal == NULL);
-        whole.iov_base = malloc(entry.len);
+        whole.iov_base = swappable_malloc(entry.len);
         if (whole.iov_base == NULL) {
             ex->config.env->ops->fail_stop(ex->config.env, ENV_CAUSE_MACHINE, "out of memory",
                                            "give this node more memory");

@@ -24,7 +24,7 @@
 #define GROUP_BUFFER_BYTES ((uint64_t)3 << 20)
 
 static const char memory_prefix[] = "data-bound-of-node-", tier_prefix[] = "tier-bound-of-node-";
-static const char groups_prefix[] = "most-groups-of-node-";
+static const char groups_prefix[] = "most-groups-of-node-", swap_prefix[] = "no-swap-at-node-";
 
 void member_memory_init(struct member_memory *m, uint64_t id, uint64_t bytes)
 {
@@ -86,11 +86,18 @@ static void consider_free(struct member_least *least, const struct member_bound 
     const uint64_t all = data->fixed_bytes + data->spillable_bytes;
 
     least->is_tiered = least->is_tiered || tiers;
+    least->lacks_swap = least->lacks_swap || b->lacks_swap;
     least->resident_free =
         min_u64(least->resident_free, tiers ? saturating_sub(bound, data->fixed_bytes) : saturating_sub(most, all));
     if (b->bytes < own->bytes - own->bytes / TOLERANCE || (b->tier_bytes == 0 && own->tier_bytes != 0)) {
         least->peak_free = min_u64(least->peak_free, saturating_sub(most, tiers ? min_u64(all, bound) : all));
     }
+}
+
+static struct member_bound stored_bound(struct group *first, uint64_t id)
+{
+    return (struct member_bound){id, stored(first, memory_prefix, id), stored(first, tier_prefix, id),
+                                 stored(first, swap_prefix, id) != 0};
 }
 
 void member_memory_least(const struct member_memory *m, struct group *first, struct group *voting,
@@ -102,9 +109,7 @@ void member_memory_least(const struct member_memory *m, struct group *first, str
     replica_info(group_replica(voting), &info);
     for (unsigned i = 0; i < info.n_servers; i++) {
         const uint64_t id = info.servers[i].id;
-        const struct member_bound bound = id == m->own.id ? m->own
-                                                          : (struct member_bound){id, stored(first, memory_prefix, id),
-                                                                                  stored(first, tier_prefix, id)};
+        const struct member_bound bound = id == m->own.id ? m->own : stored_bound(first, id);
         if (info.servers[i].voter && bound.bytes != 0) {
             consider(least, &bound, data);
             consider_free(least, &bound, &m->own, data);
@@ -154,7 +159,8 @@ void member_memory_tick(struct member_memory *m, struct group *group, uint64_t n
         return;
     }
     const bool stores_tier = store_bound(m, group, tier_prefix, m->stored_tier_bytes);
+    const bool stores_swap = store_bound(m, group, swap_prefix, m->own.lacks_swap);
     const bool stores_memory = store_bound(m, group, memory_prefix, m->own.bytes);
     const bool stores_groups = store_bound(m, group, groups_prefix, m->groups_max);
-    m->next_ms = now_ms + (stores_tier ? RETRY_TIER_MS : stores_memory || stores_groups ? RETRY_MS : 0);
+    m->next_ms = now_ms + (stores_tier ? RETRY_TIER_MS : stores_swap || stores_memory || stores_groups ? RETRY_MS : 0);
 }

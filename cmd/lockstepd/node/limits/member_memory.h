@@ -17,6 +17,7 @@ struct member_bound {
     uint64_t id;
     uint64_t bytes;      /* the member's memory for each group */
     uint64_t tier_bytes; /* its space for cold values of all groups, or 0 without tiering */
+    bool lacks_swap;     /* it may be too small for large entries, and can't swap them (swap.h) */
 };
 
 /* The datasets of all groups together. */
@@ -33,6 +34,7 @@ struct member_least {
     uint64_t credit_bytes, expected_bytes;
     uint64_t resident_free, peak_free; /* what all voters have free: see executor_capacity */
     bool is_tiered;                    /* some voter relies on its disk */
+    bool lacks_swap;                   /* some voter does */
 };
 #define MEMBER_LEAST_NONE ((struct member_least){.resident_free = INT64_MAX, .peak_free = INT64_MAX})
 

@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "cmd/lockstepd/node/limits/capacity.h"
 #include "cmd/lockstepd/node/limits/machine_memory.h"
+#include "cmd/lockstepd/node/limits/swap.h"
 #include "cmd/lockstepd/node/limits/traffic.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/merge/merging.h"
@@ -407,12 +408,16 @@ static void set_capacities(const struct node_memory *m)
     }
 }
 
+static uint64_t used_without_clients(const struct node_memory *m)
+{
+    return saturating_sub(m->account.used_bytes, client_bytes(m));
+}
+
 /* The memory for clients: the planned amount, less if the account is short, but at least a sixteenth of the budget. */
 static uint64_t clients_left(const struct node_memory *m)
 {
     const uint64_t planned = memory_budget_clients_left(&m->budget, m->held_bytes);
-    const uint64_t left =
-        saturating_sub(m->account.limit_bytes, saturating_sub(m->account.used_bytes, client_bytes(m)));
+    const uint64_t left = saturating_sub(m->account.limit_bytes, used_without_clients(m));
 
     return left < planned ? max_u64(left, m->budget.bytes / 16) : planned;
 }
@@ -426,6 +431,8 @@ void node_memory_enforce(struct node_memory *m)
     set_default(m);
     limit_groups(m);
     c->maxmemory_clients_safe = left < most ? left : most;
+    const uint64_t fatal = saturating_sub(m->budget.bytes - m->budget.bytes / 16, used_without_clients(m));
+    c->maxmemory_clients_most = is_overruled(m) ? 0 : max_u64(fatal, c->maxmemory_clients_safe);
     if (node_server(m->node) != NULL) {
         server_set_memory_max(node_server(m->node), config_maxmemory_clients(c));
     }
@@ -516,8 +523,24 @@ static void note_claims(struct node_memory *m)
     }
 }
 
+/* True if a file takes less of this node's limit than the heap does. */
+static bool can_swap(const struct node_memory *m)
+{
+    return m->budget.counts_mappings ? m->budget.rlimit_is_data : !swap_stats().is_in_memory;
+}
+
+/* A block stays on the heap only if as much stays free for each group. Each may soon add that much to its data, or to a
+ * buffer that it has not filled yet. */
+static bool is_swapped_cb(void *ctx, uint64_t bytes)
+{
+    const struct node_memory *m = ctx;
+
+    return can_swap(m) && measure_cb(ctx) + (m->budget.n_groups + 1) * bytes > m->account.limit_bytes;
+}
+
 void node_memory_start(struct node_memory *m)
 {
+    swap_start(&(struct swap_config){node_config(m->node)->dir, is_swapped_cb, m});
     m->budget.stack_bytes = machine_memory_untouched(&m->budget);
     const uint64_t needed = memory_budget_least_mapped(&m->budget);
 
@@ -549,11 +572,11 @@ static void limit_traffic(struct node_memory *m)
 {
     const bool is_hard = !is_overruled(m);
     const uint64_t least = m->least.bound.bytes * m->budget.n_groups / TRAFFIC_PART;
+    const uint64_t calm = min_u64(m->held_bytes + m->idle_bytes, m->account.used_bytes);
 
     m->account.fatal_bytes = is_hard ? m->budget.bytes : 0;
-    m->account.calm_bytes = min_u64(m->held_bytes + m->idle_bytes, m->account.used_bytes);
-    traffic_limit(m->node, is_hard ? max_u64(saturating_sub(m->budget.bytes, m->account.calm_bytes), least) : INT64_MAX,
-                  max_u64(m->least.peak_free, least));
+    traffic_limit(m->node, is_hard ? max_u64(saturating_sub(m->budget.bytes, calm), least) : INT64_MAX,
+                  max_u64(m->least.peak_free, least), !m->least.lacks_swap);
 }
 
 void node_memory_tick(struct node_memory *m, uint64_t now_ms)
@@ -570,6 +593,10 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
     m->members.own.tier_bytes = m->tiering.own_capacity_bytes;
     m->members.stored_tier_bytes = m->tiering.capacity_bytes;
     m->members.groups_max = find_groups_max(m);
+    m->account.swaps = can_swap(m) && swap_stats().error == 0;
+    m->members.own.lacks_swap =
+        !m->account.swaps &&
+        traffic_needs_swap(m->members.own.bytes * m->budget.n_groups / TRAFFIC_PART, m->budget.n_groups);
     member_memory_tick(&m->members, node_first_group(m->node), now_ms);
     node_memory_follow(m);
     for (unsigned i = 0; i < node_groups(m->node); i++) {
@@ -580,6 +607,9 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
     tick_account(m, work_bytes(m));
     limit_traffic(m);
     node_memory_enforce(m);
+    if (node_server(m->node) != NULL && client_bytes(m) > node_config(m->node)->maxmemory_clients_most) {
+        server_check_memory(node_server(m->node)); /* committed entries take the memory of clients that keep still */
+    }
     note_claims(m);
 }
 

@@ -54,7 +54,7 @@ struct node_memory {
 
 void node_memory_init(struct node_memory *memory, struct node *node, unsigned n_groups);
 /* Call it when the pool's threads run, before the groups are opened. Decides, for the life of the process, whether a
- * resource limit leaves room for data beside the stacks. */
+ * resource limit leaves room for data beside the stacks. Calls swap_start. */
 void node_memory_start(struct node_memory *memory);
 /* Call it when the members' memory bounds have changed. The limit for data must fit the voters of all groups. */
 void node_memory_follow(struct node_memory *memory);

@@ -3,53 +3,37 @@
 #include "base/number.h"
 #include "cmd/lockstepd/node/node.h"
 #include "cmd/lockstepd/util/account.h"
+#include "store/parts.h"
 
-/* The copies of an entry at a follower: in the link's buffer or the data, the log's tail, and the log's buffer. One
- * entry at a time has a fourth. Of an entry that the follower declines, it has only the first. */
-#define FOLLOWER_COPIES 3u
-/* With several leaders, this part of the free memory is left for declined frames that are sent again. */
-#define RESEND_PART 5u
-
-static unsigned count_leaders(struct node *node)
+/* A follower has an entry in the link's buffer or the data, in the log's tail, and in the log's buffer. One entry at a
+ * time has a fourth copy. Returns the copies of one entry from each of `n` sources. */
+static uint64_t follower_copies(unsigned n)
 {
-    unsigned n = 0;
-
-    for (unsigned i = 0; i < node_groups(node); i++) {
-        const uint64_t leader = replica_leader(group_replica(node_group(node, i)));
-        unsigned first = 0;
-        while (replica_leader(group_replica(node_group(node, first))) != leader) {
-            first++;
-        }
-        n += leader != 0 && first == i;
-    }
-    return n;
+    return 3 * (uint64_t)n + 1;
 }
 
-static bool has_memory_cb(void *account, uint64_t bytes)
+bool traffic_needs_swap(uint64_t free_bytes, unsigned n_groups)
 {
-    return account_takes_entry(account, bytes);
+    return free_bytes < follower_copies(n_groups) * STORE_WHOLE_BYTES_MAX;
 }
 
-void traffic_limit(struct node *node, uint64_t own_free, uint64_t smaller_free)
+void traffic_limit(struct node *node, uint64_t own_free, uint64_t smaller_free, bool all_swap)
 {
     const struct config *c = node_config(node);
-    const unsigned n_leaders = count_leaders(node), n_groups = node_groups(node);
+    const unsigned n_groups = node_groups(node);
+    const uint64_t least_free = min_u64(own_free, smaller_free);
     struct account *a = c->account;
     struct replica_info info;
 
     replica_info(group_replica(node_first_group(node)), &info);
     a->n_links = (unsigned)saturating_sub(info.n_servers, 1);
-    a->other_leaders = (unsigned)saturating_sub(n_leaders, 1);
-    const uint64_t least_free = min_u64(own_free, smaller_free);
-    const uint64_t follower_free = n_leaders > 1 ? least_free - least_free / RESEND_PART : smaller_free;
-    a->write_max = min_u64(own_free / max_u64(account_write_copies(a), 1),
-                           follower_free / (FOLLOWER_COPIES + 1 + a->other_leaders));
-    a->flying_max = min_u64(a->write_max, least_free / (FOLLOWER_COPIES * (a->other_leaders + 1) + 1)) / 2;
-    /* Each group collects the parts of effects that fill several entries, and all may do so at once. */
-    a->effects_max =
-        n_groups == 1 ? a->write_max
-                      : max_u64(min_u64(a->write_max, c->entry_bytes_max), least_free / (FOLLOWER_COPIES + n_groups));
+    const uint64_t own_max = own_free / account_write_copies(a);
+    const unsigned leaders_max = (unsigned)min_u64(n_groups, a->n_links + 1);
+
+    a->flying_max = min_u64(own_max, least_free / follower_copies(leaders_max)) / 2;
     c->windows->bytes = a->flying_max;
-    c->windows->has_memory = has_memory_cb;
-    c->windows->ctx = a;
+    /* All groups may collect the parts of long effects at once, also under one leader. */
+    const uint64_t follower_max = c->maxmemory_overcommit || n_groups == 1 ? smaller_free / follower_copies(1)
+                                                                           : least_free / follower_copies(n_groups);
+    a->write_max = all_swap ? 0 : min_u64(own_max, follower_max);
 }

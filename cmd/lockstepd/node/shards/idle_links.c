@@ -15,6 +15,7 @@
 #include <stdlib.h>
 
 #include "base/levels.h"
+#include "base/swappable.h"
 #include "cmd/lockstepd/node/shards/shards_private.h"
 #include "store/recovery.h"
 
@@ -134,7 +135,7 @@ bool idle_links_hold(struct shards *shards, struct contact *c, const struct iove
     struct idle_link *link = &c->link;
     const size_t len = shards_frame_bytes(chunks, n);
     const bool fits = link->held_bytes == 0 || link->held_bytes + len <= HELD_BYTES_MAX;
-    struct held_frame *frame = fits ? malloc(sizeof *frame + len) : NULL;
+    struct held_frame *frame = fits ? swappable_malloc(sizeof *frame + len) : NULL;
 
     assert(link->state != LINK_OPEN);
     if (frame == NULL) {

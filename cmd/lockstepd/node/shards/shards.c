@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/swappable.h"
 #include "cmd/lockstepd/node/groups/routing.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "consensus/members/region.h"
@@ -334,7 +335,7 @@ static bool send_to_self(struct shards *shards, const struct iovec *pieces, unsi
 
     assert(len > 0);
     const bool fits = shards->loopback_bytes == 0 || shards->loopback_bytes + len <= LOOPBACK_BYTES_MAX;
-    struct loopback_frame *frame = fits ? malloc(sizeof *frame + len) : NULL;
+    struct loopback_frame *frame = fits ? swappable_malloc(sizeof *frame + len) : NULL;
     if (frame == NULL) {
         return false;
     }

@@ -1,0 +1,46 @@
+"""Real memory cgroups for the nodes of a test: the system kills a node that passes its limit. They are children of the
+test's own cgroup, and go with the test."""
+
+import contextlib
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+from cluster import wait_for
+from harness import Skip
+
+MIB = 1 << 20
+
+
+def own_cgroup() -> tuple[Path, str]:
+    """Returns its directory, and the name of the file with the limit."""
+    paths = dict(line.split(":", 2)[1:] for line in Path("/proc/self/cgroup").read_text().splitlines())
+    if "memory" in paths:
+        return Path("/sys/fs/cgroup/memory" + paths["memory"]), "memory.limit_in_bytes"
+    return Path("/sys/fs/cgroup" + paths.get("", "")), "memory.max"
+
+
+def is_removed(cgroup: Path) -> bool:
+    with contextlib.suppress(OSError):
+        cgroup.rmdir()
+    return not cgroup.exists()
+
+
+@contextlib.contextmanager
+def memory_cgroups(mib: list[int]) -> Iterator[str]:
+    """Gives a wrapper for `limited` that puts each node under its limit, by the order of their ids."""
+    parent, limit = own_cgroup()
+    cgroups = [parent / f"lockstep-test-{os.getpid()}-{i + 1}" for i in range(len(mib))]
+    try:
+        try:
+            for cgroup, size in zip(cgroups, mib, strict=True):
+                cgroup.mkdir()
+                with open(cgroup / limit, "r+") as file:
+                    file.write(str(size * MIB))
+        except OSError as error:
+            raise Skip(f"the system does not let this user make a memory cgroup ({error.strerror})") from error
+        cases = "".join(f'*"/node-{i + 1} "*) echo $$ >"{cgroup}/cgroup.procs";; ' for i, cgroup in enumerate(cgroups))
+        yield f'set -e; case " $* " in {cases}esac; exec'
+    finally:
+        for cgroup in cgroups:
+            wait_for(lambda cgroup=cgroup: is_removed(cgroup), what=f"the processes of {cgroup} to end")

@@ -1,0 +1,110 @@
+"""The largest entries meet at small, full nodes, which keep the copies that don't fit in files. The limits are real, so
+the system ends a node that passes its own."""
+
+import collections
+import concurrent.futures
+import contextlib
+import socket
+from collections.abc import Callable, Iterator
+
+from cgroups import memory_cgroups
+from cluster import HOST, Cluster, Node, keeps_data_in_memory, wait_for
+from harness import Skip, expect, expect_equal, test
+from test_memory import MIB
+from test_memory_account import TIMEOUT_S, VALUE_BYTES, Command, account, limited, need_real_sizes
+from test_memory_bursts import burst
+from test_memory_traffic import FLAGS, GROUPS, SET_OFTEN, await_catching_up, filled, full_small_shard
+
+LARGEST = b"v" * VALUE_BYTES
+
+
+def need_swap() -> None:
+    need_real_sizes()
+    if keeps_data_in_memory():
+        raise Skip("the tests' data is in memory: set LOCKSTEP_TEST_DIR to a disk")
+
+
+@contextlib.contextmanager
+def full_nodes(mib: list[int], groups: str, leaders: list[int] | None = None) -> Iterator[list[Node]]:
+    need_swap()
+    with memory_cgroups(mib) as wrapper:
+        cluster = limited(Cluster(len(mib), regions=["eu"], flags=FLAGS), wrapper)
+        with filled(cluster, min(mib), groups, leaders) as nodes:
+            yield nodes
+
+
+def at_each_leader(nodes: list[Node], groups: str, n: int, command: Callable[[str], Command]) -> collections.Counter[str]:
+    with concurrent.futures.ThreadPoolExecutor(len(nodes)) as pool:
+        return sum(pool.map(lambda node, group: burst(node, group, n, command), nodes, groups), collections.Counter())
+
+
+def expect_swapped(node: Node) -> None:
+    expect(account(node, "swaps") > 0, "%r has swapped nothing", node)
+    wait_for(lambda: account(node, "swapped") == 0, timeout=60, what=f"{node} to free its files")
+
+
+def set_largest_at_each_leader(nodes: list[Node]) -> None:
+    for _ in range(3):
+        expect_equal(at_each_leader(nodes, "zab", 1, lambda key: ("SET", key, LARGEST)), {"OK": 3}, "the replies")
+    for node in nodes:
+        expect_swapped(node)
+
+
+@test
+def several_leaders_take_the_largest_writes_at_once() -> None:
+    with full_nodes([248] * 3, "zab", leaders=[1, 2, 3]) as nodes:
+        set_largest_at_each_leader(nodes)
+
+
+@test
+def several_leaders_take_the_largest_writes_under_a_ulimit() -> None:
+    need_real_sizes()
+    cluster = limited(Cluster(3, regions=["eu"], flags=FLAGS), f"ulimit -d {320 * 1024}; exec")
+    with filled(cluster, 320, "zab", leaders=[1, 2, 3]) as nodes:
+        set_largest_at_each_leader(nodes)
+
+
+@test
+def a_small_follower_collects_the_long_effects_of_many_groups() -> None:
+    with full_nodes([2048, 2048, 256], GROUPS) as (leader, _, small):
+        for is_up in True, False:
+            replies = burst(leader, GROUPS, 1, lambda key: ("EVAL", SET_OFTEN, 1, key, 200))
+            expect_equal(replies, {"None": len(GROUPS)}, "the replies")
+            if not is_up:
+                small.start().wait_up()
+            await_catching_up(small, leader)
+            expect_swapped(small)
+            small.kill()
+
+
+@test
+def a_tiny_follower_takes_the_largest_write() -> None:
+    with full_nodes([2048, 2048, 96], "z") as (leader, _, small):
+        expect_equal(burst(leader, "z", 3, lambda _: ("SET", "large", LARGEST)), {"OK": 3}, "the replies")
+        await_catching_up(small, leader)
+        expect_swapped(small)
+
+
+@test
+def a_tiny_shard_takes_large_writes_across_shards() -> None:
+    need_swap()
+    with memory_cgroups([96]) as wrapper, full_small_shard(wrapper) as (coordinator, small, write):
+        with contextlib.suppress(ConnectionError, EOFError):  # it may exceed maxmemory-clients while it is forwarded
+            burst(small, "a", 1, lambda _: ("SET", write(0)[1], LARGEST))
+        expect_equal(burst(coordinator, "abc", 1, lambda _: write(3 * MIB)), {"OK": 3}, "the replies")
+        expect_equal(burst(coordinator, "a", 1, lambda _: write(VALUE_BYTES)), {"OK": 1}, "the reply")
+        expect_equal(burst(coordinator, "a", 1, lambda _: write(1)), {"CROSSSLOT": 1}, "the reply without memory for a copy")
+        expect_swapped(small)
+
+
+@test
+def clients_leave_a_node_alive_whatever_their_limit() -> None:
+    """Each sends most of a large request, and then keeps still."""
+    head = b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n" % VALUE_BYTES
+    with full_nodes([96], "z") as (node,), contextlib.ExitStack() as stack:
+        node.call("CONFIG", "SET", "maxmemory-clients", "1gb")
+        for _ in range(12):
+            with contextlib.suppress(ConnectionError):
+                stack.enter_context(socket.create_connection((HOST, node.port), TIMEOUT_S)).sendall(head + LARGEST[:8 * MIB])
+        wait_for(lambda: node.info("stats")["evicted_clients"] != "0", what="clients to be closed", check=node.check_alive)
+        expect_equal(node.call("SET", "small", 1), "OK", "the reply")
