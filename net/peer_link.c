@@ -59,7 +59,7 @@ struct link {
     bool was_up;  /* the owner was told that the link is up */
     bool refused; /* the peer refused the last attempt, so the next one comes after backoff_max_ms */
     bool no_memory;
-    bool was_poked; /* since the link was last up, link_poke has ended a handshake */
+    bool was_poked; /* since the link was last up, link_poke has ended a handshake or the wait after a refusal */
     bool plain;     /* the next attempt is made without TLS, if that is allowed: the last one with TLS has failed */
     struct sockaddr_in6 tried; /* the address of `host` that was dialled last, of either family */
     bool tried_in_vain;
@@ -869,9 +869,11 @@ void link_poke(struct link *link)
         link_drop(link, "no hello, and the peer has connected to this node again");
         return;
     }
-    if (link->state != LINK_WAITING || link->refused) {
+    /* A peer that has refused this node may have been admitted since. That is tried once, for the same reason. */
+    if (link->state != LINK_WAITING || (link->refused && link->was_poked)) {
         return;
     }
+    link->was_poked = link->was_poked || link->refused;
     link->failures = 0;
     link_timer_set(link, now);
 }

@@ -266,6 +266,20 @@ START_TEST(a_peer_that_dials_us_is_dialled_at_once)
 }
 END_TEST
 
+START_TEST(a_peer_that_has_refused_us_and_dials_us_is_dialled_at_once)
+{
+    config.backoff_max_ms = config.backoff_min_ms = 600000;
+    nodes[2].cluster = "b";
+    node_start(1, 0);
+    node_start(2, 0);
+    peers_add(nodes[1].peers, 2, "127.0.0.1", nodes[2].port);
+    RUN_UNTIL(nodes[1].warnings > 0);
+    nodes[2].cluster = nodes[1].cluster;
+    peers_add(nodes[2].peers, 1, "127.0.0.1", nodes[1].port);
+    RUN_UNTIL(peers_connected(nodes[1].peers, 2));
+}
+END_TEST
+
 START_TEST(an_unreachable_peer_is_logged_once)
 {
     node_start(1, 0);
@@ -609,6 +623,7 @@ int main(void)
     tcase_add_test(tcase, frames_of_a_turn_go_out_without_another_event);
     tcase_add_test(tcase, reconnects_when_the_peer_comes_back);
     tcase_add_test(tcase, a_peer_that_dials_us_is_dialled_at_once);
+    tcase_add_test(tcase, a_peer_that_has_refused_us_and_dials_us_is_dialled_at_once);
     tcase_add_test(tcase, an_unreachable_peer_is_logged_once);
     tcase_add_test(tcase, another_node_at_the_address_is_refused);
     tcase_add_test(tcase, bytes_of_another_protocol_end_the_connection);

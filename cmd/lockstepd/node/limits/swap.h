@@ -14,14 +14,14 @@
 #define SWAP_ALIGNMENT 4096u
 
 struct swap_config {
-    const char *dir; /* borrowed until swap_stop */
+    const char *dir;                              /* borrowed until swap_stop */
     bool (*is_wanted)(void *ctx, uint64_t bytes); /* true if a block of this size should not be on the heap */
     void *ctx;
 };
 
 struct swap_stats {
-    uint64_t bytes;  /* in files now */
-    uint64_t blocks; /* that were ever put into files */
+    uint64_t bytes;    /* in files now */
+    uint64_t blocks;   /* that were ever put into files */
     bool is_in_memory; /* the directory's file system is, so its files take as much as the heap */
     int error;         /* why no file could be made lately, or 0 */
 };
