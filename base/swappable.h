@@ -41,7 +41,7 @@ static inline void *swappable_realloc(void *old, size_t used, size_t bytes)
     if (block == NULL) {
         return realloc(old, bytes);
     }
-    if (used > 0) {
+    if (old != NULL) {
         memcpy(block, old, used);
     }
     free(old);
